@@ -108,7 +108,7 @@ From 3.6 on the same command takes a whole cluster back: etcd first goes over to
               snapshotGate(gate),
             ),
             roll('Upgrade followers', members, isTurn('followers'), gate),
-            roll('Upgrade the last member; the free way back ends here', members, isTurn('last'), lastGate),
+            roll('Upgrade the last member (simple rollback ends here)', members, isTurn('last'), lastGate),
           ]),
       ensure('Bring etcdctls to the same version', members, host => [etcdctls(host)]),
       verify(smokeTestTitle(members), () => smokeTest(cluster), members),

@@ -253,7 +253,7 @@ export const loss = (cluster: LiveCluster, wish: Wish): Told[] => {
       ? []
       : [
           warning(
-            `etcd ${version} can't raise the revision: clients that watch must be restarted afterwards, or they wait for revisions that were`,
+            `etcd ${version} cannot bump the revision. After the restore, restart every client that uses watches`,
           ),
         ]),
   ]

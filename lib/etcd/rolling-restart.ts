@@ -46,10 +46,13 @@ export const restartCutOff = (members: Host[]): Action[] => {
   const majority = quorum(members.length)
   const now = due.length > members.length - majority ? due.slice(0, majority) : due
   return allAtOnce(
-    `Restart ${names(now)} at once, since none could join alone`,
+    `Restart ${names(now)} at the same time, since none could join alone`,
     now,
     () => [command('restart_unit', UNIT), command('wait_ready', UNIT)],
-    { timeout: 120, question: `Restart ${names(now)} at once? Clients wait for some seconds.` },
+    {
+      timeout: 120,
+      question: `Restart ${names(now)} at the same time? The cluster is down for some seconds.`,
+    },
   )
 }
 

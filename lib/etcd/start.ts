@@ -39,7 +39,7 @@ export const mayNotStart = ({ members }: LiveCluster, limited: Host[]): Problem 
     const isNew = listed(first.cluster).length > 0 && !entryOf(first)
     const join = 'zx runbooks/11-members.ts lets it join as a new member'
     return refused(`${names(empty)} has no data, but the cluster already lives on ${names(living)}`, {
-      because: 'starting it empty under its old identity could lose writes it once acknowledged',
+      because: 'an empty member that rejoins with its old ID can lose acknowledged writes',
       next: isNew ? join : `put its data back, if it was only moved away; if it is gone: ${join}`,
     })
   }

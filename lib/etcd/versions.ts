@@ -43,7 +43,7 @@ export const twoWays = (cluster: LiveCluster): { what: string; next: string } | 
 export const lastWayBack = (cluster: LiveCluster): string | undefined => {
   const [oldest = '', newest] = runningVersions(cluster).map(minor)
   return newest === minor(cluster.etcd.version)
-    ? `once every member runs ${newest}, there is no free way back to ${oldest}`
+    ? `once every member runs ${newest}, there is no simple rollback to ${oldest}`
     : undefined
 }
 

@@ -15,7 +15,7 @@ const COMMON = {
   confirm: 'ask before each step: continue, skip, quit',
   'confirm-cluster NAME': 'types the name of the cluster where it must be typed; --yes never does',
   'wait 5m': 'wait for another run on this cluster to end',
-  'allow-downtime': 'clusters of one or two members have no quorum to spare',
+  'allow-downtime': 'allow an outage on clusters with one or two members',
   adopt: 'take over files that somebody else wrote; theirs stay beside as .before',
   list: 'check the inventory and print the steps, contact nothing',
   json: 'one event a line',

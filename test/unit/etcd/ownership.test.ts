@@ -241,7 +241,7 @@ test('another minor version than all members run is refused with the one to set;
   assert.equal(problem?.message, 'etcd1 runs etcd 3.4.23; 3.5.33 is another minor version')
   assert.match(problem.details.next ?? '', /10-upgrade\.ts; or set etcd.version to 3\.4\.45 /)
   const { last } = await runs('3.5.30', '3.4.45', '3.4.45')
-  assert.match(last ?? '', /runs 3\.5, there is no free way back to 3\.4/)
+  assert.match(last ?? '', /runs 3\.5, there is no simple rollback to 3\.4/)
 })
 
 test('what 04 builds on is missed by name, and only where etcd does not run', async () => {

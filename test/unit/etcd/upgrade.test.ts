@@ -103,7 +103,7 @@ test('the last member that has joined never gets the old version back, which cou
     )
   assert.deepEqual(await gates('3.6.17', '3.5.33', '3.5.33'), [
     ['Upgrade followers', true],
-    ['Upgrade the last member; the free way back ends here', false],
+    ['Upgrade the last member (simple rollback ends here)', false],
   ])
 })
 
