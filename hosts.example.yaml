@@ -200,7 +200,8 @@ clusters:
       directory: /var/backups/etcd
       # When, as systemd’s OnCalendar: hourly, daily, *-*-* 02:30 … (man systemd.time).
       schedule: hourly
-      # So many newest snapshots are kept, one for each hour; the last good one always.
+      # Number of hourly snapshots to keep. As many of the newest snapshots also stay, even within
+      # one hour.
       keepHourly: 24
       # Beyond those, one for each of so many days.
       keepDaily: 7

@@ -21,7 +21,10 @@ ones go: the newest of each of the last 24 hours stay, and one for each of 7 day
 backup.keepDaily). When there is too little room, nothing is saved and nothing removed. backup.copy is a command of
 yours that takes each good snapshot elsewhere; do set it.
 
-The first backup is taken right away, on a follower. --now takes one at any time and fetches it to this machine.`,
+The first backup is taken right away, on a follower. --now takes one at any time and fetches it to this machine.
+
+A backup taken after an accident does not replace the good one. Each member keeps its last 10 backups from --now and
+10-upgrade separately. The newest 24 other backups (backup.keepHourly) also stay, even if they are from the same hour.`,
   options: { now: 'take a backup now, prove it, and fetch it to this machine (backup.fetchTo)' },
   examples: [
     'zx runbooks/08-backup.ts',

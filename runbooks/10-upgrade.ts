@@ -1,4 +1,4 @@
-import { recentBackup, usableBackup } from '../lib/backup/save.ts'
+import { backupBeforeUpgrade, usableBackup } from '../lib/backup/save.ts'
 import { etcdctls, programAndSettings } from '../lib/etcd/member-files.ts'
 import { isWhole } from '../lib/etcd/ownership.ts'
 import { memberGate } from '../lib/etcd/rolling-restart.ts'
@@ -11,6 +11,7 @@ import {
   isNextDoor,
   isReadable,
   keepsPasswords,
+  lastQuestion,
   snapshotGate,
   turns,
   writesSnapshot,
@@ -60,6 +61,8 @@ trial. Where members have written no raft snapshot for long, each restarts once 
 the next version would stumble over what was never brought up to date. Then one follower gets the new version, the other
 followers, and the leader last after handing over.
 
+Every run that changes a version takes a new snapshot. Scheduled backups never replace it.
+
 With --canary it stops after the first follower, so that you can watch it for a day. Until the last member has followed,
 going back is free: set etcd.version to what it was, and run this with --back. After that there is no way from 3.5 to 3.4.
 From 3.6 on the same command takes a whole cluster back: etcd first goes over to writing what the older version reads.`,
@@ -80,11 +83,14 @@ From 3.6 on the same command takes a whole cluster back: etcd first goes over to
   steps: ({ cluster, members, options }) => {
     const gate = { ...memberGate(cluster, options), verb: 'Upgrade' }
     // Once the last one has joined, the cluster writes what the older version can't read: so nothing is put back for a link.
-    const lastGate = { ...gate, unavailable: undefined }
+    const lastGate = { ...gate, unavailable: undefined, question: lastQuestion }
+    // The canary of a single-member cluster is also its last member.
+    const followerGate = members.length > 1 ? gate : { ...gate, question: lastQuestion }
+    const isDue = () => Object.values(turns(cluster, options.own.has('canary'))).flat().length > 0
     const isTurn = (whose: 'followers' | 'last') => (host: (typeof members)[number]) =>
       turns(cluster, options.own.has('canary'))[whose].includes(host) ? programAndSettings(host) : []
     return [
-      step('Take a snapshot and restore it on trial', () => recentBackup(members, 60), members),
+      step('Take a snapshot and restore it on trial', backupBeforeUpgrade(members, isDue), members),
       ...(options.own.has('back')
         ? [
             step('Go over to writing what the older version reads', () => allowOlder(cluster), members),
@@ -107,7 +113,7 @@ From 3.6 on the same command takes a whole cluster back: etcd first goes over to
               writesSnapshot,
               snapshotGate(gate),
             ),
-            roll('Upgrade followers', members, isTurn('followers'), gate),
+            roll('Upgrade followers', members, isTurn('followers'), followerGate),
             roll('Upgrade the last member (simple rollback ends here)', members, isTurn('last'), lastGate),
           ]),
       ensure('Bring etcdctls to the same version', members, host => [etcdctls(host)]),

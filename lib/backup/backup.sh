@@ -5,6 +5,8 @@
 # A snapshot counts once its manifest lies beside it. The manifest is written last and removed first, and all else
 # happens in .working, so whatever a kill leaves behind is either complete or swept up by the next run.
 #
+# Runbooks create the marker file .manual to request a backup that scheduled backups never replace.
+#
 # Exit codes: 0 saved and proven; 1 something unforeseen, said above; 2 wrong use, or not set up; 3 the member gave no
 # snapshot; 4 too little free space; 5 the snapshot was not good and was thrown away; 6 saved and proven, but the copy
 # command failed; 75 another backup is running
@@ -90,15 +92,28 @@ prove() { # FILE
   }
 }
 
+# The totalKey of `snapshot status` includes old revisions and deleted keys, so the member counts instead.
+count_keys() { # REVISION: 0 is the current one
+  range=$(ask_member 60 get '' --prefix --keys-only --limit=1 --consistency=s --rev="$1" -w json 2>/dev/null) || return
+  keys=$(field count "$range")
+  printf '"keys":%s,' "${keys:-0}"
+}
+
 manifest() { # FILE
   sum=$(sha256sum "$1" | cut -c1-64)
   printf '{"format":1,"file":"%s","at":"%s","cluster":"%s","clusterId":"%x","member":"%s",' \
     "$name.db" "$at" "$CLUSTER" "$(field cluster_id "$status")" "$MEMBER"
+  # The revision may be compacted already. A backup without a count is still good.
+  count_keys "$(field revision "$content")" || count_keys 0 || :
+  [ ! -e .manual ] || printf '"manual":true,'
   printf '"version":"%s","revision":%s,"hash":"%x","size":%s,"sha256":"%s","restored":true}\n' \
     "$(field version "$status")" "$(field revision "$content")" "$(field hash "$content")" "$size" "$sum"
 }
 
 # One for each of the newest hours that have any, beyond them one for each day; only what carries a name of ours.
+# A backup taken after an accident must not replace the good one of the same hour. So manual backups are counted
+# separately, and the newest KEEP_HOURLY others always stay: `systemctl start etcd-backup` looks like the timer.
+KEEP_MANUAL=10
 prune() {
   d='[0-9]'
   at_any_time="$d$d$d$d$d$d$d${d}T$d$d$d$d$d${d}Z"
@@ -114,14 +129,16 @@ prune() {
     base=${file%.json}
     printf '%s %s\n' "${base##*-}" "$base"
   done | sort -r >"$WORK/all"
-  kept=0 hours=0 days=0 last_hour='' last_day=''
+  kept=0 manual=0 hours=0 days=0 last_hour='' last_day=''
   while read -r stamp base; do
     hour=${stamp%?????} day=${stamp%T*}
-    if [ "$hour" != "$last_hour" ] && [ "$hours" -lt "$KEEP_HOURLY" ]; then
+    if [ "$manual" -lt "$KEEP_MANUAL" ] && grep -q '"manual":true' "$base.json"; then
+      manual=$((manual + 1))
+    elif [ "$hour" != "$last_hour" ] && [ "$hours" -lt "$KEEP_HOURLY" ]; then
       hours=$((hours + 1)) last_hour=$hour
     elif [ "$hour" != "$last_hour" ] && [ "$day" != "$last_day" ] && [ "$days" -lt "$KEEP_DAILY" ]; then
       days=$((days + 1)) last_day=$day
-    elif [ "$base" != "$name" ]; then
+    elif [ "$base" != "$name" ] && [ $((kept - manual)) -ge "$KEEP_HOURLY" ]; then
       # A wrong clock may make older ones look newer; the one just proven stays whatever they say.
       rm -f "$base.json"
       rm -f "$base.db"
@@ -170,7 +187,7 @@ exec 9>>.lock
 flock -n 9 || die 75 'another backup is running on this host; wait for it: journalctl -fu etcd-backup'
 WORK=.working
 rm -rf "$WORK"
-trap 'report || :; rm -rf "$WORK"' EXIT
+trap 'report || :; rm -rf "$WORK" .manual' EXIT
 trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM

@@ -2,7 +2,8 @@
 # Takes a backup now, and puts another database under a member. What lies in a staging directory is a copy of ours and may be
 # thrown away; a member's own data is only ever renamed.
 
-run_backup() { # UNIT: takes one backup the way the timer does, confined as then; the program says what has gone wrong
+run_backup() { # UNIT [MARKER]: takes one backup the way the timer does, confined as then; the program says what has gone wrong
+  [ -z "${2-}" ] || : >"$2"
   systemctl reset-failed "$1" 2>/dev/null || :
   systemctl start "$1" 2>"$SESSION/out" || {
     journalctl -q "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")" -n 5 -o cat --no-pager >&2 ||

@@ -25,22 +25,40 @@ export const hasEtcd: Rule = host => {
 }
 
 /** Takes one as the timer does; on a follower, so that the leader has only its own work. */
-const save = (members: Host[]): Action => {
+const save = (members: Host[], { manual = false } = {}): Action => {
   const able = members.filter(host => status(host))
   const on = able.find(host => !status(host)?.isLeader) ?? able[0] ?? members[0]!
   return {
     title: `Save a snapshot on ${on.name} and restore it on trial`,
     on: [on],
-    commands: () => [command('run_backup', backupService)],
+    commands: () => [
+      command('run_backup', backupService, ...(manual ? [`${backupDirectory(on.cluster)}/.manual`] : [])),
+    ],
     timeout: TIMEOUT,
   }
 }
 
-/** Due while no member has a good one that is younger than so many minutes. */
-export const recentBackup = (members: Host[], minutes = Number.POSITIVE_INFINITY): Action[] => {
-  const since = Date.now() - minutes * 60_000
-  const isRecent = ({ at }: Manifest) => Date.parse(at) > since
-  return members.some(host => backupsOn(host).some(isRecent)) ? [] : [save(members)]
+/** Due while no member has a good backup. */
+export const recentBackup = (members: Host[]): Action[] =>
+  members.some(host => backupsOn(host).length) ? [] : [save(members)]
+
+/** Takes one backup per run. It is taken on the oldest running version, so that version can restore it. */
+export const backupBeforeUpgrade = (members: Host[], isDue: () => boolean): Step['plan'] => {
+  let isTaken = false
+  return () => {
+    if (isTaken || !isDue()) return []
+    const [oldest] = members.flatMap(host => status(host)?.version ?? []).sort(compareVersions)
+    const { commands, ...action } = save(
+      members.filter(host => status(host)?.version === oldest),
+      { manual: true },
+    )
+    const host = action.on[0]!
+    const local = async ({ apply }: Reach) => {
+      await apply(host, commands(host), TIMEOUT)
+      isTaken = true
+    }
+    return [{ ...action, commands: () => [], local }]
+  }
 }
 
 /** Due where the newest one is of a newer minor version, which does not start with the one that is wanted by now. */
@@ -68,7 +86,7 @@ export const backupNow = (members: Host[]): Pick<Step, 'plan' | 'tell'> => {
     },
   })
   return {
-    plan: () => (path ? [] : [fetched(save(members))]),
+    plan: () => (path ? [] : [fetched(save(members, { manual: true }))]),
     tell: () => (path ? [notice(`the snapshot is at ${path}`)] : []),
   }
 }

@@ -32,9 +32,16 @@ const FORMS = {
   sha256: /^"[0-9a-f]{64}"$/,
   /** It was restored on trial before it was given its name. */
   restored: /^(true|false)$/,
+  /** Number of keys. Missing in older manifests, and when the member refused the read. */
+  keys: /^\d{0,15}$/,
+  /** Taken by `08-backup --now` or before an upgrade. Scheduled backups never replace it. */
+  manual: /^(true)?$/,
 }
-type Other = { format: 1; revision: number; size: number; restored: boolean }
+type Other = { format: 1; revision: number; size: number; restored: boolean; keys?: number; manual?: true }
 export type Manifest = Other & { [key in Exclude<keyof typeof FORMS, keyof Other>]: string }
+
+/** A name as `--snapshot list` prints it, without a directory. */
+export const isBackupName = (name: string): boolean => FORMS.file.test(JSON.stringify(name))
 
 /** The manifest in a text, or undefined when it is none: cut short, of another format, or somebody else's JSON. */
 export const parseManifest = (json: string): Manifest | undefined => {

@@ -215,6 +215,15 @@ export const turns = (cluster: LiveCluster, alone: boolean): { followers: Host[]
   return { followers: order.slice(0, -1), last: order.slice(-1) }
 }
 
+export const lastQuestion = (hosts: Host[]): string => {
+  const { version } = hosts[0]!.cluster.etcd
+  const rollback =
+    rank(version) < 6
+      ? 'you can only go back by restoring a snapshot, which loses all later writes'
+      : 'going back needs a downgrade of the whole cluster, with every member healthy'
+  return `Simple rollback ends with this last member. Afterwards ${rollback}. Upgrade ${names(hosts)} to etcd ${version} now?`
+}
+
 /** How it goes on while minor versions are mixed, and with members that are down, which nobody could upgrade. */
 export const goingOn = (cluster: LiveCluster): Told[] => {
   const said = twoWays(cluster)

@@ -394,7 +394,8 @@ const backup = section({
     default: 'hourly',
   },
   keepHourly: {
-    about: 'So many newest snapshots are kept, one for each hour; the last good one always.',
+    about:
+      'Number of hourly snapshots to keep. As many of the newest snapshots also stay, even within one hour.',
     kind: snapshots,
     default: 24,
   },

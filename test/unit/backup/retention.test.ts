@@ -30,7 +30,7 @@ for (const shell of SHELLS)
   test(`in ${shell.join(' ')}, the newest of each hour and then of each day are kept`, () => {
     const { seed, runAt, stamps } = clocked(3, 2)
     for (let hour = 1; hour <= 80; hour += 1) seed(stampOf(START - hour * HOUR))
-    seed(stampOf(START - 60_000))
+    seed(stampOf(START - 2 * HOUR - 60_000))
     runAt(START, shell)
     assert.deepEqual(stamps(), [
       '20261120T232529Z',
@@ -70,7 +70,7 @@ test('a name that is taken is never written over', () => {
   const result = run()
   assert.equal(result.status, 0, result.stderr)
   assert.match(result.stdout, /demo-etcd1-20261121T062530Z\.db/)
-  assert.equal(files().length, 2)
+  assert.equal(files().length, 4)
 })
 
 test('files with other names are never touched, half backups are swept up, and a renamed member is included', () => {
@@ -93,4 +93,25 @@ test('files with other names are never touched, half backups are swept up, and a
       'prod-etcd1-20200101T000000Z.db',
     ],
   )
+})
+
+test('a second backup in the same hour keeps the first, and the number of backups stays bounded', () => {
+  const { runAt, stamps } = clocked(2, 1)
+  const times = [START, START + 60_000, START + 120_000]
+  for (const time of times) runAt(time)
+  assert.deepEqual(stamps(), times.slice(1).map(stampOf))
+})
+
+test('a manual backup replaces no scheduled backup, and no scheduled backup replaces it', () => {
+  const { runAt, stamps, directory } = clocked(1, 1)
+  runAt(START)
+  const manual = [START + 60_000, START + 120_000]
+  for (const time of manual) {
+    writeFileSync(join(directory, '.manual'), '')
+    runAt(time)
+  }
+  assert.deepEqual(stamps(), [START, ...manual].map(stampOf))
+  const later = [1, 2, 3].map(day => START + day * 24 * HOUR)
+  for (const time of later) runAt(time)
+  assert.deepEqual(stamps(), [...manual, ...later.slice(1)].map(stampOf))
 })

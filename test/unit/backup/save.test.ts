@@ -91,7 +91,7 @@ test('one good backup on any member is enough; one that was not restored on tria
 test('--now takes one whatever is there, once, and fetches that one, also when a clock is behind', async () => {
   const w = await members({ etcd2: [line('etcd2', 55)], etcd3: [line('etcd3', 59)] })
   await w.go(({ members }) => [{ title: 'Take and fetch', ...backupNow(members) }])
-  assert.equal(saved(w).length, 1)
+  assert.deepEqual(saved(w), ['etcd2: run_backup etcd-backup.service /var/backups/etcd/demo/.manual'])
   const path = join(fetchTo, 'demo-etcd2-20261121T064900Z.db')
   assert.ok(existsSync(path))
   assert.match(JSON.stringify(w.events), new RegExp(`the snapshot is at ${path}`))

@@ -65,6 +65,7 @@ for (const shell of SHELLS)
       member: 'etcd1',
       version: '3.5.33',
       revision: 4,
+      keys: 3,
       hash: 'bc50e397',
       size: 4128,
       restored: true,

@@ -219,3 +219,16 @@ test('a canary goes alone, and either way leads on from there', async () => {
   await w.go(steps(), next)
   assert.equal(versions(w), '3.6.17 3.6.17 3.6.17')
 })
+
+test('each upgrade run takes a new snapshot on the old version, and the last question warns about rollback', async () => {
+  const w = await old()
+  await w.go(steps('--canary'), next)
+  assert.doesNotMatch(w.asked.join(), /rollback/)
+  w.log.length = 0
+  await w.go(steps(), next)
+  assert.deepEqual(
+    w.log.filter(line => line.includes('run_backup')),
+    ['etcd3: run_backup etcd-backup.service /var/backups/etcd/demo/.manual'],
+  )
+  assert.match(w.asked.at(-1)!, /^Simple rollback ends with this last member/)
+})
