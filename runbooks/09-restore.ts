@@ -1,16 +1,28 @@
-import { copySnapshot, fetchLatest, fetchSurvivor, obstacles, prepareData } from '../lib/backup/restore.ts'
+import { backupList, RESTORE } from '../lib/backup/catalog.ts'
+import { copySnapshot, fetchRequested, fetchSurvivor, obstacles, prepareData } from '../lib/backup/restore.ts'
 import { exchangeData, finish, oldData, startRestored } from '../lib/backup/swap-data.ts'
-import { checkRequest, loss, nothingToDo, present, wishOf } from '../lib/backup/what-to-restore.ts'
+import {
+  checkRequest,
+  doubtfulLatest,
+  latestBackup,
+  loss,
+  nothingToDo,
+  present,
+  wishOf,
+} from '../lib/backup/what-to-restore.ts'
 import { dataDirectories, phaseFor, phaseFound, SOURCES, settingsFiles } from '../lib/etcd/member-files.ts'
 import { directory } from '../lib/hosts/files.ts'
 import { etcdDirectory } from '../lib/inventory/paths.ts'
-import { check, ensure, runbook, step } from '../lib/run/runbook.ts'
+import { check, ensure, runbook, step, tell } from '../lib/run/runbook.ts'
 
 export default runbook(import.meta, {
   title: 'Restore',
   about: `
 Puts the keys of a snapshot back, as a new cluster of the same members. What clients wrote since is gone from it, so the
 cluster's name must be typed; --yes does not answer.
+
+--snapshot list shows all backups with their time, revision and number of keys. Pass a name from the list to --snapshot.
+--snapshot latest takes the backup with the highest revision of the current cluster.
 
 First the same file is brought to every member and restored there, beside the data, while the old cluster goes on: what
 is wrong with a snapshot shows before anything stops. Then all members are stopped, their data is renamed (never
@@ -32,13 +44,14 @@ of what is left. docs/restore.md says which way is right when.`,
     again: 'restore once more what was restored here last',
     'from-survivor': 'quorum is lost for good: restore from the member that has most of what is left',
     'snapshot FILE':
-      'what to restore: a file on this machine, or latest: the newest good backup the members have',
+      'restore a file on this machine, a backup by its name, or latest; list shows all backups',
     'without NAME': 'go on although these members (NAME,…) are out of reach',
   },
   wholeCluster: true,
   takes: ['confirm-cluster'],
-  needs: ({ cluster, options }) => present(cluster, wishOf(options)),
+  needs: ({ cluster, options }) => (wishOf(options).list ? [] : present(cluster, wishOf(options))),
   examples: [
+    'zx runbooks/09-restore.ts --snapshot list',
     'zx runbooks/09-restore.ts --snapshot latest --dry-run',
     'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
     'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
@@ -46,12 +59,16 @@ of what is left. docs/restore.md says which way is right when.`,
   ],
   before: (cluster, options, asking) => {
     checkRequest(cluster, options)
+    if (wishOf(options).list) return
     if (!options.dryRun && (options.own.has('snapshot') || options.own.has('from-survivor')))
       asking.canType('a restore takes back what clients have written since; --yes does not answer for that')
   },
-  next: ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now'],
+  next: options =>
+    wishOf(options).list ? [`${RESTORE} NAME`] : ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now'],
   steps: ({ cluster, members, options }) => {
     const wish = wishOf(options)
+    if (wish.list)
+      return [tell('List the backups', () => backupList(cluster, latestBackup(cluster)?.manifest))]
     const { called } = SOURCES[cluster.etcd.style]
     return [
       check(
@@ -59,9 +76,10 @@ of what is left. docs/restore.md says which way is right when.`,
         [cluster],
         () => obstacles(cluster, wish),
         () => nothingToDo(cluster, wish),
+        () => doubtfulLatest(cluster, wish),
       ),
-      ...(wish.latest
-        ? [step('Fetch the newest good backup to this machine', () => fetchLatest(cluster, wish), members)]
+      ...(wish.latest || wish.name
+        ? [step('Fetch the backup to this machine', () => fetchRequested(cluster, wish), members)]
         : []),
       ...(wish.survivor
         ? [step('Fetch the data of the member that has most', () => fetchSurvivor(cluster, wish), members)]

@@ -32,6 +32,8 @@ export type Mark = {
   into?: Into
   /** The cluster of the backup that `latest` meant. Its other backups are of what was given up. */
   latestOf?: string
+  /** The revision at which the restored cluster starts. */
+  revision?: number
 }
 
 const parse = (json = ''): unknown => attempt(() => JSON.parse(json))

@@ -25,9 +25,9 @@ import {
   type Aim,
   aimOf,
   isReady,
-  latestBackup,
   present,
   question,
+  requestedBackup,
   sourceOf,
   type Wish,
 } from './what-to-restore.ts'
@@ -67,12 +67,12 @@ const unready = (host: Host): Problem | undefined => {
     })
 }
 
-/** Lets the operator agree to the newest good backup, keeps it from being removed, and fetches it. */
-export const fetchLatest = (cluster: LiveCluster, wish: Wish): Action[] => {
+/** Lets the operator agree to a backup on a member, keeps it from being removed, and fetches it. */
+export const fetchRequested = (cluster: LiveCluster, wish: Wish): Action[] => {
   const aim = aimOf(cluster, wish)
-  const latest = latestBackup(cluster)
-  if (!aim || aim.underWay || !latest || wish.fetched) return []
-  const { host, manifest } = latest
+  const backup = requestedBackup(cluster, wish)
+  if (!aim || aim.underWay || !backup || wish.fetched) return []
+  const { host, manifest } = backup
   const { file, sha256 } = manifest
   return [
     locally(
@@ -80,7 +80,7 @@ export const fetchLatest = (cluster: LiveCluster, wish: Wish): Action[] => {
       async reach => {
         const keep = [
           command('keep_backup', `${backupDirectory(cluster)}/${file}`, staging(host), sha256),
-          putText(`${staging(host)}/chosen`, `${JSON.stringify(manifest)}\n`),
+          ...(wish.latest ? [putText(`${staging(host)}/chosen`, `${JSON.stringify(manifest)}\n`)] : []),
         ]
         await reach.apply(host, keep, TIMEOUT)
         const copy = `${staging(host)}/${sha256}.db`
@@ -281,7 +281,7 @@ export const prepareData = (cluster: LiveCluster, wish: Wish): Action[] => {
     timeout: TIMEOUT,
     onFailure: {
       state: 'nothing was stopped; the members serve as before',
-      next: 'take another snapshot: zx runbooks/09-restore.ts --snapshot latest',
+      next: 'choose another backup: zx runbooks/09-restore.ts --snapshot list',
     },
   })
 }

@@ -90,8 +90,8 @@ const stopInTurn =
 export const exchangeData = (cluster: LiveCluster, wish: Wish): Action[] => {
   const aim = aimOf(cluster, wish)
   if (!aim) return []
-  const { aside, again, into, latestOf } = aim
-  const mark: Mark = { format: 1, again, stage: 'stopping', aside, into, latestOf }
+  const { aside, again, into, latestOf, revision } = aim
+  const mark: Mark = { format: 1, again, stage: 'stopping', aside, into, latestOf, revision }
   const open = aim.members.filter(host => !isExchanged(host, aim))
   const running = open.filter(host => !(stateOf(host)?.mark && stateOf(host)?.down))
   const unprepared = aim.members.filter(host => !isReady(host, aim))

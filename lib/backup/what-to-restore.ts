@@ -1,16 +1,31 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { peerUrl } from '../etcd/config.ts'
-import { answerFrom, status } from '../etcd/member.ts'
+import { isFull } from '../etcd/maintenance.ts'
+import { hasData, status } from '../etcd/member.ts'
 import { phaseFor } from '../etcd/member-files.ts'
 import { type Question, type Told, table } from '../hosts/actions.ts'
 import { type Host, type LiveCluster, names } from '../hosts/host.ts'
 import type { Cluster } from '../inventory/cluster.ts'
 import { supports } from '../inventory/releases.ts'
-import { quote } from '../show/commands.ts'
+import { commandLine, quote } from '../show/commands.ts'
 import { failed, notice, type Problem, refused, usage, warning } from '../show/problem.ts'
+import {
+  type Backup,
+  currentContent,
+  describeContent,
+  difference,
+  doubtAboutLatest,
+  localBackups,
+  memberBackups,
+  pickLatest,
+  RESTORE,
+  revisionOf,
+  utcMinute,
+} from './catalog.ts'
 import { type Into, type Mark, staging, stampOf, stateOf } from './restore-progress.ts'
-import { backupLook, checkFits, goodBackups, type Manifest, type Snapshot, snapshotAt } from './snapshot.ts'
+import { checkFits, goodBackups, isBackupName, type Snapshot, snapshotAt } from './snapshot.ts'
 
 /** A runbook's own options, with their values. */
 type Options = { own: Map<string, string> }
@@ -19,10 +34,16 @@ type Options = { own: Map<string, string> }
 export const wishOf = ({ own }: Options) => {
   const given = own.get('snapshot')
   const latest = given === 'latest'
+  const list = given === 'list'
+  const name = given && isBackupName(given) && !existsSync(given) ? given : undefined
   const without = (own.get('without') ?? '').split(',').flatMap(name => name.trim() || [])
   return {
     /** A file on this machine. */
-    file: latest ? undefined : given,
+    file: latest || list || name ? undefined : given,
+    /** A backup by its name in the list, on a member or in backup.fetchTo. */
+    name,
+    /** Only list the backups. */
+    list,
     /** Instead of it: the newest good backup that the members have, or the data of the member that has most. */
     latest,
     survivor: own.has('from-survivor'),
@@ -48,8 +69,8 @@ export const present = ({ members }: LiveCluster, { without }: Pick<Wish, 'witho
 
 /** What can be told to be wrong before any host is contacted. @throws Problem exit 2 */
 export const checkRequest = (cluster: Cluster, options: Options): void => {
-  const { file, latest, without, survivor } = wishOf(options)
-  if (survivor && (latest || file !== undefined))
+  const { file, without, survivor } = wishOf(options)
+  if (survivor && options.own.has('snapshot'))
     throw usage('--snapshot and --from-survivor are different things to do', {
       next: 'one at a time; --help',
     })
@@ -75,34 +96,48 @@ const lastLatest = ({ members }: LiveCluster): Mark | undefined =>
   members.map(member => stateOf(member)?.last).find(last => last?.latestOf)
 
 /**
- * What `latest` means: what was chosen already, or the newest. After a restore that is what was restored, or a backup made
+ * What `latest` means: what was chosen already, or the highest revision. After a restore that is what was restored, or a backup made
  * since: one that was finished meanwhile holds what the restore has taken back. Members are asked once, so that it stays
  * the one that was agreed to.
  */
-export const latestBackup = (cluster: LiveCluster): { host: Host; manifest: Manifest } | undefined => {
+export const latestBackup = (cluster: LiveCluster): Backup | undefined => {
   const last = lastLatest(cluster)
-  const newest = (script: (host: Host) => string) =>
-    cluster.members
-      .flatMap(host => goodBackups(host.once(script(host)) ?? '').map(manifest => ({ host, manifest })))
-      .filter(
-        ({ manifest: { clusterId, sha256 } }) => clusterId !== last?.latestOf || sha256 === last.into?.sha256,
-      )
-      .toSorted((a, b) => Date.parse(b.manifest.at) - Date.parse(a.manifest.at))[0]
-  return newest(host => chosenLook(quote(staging(host)))) ?? newest(() => backupLook(cluster))
+  const isCandidate = ({ manifest: { clusterId, sha256 } }: Backup) =>
+    clusterId !== last?.latestOf || sha256 === last.into?.sha256
+  const chosen = cluster.members.flatMap(host =>
+    goodBackups(host.once(chosenLook(quote(staging(host)))) ?? '').map(manifest => ({ host, manifest })),
+  )
+  const pick = (backups: Backup[]) => pickLatest(cluster, backups.filter(isCandidate))
+  return pick(chosen) ?? pick(memberBackups(cluster))
+}
+
+/** The backup to fetch from a member, if the operator asked for one. */
+export const requestedBackup = (cluster: LiveCluster, { latest, name }: Wish): Backup | undefined => {
+  if (latest) return latestBackup(cluster)
+  return name ? memberBackups(cluster).find(({ manifest }) => manifest.file === name) : undefined
+}
+
+const localSnapshot = (cluster: LiveCluster, name: string): Snapshot => {
+  const { fetchTo } = cluster.backup
+  if (localBackups(cluster).some(({ file }) => file === name)) return snapshotAt(join(fetchTo, name))
+  throw failed(`There is no backup ${name} on a reachable member or in ${fetchTo}`, {
+    state: 'nothing was changed',
+    next: `${RESTORE} list`,
+  })
 }
 
 /** The snapshot to restore, as far as it is known; the latest backup is yet to be fetched to its path. */
 export const sourceOf = (cluster: LiveCluster, wish: Wish): Snapshot | undefined => {
   if (wish.fetched) return wish.fetched
   if (wish.file !== undefined) return snapshotAt(wish.file)
-  const manifest = wish.latest ? latestBackup(cluster)?.manifest : undefined
-  if (!manifest) return undefined
+  const manifest = requestedBackup(cluster, wish)?.manifest
+  if (!manifest) return wish.name ? localSnapshot(cluster, wish.name) : undefined
   const { file, size, sha256, at } = manifest
   return { path: join(cluster.backup.fetchTo, file), size, sha256, modified: new Date(at), manifest }
 }
 
 /** What a run works towards; of a restore that is under way, what its marks say. */
-export type Aim = Pick<Mark, 'aside' | 'again' | 'latestOf'> & {
+export type Aim = Pick<Mark, 'aside' | 'again' | 'latestOf' | 'revision'> & {
   into: Into
   underWay: boolean
   /** The members of the restored cluster that this run handles. */
@@ -112,7 +147,7 @@ export type Aim = Pick<Mark, 'aside' | 'again' | 'latestOf'> & {
 type Marked = { member: Host; mark: Mark & { into: Into } }
 
 const goOn = (cluster: LiveCluster, wish: Wish, [first, ...others]: Marked[]): Aim => {
-  const { into, aside, again, latestOf } = first!.mark
+  const { into, aside, again, latestOf, revision } = first!.mark
   const stranger = others.find(({ mark }) => !isDeepStrictEqual(mark.into, into))
   const source = wish.latest && !wish.fetched ? undefined : sourceOf(cluster, wish)
   if (stranger || (source && source.sha256 !== into.sha256))
@@ -132,7 +167,7 @@ const goOn = (cluster: LiveCluster, wish: Wish, [first, ...others]: Marked[]): A
     throw refused(`${members.length} of the ${all.length} members being restored are no majority`, {
       next: `bring back ${wish.without.join(', ')}, then: zx runbooks/${again}`,
     })
-  return { into, aside, again, latestOf, underWay: true, members }
+  return { into, aside, again, latestOf, revision, underWay: true, members }
 }
 
 /** It is the last that was restored here, and its restore has come to its end everywhere. */
@@ -144,9 +179,8 @@ const isRestored = (cluster: LiveCluster, wish: Wish, sha256: string | undefined
 /** What is added to the revision at least, so that no client has ever seen a higher one (etcd docs, "Disaster recovery"). */
 const BUMP = 1_000_000_000
 
-/** Also of one without a leader. */
-const revisionOf = (host: Host): number =>
-  status(host)?.revision ?? Number(answerFrom(host).status?.revision ?? 0)
+const snapshotRevision = (members: Host[], { sha256, manifest }: Snapshot): number | undefined =>
+  manifest?.revision ?? members.map(stateOf).find(state => state?.prepared?.sha256 === sha256)?.revision
 
 /** Enough to get beyond what any member has now, also after restores before this one. */
 const bumpFor = ({ members }: LiveCluster): number => {
@@ -175,8 +209,12 @@ export const aimOf = (cluster: LiveCluster, wish: Wish): Aim | undefined => {
     .map(member => stateOf(member)?.prepared)
     .find(found => found?.sha256 === sha256 && found.initialCluster === initialCluster && found.bump >= bump)
   const { stamp: aside, again } = wish
+  const into = prepared ?? { sha256, token: `${cluster.etcd.token}-${aside}`, initialCluster, bump }
+  const saved = snapshotRevision(members, source)
   return {
-    into: prepared ?? { sha256, token: `${cluster.etcd.token}-${aside}`, initialCluster, bump },
+    into,
+    revision:
+      saved !== undefined && supports(cluster.etcd.version, 'bumpRevision') ? saved + into.bump : saved,
     aside,
     again,
     latestOf: wish.latest ? manifest?.clusterId : undefined,
@@ -199,18 +237,52 @@ export const isReady = (host: Host, aim: Aim): boolean => {
 export const isExchanged = (host: Host, aim: Aim): boolean =>
   isDone(host, aim) || stateOf(host)?.mark?.stage === 'exchanged'
 
+/** The last step of a restore writes one key and deletes it. */
+const SMOKE_TEST_WRITES = 2
+
+/** The member serves, and no client has written since the last restore. */
+const isUntouched = (host: Host): boolean => {
+  const start = stateOf(host)?.last?.revision
+  const writes = isFull(host.cluster) ? 0 : SMOKE_TEST_WRITES
+  return hasData(host) && start !== undefined && status(host)?.revision === start + writes
+}
+
+/** A second accident looks like a rerun of a finished restore. A rerun must not discard writes, so the operator decides. */
+const changedSinceRestore = (cluster: LiveCluster, wish: Wish, source?: Snapshot): Problem => {
+  const now = currentContent(cluster)
+  const words = [
+    wish.file ?? source?.manifest?.file ?? '',
+    ...(source?.manifest?.cluster === cluster.name ? [] : ['--foreign']),
+    ...(wish.without.length ? ['--without', wish.without.join()] : []),
+  ]
+  return refused('This snapshot was restored before, but the cluster has changed since', {
+    because: now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers',
+    state: 'nothing was restored',
+    next: source
+      ? `To discard all later writes and restore the snapshot again:\n${RESTORE} ${commandLine(words)} --again`
+      : `${RESTORE} list`,
+  })
+}
+
+/** Checked only until the backup is fetched. By then the operator has confirmed it. */
+export const doubtfulLatest = (cluster: LiveCluster, wish: Wish): Problem | undefined =>
+  wish.latest && !wish.fetched && aimOf(cluster, wish)?.underWay === false
+    ? doubtAboutLatest(cluster, latestBackup(cluster)!.manifest)
+    : undefined
+
 /** Why there is nothing to restore, if so: nobody has said what, or it is there already. */
 export const nothingToDo = (cluster: LiveCluster, wish: Wish): Problem | undefined => {
   if (wish.finished || wish.survivor || aimOf(cluster, wish)) return undefined
   const source = sourceOf(cluster, wish)
   if (source || (wish.latest && isRestored(cluster, wish, lastLatest(cluster)?.into?.sha256))) {
+    if (!present(cluster, wish).every(isUntouched)) return changedSinceRestore(cluster, wish, source)
     const name = wish.latest ? (source?.manifest?.file ?? 'the latest') : source!.path
     return notice(`${name} is already what was restored here last; --again restores it once more`)
   }
   if (wish.latest)
     return failed('No member within reach has a good backup', {
       state: 'nothing was changed',
-      next: 'look where backup.copy puts them, then: --snapshot FILE',
+      next: `Look where backup.copy puts them, or list the backups on this machine:\n${RESTORE} list`,
     })
   return usage('Nothing says what to restore, and no restore is under way', {
     state: 'nothing was changed',
@@ -220,14 +292,14 @@ export const nothingToDo = (cluster: LiveCluster, wish: Wish): Problem | undefin
 
 /** The snapshot, so that nobody takes another one for it, with the revisions that it has and that the members have. */
 const compared = (cluster: LiveCluster, wish: Wish, { members }: Aim) => {
-  const { path, modified, sha256, manifest } = sourceOf(cluster, wish)!
-  const old = members.map(member => stateOf(member)?.revision).find(Boolean) ?? manifest?.revision
-  const now = Math.max(...cluster.members.map(revisionOf)) || undefined
-  const time = (manifest ? new Date(manifest.at) : modified).toISOString()
-  const saved = `${time.slice(0, 16).replace('T', ' ')} UTC`
+  const source = sourceOf(cluster, wish)!
+  const { path, modified, sha256, manifest } = source
+  const old = { revision: snapshotRevision(members, source), keys: manifest?.keys }
+  const now = currentContent(cluster)
+  const saved = utcMinute(manifest ? new Date(manifest.at) : modified)
   const named = manifest
-    ? `${manifest.file}, saved ${saved}, revision ${manifest.revision}, hash ${manifest.hash}`
-    : `${path}, written ${saved}, revision ${old ?? 'unknown'}, sha256 ${sha256}`
+    ? `${manifest.file}, saved ${saved}, ${describeContent(old)}, hash ${manifest.hash}`
+    : `${path}, written ${saved}, ${describeContent(old)}, sha256 ${sha256}`
   return { old, now, named, saved: manifest ? saved : `${saved}, the file's time`, manifest }
 }
 
@@ -238,15 +310,15 @@ export const loss = (cluster: LiveCluster, wish: Wish): Told[] => {
   const { old, now, named, saved, manifest } = compared(cluster, wish, aim)
   const { version } = cluster.etcd
   const raises = supports(version, 'bumpRevision')
-  const after = old === undefined ? 'unknown' : String(raises ? old + aim.into.bump : old)
+  const cells = (...numbers: (number | undefined)[]) => numbers.map(number => String(number ?? 'unknown'))
   return [
     notice(`the snapshot is ${named}`),
     table(
-      ['', 'REVISION', 'AS OF', 'CLUSTER'],
+      ['', 'REVISION', 'KEYS', 'AS OF', 'CLUSTER'],
       [
-        ['now', String(now ?? 'no member answers'), 'now', cluster.name],
-        ['snapshot', String(old ?? 'unknown'), saved, manifest?.cluster ?? 'unknown: no manifest'],
-        ['afterwards', after, saved, cluster.name],
+        ['now', String(now.revision ?? 'no member answers'), ...cells(now.keys), 'now', cluster.name],
+        ['snapshot', ...cells(old.revision, old.keys), saved, manifest?.cluster ?? 'unknown: no manifest'],
+        ['afterwards', ...cells(aim.revision, old.keys), saved, cluster.name],
       ],
     ),
     ...(raises
@@ -265,7 +337,13 @@ export const question = (cluster: LiveCluster, wish: Wish, aim: Aim): Question =
   const left = wish.without.join(', ')
   const lines = [
     `The snapshot is ${named}.`,
-    `${names(aim.members)} will be stopped, and come back with the keys of revision ${old ?? 'unknown'}${now === undefined ? '' : `; they are at ${now} now`}.`,
+    now.revision
+      ? `The cluster now has ${describeContent(now)}. Change after the restore: ${difference(old, now)}.`
+      : 'No member answers, so the snapshot cannot be compared with the cluster.',
+    now.revision &&
+      now.revision === old.revision &&
+      'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
+    `${names(aim.members)} will be stopped, and come back with the keys of the snapshot.`,
     'All that was written since then is gone from the cluster; it stays in the old data, which is kept beside the new.',
     left &&
       `${left} must not come back with old data while nobody looks: switch off for good what still runs.`,

@@ -10,7 +10,7 @@ import type { Command } from './table.ts'
  * disturbed, and one more run changes nothing. @throws Error saying what does not
  */
 export const converge = async (lab: TestLab, command: Command, expected: Fingerprint): Promise<void> => {
-  await must(lab, command)
+  await must(lab, command, command.refusedWhenDone)
   await mustEqual(lab, command, expected)
   await mustRest(lab, command)
 }
@@ -18,7 +18,7 @@ export const converge = async (lab: TestLab, command: Command, expected: Fingerp
 /** @throws Error when one more run changes anything */
 export const mustRest = async (lab: TestLab, command: Command): Promise<void> => {
   const { resting = command.flags } = command
-  const changes = changesOf(await must(lab, { ...command, flags: resting }))
+  const changes = changesOf(await must(lab, { ...command, flags: resting }, command.refusedWhenDone))
   if (changes !== 0) throw new Error(`one more run changed ${changes}`)
 }
 

@@ -28,7 +28,7 @@ const unserialled = (text: string): string =>
     .replace(/(etcd (?:client|peer) CA) [0-9a-f]{8}/g, '$1 NUMBER')
     .replace(/(certificate and CA of sha256) [0-9a-f]{64}/g, '$1 SUM')
     .replace(/("(?:again|sha256)":)"[^"]*"/g, '$1SNAPSHOT')
-    .replace(/("bump":)\d+/g, '$1REVISIONS')
+    .replace(/("(?:bump|revision)":)\d+/g, '$1REVISIONS')
     .replace(/\d{8}T\d{6}Z/g, 'TIME')
 
 const certificate = (pem: string): string => {

@@ -1,5 +1,5 @@
 import type { TestLab } from '../lab.ts'
-import { begin, type Ended, type Running, type RunOptions, saidBy } from '../run.ts'
+import { begin, changesOf, type Ended, type Running, type RunOptions, saidBy } from '../run.ts'
 import type { Command } from './table.ts'
 
 /** No run of a runbook takes longer, except one that hangs. */
@@ -24,9 +24,10 @@ export const endOf = async ({ child, ended, events }: Running): Promise<Ended> =
 export const start = (lab: TestLab, { book, flags }: Command, options?: RunOptions): Running =>
   begin(book, lab.inventory, [...flags, ...WAIT], options)
 
-/** Runs a command that must end well. @throws Error with what it said */
-export const must = async (lab: TestLab, command: Command): Promise<Ended> => {
+/** Runs a command that must succeed, or end with the given refusal and no change. @throws Error with what it said */
+export const must = async (lab: TestLab, command: Command, refusal?: string): Promise<Ended> => {
   const end = await endOf(start(lab, command))
+  if (refusal && end.exit === 5 && saidBy(end) === refusal && changesOf(end) === 0) return end
   if (end.exit !== 0) throw new Error(`${command.book} ended with ${end.exit}: ${whyOf(end)}`)
   return end
 }

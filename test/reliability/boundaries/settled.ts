@@ -50,6 +50,7 @@ export const restored = async (lab: TestLab, turn: number): Promise<Command> => 
   return {
     book: '09-restore',
     flags: ['--yes', '--snapshot', snapshot, '--confirm-cluster', lab.name],
+    refusedWhenDone: 'This snapshot was restored before, but the cluster has changed since',
   }
 }
 

@@ -9,6 +9,8 @@ export type Command = {
   masked?: string[]
   /** The flags with which one more run must change nothing, where these always do something. */
   resting?: string[]
+  /** The refusal that a rerun gets once the work is finished and clients have written since. */
+  refusedWhenDone?: string
 }
 
 /** A runbook that changes something, and how a lab gets to where it has something to do. */

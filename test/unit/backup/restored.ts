@@ -58,12 +58,12 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
       peerAddress: `10.0.0.${at + 11}`,
     }),
   )
-  demo.backup.fetchTo = join(folder, 'fetched')
+  demo.backup.fetchTo = mkdtempSync(join(folder, 'fetched-'))
   change(demo)
   /** Backups that members have, by member, and the bytes of any file that is read from a host. */
   const backups = new Map<string, Manifest[]>()
   const contents = new Map<string, Buffer>()
-  const play = { free: 1e12 }
+  const play = { free: 1e12, keys: 3, writes: 0 }
   /** What must never happen. */
   const wrong: string[] = []
   /** The cluster as it lists itself: names by data, and those without a vote. */
@@ -232,7 +232,7 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
       `hasLeader ${hasLeader ? 1 : 0}`,
       `isLeader ${peers[0] === host ? 1 : 0}`,
       `isLearner ${learners.has(host.name) ? 1 : 0}`,
-      `revision ${keysOf(host) === 'old' ? 7 : 1e9 + 5}`,
+      `revision ${(keysOf(host) === 'old' ? 7 : 1e9 + 7) + play.writes}`,
     ].join('\n')
   }
 
@@ -271,6 +271,7 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
         return (backups.get(host.name) ?? []).map(one => JSON.stringify(one)).join('\n')
       if (script.includes('/chosen'))
         return m.files.get(`${paths.restoreStaging(demo, host)}/chosen`)?.text ?? ''
+      if (script.includes('--consistency=s')) return JSON.stringify({ count: play.keys || undefined })
       if (script.includes('hashkv'))
         return up()
           .filter(({ address }) => script.includes(`//${address}:`))
