@@ -19,10 +19,12 @@ import {
   memberCertificates,
 } from '../lib/pki/installed.ts'
 import { prepareCertificates } from '../lib/pki/prepare.ts'
+import { effectOfNewCas } from '../lib/pki/rotation.ts'
 import {
   hasLoadedCas,
   hasOldCa,
   hasReadCas,
+  oldCas,
   requireGuard,
   trustedCas,
   trustsAnother,
@@ -110,16 +112,20 @@ const caresForCas = (host: Host): boolean => {
   return host.role === 'member' && [isUp(host), isCertified(host), speaksTls].every(Boolean)
 }
 
-const restartsFor = ({ cluster, options }: Context, why: string): Gate => ({
+const restartsFor = (
+  { cluster, options }: Context,
+  why: string,
+  effect: (hosts: Host[]) => string,
+): Gate => ({
   ...memberGate(cluster, options),
   isRunning: caresForCas,
-  question: hosts => `Restart ${names(hosts)}, one at a time, ${why}`,
+  question: hosts => `${effect(hosts)} Restart ${names(hosts)}, one at a time, ${why}?`.trim(),
 })
 
 /** Everybody loads a new CA before any certificate of it is issued. What is trusted already stays until `takeOldCas`. */
 const bringNewCas = (context: Context): Step => {
   const title = 'Bring new CAs to members; running ones restart in turn'
-  const gate = restartsFor(context, 'to load the CAs? Clients must trust a new one by now, too.')
+  const gate = restartsFor(context, 'to load the CAs', () => effectOfNewCas(context.cluster))
   const cas = (host: Host) => trustedCas(host, { keep: true })
   const read: Resource = host => {
     const change = hasReadCas(host)
@@ -160,7 +166,11 @@ const takeOldCas = (context: Context): Step => {
   const { cluster, hosts } = context
   const title = 'Take away CAs that the inventory no longer has'
   const isLimited = hosts.length < hostsOf(cluster).length
-  const gate = restartsFor(context, 'to refuse certificates of the old CA? Clients must have others by now.')
+  const gate = restartsFor(context, 'to refuse certificates of the old CA', members =>
+    members.flatMap(oldCas).includes('client')
+      ? 'Clients with a certificate from the old client CA lose access.'
+      : 'Only the old peer CA is removed. Clients are not affected.',
+  )
   const cas = (host: Host) => trustedCas(host, { keep: false })
   return {
     title,

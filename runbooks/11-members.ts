@@ -12,6 +12,7 @@ import {
   start,
   unreached,
 } from '../lib/backup/members.ts'
+import { clientsKeepAnEndpoint } from '../lib/etcd/client-endpoints.ts'
 import { isOne, isRenamed, isWholeBut } from '../lib/etcd/ownership.ts'
 import { otherMinor } from '../lib/etcd/versions.ts'
 import { steered } from '../lib/network/haproxy.ts'
@@ -27,7 +28,7 @@ import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 
 /** What is looked at before the machine of a member that joins is prepared. */
-const first = ({ cluster, members, others }: Context) => [
+const first = ({ cluster, members, others, options }: Context) => [
   check('Check that no restore is under way', [cluster], isWholeBut('11-members')),
   // In the place of the check of that name in 00, which wants the members that there are.
   check(
@@ -36,6 +37,9 @@ const first = ({ cluster, members, others }: Context) => [
     () => isRenamed(cluster) ?? isOne(cluster) ?? otherMinor(cluster) ?? mayLeave(cluster),
   ),
   tell('Compare the members with the inventory', () => [...plan(cluster, members), ...unreached(others)]),
+  check('Check that every client keeps an endpoint', [cluster], () =>
+    clientsKeepAnEndpoint(cluster, others, options.own.has('clients-updated')),
+  ),
 ]
 
 export default runbook(import.meta, {
@@ -54,9 +58,13 @@ On its own host etcd is switched off and its data renamed, never deleted; the cl
 A machine that burnt down is replaced: give its name the address of the new machine, or put an empty disk into the old
 one. A member that has its data and another address than before has moved, and the others are told.
 
+Clients such as kube-apiserver read their endpoints only at startup. This runbook refuses to remove the last member that
+a client is connected to, even with --yes. Update and restart the client first: see docs/clients.md.
+
 Then everybody learns of it: /etc/hosts, firewalls, certificates, HAProxy, and the configuration of the others, which
 restarts nobody.`,
   takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
+  options: { 'clients-updated': 'confirm that every client has the address of a member that stays' },
   examples: [
     'zx runbooks/11-members.ts --dry-run',
     'zx runbooks/11-members.ts',

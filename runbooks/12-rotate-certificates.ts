@@ -4,6 +4,7 @@ import { hasEnded, KINDS } from '../lib/pki/authority.ts'
 import { certificatesOf } from '../lib/pki/installed.ts'
 import {
   dropOld,
+  finishRefusal,
   isBeingReplaced,
   isUnderWay,
   kindsAsked,
@@ -24,6 +25,14 @@ const first = ({ cluster, hosts, members, options }: Context) => {
   let due: typeof asked | undefined
   return [
     check('Check that no restore is under way', [cluster], isWhole),
+    {
+      ...check('Check that clients are ready for --finish', [cluster], () =>
+        options.own.has('finish') && !options.own.has('clients-updated')
+          ? finishRefusal(cluster, asked)
+          : undefined,
+      ),
+      first: true,
+    },
     step('Make new authorities beside the old ones', () => {
       due ??= asked.filter(kind => !isUnderWay(cluster, kind))
       return makeNext(cluster, due, began)
@@ -49,6 +58,9 @@ new. Who may still need the old one is shown: certificates that were handed out,
 weeks to give them new ones. Then --finish gives the old one up: members restart once more, and refuse it. If nobody is
 left, and for peers always, that is done in the same run.
 
+Restart each client after you copy its new files: kube-apiserver reads its CA file only at startup. While clients may need
+the old CA, --finish is refused without --clients-updated, even with --yes. docs/clients.md has the steps.
+
 What has ended already comes back by the same command. Certificates alone need no restart. After an authority has ended,
 no member could join the others alone, so a majority restarts at once; don't restart any by hand before.
 
@@ -56,13 +68,14 @@ Where it was killed, the same command goes on.`,
   wholeCluster: true,
   takes: ['allow-downtime', 'pki-passphrase-fd'],
   options: {
-    finish: 'give the old client CA up, whoever may still need it',
+    finish: 'remove the old client CA',
+    'clients-updated': 'confirm for --finish that every client has the new files and was restarted',
     'ca [client|peer]': 'replace the authorities, both unless one is named',
   },
   examples: [
     'zx runbooks/12-rotate-certificates.ts',
     'zx runbooks/12-rotate-certificates.ts --ca',
-    'zx runbooks/12-rotate-certificates.ts --finish   # weeks later, once all clients have new certificates',
+    'zx runbooks/12-rotate-certificates.ts --finish --clients-updated   # after clients restarted with new files',
   ],
   next: ['zx runbooks/status.ts'],
   before: (cluster, { own }) => {
@@ -73,7 +86,9 @@ Where it was killed, the same command goes on.`,
   },
   chain: own => [{ ...own, steps: first }, pki, own, haproxy],
   steps: ({ cluster, options }) => [
-    step('Give up old authorities that nobody needs', () => dropOld(cluster, options.own.has('finish'))),
+    step('Give up old authorities that nobody needs', () =>
+      dropOld(cluster, options.own.has('finish') && options.own.has('clients-updated')),
+    ),
     tell('Show who may still need the old client CA', () => whoNeedsOld(cluster)),
   ],
 })

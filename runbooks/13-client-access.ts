@@ -1,4 +1,12 @@
-import { authenticate, clientsShown, knowsClients, shutOut, speaker, users } from '../lib/etcd/access.ts'
+import {
+  authenticate,
+  clientsShown,
+  keepsGatewayClients,
+  knowsClients,
+  shutOut,
+  speaker,
+  users,
+} from '../lib/etcd/access.ts'
 import { isWhole } from '../lib/etcd/ownership.ts'
 import { memberGate } from '../lib/etcd/rolling-restart.ts'
 import { issueClients, requireClients, revokeClients } from '../lib/pki/clients.ts'
@@ -19,6 +27,9 @@ Only with authentication on do rights count: without, every client certificate m
 soon as every certificate that was ever issued here has a user. Until then those that would be cut off are listed, and how
 to name them under access. A kube-apiserver needs all: true, because it compacts, which only root may.
 
+Authentication locks out clients of etcd's HTTP gateway, such as Patroni and APISIX. If their keys exist, this runbook
+refuses to switch it on, even with --yes. docs/clients.md shows how to prepare these clients, and how to end a lockout.
+
 Whoever is taken out of the inventory is out at once: members refuse the certificate from then on, the user goes, and all
 connections of clients are closed once, so that open watches end as well. Everybody else connects anew by itself. The
 folder moves to pki/<cluster>/revoked. Any other certificate that you put there, for a key that somebody has seen, is
@@ -26,6 +37,7 @@ refused just the same after the next run, for good; its client gets a new one th
 
 Where only rights change, a watch that is open goes on as before until its client connects anew.`,
   takes: ['allow-downtime', 'pki-passphrase-fd'],
+  options: { 'clients-updated': 'confirm that Patroni and APISIX are prepared for authentication' },
   needs: ({ members }) => members,
   examples: [
     'zx runbooks/13-client-access.ts --dry-run   # who would get what, and who would lose it',
@@ -42,6 +54,10 @@ Where only rights change, a watch that is open goes on as before until its clien
       members,
       () => shutOut,
       memberGate(cluster, options),
+    ),
+    // After the revocations: a refusal must not delay them.
+    check('Check for clients of the HTTP gateway', [cluster], () =>
+      options.own.has('clients-updated') ? undefined : keepsGatewayClients(cluster),
     ),
     step('Give each client a folder with its certificate', () => issueClients(cluster)),
     step(RIGHTS, () => ensure(RIGHTS, [speaker(cluster)], users).plan(), members),

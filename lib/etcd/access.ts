@@ -21,6 +21,7 @@ import { trustOf } from '../pki/trusted-cas.ts'
 import { commandLine, quote } from '../show/commands.ts'
 import { failed, notice, refused } from '../show/problem.ts'
 import { linesOf, listed } from '../show/text.ts'
+import { gatewayRefusal, gatewayWarning } from './gateway-clients.ts'
 import { etcdctl, serving, status } from './member.ts'
 import { optionsOf, phaseFound } from './member-files.ts'
 
@@ -213,11 +214,22 @@ const strangers = (host: Host) => {
   return working(host.cluster, authorities).filter(({ commonName = '' }) => !names.includes(commonName))
 }
 
+const isAuthenticationDue = (host: Host): boolean =>
+  rightsIn(host.cluster).length > 0 && !isAuthenticating(host) && !strangers(host).length
+
+/** Authentication must not lock out clients of the HTTP gateway. */
+export const keepsGatewayClients: Rule<LiveCluster> = cluster => {
+  const [host] = serving(cluster)
+  if (!host) return
+  if (isAuthenticating(host)) return gatewayWarning(host)
+  return isAuthenticationDue(host) ? gatewayRefusal(host) : undefined
+}
+
 /** Once every client has a user. */
 export const authenticate = (cluster: LiveCluster): Action[] => {
   const host = speaker(cluster)
   const names = rightsIn(cluster).map(([name]) => name)
-  if (!names.length || isAuthenticating(host) || strangers(host).length) return []
+  if (!isAuthenticationDue(host)) return []
   return allAtOnce(
     'Switch authentication on',
     [host],
@@ -230,7 +242,7 @@ export const authenticate = (cluster: LiveCluster): Action[] => {
       return [command('must', 'switch authentication on', ...etcdctl(host, 'auth', 'enable'))]
     },
     {
-      question: `Switch authentication on, so that only ${listed(names)} and the admin get in? Certificates that were issued elsewhere than on this machine lose all access, unless they bear one of these names.`,
+      question: `Switch authentication on, so that only ${listed(names)} and the admin get in? Certificates that were issued elsewhere than on this machine lose all access, unless they bear one of these names. Clients of the HTTP gateway (Patroni, APISIX, curl) need a password, even with the admin certificate.`,
     },
   )
 }

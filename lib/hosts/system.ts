@@ -128,6 +128,15 @@ export const addressesOf = (host: Host): Address[] =>
     ([, name = '', address = '', prefix = '']) => ({ interface: name, address, prefix }),
   )
 
+/** Source addresses of the open connections to the client port of a member or load balancer. */
+export const connectedTo = ({ role, cluster, output }: Host): string[] => {
+  const port = role === 'member' ? cluster.etcd.clientPort : cluster.haproxy.port
+  const sockets = output(`connected ${port} | sort -u`)?.match(/\S+/g) ?? []
+  return [
+    ...new Set(sockets.map(socket => socket.replace(/:\d+$/, '').replace(/^\[(::ffff:)?|\]$|%.*$/g, ''))),
+  ]
+}
+
 /** The network interface that has an address there now. */
 export const interfaceWith = (host: Host, address: string): string | undefined =>
   addressesOf(host).find(known => known.address === address)?.interface

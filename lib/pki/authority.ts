@@ -93,7 +93,7 @@ const certificatesOf = (files: AuthorityFiles): X509Certificate[] => {
 export const trustBundle = (files: AuthorityFiles): string =>
   hasAuthority(files) ? pemOf(certificatesOf(files)) : ''
 
-/** While an authority replaces another: its certificate, as the one before has signed it. */
+/** The CA's certificate, cross-signed by the previous CA. */
 export const crossFile = ({ certificate }: AuthorityFiles): string => certificate.replace(/crt$/, 'cross.crt')
 
 /** Loads an authority and checks that it can sign now. @throws usage that names the file and the cure */
@@ -111,7 +111,7 @@ export const loadAuthority = (files: AuthorityFiles, now: Date): Authority => {
     throw bad(fault.what, isOver ? 'zx runbooks/12-rotate-certificates.ts' : fault.next)
   }
   const crossed = existsSync(crossFile(files)) ? certificatesIn(readFileSync(crossFile(files), 'utf8')) : []
-  const chain = pemOf(crossed.filter(one => one.checkPrivateKey(key)))
+  const chain = pemOf(crossed.filter(one => one.checkPrivateKey(key) && new Date(one.validTo) > now))
   return { certificate: facts.pem, key, chain, facts, files }
 }
 

@@ -50,6 +50,11 @@ const PREFIX = '/registry'
 
 const PLACES = [
   ['kubeadm, new', 'the ClusterConfiguration below', 'kubeadm init --config FILE'],
+  [
+    'kubeadm, existing',
+    'the static pod, and the ConfigMap kubeadm-config in kube-system',
+    'kubeadm upgrade keeps them',
+  ],
   ['static pod', '/etc/kubernetes/manifests/kube-apiserver.yaml, command:', 'the kubelet restarts it'],
   [
     'systemd unit',
@@ -96,6 +101,14 @@ KUBE_API_ARGS="${others.join(' \\\n')}"`
       'Copy these files to each control plane node, as root',
       ['FILE HERE', 'ON EACH CONTROL PLANE NODE', 'MODE'],
       copied,
+    ],
+    [
+      'Restart kube-apiserver: it reads the CA only at startup',
+      ['KUBE-APISERVER AS', 'RESTART AFTER COPYING, ONE NODE AT A TIME'],
+      [
+        ['static pod', 'crictl stop $(crictl ps -q --name kube-apiserver)'],
+        ['systemd unit', 'systemctl restart kube-apiserver'],
+      ],
     ],
     ['Give kube-apiserver these flags', ['KUBE-APISERVER'], [servers, ...others].join('\n')],
     [

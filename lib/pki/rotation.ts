@@ -3,10 +3,10 @@ import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import type { Action, Told } from '../hosts/actions.ts'
 import type { LiveCluster } from '../hosts/host.ts'
-import { addressesOf } from '../hosts/system.ts'
+import { addressesOf, connectedTo } from '../hosts/system.ts'
 import { type Cluster, hostsOf } from '../inventory/cluster.ts'
-import { notice, usage } from '../show/problem.ts'
-import { linesOf, listed } from '../show/text.ts'
+import { notice, type Problem, refused, usage } from '../show/problem.ts'
+import { listed } from '../show/text.ts'
 import {
   type AuthorityKind,
   authorityCertificate,
@@ -24,7 +24,7 @@ import { certificatesIn, day, isIssuedBefore, issuerAmong } from './certificate.
 import { leavesOn } from './installed.ts'
 import { formerly, replaceFile, sync, writeOnce } from './local-files.ts'
 import { working } from './revocation.ts'
-import { hasLoadedCas, oldCas } from './trusted-cas.ts'
+import { hasLoadedCas, oldCas, trustOf } from './trusted-cas.ts'
 
 // A new authority comes in beside the old one, signs once every host trusts both, and is alone once nobody needs the old
 // one. How far that is, the folder of the authorities and the hosts tell. Whoever trusts only the old one meanwhile trusts
@@ -124,7 +124,8 @@ export const dropOld = (cluster: LiveCluster, givesUp: boolean): Action[] => {
     `Give up the old ${called(due)}`,
     kind => {
       const files = authorityFiles(cluster, kind)
-      rmSync(crossFile(files), { force: true })
+      // A client that was not restarted still trusts only the old CA, and needs the cross-signed certificate.
+      if (kind === 'peer') rmSync(crossFile(files), { force: true })
       replaceFile(files.certificate, loadAuthority(files, new Date()).certificate, 0o644)
     },
     left.length ? `Refuse ${listed(left)} from now on, unless they have new certificates?` : undefined,
@@ -151,21 +152,55 @@ const connected = (cluster: LiveCluster): Client[] => {
   const hosts = hostsOf(cluster)
   const own = hosts.flatMap(addressesOf).map(({ address }) => address)
   const found = new Map<string, string[]>()
-  for (const host of hosts) {
-    const port = host.role === 'member' ? cluster.etcd.clientPort : cluster.haproxy.port
-    for (const line of linesOf(host.output(`connected ${port} | sort -u`))) {
-      const address = line.replace(/:\d+$/, '').replace(/^\[(::ffff:)?|\]$|%.*$/g, '')
-      if (!own.includes(address)) found.set(address, [...new Set([...(found.get(address) ?? []), host.name])])
-    }
-  }
+  for (const host of hosts)
+    for (const address of connectedTo(host))
+      if (!own.includes(address)) found.set(address, [...(found.get(address) ?? []), host.name])
   return [...found].map(([address, names]) => [address, `is connected to ${listed(names)}`])
+}
+
+const updateClients = (cluster: Cluster): string =>
+  [
+    `Give each client a new certificate and ${relative(cluster.inventory.directory, authorityFiles(cluster, 'client').certificate)}. To issue the certificates:`,
+    'zx runbooks/13-client-access.ts',
+    'zx runbooks/16-kubernetes.ts',
+    'Copy the files and restart each client, including kube-apiserver (docs/clients.md). Then:',
+    'zx runbooks/12-rotate-certificates.ts --finish --clients-updated',
+  ].join('\n')
+
+/** Members cannot detect which CA a client has loaded, so the operator must confirm the restarts. */
+export const finishRefusal = (cluster: LiveCluster, asked: AuthorityKind[]): Problem | undefined => {
+  if (!asked.includes('client') && !isBeingReplaced(cluster, 'client')) return
+  const isIssuing = oldOnes(cluster, 'client').length > 0
+  const clients = isIssuing
+    ? clientsOfOld(cluster)
+    : [...handedOut(cluster, bundleOf(cluster, 'client')), ...connected(cluster)]
+  if (!clients.length) return
+  return refused(
+    `Removing the old client CA may cut off ${listed([...new Set(clients.map(([name]) => name))])}`,
+    {
+      because: 'each client needs new files and a restart. kube-apiserver reads its CA file only at startup',
+      next: isIssuing
+        ? updateClients(cluster)
+        : `Add the new CA first. Clients keep working:\nzx runbooks/12-rotate-certificates.ts --ca${asked.includes('peer') ? '' : ' client'}`,
+    },
+  )
+}
+
+/** What loading the CAs means for clients, as a sentence. Empty unless there are several client CAs. */
+export const effectOfNewCas = (cluster: Cluster): string => {
+  const bundle = certificatesIn(trustOf(cluster, 'client'))
+  if (bundle.length < 2) return ''
+  const isCrossSigned =
+    isOwn(cluster, 'client') && bundle.every(({ validTo }) => new Date(validTo) > new Date())
+  return isCrossSigned
+    ? 'Clients that trust only the old CA keep working.'
+    : 'If the client CA changes, clients must already trust the new CA. kube-apiserver needs a restart for that.'
 }
 
 /** Who keeps the old client CA, and what to do then. */
 export const whoNeedsOld = (cluster: LiveCluster): Told[] => {
   const clients = clientsOfOld(cluster)
   if (!clients.length) return []
-  const ca = relative(cluster.inventory.directory, authorityFiles(cluster, 'client').certificate)
   return [
     {
       event: 'table',
@@ -173,8 +208,6 @@ export const whoNeedsOld = (cluster: LiveCluster): Told[] => {
       columns: ['client', 'may still need the old CA, as it'],
       rows: clients,
     },
-    notice(
-      `The old client CA stays trusted, so none of them is cut off. Give each a new certificate (zx runbooks/13-client-access.ts and zx runbooks/16-kubernetes.ts issue them) and ${ca}, in days or weeks; then zx runbooks/12-rotate-certificates.ts --finish`,
-    ),
+    notice(`The old client CA stays trusted, so none of them is cut off. ${updateClients(cluster)}`),
   ]
 }

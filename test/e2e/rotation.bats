@@ -58,7 +58,7 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
 @test "F5: the old client CA is given up when its clients are, and then lets nobody in" {
   OLD=$BATS_FILE_TMPDIR/old
   start_writing
-  run -0 runbook 12-rotate-certificates --finish --yes
+  run -0 runbook 12-rotate-certificates --finish --clients-updated --yes
   nothing_lost
   gap_within 1000
   for member in $MEMBERS; do

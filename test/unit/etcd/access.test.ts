@@ -39,6 +39,7 @@ const site = async (folder: string, wanted: Cluster['access']) => {
   }
   const authority = await ensureAuthority(demo, 'client', new Date())
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
+  const scan = { keys: [] as string[], end: 'complete' }
   const told: Record<string, (name: string, ...more: string[]) => unknown> = {
     'user add': name => etcd.users.set(name, []),
     'user delete': name => etcd.users.delete(name),
@@ -70,6 +71,7 @@ const site = async (folder: string, wanted: Cluster['access']) => {
     },
     output: (_, script) => {
       if (script.includes(' get x')) return etcd.on ? 'Error: etcdserver: permission denied' : ''
+      if (script.startsWith('gateway_keys')) return [...scan.keys, scan.end].join('\n')
       if (!script.startsWith('who_may')) return undefined
       const types = ['read', 'write', 'readwrite']
       return [
@@ -97,7 +99,7 @@ const site = async (folder: string, wanted: Cluster['access']) => {
     [...w.machines.values()].map(({ files }) =>
       serialsIn(Buffer.from(files.get(revokedFile)!.text!, 'latin1')),
     )
-  return { w, demo, etcd, directory, authority, revoked }
+  return { w, demo, etcd, directory, authority, revoked, scan }
 }
 
 const TEAMS = {
@@ -280,3 +282,37 @@ test('connections of before the list was changed are closed once, by a restart w
   assert.deepEqual(await due(20, 21, 'restart'), [0, true])
   assert.equal(await due(5, 6, 'restart'), undefined)
 })
+
+const withFlags =
+  (...flags: string[]) =>
+  (live: LiveCluster) =>
+    access.steps(contextOf(live, parseOptions(flags, access)))
+
+for (const [client, ...keys] of [
+  ['Patroni (/service/pg/)', '/service/pg/initialize', '/service/pg/leader'],
+  ['Patroni (/db/stopped/)', '/db/stopped/config', '/db/stopped/initialize'],
+  ['APISIX (/apisix/)', '/apisix/routes/1', '/apisix/routes/2'],
+  ['APISIX (/edge/)', '/edge/plugin_metadata/'],
+])
+  test(`authentication stays off until ${client} is prepared, even with --yes`, () =>
+    inFolder(async folder => {
+      const { w, etcd, scan } = await site(folder, TEAMS)
+      scan.keys = [...keys, '/other/config', '/other/leader']
+      await assert.rejects(w.go(withFlags('--yes')), {
+        exit: 5,
+        message: `Authentication would lock out ${client}`,
+      })
+      assert.deepEqual([etcd.on, etcd.users.size], [false, 0])
+      await w.go(withFlags('--clients-updated'))
+      assert.equal(etcd.on, true)
+      assert.equal(await w.go(steps), 0)
+      assert.match(JSON.stringify(w.events), /etcdctls auth disable/)
+    }))
+
+test('authentication stays off when the keys cannot be listed', () =>
+  inFolder(async folder => {
+    const { w, etcd, scan } = await site(folder, TEAMS)
+    scan.end = 'incomplete'
+    await assert.rejects(w.go(steps), { exit: 5, message: /^Cannot list the keys/ })
+    assert.equal(etcd.on, false)
+  }))

@@ -1,16 +1,21 @@
 import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { LiveCluster } from '../../../lib/hosts/host.ts'
 import { running } from '../../../lib/hosts/system.ts'
 import type { Cluster } from '../../../lib/inventory/cluster.ts'
-import { configFile, haproxyConfig, UNIT } from '../../../lib/inventory/paths.ts'
+import { configFile, haproxyConfig, pair, UNIT } from '../../../lib/inventory/paths.ts'
 import { authorityFiles, ensureAuthority, makeAuthorities } from '../../../lib/pki/authority.ts'
+import { certificatesIn } from '../../../lib/pki/certificate.ts'
 import { parseOptions } from '../../../lib/run/options.ts'
-import { contextOf, ensure } from '../../../lib/run/runbook.ts'
+import { chainOf, contextOf, ensure } from '../../../lib/run/runbook.ts'
 import { unreachable } from '../../../lib/show/problem.ts'
 import pki from '../../../runbooks/05-pki.ts'
+import rotate from '../../../runbooks/12-rotate-certificates.ts'
+import kubernetes from '../../../runbooks/16-kubernetes.ts'
 import { loaded } from '../inventory/helper.ts'
 import { Killed, world } from '../world.ts'
 import { inFolder, live } from './fixtures.ts'
@@ -170,8 +175,11 @@ test('a new CA is loaded by all members in turn before certificates are issued, 
       assert.ok(!last.some(line => line.includes('put_pair')))
       assert.equal(await w.go(steps, withCas('new')), 0)
       assert.deepEqual(w.asked.length, 2)
-      assert.match(w.asked[0]!, /^Restart etcd2, etcd3, etcd1, one at a time, to load the CAs\?/)
-      assert.match(w.asked[1]!, /to refuse certificates of the old CA\?/)
+      assert.match(
+        w.asked[0]!,
+        /clients must already trust the new CA.* Restart etcd2, etcd3, etcd1, one at a time, to load the CAs\?/,
+      )
+      assert.match(w.asked[1]!, /old client CA lose access.*to refuse certificates of the old CA\?/)
       assert.equal(w.counts.leastUp, 2)
     }),
   ))
@@ -207,3 +215,58 @@ test('with --limit no CA is brought in, and none taken away: others may still sh
       assert.match(JSON.stringify(w.events), /etcd1 goes on trusting the old CA, until a run without --limit/)
     }),
   ))
+
+/** 12-rotate-certificates without HAProxy, which is not simulated. */
+const rotation =
+  (...words: string[]) =>
+  (live: LiveCluster) => {
+    live.loadBalancers = []
+    return chainOf(rotate)
+      .filter(({ number }) => number !== '07')
+      .flatMap(book => book.steps(contextOf(live, parseOptions(['--yes', ...words], rotate))))
+  }
+
+const withApiserver = (work: (w: ReturnType<typeof world>, demo: Cluster) => Promise<void>) =>
+  inFolder(folder =>
+    serving(folder, async w => {
+      await w.go(live => kubernetes.steps(contextOf(live, parseOptions([]))))
+      // Certificates record whole seconds, and only a CA older than the run is replaced.
+      await sleep(1100)
+      await work(w, demoIn(folder))
+    }),
+  )
+
+test('the questions of a CA rotation do not ask for client changes while clients keep working', () =>
+  withApiserver(async w => {
+    await w.go(rotation('--ca'))
+    assert.deepEqual(
+      w.asked.map(question => question.replace(/ Restart .*/, '')),
+      [
+        'Clients that trust only the old CA keep working.',
+        'Only the old peer CA is removed. Clients are not affected.',
+      ],
+    )
+  }))
+
+test('--finish is refused until the operator confirms that clients were restarted', () =>
+  withApiserver(async w => {
+    const refusal = { exit: 5, message: /may cut off kube-apiserver-etcd-client$/ }
+    await assert.rejects(w.go(rotation('--ca', '--finish')), refusal)
+    assert.deepEqual(w.log, [])
+    await w.go(rotation('--ca'))
+    await assert.rejects(w.go(rotation('--finish')), refusal)
+    await w.go(rotation('--finish', '--clients-updated'))
+    assert.match(w.asked.at(-1)!, /old client CA lose access/)
+    assert.equal(await w.go(rotation('--finish')), 0)
+  }))
+
+test('a client that trusts only the old CA accepts server certificates issued after --finish', () =>
+  withApiserver(async (w, demo) => {
+    const old = new X509Certificate(readFileSync(authorityFiles(demo, 'client').certificate))
+    await w.go(rotation('--ca', '--finish', '--clients-updated'))
+    const { files } = w.machines.get(demo.members[0]!.machine)!
+    files.delete(pair('server').certificate)
+    await w.go(live => steps(Object.assign(live, { loadBalancers: [] })))
+    const [leaf, cross] = certificatesIn(files.get(pair('server').certificate)!.text!)
+    assert.equal(cross?.verify(old.publicKey) && leaf?.verify(cross.publicKey), true)
+  }))

@@ -38,11 +38,12 @@ const withAuthorities = (
 const siteOf = (plain: LiveCluster, output: string) => {
   const texts: Record<string, string> = {}
   const answers = { texts, output }
+  const haproxy = { port: 2379 } as LiveCluster['haproxy']
   const demo: LiveCluster = {
     ...plain,
-    haproxy: { port: 2379 } as LiveCluster['haproxy'],
-    members: plain.members.map(one => live(plain, one, answers)),
-    loadBalancers: plain.loadBalancers.map(one => live(plain, one, answers)),
+    haproxy,
+    members: plain.members.map(one => live({ ...plain, haproxy }, one, answers)),
+    loadBalancers: plain.loadBalancers.map(one => live({ ...plain, haproxy }, one, answers)),
   }
   const load = () => {
     texts[clientCaFile] = texts[balancerSsl.ca] = trustBundle(authorityFiles(demo, 'client'))

@@ -1,0 +1,95 @@
+#!/usr/bin/env bats
+# Changes that would cut off clients are refused, and the advice works. The tests build on one another.
+
+# bats file_tags=thorough
+bats_require_minimum_version 1.5.0
+load lab.bash
+load checks.bash
+load cluster.bash
+
+setup_file() {
+  lab_up e2e-clients --lbs 0
+  runbook all --yes
+  runbook 16-kubernetes
+  on etcd1 cat /opt/etcd/bin/etcdctl >"$BATS_FILE_TMPDIR/etcdctl"
+  chmod 755 "$BATS_FILE_TMPDIR/etcdctl"
+}
+teardown_file() { lab_down; }
+
+setup() {
+  export PKI=$ROOT/test/lab/pki/$LAB
+  APISERVER=$PKI/kubernetes/apiserver-etcd-client WATCHER=''
+  cd "$BATS_FILE_TMPDIR" || return
+}
+teardown() { [ -z "$WATCHER" ] || kill "$WATCHER"; }
+
+endpoint() { echo "https://$(address "$1"):2379"; }
+
+# gateway CERTIFICATE PATH JSON [CURL OPTION…]
+gateway() { curl -fsS --cacert "$PKI/client-ca.crt" --cert "$1.crt" --key "$1.key" "$(endpoint etcd1)/v3/$2" -d "$3" "${@:4}"; }
+
+# restart_watcher ENDPOINTS: a gRPC client with fixed endpoints, like kube-apiserver
+restart_watcher() {
+  teardown
+  ./etcdctl --endpoints="$1" --cacert="$PKI/client-ca.crt" --cert="$APISERVER.crt" --key="$APISERVER.key" watch /ping >watched 2>&1 3>&- &
+  WATCHER=$!
+  eventually 30 watcher_receives "started-$WATCHER"
+}
+watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
+
+@test "--finish waits for clients, and a client that missed its restart survives the next renewal" {
+  cp "$PKI/client-ca.crt" old-ca.crt
+  cp "$APISERVER.crt" old.crt
+  cp "$APISERVER.key" old.key
+  run -0 runbook 12-rotate-certificates --ca client --yes
+  [[ $output == *'restart each client'* ]]
+  run -5 runbook 12-rotate-certificates --finish --yes
+  [[ $output == *kube-apiserver-etcd-client*'--finish --clients-updated'* ]]
+  gateway old maintenance/status '{}'
+  runbook 13-client-access --yes
+  run -0 runbook 16-kubernetes
+  [[ $output == *'RESTART AFTER COPYING'*kubeadm-config* ]]
+  runbook 12-rotate-certificates --finish --clients-updated --yes
+  runbook 12-rotate-certificates --yes
+  for member in $MEMBERS; do
+    ./etcdctl --endpoints="$(endpoint "$member")" --cacert=old-ca.crt --cert="$APISERVER.crt" --key="$APISERVER.key" put /renewed yes
+  done
+  run ! gateway old maintenance/status '{}'
+}
+
+@test "authentication stays off while Patroni has keys, and the documented password login works" {
+  for key in /service/pg/{initialize,config,leader} /apisix/routes/1; do etcdctls etcd1 put "$key" x; done
+  request="{\"key\":\"$(printf /service/pg/leader | base64)\"}"
+  alter '/^    members:$/i\    access: { kube-apiserver-etcd-client: { all: true } }'
+  run -5 runbook 13-client-access --yes
+  [[ $output == *'APISIX (/apisix/)'*'Patroni (/service/pg/)'* ]]
+  gateway "$APISERVER" kv/range "$request"
+
+  etcdctls etcd1 user add patroni --interactive=false <<<secret
+  grep -E '^ +etcdctls (role|user grant)' "$ROOT/docs/clients.md" | on etcd1 bash -le
+  grep -E '^ +(openssl|printf) ' "$ROOT/docs/clients.md" | sh -e
+  runbook 13-client-access --clients-updated --yes
+  token=$(gateway patroni auth/authenticate '{"name":"patroni","password":"secret"}' | sed 's/.*"token":"\([^"]*\)".*/\1/')
+  gateway patroni kv/range "$request" -H "Authorization: $token"
+
+  run ! gateway "$APISERVER" kv/range "$request"
+  run -0 runbook 13-client-access --yes
+  [[ $output == *'etcdctls auth disable'* ]]
+  etcdctls etcd1 auth disable
+  gateway "$APISERVER" kv/range "$request"
+}
+
+@test "the last member that a client knows leaves only after the client has other endpoints" {
+  last=$(endpoint etcd3)
+  restart_watcher "$last"
+  alter '/^      etcd3:/d'
+  run -5 runbook 11-members --yes --confirm-cluster "$LAB"
+  [[ $output == *'Clients on '*"etcd3 ($last)"*16-kubernetes* ]]
+  eventually 30 watcher_receives refused
+  run -0 runbook 16-kubernetes
+  restart_watcher "$(sed -n 's/^ *--etcd-servers=//p' <<<"$output")"
+  run -0 runbook 11-members --yes --confirm-cluster "$LAB"
+  [[ $output == *kubeadm-config* ]]
+  [ "$(etcdctls etcd1 member list | wc -l)" = 2 ]
+  eventually 30 watcher_receives removed
+}
