@@ -1,3 +1,4 @@
+import { warnOfLostData, wouldStartEmpty } from '../lib/etcd/lost-data.ts'
 import { dataDirectories, etcdUser } from '../lib/etcd/member-files.ts'
 import { isWhole, ownData } from '../lib/etcd/ownership.ts'
 import { check, ensure, runbook } from '../lib/run/runbook.ts'
@@ -12,6 +13,8 @@ it is renamed and the new name is printed. Data of an etcd that these runbooks d
   steps: ({ cluster, members }) => [
     check('Check that no restore is under way', [cluster], isWhole),
     check('Check that no other cluster lives there', [members], ownData),
+    check('Check for members that lost their data', [cluster], warnOfLostData),
+    check('Check that systemd will not start an empty member', members, wouldStartEmpty),
     ensure('Create the etcd system user', members, host => [etcdUser(host)]),
     ensure('Create the data directory', members, dataDirectories),
   ],

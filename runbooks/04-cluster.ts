@@ -5,8 +5,10 @@ import { cantSpeak, phaseFor, programAndSettings, SOURCES } from '../lib/etcd/me
 import { isAsListed, isWhole, ownData } from '../lib/etcd/ownership.ts'
 import { memberGate } from '../lib/etcd/rolling-restart.ts'
 import {
-  formingFirst,
+  confirmReplacement,
+  markNewMembers,
   mayNotStart,
+  mayNotStartEmpty,
   notReady,
   smokeTest,
   smokeTestTitle,
@@ -33,6 +35,9 @@ mark beside each data directory says that the cluster has not formed yet. It is 
 start, and goes once all members are ready, so a run that is killed in between, or a host that loses its power, can be
 followed by another run, and data that is there is never begun anew.
 
+A cluster that has existed is not bootstrapped again. If members have lost their data, the run stops and prints the
+commands that recover it. Each bootstrap gets its own cluster ID.
+
 Members may also find each other by DNS (etcd.discovery: srv) or at a discovery service (token). What DNS lacks is told
 as lines for the zone before anything starts; a token is made when it is needed. Once the cluster has formed, each
 configuration names all members, and neither is asked again.
@@ -40,8 +45,11 @@ configuration names all members, and neither is asked again.
 On a running cluster a changed value goes through the rolling gate: followers first, the leader last after handing over
 its leadership; each is proven healthy before the next. A value that etcd refuses is put back on the one follower that
 tried it, and the run stops. Comments and keys that etcd reads only once restart nothing.`,
-  takes: ['allow-downtime'],
-  options: { plaintext: 'start an empty cluster without TLS; 06-tls migrates it later' },
+  takes: ['allow-downtime', 'confirm-cluster'],
+  options: {
+    plaintext: 'start an empty cluster without TLS; 06-tls migrates it later',
+    'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name',
+  },
   before: cluster => {
     checkRegistryFiles(cluster)
     requireGuard(cluster)
@@ -61,6 +69,7 @@ tried it, and the run stops. Comments and keys that etcd reads only once restart
       [
         ownData(hosts),
         isAsListed(cluster),
+        mayNotStartEmpty(cluster, hosts, options.own.has('new-cluster')),
         notReady(hosts),
         mayNotStart(cluster, hosts),
         cantSpeak(hosts, plaintext),
@@ -79,14 +88,28 @@ tried it, and the run stops. Comments and keys that etcd reads only once restart
       ...(discoveryTls
         ? [ensure('Install what members show the discovery registry', members, registryFiles)]
         : []),
+      step(
+        'Mark the members of a cluster that has not formed yet',
+        () => confirmReplacement(cluster, markNewMembers(cluster, members)),
+        members,
+      ),
       ...(discovery === 'token'
-        ? [step('Make a discovery token for the first start', () => makeToken(cluster, members), members)]
+        ? [
+            step(
+              'Make a discovery token for the first start',
+              () => confirmReplacement(cluster, makeToken(cluster, members)),
+              members,
+            ),
+          ]
         : []),
-      ensure('Mark the members of a cluster that has not formed yet', members, () => [formingFirst]),
       ensure(`Write ${SOURCES[style].called} where etcd does not run`, members, host =>
         isDown(host) ? wanted(host) : [],
       ),
-      step('Start the members together', () => startTogether(cluster, members), members),
+      step(
+        'Start the members together',
+        () => confirmReplacement(cluster, startTogether(cluster, members)),
+        members,
+      ),
       roll(
         'Bring changes into running members, one at a time',
         members,

@@ -13,6 +13,7 @@ import {
   unreached,
 } from '../lib/backup/members.ts'
 import { clientsKeepAnEndpoint } from '../lib/etcd/client-endpoints.ts'
+import { nothingToJoin } from '../lib/etcd/lost-data.ts'
 import { isOne, isRenamed, isWholeBut } from '../lib/etcd/ownership.ts'
 import { otherMinor } from '../lib/etcd/versions.ts'
 import { steered } from '../lib/network/haproxy.ts'
@@ -36,6 +37,8 @@ const first = ({ cluster, members, others, options }: Context) => [
     [cluster],
     () => isRenamed(cluster) ?? isOne(cluster) ?? otherMinor(cluster) ?? mayLeave(cluster),
   ),
+  // Replaces the warning of the same title in 03.
+  { ...check('Check for members that lost their data', [cluster], nothingToJoin), first: true },
   tell('Compare the members with the inventory', () => [...plan(cluster, members), ...unreached(others)]),
   check('Check that every client keeps an endpoint', [cluster], () =>
     clientsKeepAnEndpoint(cluster, others, options.own.has('clients-updated')),

@@ -18,6 +18,7 @@ From machines that ssh reaches to a cluster that is secure, balanced and backed 
 asks before it migrates it.`,
   wholeCluster: true,
   takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
+  options: { 'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name' },
   closing: showMembers,
   next: ['zx runbooks/status.ts', 'etcdctl member list   # on a member', 'docs/onboarding.md'],
   examples: ['zx runbooks/all.ts', 'zx runbooks/all.ts --dry-run', 'zx runbooks/all.ts --cluster all --yes'],

@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { restorer } from '../etcd/binaries.ts'
-import { answerFrom, hasData, status } from '../etcd/member.ts'
+import { answerFrom, hasData, hasLog, status } from '../etcd/member.ts'
 import { cantSpeak } from '../etcd/member-files.ts'
 import { isWholeBut, noOther } from '../etcd/ownership.ts'
 import { lackOn } from '../etcd/start.ts'
@@ -98,8 +98,9 @@ const notLost = ({ members }: LiveCluster, survivors: Host[]): Problem | undefin
     return refused(`${names(led)} ${led.length > 1 ? 'see' : 'sees'} a leader: the cluster has its quorum`, {
       next: 'zx runbooks/status.ts shows what is wrong; zx runbooks/11-members.ts lets a member join again that was left out',
     })
-  if (2 * survivors.length > members.length)
-    return refused(`${names(survivors)} still have their data, and together they are a majority`, {
+  const intact = survivors.filter(hasLog)
+  if (2 * intact.length > members.length)
+    return refused(`${names(intact)} still have their data, and together they are a majority`, {
       because: 'started, they have all that was ever acknowledged; one of them alone may not',
       next: 'zx runbooks/04-cluster.ts starts them; if etcd can’t start on that data, rename it by hand first',
     })

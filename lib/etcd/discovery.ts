@@ -55,9 +55,19 @@ export const NO_TOKEN_YET = 'made-just-before-the-first-start'
 /** Whether the members have found each other: whoever has a log knows them all. */
 const hasBegun = ({ members }: LiveCluster): boolean => members.some(hasLog)
 
+/** etcd derives the cluster ID from the token, so each bootstrap adds its own time to `etcd.token`. */
+export const bootstrapToken = ({ etcd }: LiveCluster): string =>
+  `${etcd.token}.bootstrap-${new Date().toISOString().replace(/[-:.]/g, '')}`
+export const BOOTSTRAP_SUFFIX = /\.bootstrap-\d{8}T\d{9}Z$/
+
 /** The token in a member's mark. */
-export const tokenOn = (host: Host): string | undefined =>
-  isForming(host) ? host.text(bootstrapMarker(host.cluster, host))?.split('\n')[0] || undefined : undefined
+export const tokenOn = (host: Host): string | undefined => {
+  const { cluster } = host
+  const token = (isForming(host) && host.text(bootstrapMarker(cluster, host))?.split('\n')[0]) || ''
+  // The inventory may have switched to a discovery service after a failed first start.
+  const isUnusable = cluster.etcd.discovery === 'token' && BOOTSTRAP_SUFFIX.test(token) && !hasBegun(cluster)
+  return isUnusable ? undefined : token || undefined
+}
 
 /**
  * The token of a cluster that is forming. It is made on the first member, whose mark counts until the cluster has begun:

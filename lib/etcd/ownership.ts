@@ -8,6 +8,7 @@ import type { Cluster } from '../inventory/cluster.ts'
 import { dataDirectory, restoreMark, UNIT, unitFile } from '../inventory/paths.ts'
 import { commandLine, quote } from '../show/commands.ts'
 import { type Problem, refused } from '../show/problem.ts'
+import { BOOTSTRAP_SUFFIX } from './discovery.ts'
 import { entryOf, hasData, isForming, isUp, type Listed, listed, quorum, status } from './member.ts'
 import { optionsOf, textsOn } from './member-files.ts'
 
@@ -224,7 +225,7 @@ export const isRenamed = ({ members, name, etcd }: LiveCluster): Problem | undef
   /** Undefined where these runbooks did not write its settings, too. */
   const before = (host: Host) =>
     hasData(host) && Object.values(textsOn(host)).some(text => text?.includes(MANAGED))
-      ? optionsOf(host)?.['initial-cluster-token']
+      ? optionsOf(host)?.['initial-cluster-token']?.replace(BOOTSTRAP_SUFFIX, '')
       : undefined
   const other = members.find(host => (before(host) ?? etcd.token) !== etcd.token)
   if (!other) return

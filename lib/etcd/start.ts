@@ -1,12 +1,12 @@
-import { type Action, allAtOnce, type Command, command, type Resource } from '../hosts/actions.ts'
+import { type Action, allAtOnce, type Command, command, type Question } from '../hosts/actions.ts'
 import { type Host, type LiveCluster, names } from '../hosts/host.ts'
 import { ETCD_USER, rolledFiles, UNIT, unitFile } from '../inventory/paths.ts'
 import { failed, type Problem, refused } from '../show/problem.ts'
-import { tokenOf, tokenOn } from './discovery.ts'
+import { bootstrapToken, tokenOf, tokenOn } from './discovery.ts'
+import { isAllEmpty, lostData, recordBootstrap } from './lost-data.ts'
 import { isFull } from './maintenance.ts'
 import {
   clientUrl,
-  entryOf,
   etcdctlAt,
   formingMark,
   hasData,
@@ -15,34 +15,32 @@ import {
   isForming,
   isInstalled,
   isUp,
-  listed,
   lives,
   serving,
   status,
 } from './member.ts'
-import { etcdUser, textsOn } from './member-files.ts'
+import { etcdUser, optionsOf, textsOn } from './member-files.ts'
 import { announce, isBack, isMoved } from './rolling-restart.ts'
 
-/**
- * Why these members may not start: an empty one must not join a cluster that lives, and a new cluster needs all of its
- * members. Asked before anything is written, since a boot starts whatever is there.
- */
+/** An empty member of a cluster that has existed must not start. `--new-cluster` applies only if no member has data. */
+export const mayNotStartEmpty = (
+  cluster: LiveCluster,
+  limited: Host[],
+  newCluster: boolean,
+): Problem | undefined => {
+  const loss = lostData(cluster, limited)
+  if (!loss || !isAllEmpty(cluster)) return loss
+  if (newCluster) return
+  return refused(loss.message, {
+    ...loss.details,
+    next: `${loss.details.next}\nIf the old keys are no longer needed, --new-cluster bootstraps an empty cluster.`,
+  })
+}
+
+/** A new cluster needs all of its members. Checked before anything is written, since a boot starts whatever is there. */
 export const mayNotStart = ({ members }: LiveCluster, limited: Host[]): Problem | undefined => {
-  const reached = members.filter(host => !host.lost)
-  const living = reached.filter(lives)
-  const stopped = reached.filter(isDown)
-  const empty = stopped.filter(host => !hasData(host))
-  const [first] = empty
-  if (living.length) {
-    if (!first) return
-    // The others have a cluster that does not list it: nothing of it can be lost.
-    const isNew = listed(first.cluster).length > 0 && !entryOf(first)
-    const join = 'zx runbooks/11-members.ts lets it join as a new member'
-    return refused(`${names(empty)} has no data, but the cluster already lives on ${names(living)}`, {
-      because: 'an empty member that rejoins with its old ID can lose acknowledged writes',
-      next: isNew ? join : `put its data back, if it was only moved away; if it is gone: ${join}`,
-    })
-  }
+  if (members.some(lives)) return
+  const stopped = members.filter(host => !host.lost && isDown(host))
   const lost = members.filter(host => host.lost)
   const missing = lost.length ? lost : members.filter(host => !limited.includes(host))
   return stopped.length && missing.length
@@ -76,17 +74,40 @@ export const notReady = (members: Host[]): Problem | undefined => {
   })
 }
 
-const mark = (host: Host): Command =>
-  command('mark_bootstrap', formingMark(host), tokenOf(host.cluster) ?? '')
+const mark = (host: Host, token = ''): Command => command('mark_bootstrap', formingMark(host), token)
+
+/** Requires the typed cluster name for actions that would replace a lost cluster with an empty cluster. */
+export const confirmReplacement = (cluster: LiveCluster, actions: Action[]): Action[] => {
+  const loss = isAllEmpty(cluster) && lostData(cluster)
+  if (!loss) return actions
+  const question: Question = {
+    typed: `The cluster ${cluster.name} has existed before: ${loss.details.because}.
+The new cluster has no keys, and its backups will replace the old backups on the members.`,
+  }
+  return actions.map(action => ({ ...action, question }))
+}
 
 /**
- * Lies beside each data directory from before a member has settings until the cluster has formed: 02 has enabled the unit,
- * so a host that loses its power in between begins by itself when it boots, and must not be taken for a cluster that lives.
+ * Writes a marker file next to each data directory. It is there from before a member has settings until the cluster has
+ * formed. It holds the token of this bootstrap, and lets systemd start the empty member.
  */
-export const formingFirst: Resource = host =>
-  host.cluster.members.some(lives) || !isDown(host) || isForming(host) || hasData(host)
-    ? undefined
-    : { resource: `file ${formingMark(host)}`, how: 'create', commands: [mark(host)] }
+export const markNewMembers = (cluster: LiveCluster, limited: Host[]): Action[] => {
+  const { members, etcd } = cluster
+  if (members.some(lives)) return []
+  const due = limited.filter(host => isDown(host) && !isForming(host) && !hasData(host))
+  const isFirst = etcd.discovery !== 'token' && !members.some(isForming)
+  const token = isFirst
+    ? bootstrapToken(cluster)
+    : etcd.discovery === 'token'
+      ? tokenOf(cluster)
+      : members.map(tokenOn).find(Boolean)
+  // systemd must not start these with the old token. The unit is enabled again with the new settings.
+  const configured = due.filter(host => optionsOf(host) && host.text(unitFile))
+  return allAtOnce('Write the bootstrap marker file', due, host => [
+    ...(configured.includes(host) ? [command('disable_unit', '--now', UNIT)] : []),
+    mark(host, token),
+  ])
+}
 
 /**
  * Starts those of `limited` that are down, all at once, and notes when the cluster has formed: until all members are ready
@@ -115,9 +136,12 @@ export const startTogether = (cluster: LiveCluster, limited: Host[]): Action[] =
         () => [announce(host)],
       ),
     ),
-    ...allAtOnce('Note that the cluster has formed', isReady ? forming : [], host => [
-      command('remove_file', formingMark(host)),
-    ]),
+    ...allAtOnce(
+      'Note that the cluster has formed',
+      isReady ? forming : [],
+      host => [command('remove_file', formingMark(host))],
+      { local: async () => recordBootstrap(cluster) },
+    ),
   ]
 }
 
@@ -125,7 +149,7 @@ const start = (host: Host) => {
   const token = tokenOf(host.cluster)
   const isMisled = token !== undefined && !hasLog(host) && tokenOn(host) !== token
   return [
-    ...(isMisled || (!hasData(host) && !isForming(host)) ? [mark(host)] : []),
+    ...(isMisled || (!hasData(host) && !isForming(host)) ? [mark(host, token)] : []),
     // What it has read is of before: the files of another pair, CA or setting would never reach it.
     command('start_or_renew', UNIT, ...rolledFiles),
     ...isBack(host),

@@ -4,10 +4,13 @@ import { HARDENING } from '../hosts/system.ts'
 import type { Cluster, EtcdStyle, Host as Target } from '../inventory/cluster.ts'
 import {
   binary,
+  bootstrapMarker,
   configFile,
   dataDirectory,
   ETCD_USER,
   environmentFile,
+  logDirectory,
+  restoreMark,
   UNIT,
   walDirectory,
   within,
@@ -22,6 +25,22 @@ export const hiding = (needed: string[]): string => {
     needed.some(path => trees.some(tree => within(path, tree))) ? 'no' : 'yes'
   return `ProtectHome=${hides('/home', '/root', '/run/user')}\nPrivateTmp=${hides('/tmp', '/var/tmp')}`
 }
+
+const NO_DATA = 'Refusing to start etcd without its data'
+
+/**
+ * Lets etcd start only with its data, during a bootstrap, or while 11-members adds the member. Unlike a failed
+ * ConditionPathExists, a failed command is retried, so a disk may be mounted late. `+` runs it as root, who owns the markers.
+ */
+const startGuard = (cluster: Cluster, member: Target): string =>
+  `ExecStartPre=+/bin/sh -c '${[
+    `ls ${dataDirectory(cluster, member)}/member ${logDirectory(cluster, member)}/*.wal >/dev/null 2>&1`,
+    `test -e ${bootstrapMarker(cluster, member)}`,
+    `grep -qsw exchanged ${restoreMark(cluster, member)}`,
+    `! echo "${NO_DATA}. Run the status runbook."`,
+  ].join(' || ')}'`
+
+export const hasStartGuard = (unit = ''): boolean => unit.includes(NO_DATA)
 
 /**
  * The systemd unit of a member, in style `flags` with its settings as ready words. `systemd-analyze security` rates it
@@ -56,6 +75,8 @@ User=${ETCD_USER}
 Group=${ETCD_USER}
 UMask=0077
 WorkingDirectory=${dataDirectory(cluster, member)}
+# Without its data, etcd would bootstrap a new, empty cluster.
+${startGuard(cluster, member)}
 ${start[cluster.etcd.style]}
 # Not "always": a member removed from its cluster ends well and must stay ended.
 Restart=on-failure
@@ -85,14 +106,14 @@ WantedBy=multi-user.target
 /**
  * What a unit means to a running service: equal texts need no restart. Comments (`#` and `;`), blank lines, spaces
  * around `=`, descriptions, [Install], the order of etcd's flags and those it reads only once do not count
- * (systemd.syntax(7)).
+ * (systemd.syntax(7)). Nor does the start guard.
  */
 export const effectiveUnit = (text: string): string => {
   let section = ''
   return unitLines(text)
     .filter(line => {
       if (line.startsWith('[')) section = line
-      return section !== '[Install]' && !/^(Description|Documentation)=/.test(line)
+      return section !== '[Install]' && !/^(Description|Documentation)=/.test(line) && !hasStartGuard(line)
     })
     .map(line => {
       const command = commandOf(line)

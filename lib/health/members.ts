@@ -1,3 +1,4 @@
+import { lostData, nothingToJoin } from '../etcd/lost-data.ts'
 import { answerFrom, entryOf, isForming, listed } from '../etcd/member.ts'
 import { optionsOf } from '../etcd/member-files.ts'
 import { unfinishedRestore } from '../etcd/ownership.ts'
@@ -81,10 +82,16 @@ export const interrupted: Rule = host => {
   )
 }
 
+/** The next commands when lost disks have cost the cluster its quorum. */
+const recoveryOf = ({ cluster }: Host): string | undefined =>
+  cluster.members.some(unfinishedRestore) ? undefined : nothingToJoin(cluster)?.details.next
+
 export const down: Rule = host => {
   if (roleOf(host) !== 'down') return
-  const told = (why: string, next = logOf(host)) =>
+  const told = (why: string, next = recoveryOf(host) ?? logOf(host)) =>
     refused(`${host.name} does not answer${why}`, { kind: 'member-down', next })
+  const loss = !host.cluster.members.some(unfinishedRestore) && lostData(host.cluster, [host])
+  if (loss) return refused(loss.message, { kind: 'member-down', next: loss.details.next })
   const { ActiveState = 'inactive', Result = '', NRestarts } = host.unit(paths.UNIT)
   const complaint = complaintOf(host)
   const hasFailed = ActiveState === 'failed'
@@ -95,7 +102,8 @@ export const down: Rule = host => {
     return told(`; its etcd ${hasFailed ? 'ended' : 'ends again and again'}: ${complaint}`)
   if (hasFailed) return told(`: etcd.service is failed (${Result})`)
   if (ActiveState === 'activating') return told(': etcd.service is starting and has not joined yet')
-  if (ActiveState === 'inactive') return told(': etcd.service is not running', 'zx runbooks/04-cluster.ts')
+  if (ActiveState === 'inactive')
+    return told(': etcd.service is not running', recoveryOf(host) ?? 'zx runbooks/04-cluster.ts')
   const said = ActiveState === 'active' && answerFrom(host).said?.split('\n').at(-1)
   return told(`: ${said || `etcd.service is ${ActiveState}, its client port is silent`}`)
 }
@@ -104,7 +112,7 @@ export const down: Rule = host => {
 export const unasked: Rule = host => {
   if (roleOf(host) !== 'unknown') return
   const { said = 'there is no etcdctl on its host' } = answerFrom(host)
-  const told = (message: string, next = 'zx runbooks/05-pki.ts') =>
+  const told = (message: string, next = recoveryOf(host) ?? 'zx runbooks/05-pki.ts') =>
     refused(`${host.name} runs, but ${message}`, { kind: 'member-unasked', next })
   if (!host.text(paths.unitFile)?.includes(MANAGED))
     return told(
@@ -134,7 +142,7 @@ export const powerless: Rule = host => {
   if (role === 'no leader')
     return refused(
       `${host.name} runs but knows no leader: it neither takes writes nor serves reads through quorum`,
-      { kind: 'no-leader', next: logOf(host) },
+      { kind: 'no-leader', next: recoveryOf(host) ?? logOf(host) },
     )
   if (role === 'learner')
     return warning(`${host.name} is a learner: it receives everything, but has no vote`, {

@@ -11,6 +11,7 @@ export type ClusterText = {
   loadBalancers?: Record<string, string | Record<string, unknown>>
   ssh: Record<string, unknown>
   etcd: Record<string, unknown>
+  backup?: Record<string, unknown>
   pki?: Record<string, unknown>
 }
 
@@ -27,6 +28,7 @@ export const derived = async (
   const { identity, knownHosts } = keyFiles(name)
   Object.assign(cluster!.ssh, { identityFile: identity, knownHostsFile: knownHosts })
   cluster!.pki = { directory: labPaths(name).leftBehind[0]!.replace(/\/[^/]+$/, '') }
+  cluster!.backup = { fetchTo: labPaths(name).leftBehind[1]!.replace(/\/[^/]+$/, '') }
   change(cluster!)
   const file = `${directory}/hosts-${++written}.yaml`
   await writeFile(file, stringify(document))

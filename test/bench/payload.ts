@@ -1,5 +1,6 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { hasStartGuard } from '../../lib/etcd/unit.ts'
 import { network } from '../lab/addresses.ts'
 import { existing } from '../lab/state.ts'
 import { changedOn } from '../reliability/boundaries/disk.ts'
@@ -9,6 +10,13 @@ import type { TestLab } from '../reliability/lab.ts'
 const TEXTS =
   /^\/(?:etc\/(?:hosts|etcd\/(?:etcd\.yaml|ssl\/revoked\.crl)|haproxy\/haproxy\.cfg|profile\.d\/.*|systemd\/system\/.*)|opt\/etcd\/(?:bin|libexec)\/.*)$/
 
+/** The other tools write no bootstrap marker file, so the guard would block their first start. */
+const unguarded = (text: string): string =>
+  text
+    .split('\n')
+    .filter(line => !hasStartGuard(line))
+    .join('\n')
+
 /** Keeps the files that a run of ours has left on each host of a lab, as `directory`/HOST/PATH with their modes. */
 export const keepPayload = async (lab: TestLab, directory: string, rewrite = (text: string) => text) => {
   await rm(directory, { recursive: true, force: true })
@@ -17,7 +25,7 @@ export const keepPayload = async (lab: TestLab, directory: string, rewrite = (te
       if (kind !== 'file' || !content || !TEXTS.test(path)) continue
       const file = `${directory}/${name}${path}`
       await mkdir(dirname(file), { recursive: true })
-      await writeFile(file, rewrite(content.toString('latin1')), { mode, encoding: 'latin1' })
+      await writeFile(file, rewrite(unguarded(content.toString('latin1'))), { mode, encoding: 'latin1' })
     }
 }
 

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { hasStartGuard } from '../../lib/etcd/unit.ts'
 import { diskOf } from '../lab/disk.ts'
 import { existing } from '../lab/state.ts'
 import { describe, difference, type Entry } from '../reliability/boundaries/describe.ts'
@@ -16,7 +17,7 @@ const BOOKKEEPING =
 /** The runbooks switch pairs of certificates by a link; the pair is what counts. */
 const PAIR = /\/\.(server|peer|client|check)-[0-9a-f]+(?=\/|$)/
 
-/** What a program reads: without comments and empty lines. Pure. */
+/** What a program reads: without comments, empty lines and the start guard, which only the runbooks have. Pure. */
 export const effective = (content: Buffer): Buffer =>
   content.includes(0)
     ? content
@@ -25,7 +26,7 @@ export const effective = (content: Buffer): Buffer =>
           .toString('latin1')
           .split('\n')
           .map(line => line.trimEnd())
-          .filter(line => line && !/^\s*#(?!!)/.test(line))
+          .filter(line => line && !/^\s*#(?!!)/.test(line) && !hasStartGuard(line))
           .join('\n'),
         'latin1',
       )

@@ -143,7 +143,8 @@ health_of() {
 }
 
 @test "C7: one certificate by mkcert, with a wildcard, serves all members" {
-  each sh -c 'systemctl stop etcd; rm -rf /etc/etcd /var/lib/etcd/*'
+  each sh -c 'systemctl stop etcd; rm -rf /etc/etcd /var/lib/etcd/* /var/backups/etcd/*/*'
+  forget_cluster
   on lb1 rm -rf /etc/haproxy/etcd
   pki "from: $MKCERT, trustStore: true"
   run -0 runbook all --yes

@@ -61,4 +61,7 @@ CONF
 host_address() { ssh -G -F "$LAB_KEYS/config" "$1" | awk '$1 == "hostname" { print $2 }'; }
 
 # wiped: no member has etcd's data, configuration or marks any more; programs and certificates stay.
-wiped() { each sh -c 'systemctl stop etcd; rm -rf /var/lib/etcd /etc/etcd/etcd.yaml'; }
+wiped() {
+  forget_cluster
+  each sh -c 'systemctl stop etcd; rm -rf /var/lib/etcd /etc/etcd/etcd.yaml /var/backups/etcd/*/*'
+}

@@ -7,7 +7,7 @@ import type { Phase } from '../../lib/etcd/config.ts'
 import { SOURCES } from '../../lib/etcd/member-files.ts'
 import { type Cluster, type EtcdStyle, hostsOf } from '../../lib/inventory/cluster.ts'
 import { load } from '../../lib/inventory/load.ts'
-import { binary, dataDirectory, releaseDirectory } from '../../lib/inventory/paths.ts'
+import { binary, bootstrapMarker, dataDirectory, releaseDirectory } from '../../lib/inventory/paths.ts'
 import { quote } from '../../lib/show/commands.ts'
 import { release } from '../lab/releases.ts'
 import { anySettings } from '../unit/etcd/any-settings.ts'
@@ -40,6 +40,7 @@ const start = (style: EtcdStyle, config: Record<string, unknown>, phase: Phase):
 rm -f /etc/etcd/etcd.yaml /etc/default/etcd
 printf %s ${quote(unit)} >/etc/systemd/system/etcd.service
 printf %s ${quote(SOURCES[style].render({ cluster, member, phase }))} >${SOURCES[style].path}
+touch ${quote(bootstrapMarker(cluster, member))}
 systemctl daemon-reload
 echo '== ${style}'
 timeout 30 systemctl start etcd || { journalctl -u etcd -n 20 -o cat; exit 1; }

@@ -28,7 +28,10 @@ teardown() {
 marks() { each sh -c 'cd /var/lib/etcd && ls -d *.bootstrapping 2>/dev/null || :'; }
 
 # As 03 left them. Nothing but a test on its own hosts may do this.
-empty_again() { each sh -c 'systemctl stop etcd && rm -rf /etc/etcd/etcd.yaml /var/lib/etcd/*.bootstrapping /var/lib/etcd/*.etcd/*'; }
+empty_again() {
+  forget_cluster
+  each sh -c 'systemctl stop etcd && rm -rf /etc/etcd/etcd.yaml /var/lib/etcd/*.bootstrapping /var/lib/etcd/*.etcd/*'
+}
 
 formed() {
   [ -z "$(marks)" ]

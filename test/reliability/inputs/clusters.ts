@@ -35,7 +35,7 @@ const ofAnother = (stage: Stage) =>
     'etcd3',
     `systemctl stop etcd; mv ${DATA} ${DATA}.kept; cp /etc/etcd/etcd.yaml /root/kept.yaml
      sed -E 's/^(initial-cluster:).*(etcd3=[^,"]*).*/\\1 \\2/; s/^(initial-cluster-token:).*/\\1 another/' /root/kept.yaml >/etc/etcd/etcd.yaml
-     install -d -o etcd -g etcd -m 700 ${DATA}; systemctl start etcd
+     install -d -o etcd -g etcd -m 700 ${DATA}; touch ${DATA}.bootstrapping; systemctl start etcd; rm ${DATA}.bootstrapping
      cp /root/kept.yaml /etc/etcd/etcd.yaml; systemctl restart etcd`,
   )
 const ownAgain = (stage: Stage) =>

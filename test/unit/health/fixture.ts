@@ -202,6 +202,7 @@ export const seen = (
     const files: Record<string, unknown> = {
       ...texts,
       [`${paths.dataDirectory(inventory, target)}/member`]: found.hasData,
+      [paths.logDirectory(inventory, target)]: found.hasData,
       [paths.bootstrapMarker(inventory, target)]: found.isForming,
       [`/var/lib/etcd-runbooks/kept/${paths.UNIT}/.paths`]: found.isUnproven,
     }
