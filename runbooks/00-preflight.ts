@@ -1,4 +1,5 @@
 import { isAsListed, isRenamed, isWhole } from '../lib/etcd/ownership.ts'
+import { fitsQuota } from '../lib/etcd/quota.ts'
 import { otherMinor } from '../lib/etcd/versions.ts'
 import { flushOf } from '../lib/health/disks.ts'
 import { compareHosts } from '../lib/health/preflight.ts'
@@ -59,6 +60,7 @@ takes the rules out again.`,
         // The first speaks for all: what is behind it may only follow from it.
         () => isRenamed(cluster) ?? isAsListed(cluster) ?? otherMinor(cluster),
       ),
+      check('Check that the database fits the quota', [cluster], fitsQuota),
       ensure("Keep the cluster's names in /etc/hosts", cluster.hostsFile ? machines : [], hostNames),
       // After /etc/hosts, so that the machine can resolve its new name from the first moment.
       ensure(

@@ -3,6 +3,7 @@ import { meetByDns } from '../lib/etcd/dns-records.ts'
 import { isDown } from '../lib/etcd/member.ts'
 import { cantSpeak, phaseFor, programAndSettings, SOURCES } from '../lib/etcd/member-files.ts'
 import { isAsListed, isWhole, ownData } from '../lib/etcd/ownership.ts'
+import { fitsQuota } from '../lib/etcd/quota.ts'
 import { memberGate } from '../lib/etcd/rolling-restart.ts'
 import {
   confirmReplacement,
@@ -84,6 +85,7 @@ tried it, and the run stops. Comments and keys that etcd reads only once restart
         mistake,
         secondSources,
       ),
+      check('Check that the database fits the quota', [cluster], fitsQuota),
       check('Check that a firewall guards the port for metrics', watched(members), guardsMetrics),
       ...(discoveryTls
         ? [ensure('Install what members show the discovery registry', members, registryFiles)]

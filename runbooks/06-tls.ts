@@ -1,5 +1,6 @@
 import { etcdctls } from '../lib/etcd/member-files.ts'
 import { isWhole } from '../lib/etcd/ownership.ts'
+import { fitsQuota } from '../lib/etcd/quota.ts'
 import { smokeTest, smokeTestTitle } from '../lib/etcd/start.ts'
 import { cantMigrate, migrate } from '../lib/etcd/tls.ts'
 import { guardsMetrics, watched } from '../lib/network/firewall.ts'
@@ -34,6 +35,7 @@ all endpoints and the admin certificate set.`,
   steps: ({ cluster, members, loadBalancers, options }) => [
     check('Check that no restore is under way', [cluster], isWhole),
     check("Check that members accept each other's peer certificates", [cluster], cantMigrate),
+    check('Check that the database fits the quota', [cluster], fitsQuota),
     check('Check that a firewall guards the port for metrics', watched(members), guardsMetrics),
     step(
       'Speak https to each other and, besides http, to clients',

@@ -1,6 +1,7 @@
 import { backupBeforeUpgrade, usableBackup } from '../lib/backup/save.ts'
 import { etcdctls, programAndSettings } from '../lib/etcd/member-files.ts'
 import { isWhole } from '../lib/etcd/ownership.ts'
+import { fitsQuota } from '../lib/etcd/quota.ts'
 import { memberGate } from '../lib/etcd/rolling-restart.ts'
 import { smokeTest, smokeTestTitle } from '../lib/etcd/start.ts'
 import {
@@ -46,6 +47,7 @@ const first = ({ cluster, members, options }: Context) => [
   check('Check that every member takes part, and its data can be read', members, isNeeded, isReadable),
   check('Check that no alarm is raised', [cluster], hasNoAlarm),
   check('Check that users keep their passwords', [cluster], keepsPasswords),
+  check('Check that the database fits the quota', [cluster], fitsQuota),
   check('Check that a firewall guards the port for metrics', watched(members), guardsMetrics),
 ]
 

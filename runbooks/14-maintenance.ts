@@ -1,5 +1,6 @@
 import { compact, defragment, disarm, hasRoomForCopy, sizes, takesPart } from '../lib/etcd/maintenance.ts'
 import { isWhole } from '../lib/etcd/ownership.ts'
+import { corruptAlarm } from '../lib/etcd/writes.ts'
 import { steered } from '../lib/network/haproxy.ts'
 import { check, runbook, step, tell } from '../lib/run/runbook.ts'
 
@@ -24,6 +25,9 @@ Nothing happens while a member is down, joining or catching up.`,
   next: ['zx runbooks/status.ts'],
   steps: ({ cluster, members, loadBalancers, options }) => [
     check('Check that no restore is under way', [cluster], isWhole),
+    check('Check that there is no CORRUPT alarm', [cluster], () =>
+      corruptAlarm(cluster, 'Not starting maintenance'),
+    ),
     check('Check that every member takes part, and has room for a copy', members, takesPart, hasRoomForCopy),
     step('Compact old revisions, if the cluster has run full', () => compact(cluster), members),
     step(

@@ -8,6 +8,7 @@ import {
 } from '../lib/etcd/describe.ts'
 import { etcdctls } from '../lib/etcd/member-files.ts'
 import { isWholeBut } from '../lib/etcd/ownership.ts'
+import { fitsQuota } from '../lib/etcd/quota.ts'
 import { smokeTest, smokeTestTitle } from '../lib/etcd/start.ts'
 import { isDescribed, isFit, ours, remarks, snapshot, takeOverGate } from '../lib/etcd/take-over.ts'
 import { secondSources } from '../lib/etcd/unit.ts'
@@ -59,6 +60,7 @@ const first = ({ cluster, members, options }: Context) =>
         { ...check('Check that every member can be taken over', members, isFit), first: true },
         check('Check that they are the cluster that the inventory describes', [cluster], isDescribed),
         check('Check that nothing else tells etcd anything', [members], secondSources),
+        check('Check that the database fits the quota', [cluster], fitsQuota),
         tell('Say what is odd, or will be different', () => remarks(members), members),
       ]
 

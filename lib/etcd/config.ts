@@ -129,7 +129,7 @@ const sections = ({ cluster, member, phase, meeting }: SettingsInput) => {
       'initial-cluster-token': cluster.etcd.token,
     },
     'Room: the quota is the size at which the cluster stops taking writes.': {
-      'quota-backend-bytes': 2 * 1024 ** 3,
+      'quota-backend-bytes': DEFAULT_QUOTA,
       // A mode of the user's brings its own retention: the inventory refuses one without the other.
       'auto-compaction-mode': 'periodic',
       'auto-compaction-retention': '1h',
@@ -166,6 +166,9 @@ export const settingsOf = (input: SettingsInput) => {
     ({ values }) => Object.keys(values).length,
   )
 }
+
+/** etcd's own default for `quota-backend-bytes`. */
+export const DEFAULT_QUOTA = 2 * 1024 ** 3
 
 /** Keys etcd reads only while the data directory is empty (etcd docs, configuration, "clustering"). */
 export const BOOTSTRAP_ONLY =

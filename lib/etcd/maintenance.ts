@@ -15,6 +15,7 @@ import { failed, refused } from '../show/problem.ts'
 import { ago, bytes, linesOf } from '../show/text.ts'
 import { etcdctl, type Status, serving, status } from './member.ts'
 import { memberGate, neededByOthers } from './rolling-restart.ts'
+import { isStalled } from './writes.ts'
 
 const MB = 1_000_000
 /** Seconds for what rewrites a whole database. */
@@ -31,6 +32,7 @@ export const takesPart: Rule = host => {
     refused(`${host.name} ${what}; this needs every member`, { next })
   if (!own) return refuse('does not serve', 'zx runbooks/status.ts shows why')
   if (own.isLearner) return refuse('is a learner', 'zx runbooks/11-members.ts lets it vote')
+  if (isStalled(host)) return refuse('cannot commit writes', 'zx runbooks/status.ts')
   const front = Math.max(...host.cluster.members.map(other => status(other)?.applied ?? 0))
   if (front - own.applied > BEHIND)
     return refuse(

@@ -247,10 +247,10 @@ export const readStatuses = (text: string) =>
   }))
 export type MemberStatus = ReturnType<typeof readStatuses>[number]
 
-/** Alarms in the errors of an endpoint's status: whose (decimal id) and which. */
+/** Alarms in the errors of an endpoint's status: the decimal member ID, or 0 if etcd names no member, and the type. */
 export const readAlarms = (errors: string[]): { member: string; alarm: string }[] =>
   errors.flatMap(error => {
-    const [, member = '', alarm = ''] = /memberID:(\d+)\s+alarm:(\w+)/.exec(error) ?? []
+    const [, member = '0', alarm = ''] = /(?:memberID:(\d+)\s+)?alarm:(\w+)/.exec(error) ?? []
     return alarm ? [{ member, alarm }] : []
   })
 

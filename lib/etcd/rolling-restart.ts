@@ -1,4 +1,12 @@
-import { type Action, allAtOnce, type Command, command, type Gate, type Rule } from '../hosts/actions.ts'
+import {
+  type Action,
+  allAtOnce,
+  type Command,
+  command,
+  type Gate,
+  isUnproven,
+  type Rule,
+} from '../hosts/actions.ts'
 import { type Host, type LiveCluster, names } from '../hosts/host.ts'
 import { clientCaFile, pair, peerCaFile, revokedFile, rolledFiles, UNIT } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
@@ -13,7 +21,6 @@ import {
   isDialledAt,
   isInstalled,
   isUp,
-  leader,
   listed,
   peerPlace,
   quorum,
@@ -21,6 +28,7 @@ import {
   status,
 } from './member.ts'
 import { optionsOf, phaseFound } from './member-files.ts'
+import { corruptAlarm, isStalled } from './writes.ts'
 
 /** Followers first, the leader last after handing over, each proven before the next, and nobody the others can't spare. */
 export const memberGate = (cluster: LiveCluster, { allowDowntime = false } = {}): Gate => ({
@@ -30,7 +38,7 @@ export const memberGate = (cluster: LiveCluster, { allowDowntime = false } = {})
   isRunning: isUp,
   order: inOrder,
   question: hosts => `Restart ${names(hosts)}, one at a time?`,
-  blocked: host => neededByOthers(host, allowDowntime) ?? cantComeBack(host),
+  blocked: host => neededByOthers(host, allowDowntime) ?? unsafeToStop(host) ?? cantComeBack(host),
   drain: handOver,
   restart: [command('restart_unit', UNIT)],
   ready: isBack,
@@ -100,19 +108,38 @@ export const neededByOthers = (
   const votes = listed(cluster)[0]?.members.filter(({ isLearner }) => !isLearner).length
   const size = votes ?? cluster.members.length
   const needed = quorum(size)
-  const left = up.length - 1
+  const stalled = up.filter(isStalled).filter(member => member !== host)
+  const left = up.length - 1 - stalled.length
   if (left >= needed || (size <= 2 && allowDowntime)) return
   const down = cluster.members.filter(member => !up.includes(member))
-  const why = down[0] ? `${names(down)} ${down.length > 1 ? 'are' : 'is'} down, and ` : ''
+  const why =
+    (down[0] ? `${names(down)} ${down.length > 1 ? 'are' : 'is'} down, and ` : '') +
+    (stalled[0] ? `${names(stalled)} cannot commit writes, and ` : '')
   return refused(
     `${doing}: ${why}without ${host.name} only ${left} of ${size} members would be left (${needed} needed).`,
     {
       state: 'nothing was changed on it',
       next: down[0]
         ? `bring ${down[0].name} back first: zx runbooks/status.ts shows why it is down`
-        : 'accept the interruption: --allow-downtime',
+        : stalled[0]
+          ? 'zx runbooks/status.ts'
+          : 'accept the interruption: --allow-downtime',
     },
   )
+}
+
+/** Why a serving member may not start again once it has stopped. */
+const unsafeToStop: Rule = host => {
+  if (!status(host)) return
+  const doing = `Not restarting ${host.name}`
+  // An unverified change may be the cause, and its rollback needs a restart.
+  if (isStalled(host) && !isUnproven(host, UNIT))
+    return refused(`${doing}: ${host.name} cannot commit writes.`, {
+      because: 'its disk may hang, and then etcd cannot start again',
+      state: 'nothing was changed on it',
+      next: 'zx runbooks/status.ts',
+    })
+  return corruptAlarm(host.cluster, doing)
 }
 
 /** A member that restarts needs its program and, with TLS, certificates of the authorities it has, whole and in time. */
@@ -161,9 +188,9 @@ export const unfit = (host: Host, now: Date): Problem | undefined => {
 const handOver = (host: Host) => {
   // Who lacks least can lead soonest.
   const [heir] = serving(host.cluster)
-    .filter(other => other !== host)
+    .filter(other => other !== host && !isStalled(other))
     .toSorted((a, b) => status(b)!.applied - status(a)!.applied)
-  return heir && leader(host.cluster) === host
+  return heir && status(host)?.isLeader
     ? [
         command(
           'hand_over',

@@ -1,13 +1,14 @@
 import { schedulePeriod } from '../backup/schedule.ts'
 import { backupsOn } from '../backup/snapshot.ts'
+import { DEFAULT_QUOTA } from '../etcd/config.ts'
 import { hasAir } from '../etcd/maintenance.ts'
-import { answerFrom, hexId, readAlarms } from '../etcd/member.ts'
+import { answerFrom, etcdctl, hexId, readAlarms } from '../etcd/member.ts'
 import { optionsOf } from '../etcd/member-files.ts'
 import type { Rule } from '../hosts/actions.ts'
 import type { Host, LiveCluster } from '../hosts/host.ts'
 import { byHand } from '../hosts/ssh.ts'
 import * as paths from '../inventory/paths.ts'
-import { quote } from '../show/commands.ts'
+import { commandLine, quote } from '../show/commands.ts'
 import { refused, warning } from '../show/problem.ts'
 import { ago, bytes, listed } from '../show/text.ts'
 import { idOf, logOf } from './members.ts'
@@ -24,11 +25,26 @@ export const alarmsIn = ({ members }: LiveCluster): Map<string, Set<string>> => 
   )) {
     const id = hexId(member)
     const name = members.find(host => idOf(host) === id)?.name ?? `member ${id}`
-    found.set(alarm, (found.get(alarm) ?? new Set()).add(name))
+    const holders = found.get(alarm) ?? new Set()
+    found.set(alarm, id === '0' ? holders : holders.add(name))
   }
   return found
 }
 
+/** The one member whose hash differs, if all other members agree on the same range of revisions. */
+const divergedMember = ({ members }: LiveCluster): Host | undefined => {
+  const replies = members.map(host =>
+    host.output(commandLine(etcdctl(host, 'endpoint', 'hashkv', '-w', 'json'))),
+  )
+  const values = (key: string) => replies.map(reply => new RegExp(`"${key}":(-?\\d+)`).exec(reply ?? '')?.[1])
+  const hashes = values('hash')
+  const isComparable = ['revision', 'compact_revision'].every(key => new Set(values(key)).size === 1)
+  if (!isComparable || members.length < 3 || new Set(hashes).size !== 2) return
+  return members.find((_, at) => hashes.filter(hash => hash === hashes[at]).length === 1)
+}
+
+const COMPARE =
+  'etcdctls endpoint hashkv -w table   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
 const DISARM = 'etcdctls alarm disarm   # on any other member'
 
 /** What each means, and the way out (etcd docs, "Maintenance", space quota; "Data corruption"). */
@@ -40,7 +56,7 @@ const ALARMS: Record<string, { means: string; next: (holder?: Host) => string }>
   CORRUPT: {
     means: 'its data differs from the other members’, and until that is cleared up etcd refuses writes',
     next: holder => {
-      if (!holder) return DISARM
+      if (!holder) return COMPARE
       const data = paths.dataDirectory(holder.cluster, holder)
       return `systemctl stop etcd && mv ${data} ${data}.corrupt   # on ${holder.name}\n${DISARM}\nzx runbooks/11-members.ts   # brings ${holder.name} back`
     },
@@ -50,7 +66,11 @@ const ALARMS: Record<string, { means: string; next: (holder?: Host) => string }>
 export const alarms: Rule<LiveCluster> = cluster =>
   [...alarmsIn(cluster)].map(([alarm, names]) => {
     const { means, next } = ALARMS[alarm] ?? { means: 'etcd has raised an alarm' }
-    return refused(`Alarm ${alarm} by ${listed([...names])}: ${means}`, {
+    // The periodic corruption check raises its alarm without a member ID.
+    const diverged = alarm === 'CORRUPT' && !names.size ? divergedMember(cluster) : undefined
+    if (diverged) names.add(diverged.name)
+    const holders = names.size ? listed([...names]) : 'an unknown member'
+    return refused(`Alarm ${alarm} by ${holders}: ${means}`, {
       kind: `alarm-${alarm.toLowerCase()}`,
       next: next?.(cluster.members.find(({ name }) => names.has(name))) ?? 'etcdctls alarm list, on a member',
     })
@@ -58,7 +78,7 @@ export const alarms: Rule<LiveCluster> = cluster =>
 
 /** Size at which etcd stops taking writes; what it takes for 0 (etcd docs, "Maintenance", space quota). */
 export const quotaOf = (host: Host): number =>
-  Number(optionsOf(host)?.['quota-backend-bytes']) || 2 * 1024 ** 3
+  Number(optionsOf(host)?.['quota-backend-bytes']) || DEFAULT_QUOTA
 
 /** The fullest member speaks for all, since the quota is the same (etcd mixin: urgent from 95 % on). */
 export const quota: Rule = host => {
@@ -165,7 +185,12 @@ export const backups =
     if (!newest)
       return cluster.members.every(({ lost }) => lost)
         ? undefined
-        : warning('There is no good backup yet', { kind: 'no-backup', next })
+        : warning(
+            cluster.members.some(({ lost }) => lost)
+              ? 'There is no good backup on the reachable members'
+              : 'There is no good backup yet',
+            { kind: 'no-backup', next },
+          )
     // As systemd on any member reads the schedule.
     const period = cluster.members.map(schedulePeriod).find(Boolean) ?? Number.POSITIVE_INFINITY
     if (newest.ageSeconds <= 2 * period) return

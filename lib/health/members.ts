@@ -3,6 +3,7 @@ import { answerFrom, entryOf, isForming, listed } from '../etcd/member.ts'
 import { optionsOf } from '../etcd/member-files.ts'
 import { unfinishedRestore } from '../etcd/ownership.ts'
 import { twoWays, versionInstead } from '../etcd/versions.ts'
+import { isStalled } from '../etcd/writes.ts'
 import { isUnproven, type Rule } from '../hosts/actions.ts'
 import { MANAGED } from '../hosts/files.ts'
 import type { Host, LiveCluster } from '../hosts/host.ts'
@@ -149,6 +150,14 @@ export const powerless: Rule = host => {
       kind: 'learner',
       next: `when it has caught up: etcdctls member promote ${status!.memberId}, on a member`,
     })
+  if (status && isStalled(host))
+    return refused(
+      `${host.name} answers, but cannot commit writes. Check its disk and its connection to the leader`,
+      {
+        kind: 'stalled',
+        next: logOf(host),
+      },
+    )
   // An alarm has a sentence of its own, and it makes every member unhealthy.
   if (scheme && isHealthy(host) === false && !status?.errors.length)
     return refused(`${host.name} answers, but a read through quorum by its client port fails`, {

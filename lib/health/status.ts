@@ -3,7 +3,7 @@ import type { MemberStatus } from '../etcd/member.ts'
 import * as etcd from '../etcd/member.ts'
 import { problemsOn, type Rule, type Step, type Told } from '../hosts/actions.ts'
 import { openFleet } from '../hosts/fleet.ts'
-import { factsFrom, type Host, type LiveCluster } from '../hosts/host.ts'
+import { factsFrom, type Host, type LiveCluster, names } from '../hosts/host.ts'
 import type { ConnectOptions } from '../hosts/shell.ts'
 import { byHand } from '../hosts/ssh.ts'
 import { type Cluster, hostsOf } from '../inventory/cluster.ts'
@@ -115,7 +115,8 @@ const findingsIn = (cluster: LiveCluster, now: Date): Finding[] => {
 /** It takes part in a quorum right now. */
 const isServing = (host: Host): boolean => {
   const role = roleOf(host)
-  return role === 'leader' || role === 'follower' || (role === 'unknown' && isHealthy(host) === true)
+  if (role !== 'leader' && role !== 'follower') return role === 'unknown' && isHealthy(host) === true
+  return !members.powerless(host)
 }
 
 /** How many members that the inventory does not list are heard from by those that it does. */
@@ -155,6 +156,15 @@ const summaryOf = (cluster: LiveCluster): string => {
   return `${who}; ${spare === 1 ? 'one' : spare} may fail and clients go on`
 }
 
+/** etcd may be fine on a host that ssh does not reach. */
+const uncounted = ({ members }: LiveCluster): string => {
+  const links = members.flatMap(host => etcd.status(host)?.links ?? [])
+  const connected = members.filter(host => host.lost && links.includes(idOf(host) ?? ''))
+  return connected.length
+    ? `. Not counted: ${names(connected)} (unreachable over ssh, but connected to peers)`
+    : ''
+}
+
 /** All that is known of a cluster at one moment, judged. With some hosts shown, what concerns no single one stays. */
 export const statusOf = (cluster: LiveCluster, now: Date, shown = hostsOf(cluster)) => {
   const isShown = (name: string) => shown.some(host => host.name === name)
@@ -164,7 +174,7 @@ export const statusOf = (cluster: LiveCluster, now: Date, shown = hostsOf(cluste
   const health: Status['health'] = isDown ? 'down' : isDegraded ? 'degraded' : 'healthy'
   return {
     health,
-    summary: summaryOf(cluster) + balancers.heldBy(cluster),
+    summary: summaryOf(cluster) + balancers.heldBy(cluster) + uncounted(cluster),
     members: cluster.members.filter(({ name }) => isShown(name)).map(host => memberRow(host, now)),
     loadBalancers: cluster.loadBalancers
       .filter(({ name }) => isShown(name))

@@ -43,7 +43,7 @@ const list = (book: Runbook, clusters: Cluster[], options: Options): ExitCode =>
   for (const message of new Set(clusters.flatMap(({ warnings }) => warnings)))
     emit({ event: 'warning', message })
   for (const { book: own, step, n } of stepsOf(book, unasked(clusters[0]!, options))) {
-    if (n === 1) process.stdout.write(`${own.number} ${own.title}\n`)
+    if (n === 1) process.stdout.write(`${own.number} ${own.title}\n`.trimStart())
     process.stdout.write(`  ${String(n).padStart(2)}  ${step.title}\n`)
   }
   return EXIT.done

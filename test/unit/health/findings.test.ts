@@ -99,6 +99,40 @@ test('a full database is one finding, with the command that frees it', () => {
   assert.ok(!findings.some(({ kind }) => kind === 'fragmentation'))
 })
 
+test('a CORRUPT alarm without a member ID is reported, and only a clear outlier is named', () => {
+  const etcd1 = serving('etcd1', { status: status('a1', { errors: ['alarm:CORRUPT '] }) })
+  const hash = (value: number, revision = 42) => ({
+    prints: { hashkv: `"revision":${revision},"hash":${value}` },
+  })
+  const look = (etcd2: Told, etcd3: Told) => statusOf(seen({ etcd1 }, { etcd1: hash(1), etcd2, etcd3 }), NOW)
+  const { health, summary, findings } = look(hash(1), hash(2))
+  assert.equal(health, 'degraded')
+  assert.match(summary, /CORRUPT stops writes/)
+  assert.match(findings[0]!.next, /^systemctl stop etcd .* # on etcd3/)
+  for (const unclear of [
+    look(hash(1), hash(1)),
+    look(hash(2), hash(3)),
+    look(hash(1), hash(2, 41)),
+    look(hash(1), {}),
+  ])
+    assert.match(unclear.findings[0]!.next, /^etcdctls endpoint hashkv/)
+})
+
+test('a member that cannot commit writes does not count as serving', () => {
+  const { health, summary } = statusOf(seen({}, { etcd2: { prints: { probe_commit: 'stalled' } } }), NOW)
+  assert.deepEqual([health, summary], ['degraded', '2 of 3 members serve; one more failure stops writes'])
+})
+
+test('status says what it cannot know about a member without ssh', () => {
+  const lost = { etcd2: unreachable('no ssh') }
+  const { summary, findings } = statusOf(
+    seen({ etcd1: serving('etcd1', { links: ['a2'] }) }, {}, { lost }),
+    NOW,
+  )
+  assert.match(summary, /Not counted: etcd2 .*connected to peers/)
+  assert.match(findings.find(({ kind }) => kind === 'no-backup')!.message, /on the reachable members/)
+})
+
 test('a member with other data than the rest is taken out before the alarm is, and then joins anew', () => {
   const errors = ['memberID:162 alarm:CORRUPT ']
   const [alarm] = of('alarm-corrupt', { etcd2: serving('etcd2', { status: status('a2', { errors }) }) })
