@@ -3,6 +3,7 @@ import {
   clear,
   joiningSettings,
   leavers,
+  leftovers,
   mayJoin,
   mayLeave,
   plan,
@@ -57,9 +58,11 @@ five, stands at an even number only for as long as one member takes.
 
 A name that is gone leaves: load balancers send its clients elsewhere, it hands over what it leads, then it is removed.
 On its own host etcd is switched off and its data renamed, never deleted; the cluster's name must be typed for that.
+Unlisted members that are down, never started or are learners leave first, because they block every join.
 
 A machine that burnt down is replaced: give its name the address of the new machine, or put an empty disk into the old
 one. A member that has its data and another address than before has moved, and the others are told.
+A member that lost its write-ahead log, or was started in an empty directory, is replaced too.
 
 Clients such as kube-apiserver read their endpoints only at startup. This runbook refuses to remove the last member that
 a client is connected to, even with --yes. Update and restart the client first: see docs/clients.md.
@@ -82,6 +85,11 @@ restarts nobody.`,
     ...[cluster, tls, haproxy, backup],
   ],
   steps: ({ cluster, members, loadBalancers, others }) => [
+    step(
+      'Remove unlisted members that are down or do not vote',
+      () => remove(cluster, others, steered(loadBalancers), leftovers(cluster)),
+      members,
+    ),
     check('Check that whoever joins can', [cluster], mayJoin),
     step('Make room for a member that joins', () => clear(members), members),
     step('Add it as a learner', () => add(members), members),

@@ -7,6 +7,7 @@ import {
   hasData,
   hasLog,
   hostAt,
+  isForming,
   isUp,
   type ListedMember,
   leader,
@@ -17,7 +18,7 @@ import {
   strangersIn,
 } from '../etcd/member.ts'
 import { cantSpeak, phaseFor, settingsFiles } from '../etcd/member-files.ts'
-import { isBack, isMoved } from '../etcd/rolling-restart.ts'
+import { isBack, isMoved, neededByOthers } from '../etcd/rolling-restart.ts'
 import { type Action, allAtOnce, command, type Resource, type Rule, type Told } from '../hosts/actions.ts'
 import { type Host, type LiveCluster, names } from '../hosts/host.ts'
 import { byHand } from '../hosts/ssh.ts'
@@ -49,25 +50,52 @@ const hostOf = (member: Host): Host | undefined =>
 const listedBy = (member: Host) => answerFrom(hostOf(member) ?? member).members ?? []
 const entryFor = (member: Host) => entryOf(member, listedBy(member))
 
+const LAST_START = `journalctl -u ${UNIT} -n 200 -o cat --no-pager |
+  grep -E '^panic: |"level":"(panic|fatal)"|ready to serve client requests' | tail -n 1`
+
+/**
+ * etcd was started in an empty directory and can never run on the files it left. It left no write-ahead log, or a new
+ * log that lacks entries the member has acknowledged.
+ */
+const hasLostLog = (member: Host): boolean => {
+  const { ActiveState = '' } = member.unit(UNIT)
+  if (isUp(member) || isForming(member)) return false
+  if (!hasLog(member)) return true
+  const isFailing = ['activating', 'failed'].includes(ActiveState)
+  return isFailing && /tocommit\(\d+\) is out of range/.test(member.output(LAST_START) ?? '')
+}
+
+const isConnected = (cluster: LiveCluster, { id }: ListedMember): boolean =>
+  serving(cluster).some(member => status(member)!.links.includes(id))
+
 /** Why a member joins, as a sentence about it; undefined for one that stays what it is. */
 const reason = (member: Host): string | undefined => {
   const entry = entryFor(member)
   if (member.lost || (!hostOf(member) && !markOf(member))) return
   if (markOf(member)) return 'joins: that was begun before'
   if (!entry) return hasData(member) ? 'joins empty; its data is of no member and is put aside' : 'joins'
-  if (hasData(member)) return
+  if (hasData(member)) {
+    if (entry.isLearner) return 'joins again: it is a leftover learner, and its data directory is renamed'
+    return hasLostLog(member)
+      ? 'is replaced: its write-ahead log is lost, and its data directory is renamed'
+      : undefined
+  }
   return entry.name ? 'is replaced: its place is empty, and it gets all keys from the others' : 'joins'
 }
 
 /** Whose turn it is: a cluster takes one learner at a time. */
-const next = (members: Host[]): Host | undefined => members.find(reason)
+const next = (members: Host[]): Host | undefined => {
+  const joining = members.filter(reason)
+  return joining.find(member => entryFor(member)?.isLearner) ?? joining.find(markOf) ?? joining[0]
+}
 
 /** Who answers for the cluster, and who may join. */
 export const mayJoin: Rule<LiveCluster> = ({ members }) => {
   const member = next(members)
   if (!member) return
   return hostOf(member)
-    ? cantSpeak([member])
+    ? (cantSpeak([member]) ??
+        (isCleared(member) ? undefined : neededByOthers(member, false, `Not replacing ${member.name}`)))
     : refused(`No other member serves, so there is nothing ${member.name} could join`, {
         next: 'zx runbooks/status.ts shows what is wrong; docs/restore.md, if a majority is gone for good',
       })
@@ -107,17 +135,35 @@ export const add = (members: Host[]): Action[] => {
   const member = next(members)
   const entry = member && entryFor(member)
   const on = member && hostOf(member)
-  if (!on || !isCleared(member) || entry?.isLearner || (entry && hasLog(member))) return []
+  if (!on || !isCleared(member) || (entry && hasLog(member))) return []
   const url = peerUrl(member.cluster, member, phaseFor(member))
+  // A learner with a name has started before, and cannot start empty again.
+  if (entry?.isLearner && !entry.name && entry.peerUrls.includes(url)) return []
+  // etcd adds no member while a voting member is down. These are replaced later in this run.
+  const dead = members
+    .filter(other => other !== member && reason(other) && !isUp(other))
+    .flatMap(other => entryFor(other) ?? [])
+    .filter(other => !isConnected(member.cluster, other))
   const call = etcdctl(on, 'member', 'add', member.name, `--peer-urls=${url}`, '--learner')
   const title = entry
     ? `Replace ${member.name} in the cluster by a learner`
     : `Add ${member.name} to the cluster as a learner`
-  return allAtOnce(title, [on], () => [
-    // A machine that is lost, or one that a restore went on without.
-    ...(entry ? [command('remove_member', entry.id, ...etcdctl(on))] : []),
-    command('until_ok', `${member.name} is added`, ...call),
-  ])
+  return allAtOnce(
+    title,
+    [on],
+    () => [
+      ...dead.map(({ id }) => command('remove_member', id, ...etcdctl(on))),
+      // A machine that is lost, or one that a restore went on without.
+      ...(entry ? [command('remove_member', entry.id, ...etcdctl(on))] : []),
+      command('until_ok', `${member.name} is added`, ...call),
+    ],
+    {
+      onFailure: {
+        state: `${member.name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
+        next: 'zx runbooks/status.ts   # shows which member is down; start it, then run this again',
+      },
+    },
+  )
 }
 
 /**
@@ -150,10 +196,11 @@ export const start = (members: Host[]): Action[] => {
       () => [command('start_unit', UNIT), command('wait_ready', UNIT)],
       { timeout: START },
     )
+  const voters = listedBy(member).flatMap(({ isLearner, clientUrls }) => (isLearner ? [] : clientUrls))
   return allAtOnce(
     `Wait until ${member.name} has all keys, and make it a voting member`,
     entry.isLearner ? [on] : [],
-    () => [command('until_ok', `${member.name} votes`, ...etcdctl(on, 'member', 'promote', entry.id))],
+    () => [command('promote_member', entry.id, ...voters)],
     { timeout: CATCH_UP },
   )
 }
@@ -183,32 +230,37 @@ export const mayLeave: Rule<LiveCluster> = cluster => {
   const up = serving(cluster).length
   if (!strangers.length || up >= quorum(left)) return
   return refused(
-    `Without ${inWords(strangers.map(({ name }) => name))} only ${up} of ${left} members would serve`,
+    `Without ${inWords(strangers.map(({ name, id }) => name || id))} only ${up} of ${left} members would serve`,
     {
       next: 'bring the others back first: zx runbooks/status.ts shows why they are down',
     },
   )
 }
 
+/** Unlisted members that give no vote: learners, and members that are down or never started. They block every join. */
+export const leftovers = (cluster: LiveCluster): ListedMember[] =>
+  strangersIn(cluster).filter(one => one.isLearner || !one.name || !isConnected(cluster, one))
+
 /** One after another: a boot no longer starts it, its clients go, then what it leads, then its vote. */
 export const remove = (
   cluster: LiveCluster,
   others: Host[],
   { away }: { away: (member: { name: string }) => Action[] },
+  all = strangersIn(cluster),
 ): Action[] => {
-  const all = strangersIn(cluster)
   const [heir] = serving(cluster)
   if (!heir) return []
   const typed = `${inWords(all.map(one => one.name || one.id))} will leave the cluster; the data there stays, under another name.`
   return all
     .flatMap(({ id, name, clientUrls: [url] }) => {
+      const mayLead = !leader(cluster) && !leftovers(cluster).some(one => one.id === id)
       const called = name || `the member ${id}`
       const enabled = others.filter(
         host => host.name === name && !host.lost && host.unit(UNIT).UnitFileState === 'enabled',
       )
       // Only it can hand over, and only if none of ours leads.
       const handOver =
-        url && !leader(cluster)
+        url && mayLead
           ? [
               command(
                 'hand_over',
@@ -221,7 +273,7 @@ export const remove = (
         ...allAtOnce(`Keep a boot from starting ${called} again`, enabled, () => [
           command('disable_unit', UNIT),
         ]),
-        ...away({ name }),
+        ...(name ? away({ name }) : []),
         ...allAtOnce(
           `Remove ${called} from the cluster`,
           [heir],

@@ -120,7 +120,7 @@ export const listed = (cluster: LiveCluster): Listed[] => {
   const lists = cluster.members.flatMap(host => status(host)?.list ?? [])
   const [other] = lists.length ? [] : serving(cluster)
   return other
-    ? [readList(other.once(commandLine(etcdctl(other, ...MEMBER_LIST))) ?? '') ?? []].flat()
+    ? [readList(other.output(commandLine(etcdctl(other, ...MEMBER_LIST))) ?? '') ?? []].flat()
     : lists
 }
 

@@ -113,3 +113,57 @@ test('a member that the cluster has under another name, at an address of the inv
   assert.deepEqual(await at('[fd00::1]:2380'), [])
   assert.equal((await at('[fd00::2]:2380'))[0]?.name, 'old')
 })
+
+for (const kind of ['learner', 'voter that never started', 'voter that is down'])
+  test(`an unlisted ${kind} leaves before another member is replaced`, async () => {
+    const w = restorable(5)
+    w.wipe('etcd5')
+    if (kind === 'learner') w.learners.add('etcd5')
+    if (kind !== 'voter that is down') w.named.delete('old etcd5')
+    w.wipe('etcd2')
+    w.furnish(member(w, 1), false)
+    await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 4) })
+    assert.deepEqual([...w.listed.get('old')!].sort(), ['etcd1', 'etcd2', 'etcd3', 'etcd4'])
+    assert.deepEqual([w.wrong, w.learners.size], [[], 0])
+  })
+
+test('two lost members of five are replaced in one run', async () => {
+  const w = restorable(5)
+  for (const lost of w.cluster.members.slice(3)) {
+    w.wipe(lost.name)
+    w.furnish(lost, false)
+  }
+  await w.join()
+  assert.deepEqual([w.wrong, w.cluster.members.map(w.keysOf)], [[], Array(5).fill('old')])
+})
+
+test('a leftover learner that the inventory lists becomes a voting member', async () => {
+  const w = restorable()
+  w.learners.add('etcd3')
+  await w.join()
+  assert.deepEqual([w.wrong, w.learners.size, w.listed.get('old')!.size], [[], 0, 3])
+})
+
+test('a member with a database but no write-ahead log is replaced, and its files are kept', async () => {
+  const w = restorable()
+  machine(w, 'etcd2').runs = false
+  machine(w, 'etcd2').files.delete('/var/lib/etcd/etcd2.etcd/member/wal')
+  await w.join()
+  assert.deepEqual([w.wrong, machine(w, 'etcd2').runs], [[], true])
+  assert.match(w.left()[1]!, /etcd2\.etcd\.before-TIME\/member: old$/m)
+})
+
+test('a member that serves without its data directory is not stopped while quorum needs it', async () => {
+  const w = restorable()
+  machine(w, 'etcd3').runs = false
+  const moved = { ...w.cluster, etcd: { ...w.cluster.etcd, dataBase: '/empty' } }
+  await assert.rejects(w.join(moved), /Not replacing etcd1: etcd3 is down/)
+  assert.deepEqual(w.log, [])
+})
+
+test('two members leave in one run when the second one is the leader', async () => {
+  const w = restorable(5)
+  w.listed.set('old', new Set(['etcd2', 'etcd1', 'etcd3', 'etcd4', 'etcd5']))
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(2) })
+  assert.deepEqual([...w.listed.get('old')!], ['etcd3', 'etcd4', 'etcd5'])
+})

@@ -191,19 +191,22 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
     remove_member: (_, [id = '']) => {
       const name = Buffer.from(id, 'hex').toString()
       for (const all of listed.values()) all.delete(name)
+      learners.delete(name)
       const gone = demo.members.find(member => member.name === name)
       if (gone) machineOf(gone).runs = false
     },
+    promote_member: (_, [id = '']) => void learners.delete(Buffer.from(id, 'hex').toString()),
     must_print: () => {},
     until_ok: (_, words) => {
       const living = keysOf(up()[0]!)!
       const name = words[words.indexOf('add') + 1]!
       if (words.includes('add')) {
+        if (learners.size) return 'too many learner members in cluster'
+        if ([...listed.get(living)!].some(voter => !w.machines.get(voter)!.runs)) return 'unhealthy cluster'
         named.delete(`${living} ${name}`)
         listed.set(living, (listed.get(living) ?? new Set()).add(name))
         learners.add(name)
       }
-      if (words.includes('promote')) learners.delete(Buffer.from(words.at(-1)!, 'hex').toString())
       return undefined
     },
   }
@@ -229,6 +232,7 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
     return [
       ...(hasLeader && peers[0] === host ? [memberList(host)] : []),
       `id ${idOf(host.name)}`,
+      ...peers.filter(peer => peer !== host).map(({ name }) => `link ${idOf(name)}`),
       `hasLeader ${hasLeader ? 1 : 0}`,
       `isLeader ${peers[0] === host ? 1 : 0}`,
       `isLearner ${learners.has(host.name) ? 1 : 0}`,
@@ -317,6 +321,8 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
     contents,
     wrong,
     listed,
+    learners,
+    named,
     keysOf,
     furnish,
     /** What is left beside settings, by member; whatever is named by a run's time is alike. */
