@@ -1,5 +1,6 @@
 import { checkRegistryFiles, makeToken, registryFiles } from '../lib/etcd/discovery.ts'
 import { meetByDns } from '../lib/etcd/dns-records.ts'
+import { mustBeReplaced } from '../lib/etcd/lost-log.ts'
 import { isDown } from '../lib/etcd/member.ts'
 import { cantSpeak, phaseFor, programAndSettings, SOURCES } from '../lib/etcd/member-files.ts'
 import { isAsListed, isWhole, ownData } from '../lib/etcd/ownership.ts'
@@ -69,6 +70,7 @@ tried it, and the run stops. Comments and keys that etcd reads only once restart
       // The first speaks for all: what is behind it may only follow from it.
       [
         ownData(hosts),
+        ...hosts.map(mustBeReplaced),
         isAsListed(cluster),
         mayNotStartEmpty(cluster, hosts, options.own.has('new-cluster')),
         notReady(hosts),

@@ -4,7 +4,7 @@ import { isUp } from '../lib/etcd/member.ts'
 import { etcdUser, phaseFound } from '../lib/etcd/member-files.ts'
 import { isWhole } from '../lib/etcd/ownership.ts'
 import { memberGate, unfit } from '../lib/etcd/rolling-restart.ts'
-import type { Gate, Resource, Rule, Step } from '../lib/hosts/actions.ts'
+import type { Action, Gate, Resource, Rule, Step } from '../lib/hosts/actions.ts'
 import { type Host, names } from '../lib/hosts/host.ts'
 import { hostsOf } from '../lib/inventory/cluster.ts'
 import { balancerSsl } from '../lib/inventory/paths.ts'
@@ -18,6 +18,7 @@ import {
   isCertified,
   memberCertificates,
 } from '../lib/pki/installed.ts'
+import { recorded, recordFile } from '../lib/pki/machine-record.ts'
 import { prepareCertificates } from '../lib/pki/prepare.ts'
 import { effectOfNewCas } from '../lib/pki/rotation.ts'
 import {
@@ -91,12 +92,22 @@ trust the client CA, too.`,
       ]),
       ensure(`${install} the admin certificate`, members, adminCertificate),
       ensure(`${install} the load balancer's check certificate`, loadBalancers, balancerCertificates),
+      step('Record the serial numbers on every member', () => recordSerials(context), members),
       loadNewCheck(context),
       takeOldCas(context),
       tell('Show what was issued', () => certificateTable(hosts, new Date()), hosts),
     ]
   },
 })
+
+/** 11-members revokes the certificates of a lost machine from this record. */
+export const recordSerials = (
+  { cluster, members }: Pick<Context, 'cluster' | 'members'>,
+  leaving: Host[] = [],
+): Action[] => {
+  const all = recorded(cluster, leaving)
+  return ensure(`Record ${all.length} serial numbers`, members, () => [recordFile(all)]).plan()
+}
 
 const canBeTrusted =
   (hosts: Host[]): Rule =>

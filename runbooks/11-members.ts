@@ -1,3 +1,4 @@
+import { formerCertificates, revocationNotes, stillMembers } from '../lib/backup/former-machines.ts'
 import {
   add,
   clear,
@@ -13,18 +14,22 @@ import {
   start,
   unreached,
 } from '../lib/backup/members.ts'
+import { revokeSerials } from '../lib/etcd/access.ts'
 import { clientsKeepAnEndpoint } from '../lib/etcd/client-endpoints.ts'
 import { nothingToJoin } from '../lib/etcd/lost-data.ts'
 import { isOne, isRenamed, isWholeBut } from '../lib/etcd/ownership.ts'
+import { memberGate } from '../lib/etcd/rolling-restart.ts'
 import { otherMinor } from '../lib/etcd/versions.ts'
 import { steered } from '../lib/network/haproxy.ts'
-import { type Context, check, ensure, runbook, step, tell } from '../lib/run/runbook.ts'
+import { revokedOnMembers } from '../lib/pki/revocation.ts'
+import { type Context, check, ensure, roll, runbook, step, tell } from '../lib/run/runbook.ts'
+import { listed } from '../lib/show/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir from './03-datadir.ts'
 import cluster from './04-cluster.ts'
-import pki from './05-pki.ts'
+import pki, { recordSerials } from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
@@ -40,11 +45,29 @@ const first = ({ cluster, members, others, options }: Context) => [
   ),
   // Replaces the warning of the same title in 03.
   { ...check('Check for members that lost their data', [cluster], nothingToJoin), first: true },
-  tell('Compare the members with the inventory', () => [...plan(cluster, members), ...unreached(others)]),
+  tell('Compare the members with the inventory', () => [
+    ...plan(cluster, members),
+    ...unreached(others),
+    ...revocationNotes(cluster, others),
+  ]),
   check('Check that every client keeps an endpoint', [cluster], () =>
     clientsKeepAnEndpoint(cluster, others, options.own.has('clients-updated')),
   ),
 ]
+
+const REVOKE = 'Revoke the certificates of removed and replaced machines'
+
+const revoke = ({ cluster, members, options }: Pick<Context, 'cluster' | 'members' | 'options'>) => {
+  const former = formerCertificates(cluster)
+  if (!former.length) return []
+  const revoked = revokedOnMembers(cluster)
+  const due = new Set(former.filter(({ serial }) => !revoked.includes(serial)).map(({ name }) => name))
+  const question = `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed([...due])}?`
+  const resources = revokeSerials(former.map(({ serial }) => serial))
+  return roll(REVOKE, members, () => resources, memberGate(cluster, options))
+    .plan()
+    .map(action => (due.size ? { ...action, question } : action))
+}
 
 export default runbook(import.meta, {
   title: 'Members',
@@ -67,6 +90,9 @@ A member that lost its write-ahead log, or was started in an empty directory, is
 Clients such as kube-apiserver read their endpoints only at startup. This runbook refuses to remove the last member that
 a client is connected to, even with --yes. Update and restart the client first: see docs/clients.md.
 
+The admin, server and peer certificates of a removed or replaced machine are revoked, even if it is unreachable. All
+clients reconnect once. docs/certificates.md has the limits, under “Machines that leave”.
+
 Then everybody learns of it: /etc/hosts, firewalls, certificates, HAProxy, and the configuration of the others, which
 restarts nobody.`,
   takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
@@ -84,7 +110,12 @@ restarts nobody.`,
     own,
     ...[cluster, tls, haproxy, backup],
   ],
-  steps: ({ cluster, members, loadBalancers, others }) => [
+  steps: ({ cluster, members, loadBalancers, others, options }) => [
+    step(
+      'Record the certificates of members that leave',
+      () => recordSerials({ cluster, members }, stillMembers(others)),
+      others,
+    ),
     step(
       'Remove unlisted members that are down or do not vote',
       () => remove(cluster, others, steered(loadBalancers), leftovers(cluster)),
@@ -102,5 +133,6 @@ restarts nobody.`,
       members,
     ),
     step('Retire them on their hosts', () => retire(others), others),
+    step(REVOKE, () => revoke({ cluster, members, options }), members),
   ],
 })

@@ -1,4 +1,5 @@
 import { peerUrl } from '../etcd/config.ts'
+import { hasLostLog } from '../etcd/lost-log.ts'
 import {
   answerFrom,
   entryOf,
@@ -7,7 +8,6 @@ import {
   hasData,
   hasLog,
   hostAt,
-  isForming,
   isUp,
   type ListedMember,
   leader,
@@ -23,9 +23,11 @@ import { type Action, allAtOnce, command, type Resource, type Rule, type Told } 
 import { type Host, type LiveCluster, names } from '../hosts/host.ts'
 import { byHand } from '../hosts/ssh.ts'
 import type { Host as Target } from '../inventory/cluster.ts'
+import { url as urlOf } from '../inventory/formats.ts'
 import { backupService, backupTimer, dataDirectory, ETCD_USER, UNIT } from '../inventory/paths.ts'
 import { notice, refused } from '../show/problem.ts'
 import { listed as inWords } from '../show/text.ts'
+import { halfRetired, isReused } from './former-machines.ts'
 import { type Mark, putMark, stampOf, stateOf } from './restore-progress.ts'
 import { asideOf, release, stop, stopForGood, swap } from './swap-data.ts'
 
@@ -49,21 +51,6 @@ const hostOf = (member: Host): Host | undefined =>
 
 const listedBy = (member: Host) => answerFrom(hostOf(member) ?? member).members ?? []
 const entryFor = (member: Host) => entryOf(member, listedBy(member))
-
-const LAST_START = `journalctl -u ${UNIT} -n 200 -o cat --no-pager |
-  grep -E '^panic: |"level":"(panic|fatal)"|ready to serve client requests' | tail -n 1`
-
-/**
- * etcd was started in an empty directory and can never run on the files it left. It left no write-ahead log, or a new
- * log that lacks entries the member has acknowledged.
- */
-const hasLostLog = (member: Host): boolean => {
-  const { ActiveState = '' } = member.unit(UNIT)
-  if (isUp(member) || isForming(member)) return false
-  if (!hasLog(member)) return true
-  const isFailing = ['activating', 'failed'].includes(ActiveState)
-  return isFailing && /tocommit\(\d+\) is out of range/.test(member.output(LAST_START) ?? '')
-}
 
 const isConnected = (cluster: LiveCluster, { id }: ListedMember): boolean =>
   serving(cluster).some(member => status(member)!.links.includes(id))
@@ -219,8 +206,13 @@ export const settle = (members: Host[]): Action[] => {
 }
 
 /** Their hosts, where the cluster says that they are, and to be entered like the others. */
-export const leavers = (cluster: LiveCluster): Target[] =>
-  strangersIn(cluster).flatMap(one => hostAt(cluster.members[0]!, one) ?? [])
+export const leavers = (cluster: LiveCluster): Target[] => {
+  const removed = halfRetired(cluster).map(({ name, address }) => ({
+    name,
+    clientUrls: [urlOf('https', address, cluster.etcd.clientPort)],
+  }))
+  return [...strangersIn(cluster), ...removed].flatMap(one => hostAt(cluster.members[0]!, one) ?? [])
+}
 
 /** What is left must be able to go on. */
 export const mayLeave: Rule<LiveCluster> = cluster => {
@@ -290,6 +282,7 @@ export const retire = (others: Host[]): Action[] => {
   const gone = others.filter(
     host =>
       !host.lost &&
+      !isReused(host) &&
       !strangersIn(host.cluster).some(({ name }) => name === host.name) &&
       (isUp(host) || hasData(host)),
   )

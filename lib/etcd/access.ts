@@ -44,24 +44,32 @@ const CLOSED = '/run/etcd-runbooks/connections-closed'
 const revoked: Resource = host => revocationList(host, revokedHere(host.cluster))
 
 /** Whoever was connected when the list was changed goes on reading and watching, until the connection ends. */
-const oldConnections: Resource = host => {
-  const at = (path: string) => host.file(path)?.modified ?? 0
-  const changed = revoked(host) ? Number.POSITIVE_INFINITY : at(revokedFile)
-  const [closed, started] = [at(CLOSED), at(startedLink)]
-  const mustRestart = host.text(CLOSED)?.trim() === 'restart'
-  if (changed < started || (changed < closed && !mustRestart)) return
-  const resource = 'connections of clients'
-  return changed < closed
-    ? { resource, how: 'restart, since its kernel closes none', commands: [], restarts: true }
-    : {
-        resource,
-        how: 'close all; whoever is still let in connects anew',
-        commands: [command('close_connections', CLOSED, String(host.cluster.etcd.clientPort))],
-      }
-}
+const oldConnections =
+  (list: Resource): Resource =>
+  host => {
+    const at = (path: string) => host.file(path)?.modified ?? 0
+    const changed = list(host) ? Number.POSITIVE_INFINITY : at(revokedFile)
+    const [closed, started] = [at(CLOSED), at(startedLink)]
+    const mustRestart = host.text(CLOSED)?.trim() === 'restart'
+    if (changed < started || (changed < closed && !mustRestart)) return
+    const resource = 'connections of clients'
+    return changed < closed
+      ? { resource, how: 'restart, since its kernel closes none', commands: [], restarts: true }
+      : {
+          resource,
+          how: 'close all; whoever is still let in connects anew',
+          commands: [command('close_connections', CLOSED, String(host.cluster.etcd.clientPort))],
+        }
+  }
 
 /** Whoever is revoked is not let in again, and then put out: on each member by itself, as it lets nobody in for others. */
-export const shutOut: Resource[] = [revoked, oldConnections]
+export const shutOut: Resource[] = [revoked, oldConnections(revoked)]
+
+/** Revokes these serial numbers on a member, and closes its client connections. */
+export const revokeSerials = (serials: string[]): Resource[] => {
+  const list: Resource = host => revocationList(host, serials)
+  return [list, oldConnections(list)]
+}
 
 /** What a role permits, by the first key and the end of a range, a line each. */
 type Permissions = Map<string, string>

@@ -117,6 +117,7 @@ const sections = ({ cluster, member, phase, meeting }: SettingsInput) => {
         ...peerGuard(cluster),
         ...Object(user['peer-transport-security']),
       }),
+      ...(!user['peer-crl-file'] && { PeerTLSInfo: { CRLFile: revokedFile } }),
     },
     'Read once, when the data directory is empty; later the members know each other.': {
       'initial-advertise-peer-urls': peerUrl(cluster, member, phase),

@@ -154,7 +154,10 @@ export const strangersIn = (cluster: LiveCluster): ListedMember[] =>
 export const placeIn = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
 
 /** The host of a member that the inventory does not list, to be entered like another. */
-export const hostAt = (like: Host, { name, clientUrls: [url] }: ListedMember): Target | undefined => {
+export const hostAt = (
+  like: Host,
+  { name, clientUrls: [url] }: Pick<ListedMember, 'name' | 'clientUrls'>,
+): Target | undefined => {
   if (!name || !url) return undefined
   const address = placeIn(url)
   const machine = `${address}:${like.ssh.port ?? 22}`

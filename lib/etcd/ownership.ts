@@ -9,6 +9,7 @@ import { dataDirectory, restoreMark, UNIT, unitFile } from '../inventory/paths.t
 import { commandLine, quote } from '../show/commands.ts'
 import { type Problem, refused } from '../show/problem.ts'
 import { BOOTSTRAP_SUFFIX } from './discovery.ts'
+import { runsWithoutData } from './lost-log.ts'
 import { entryOf, hasData, isForming, isUp, type Listed, listed, quorum, status } from './member.ts'
 import { optionsOf, textsOn } from './member-files.ts'
 
@@ -151,7 +152,10 @@ const waysOn = (hosts: Host[], { directories, clientUrls, etcdctl = 'etcdctl', t
 
 const otherOn = (host: Host): OtherEtcd | undefined => {
   if (hasData(host)) return undefined
-  return readOther((host.once(otherLook(host.cluster)) ?? '').split('\n'), isUp(host))
+  return readOther(
+    (host.once(otherLook(host.cluster)) ?? '').split('\n'),
+    isUp(host) && !runsWithoutData(host),
+  )
 }
 
 /** No new cluster begins while data of any etcd lies on one of these members; --adopt does not answer for that. */

@@ -15,6 +15,7 @@ import { isIntact } from '../pki/installed.ts'
 import { isCutOff } from '../pki/trusted-cas.ts'
 import { faultsOf } from '../pki/validity.ts'
 import { type Problem, refused } from '../show/problem.ts'
+import { mustBeReplaced } from './lost-log.ts'
 import {
   entryOf,
   etcdctl,
@@ -38,7 +39,8 @@ export const memberGate = (cluster: LiveCluster, { allowDowntime = false } = {})
   isRunning: isUp,
   order: inOrder,
   question: hosts => `Restart ${names(hosts)}, one at a time?`,
-  blocked: host => neededByOthers(host, allowDowntime) ?? unsafeToStop(host) ?? cantComeBack(host),
+  blocked: host =>
+    neededByOthers(host, allowDowntime) ?? unsafeToStop(host) ?? cantComeBack(host) ?? mustBeReplaced(host),
   drain: handOver,
   restart: [command('restart_unit', UNIT)],
   ready: isBack,

@@ -2,7 +2,7 @@ import { allAtOnce, command, type Gate, type Resource, type Rule, type Told } fr
 import { file } from '../hosts/files.ts'
 import { type Host, type LiveCluster, names } from '../hosts/host.ts'
 import type { EtcdStyle } from '../inventory/cluster.ts'
-import { dataDirectory, startedLink } from '../inventory/paths.ts'
+import { dataDirectory, revokedFile, startedLink } from '../inventory/paths.ts'
 import { compareVersions, minor, newestOf } from '../inventory/releases.ts'
 import { commandLine, quote } from '../show/commands.ts'
 import { notice, type Problem, refused, warning } from '../show/problem.ts'
@@ -111,7 +111,7 @@ export const isReadable: Rule = host => {
       next: `set etcd.version to ${version}, take enable-v2 out of etcd.config, zx runbooks/all.ts; then come back`,
     })
   const list = options['peer-crl-file']
-  return !list || !host.text(list)?.startsWith('-----BEGIN')
+  return !list || list === revokedFile || !host.text(list)?.startsWith('-----BEGIN')
     ? undefined
     : refused(`etcd 3.6 can't read the revocation list ${list} on ${name}, and would let no member in`, {
         because: 'it takes DER alone, and this is PEM; 3.5 takes both',

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { mustBeReplaced } from '../etcd/lost-log.ts'
 import type { MemberStatus } from '../etcd/member.ts'
 import * as etcd from '../etcd/member.ts'
 import { problemsOn, type Rule, type Step, type Told } from '../hosts/actions.ts'
@@ -95,7 +96,7 @@ const findingsIn = (cluster: LiveCluster, now: Date): Finding[] => {
   const found = [
     ...on(all, members.interrupted),
     ...unreachable(all),
-    ...on(all, members.down, members.unasked, members.powerless),
+    ...on(all, host => mustBeReplaced(host) ?? members.down(host), members.unasked, members.powerless),
     ...on([cluster], data.alarms, members.membership),
     ...on(all, members.missing),
     ...unreachable(loadBalancers),

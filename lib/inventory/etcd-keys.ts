@@ -89,6 +89,7 @@ export const SECTION_FLAGS: Record<string, Record<string, string>> = {
     'skip-client-san-verification': 'peer-skip-client-san-verification',
   },
   ClientTLSInfo: { CRLFile: 'client-crl-file' },
+  PeerTLSInfo: { CRLFile: 'peer-crl-file' },
   'socket-options': { 'reuse-port': 'socket-reuse-port', 'reuse-address': 'socket-reuse-address' },
 }
 
@@ -119,7 +120,7 @@ const OWNED = {
     'enable-v2 experimental-enable-v2v3',
   'is placed by the TLS runbooks: leave it out': 'cert-file key-file client-cert-file client-key-file',
   'is kept by the runbooks: what lies in pki/<cluster>/revoked is on it, so move such certificates there':
-    'client-crl-file ClientTLSInfo',
+    'client-crl-file ClientTLSInfo PeerTLSInfo',
   'is placed by the TLS runbooks: name a CA of your own under `pki`': 'trusted-ca-file',
   'is always on once there is TLS: leave it out': 'client-cert-auth',
   'makes certificates nobody can verify: leave it out, the TLS runbooks make real ones': 'auto-tls',

@@ -19,6 +19,8 @@ export const clientCaFile = `${sslDirectory}/client-ca.crt`
 export const peerCaFile = `${sslDirectory}/peer-ca.crt`
 /** Certificates that let nobody in any more. etcd reads it at each handshake, and without it refuses everybody. */
 export const revokedFile = `${sslDirectory}/revoked.crl`
+/** Serial numbers of the certificates of all members, past and present. */
+export const certificateRecord = `${sslDirectory}/member-serials`
 /** What etcd and its unit read when it starts, and never again; pairs it reads at each handshake. */
 export const rolledFiles: readonly string[] = [
   clientCaFile,

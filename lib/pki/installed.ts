@@ -20,7 +20,7 @@ import {
 import { type KeyPair, openKey, revealKey } from './keys.ts'
 import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
 import { type Pair, pairFor } from './provided.ts'
-import { revocationList } from './revocation.ts'
+import { revocationList, revokedOnMembers } from './revocation.ts'
 import { systemTrust } from './trusted-cas.ts'
 import { whyReissue } from './validity.ts'
 
@@ -68,9 +68,20 @@ type Origin = {
 
 const leaf = (host: Host, use: Use, spec: CertificateSpec): Origin => {
   const kind = use === 'peer' ? 'peer' : 'client'
-  return isProvided(host.cluster, kind)
-    ? provided(pairFor(host.cluster, use, host)!)
-    : issued(host.cluster, kind, spec)
+  // A machine that left and joins again still has its revoked certificates.
+  const revoked = revokedOnMembers(host.cluster)
+  if (isProvided(host.cluster, kind)) {
+    const pair = pairFor(host.cluster, use, host)!
+    if (revoked.includes(pair.file.certificates[0]!.serialNumber))
+      throw refused(`${pair.file.shown} is revoked, so ${host.name} cannot use it`, {
+        state: 'the certificate was not installed',
+        next: 'replace the file with a new certificate for a new key, then run this again',
+      })
+    return provided(pair)
+  }
+  const { why, make } = issued(host.cluster, kind, spec)
+  const isRevoked = (pem = '') => revoked.includes(inspectCertificate(pem)?.serial ?? '')
+  return { why: installed => (isRevoked(installed) ? 'it is revoked' : why(installed)), make }
 }
 
 /** Issued here: when there is none, or when what it must say has changed or its end is near. */

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Resource, Rule } from '../hosts/actions.ts'
 import { file } from '../hosts/files.ts'
-import { attempt, type Host, remembered } from '../hosts/host.ts'
+import { attempt, type Host, type LiveCluster, remembered } from '../hosts/host.ts'
 import type { Cluster } from '../inventory/cluster.ts'
 import { balancerSsl, pair, revokedFile } from '../inventory/paths.ts'
 import { refused } from '../show/problem.ts'
@@ -46,13 +46,14 @@ export const needsRevoked: Rule = host => {
   const shown = [
     pair('client').certificate,
     pair('server').certificate,
+    pair('peer').certificate,
     `${balancerSsl.pairDirectory}/tls.crt`,
   ].map(path => inspectCertificate(host.text(path) ?? '')?.serial)
   const found = handedOut(host.cluster, REVOKED).find(({ serial }) => shown.includes(serial))
   return (
     found &&
     refused(`${host.name} itself still shows the certificate ${found.path}`, {
-      because: 'etcd would shut out these runbooks, backups or load balancers with it',
+      because: 'etcd would shut out these runbooks, members, backups or load balancers with it',
       state: 'members still let it in',
       next: 'zx runbooks/12-rotate-certificates.ts gives it another one, or 05-pki where pki.from has one; then run this again',
     })
@@ -128,6 +129,10 @@ const serialsOn = (host: Host): string[] | undefined => {
   const text = host.output(`base64 -w 0 ${revokedFile}`)
   return text === undefined ? undefined : attempt(() => serialsIn(Buffer.from(text, 'base64')))
 }
+
+/** Serial numbers that any member refuses. */
+export const revokedOnMembers = ({ members }: LiveCluster): string[] =>
+  members.flatMap(host => serialsOn(host) ?? [])
 
 /**
  * On every member: what any member's list has already, so that an older copy of the operator's folder lets nobody in again.

@@ -195,6 +195,7 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
       const gone = demo.members.find(member => member.name === name)
       if (gone) machineOf(gone).runs = false
     },
+    close_connections: (m, [note = '']) => void m.files.set(note, { ...entry('closed'), modified: 1 }),
     promote_member: (_, [id = '']) => void learners.delete(Buffer.from(id, 'hex').toString()),
     must_print: () => {},
     until_ok: (_, words) => {

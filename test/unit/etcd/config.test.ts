@@ -90,6 +90,8 @@ peer-transport-security:
   key-file: /etc/etcd/ssl/peer/tls.key
   trusted-ca-file: /etc/etcd/ssl/peer-ca.crt
   client-cert-auth: true
+PeerTLSInfo:
+  CRLFile: /etc/etcd/ssl/revoked.crl
 
 # Read once, when the data directory is empty; later the members know each other.
 initial-advertise-peer-urls: https://[fd00:1::1]:2380
@@ -175,7 +177,7 @@ test('every key written exists in the version it is written for', () => {
   for (const version of VERSIONS)
     for (const phase of PHASES)
       for (const key of Object.keys(parse(render(cluster({ version, walBase: '/w' }), phase))))
-        assert.ok([...keysOf(version), 'ClientTLSInfo'].includes(key), `${key} in ${version}`)
+        assert.ok([...keysOf(version), 'ClientTLSInfo', 'PeerTLSInfo'].includes(key), `${key} in ${version}`)
 })
 
 test('the phase is read back from what was written, in every version', () => {

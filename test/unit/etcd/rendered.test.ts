@@ -73,6 +73,7 @@ test('a 3.6 member with TLS has exactly these flags', () => {
     '--peer-key-file=/etc/etcd/ssl/peer/tls.key',
     '--peer-trusted-ca-file=/etc/etcd/ssl/peer-ca.crt',
     '--peer-client-cert-auth=true',
+    '--peer-crl-file=/etc/etcd/ssl/revoked.crl',
     '--initial-advertise-peer-urls=https://10.0.0.11:2380',
     '--initial-cluster=etcd1=https://10.0.0.11:2380,etcd2=https://10.0.0.12:2380,etcd3=https://10.0.0.13:2380',
     '--initial-cluster-state=new',

@@ -57,6 +57,7 @@ test('a first run makes the authorities and gives every host its own; the next f
         'etcd2 put_pair peer',
         'etcd2 put_file revoked.crl',
         'etcd2 put_pair client',
+        'etcd2 put_file member-serials',
       ],
     )
     assert.deepEqual(

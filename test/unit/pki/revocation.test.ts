@@ -51,5 +51,5 @@ test('every member’s list gets what the operator has revoked, and what any oth
     const showing = (name: string) =>
       live(site, demo.members[0]!, { texts: { [pair(name as 'client').certificate]: certificate } })
     assert.match(String(needsRevoked(showing('client'))), /etcd1 itself still shows .* revoked\/any name/)
-    assert.equal(needsRevoked(showing('peer')), undefined)
+    assert.match(String(needsRevoked(showing('peer'))), /etcd1 itself still shows/)
   }))

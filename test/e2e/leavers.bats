@@ -1,0 +1,85 @@
+#!/usr/bin/env bats
+# Members leave or are replaced while authentication is on. The tests build on one another.
+
+# bats file_tags=thorough
+bats_require_minimum_version 1.5.0
+load lab.bash
+load checks.bash
+load cluster.bash
+
+setup_file() {
+  lab_up e2e-leavers --members 4 --lbs 0
+  runbook all --yes
+  ctl etcd1 user add root --no-password
+  ctl etcd1 user grant-role root root
+  ctl etcd1 auth enable
+}
+
+teardown_file() { lab_down; }
+
+members() { runbook 11-members --yes --confirm-cluster "$LAB"; }
+three_vote() { [ "$(ctl etcd1 member list | awk -F ', ' '{ printf "%s ", $NF }')" = 'false false false ' ]; }
+make_leader() { etcdctls etcd1 move-leader "$(ctl etcd1 member list | awk -F ', ' -v name="$1" '$3 == name { print $1 }')"; }
+copy_keys() { on "$1" tar -C /etc/etcd/ssl -ch client server peer | tar -C "$BATS_TEST_TMPDIR" -x; }
+
+# accepted HOST: prints the copied certificates that etcd1 accepts. The peer port also checks the source, so HOST connects.
+accepted() {
+  tar -C "$BATS_TEST_TMPDIR" -c client server peer | on "$1" tar -C /root -x
+  for use in client:2379 server:2379 peer:2380; do
+    printf 'GET /version HTTP/1.0\r\n\r\n' |
+      on "$1" timeout 10 openssl s_client -quiet -connect "$(address etcd1):${use#*:}" \
+        -cert "/root/${use%:*}/tls.crt" -key "/root/${use%:*}/tls.key" 2>/dev/null |
+      grep -q etcdserver && echo "${use%:*}"
+  done | xargs
+}
+
+@test "a member that an interrupted run removed is retired, and all its certificates are revoked" {
+  copy_keys etcd4
+  [ "$(accepted etcd4)" = 'client server peer' ]
+  alter '/^      etcd4:/d'
+  begin 11-members --yes --confirm-cluster "$LAB"
+  eventually 120 happened '"phase":"end".*"step":"Remove etcd4'
+  kill_run
+  runbook 11-members --yes --wait 2m
+  [ "$(accepted etcd4)" = '' ]
+  on etcd4 sh -c 'ls -d /var/lib/etcd/*.etcd.before-*/member'
+  run ! on etcd4 systemctl is-enabled etcd-backup.timer
+}
+
+@test "a member that was started empty is replaced despite a leftover learner, with another member as leader" {
+  make_leader etcd3
+  eventually 30 ctl etcd1 member add leftover --learner --peer-urls=https://127.0.0.9:2380
+  on etcd2 sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/etcd2.etcd/member'
+  run ! on etcd2 timeout 30 runuser -u etcd -- /opt/etcd/bin/etcd --config-file /etc/etcd/etcd.yaml
+  [[ $output == *'has already been bootstrapped'* ]]
+  members
+  three_vote
+}
+
+@test "a member whose data was deleted while it runs is replaced, as status and 04 advise" {
+  on etcd2 rm -r /var/lib/etcd/etcd2.etcd
+  run runbook status
+  [[ $output == *'11-members.ts'* ]]
+  run -5 runbook 04-cluster --yes
+  [[ $output == *'11-members.ts'* ]]
+  members
+  three_vote
+}
+
+@test "an unreachable machine is replaced despite a mistyped member, and all its certificates are revoked" {
+  copy_keys etcd2
+  [ "$(accepted etcd2)" = 'client server peer' ]
+  eventually 30 ctl etcd1 member remove "$(ctl etcd1 member list | awk -F ', ' '$3 == "etcd2" { print $1 }')"
+  fault kill etcd2
+  eventually 30 ctl etcd1 member add etcd2 --peer-urls=https://127.0.0.9:2380
+  # The spare machine still has the certificates that were revoked when it left.
+  spare=$(sed -n 's/^      etcd4: //p' "$BATS_FILE_TMPDIR/inventory")
+  alter "/^      etcd4:/d; s/^      etcd2: .*/      etcd2: $spare/"
+  members
+  three_vote
+  fault start etcd2
+  on etcd2 true
+  [ "$(accepted etcd2)" = '' ]
+  unchanged all
+  unchanged 11-members
+}
