@@ -8,18 +8,24 @@ import { optionsOf } from './member-files.ts'
 // Members that run or have files, but can never start again.
 
 const LAST_START = `journalctl -u ${UNIT} -n 200 -o cat --no-pager |
-  grep -E '^panic: |"level":"(panic|fatal)"|ready to serve client requests' | tail -n 1`
+  grep -E '^panic: |"level":"(panic|fatal)"|cluster ID mismatch|ready to serve client requests' | tail -n 1`
+
+const revisionOf = ({ cluster }: Host): string =>
+  `metrics ${cluster.etcd.metricsPort} 's/^etcd_debugging_mvcc_current_revision //p'`
 
 /**
  * etcd was started in an empty directory and can never run on the files it left. It left no write-ahead log, or a new
- * log that lacks entries the member has acknowledged.
+ * log that lacks entries the member has acknowledged. If the members have changed, that log has another cluster ID.
  */
 export const hasLostLog = (member: Host): boolean => {
   const { ActiveState = '' } = member.unit(UNIT)
   if (!hasData(member) || isUp(member) || isForming(member)) return false
   if (!hasLog(member)) return true
-  const isFailing = ['activating', 'failed'].includes(ActiveState)
-  return isFailing && /tocommit\(\d+\) is out of range/.test(member.output(LAST_START) ?? '')
+  if (!['activating', 'failed'].includes(ActiveState)) return false
+  const last = member.output(LAST_START) ?? ''
+  // A member of another cluster may hold the only copy of its keys. Revision 1 means that it never had any.
+  if (last.includes('cluster ID mismatch')) return member.output(revisionOf(member)) === '1'
+  return /tocommit\(\d+\) is out of range/.test(last)
 }
 
 /** The data directory was deleted while etcd runs. etcd serves from its open files for a while. */

@@ -102,7 +102,8 @@ health_of() {
   before=$(pids)
   (cd "$CFSSL" && by_cfssl etcd2 'etcd members' member "$(names etcd2)")
   run -0 runbook 05-pki --json
-  [[ ${lines[-1]} == *'"exit":0,"changed":2,'* ]]
+  # Two pairs on etcd2, and the record of serial numbers on each member.
+  [[ ${lines[-1]} == *'"exit":0,"changed":5,'* ]]
   [ "$(shown etcd2 -serial)" = "$(openssl x509 -noout -serial -in "$CFSSL/etcd2.pem")" ]
   [ "$(pids)" = "$before" ]
   unchanged all

@@ -33,6 +33,25 @@ accepted() {
   done | xargs
 }
 
+# start_empty_alone ERROR: etcd3 writes a new log while its peers are unreachable, and then logs this error.
+start_empty_alone() {
+  make_leader etcd1
+  on etcd3 sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/etcd3.etcd/member'
+  fault partition etcd3 --peers
+  on etcd3 systemd-run --collect --unit empty --uid etcd /opt/etcd/bin/etcd --config-file /etc/etcd/etcd.yaml
+  eventually 60 on etcd3 test -d /var/lib/etcd/etcd3.etcd/member/wal
+  on etcd3 systemctl stop empty
+  fault heal etcd3
+  on etcd3 systemctl start --no-block etcd
+  eventually 60 on etcd3 sh -c "journalctl -u etcd | grep -q '$1'"
+}
+
+@test "a member that started empty with a new log is replaced" {
+  start_empty_alone tocommit
+  members
+  all_serve
+}
+
 @test "a member that an interrupted run removed is retired, and all its certificates are revoked" {
   copy_keys etcd4
   [ "$(accepted etcd4)" = 'client server peer' ]
@@ -54,6 +73,13 @@ accepted() {
   [[ $output == *'has already been bootstrapped'* ]]
   members
   three_vote
+}
+
+@test "a member that started empty with another cluster ID is replaced" {
+  start_empty_alone 'cluster ID mismatch'
+  members
+  three_vote
+  all_serve
 }
 
 @test "a member whose data was deleted while it runs is replaced, as status and 04 advise" {

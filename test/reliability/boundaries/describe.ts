@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto'
+import { attempt } from '../../../lib/hosts/host.ts'
 import { certificatesIn, inspectCertificate, splitPem } from '../../../lib/pki/certificate.ts'
+import { serialsIn } from '../../../lib/pki/revocation.ts'
 
 /** One thing on a host's disk. */
 export type Entry = {
@@ -41,6 +43,13 @@ const certificate = (pem: string): string => {
   )
 }
 
+// Serial numbers are random, and every renewal or removal adds more of them.
+const SERIAL_LISTS = /^\/etc\/etcd\/ssl\/(?:member-serials|revoked\.crl)$/
+const serialsOf = (path: string, content: Buffer): string =>
+  path.endsWith('.crl')
+    ? (attempt(() => (serialsIn(content).length ? 'some revoked' : 'none revoked')) ?? 'unreadable')
+    : `serials of ${[...new Set(String(content).match(/^[^#\s]+/gm))].join()}`
+
 const contentOf = (content: Buffer, masked: readonly string[]): string => {
   const text = content.toString('latin1')
   const certificates = splitPem(text)
@@ -63,7 +72,12 @@ export const describe = ({ path, kind, mode, uid, gid, content }: Entry, masked:
   [
     `${TYPES[kind]}${mode.toString(8).padStart(4, '0')} ${uid}:${gid}`,
     unserialled(path),
-    content && (kind === 'link' ? `-> ${unserialled(content.toString())}` : contentOf(content, masked)),
+    content &&
+      (kind === 'link'
+        ? `-> ${unserialled(content.toString())}`
+        : SERIAL_LISTS.test(path)
+          ? serialsOf(path, content)
+          : contentOf(content, masked)),
   ]
     .filter(Boolean)
     .join(' ')

@@ -286,6 +286,7 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
         const known = [...contents].find(([name]) => script.includes(name.split(' ').at(-1)!))
         return known?.[1].toString('base64') ?? ''
       }
+      if (/^etcdctl_at \S+ member list/.test(script)) return memberList(host)
       if (script.startsWith('member_answer')) return answer(host)
       if (script.startsWith('member_status')) return metrics(host)
       return undefined

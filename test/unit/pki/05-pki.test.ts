@@ -158,10 +158,13 @@ test('a new CA is loaded by all members in turn before certificates are issued, 
         'etcd1 restart_unit etcd.service',
       ])
       assert.deepEqual(first.slice(6).sort(), [
+        'etcd1 put_file member-serials',
         'etcd1 put_pair client',
         'etcd1 put_pair server',
+        'etcd2 put_file member-serials',
         'etcd2 put_pair client',
         'etcd2 put_pair server',
+        'etcd3 put_file member-serials',
         'etcd3 put_pair client',
         'etcd3 put_pair server',
         'lb1 put_file client-ca.crt',
