@@ -1,5 +1,13 @@
 import { backupList, RESTORE } from '../lib/backup/catalog.ts'
-import { copySnapshot, fetchRequested, fetchSurvivor, obstacles, prepareData } from '../lib/backup/restore.ts'
+import { emptyMembers, giveUp, previousServes } from '../lib/backup/give-up.ts'
+import {
+  copySnapshot,
+  fetchRequested,
+  fetchSurvivor,
+  obstacles,
+  prepareData,
+  wrongVersion,
+} from '../lib/backup/restore.ts'
 import { exchangeData, finish, oldData, startRestored } from '../lib/backup/swap-data.ts'
 import {
   checkRequest,
@@ -11,9 +19,10 @@ import {
   wishOf,
 } from '../lib/backup/what-to-restore.ts'
 import { dataDirectories, phaseFor, phaseFound, SOURCES, settingsFiles } from '../lib/etcd/member-files.ts'
+import { isWholeBut } from '../lib/etcd/ownership.ts'
 import { directory } from '../lib/hosts/files.ts'
 import { etcdDirectory } from '../lib/inventory/paths.ts'
-import { check, ensure, runbook, step, tell } from '../lib/run/runbook.ts'
+import { check, ensure, runbook, step, tell, verify } from '../lib/run/runbook.ts'
 
 export default runbook(import.meta, {
   title: 'Restore',
@@ -36,12 +45,16 @@ that were and marked compacted, so that no client waits for one of those: watche
 Killed anywhere, zx runbooks/09-restore.ts goes on. Until then a mark lies beside the data, no other runbook touches the
 cluster, and not even a reboot starts a member: neither half-restored, nor empty.
 
+The snapshot must fit the etcd version that the members' units start. If etcd still refuses the restored data, --give-up
+brings the previous data back. Giving up is refused once the restored cluster may have acknowledged a write.
+
 A machine that is off is left out with --without; later 11-members lets it join again, empty, and keeps its old data
 aside. When a majority is gone for good, --from-survivor takes the data of the member that has most
 of what is left. docs/restore.md says which way is right when.`,
   options: {
     foreign: 'take a snapshot of another cluster, or one that no manifest says the cluster of',
     again: 'restore once more what was restored here last',
+    'give-up': 'roll back an unfinished restore, and start the members with their previous data',
     'from-survivor': 'quorum is lost for good: restore from the member that has most of what is left',
     'snapshot FILE':
       'restore a file on this machine, a backup by its name, or latest; list shows all backups',
@@ -56,6 +69,7 @@ of what is left. docs/restore.md says which way is right when.`,
     'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
     'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
     'zx runbooks/09-restore.ts    # goes on with a restore that was interrupted',
+    'zx runbooks/09-restore.ts --give-up',
   ],
   before: (cluster, options, asking) => {
     checkRequest(cluster, options)
@@ -66,6 +80,13 @@ of what is left. docs/restore.md says which way is right when.`,
   next: options =>
     wishOf(options).list ? [`${RESTORE} NAME`] : ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now'],
   steps: ({ cluster, members, options }) => {
+    if (options.own.has('give-up'))
+      return [
+        check('Check that no other runbook is unfinished', [cluster], isWholeBut('09-restore')),
+        step('Roll back the unfinished restore, if there is one', () => giveUp(cluster), members),
+        verify('Wait for the members to serve the previous data', () => previousServes(cluster), members),
+        tell('List members without data', () => emptyMembers(cluster)),
+      ]
     const wish = wishOf(options)
     if (wish.list)
       return [tell('List the backups', () => backupList(cluster, latestBackup(cluster)?.manifest))]
@@ -84,6 +105,10 @@ of what is left. docs/restore.md says which way is right when.`,
       ...(wish.survivor
         ? [step('Fetch the data of the member that has most', () => fetchSurvivor(cluster, wish), members)]
         : []),
+      // After the fetch, so that the advice can name a file: an upgrade takes a backup, which changes what `latest` means.
+      check('Check that the installed etcd can start the snapshot', [cluster], () =>
+        wrongVersion(cluster, wish),
+      ),
       ensure(`Write ${called} on machines that have none`, present(cluster, wish), host =>
         phaseFound(host)
           ? []

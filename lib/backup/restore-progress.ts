@@ -24,8 +24,8 @@ export type Mark = {
   format: 1
   /** What to type to go on, after `zx runbooks/`. */
   again: string
-  /** `stopping`: the old data is still in its place, or on the way; `exchanged`: what replaces it is. */
-  stage: 'stopping' | 'exchanged'
+  /** `stopping`: the old data is still in its place, or on the way; `exchanged`: what replaces it is; `giving-up`: rollback. */
+  stage: 'stopping' | 'exchanged' | 'giving-up'
   /** Ending of the names under which old data is kept. */
   aside: string
   /** Nothing: the member comes back empty, into a cluster that lives. */
@@ -48,7 +48,7 @@ export const parseMark = (json = ''): Mark | undefined => {
   const found = parse(json) as Mark | undefined
   const isMark =
     found?.format === 1 &&
-    ['stopping', 'exchanged'].includes(found.stage) &&
+    ['stopping', 'exchanged', 'giving-up'].includes(found.stage) &&
     // Becomes part of a path.
     /^\d{8}T\d{6}Z$/.test(found.aside) &&
     (found.into === undefined || isInto(found.into))

@@ -50,6 +50,10 @@ restore_beside() { # STAGING WAL SHA256 RESTORER COMMAND...: a whole restore, wi
     chmod 700 "$made"
     find "$made" -type d -exec chmod 700 {} +
   done
+  # For --give-up: an inode number identifies a directory after a rename, and the hash shows whether etcd has written.
+  stat -c %i "$staging/data" >"$staging/data.inode"
+  if [ "$wal" ]; then stat -c %i "$wal" >"$staging/${wal##*/}.inode"; fi
+  log_hash "${wal:-$staging/data/member/wal}" >"$staging/log.sha256"
   sync -f "$staging"
   if [ "$wal" ]; then sync -f "$wal"; fi
 }
@@ -104,6 +108,44 @@ exchange() { # STAGED PATH ASIDE UNIT: the restored data takes the place of the 
     flush_name "$2"
   fi
   [ -e "$2" ] || die "neither $1 nor $2 is there"
+}
+
+log_hash() { # LOG: a restored write-ahead log holds a few kB followed by zeros, so any new record changes its first MiB
+  head -q -c 1048576 "$1"/*.wal 2>/dev/null | sha256sum
+}
+
+is_restored() { # INODE_FILE PATH: whether restore_beside created this directory
+  [ -e "$1" ] && [ -e "$2" ] && [ "$(stat -c %i "$2")" = "$(cat "$1")" ]
+}
+
+restored_log() { # STAGING DATA LOG: prints nothing unless the restored data is in place
+  is_restored "$1/data.inode" "$2" || return 0
+  case $3 in "$2"/*) ;; *) is_restored "$1/${3##*/}.restore.inode" "$3" || return 0 ;; esac
+  if [ "$(log_hash "$3")" = "$(cat "$1/log.sha256")" ]; then echo untouched; else echo written; fi
+}
+
+undo_exchange() { # STAGING STAGED PATH ASIDE GIVEN_UP: works from any point of an exchange, and can be repeated
+  if [ -e "$4" ] || is_restored "$1/${2##*/}.inode" "$3"; then
+    ! data_in_use "$3" || die "$3 is in use"
+    keep_aside "$3" "$5"
+  fi
+  if [ -e "$4" ]; then
+    mv -T "$4" "$3"
+    flush_name "$3"
+  fi
+  keep_aside "$2" "$5"
+}
+
+start_previous() { # UNIT DATA LOG PORT: a member without data stays disabled, because it would bootstrap a new cluster
+  if [ ! -d "$2/member" ] || [ ! -d "$3" ]; then return 0; fi
+  enable_unit "$1"
+  reload_units
+  start_unit "$1"
+  # Members that start at the same moment wait for each other's hash check. Broken data may never open the port.
+  for _ in $(seq 50); do
+    if listening "$4"; then break; fi
+    pause 0.1
+  done
 }
 
 drop_staging() { # STAGING: the snapshot's copy, once it is restored and proven

@@ -1,5 +1,4 @@
 import { closeSync, openSync, readSync } from 'node:fs'
-import { restorer } from '../etcd/binaries.ts'
 import { answerFrom, hasData, hasLog, status } from '../etcd/member.ts'
 import { cantSpeak } from '../etcd/member-files.ts'
 import { isWholeBut, noOther } from '../etcd/ownership.ts'
@@ -19,6 +18,7 @@ import { backupDirectory, dataDirectory, UNIT } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
 import { failed, type Problem, refused } from '../show/problem.ts'
 import { placesOf, putText, staging, stateOf } from './restore-progress.ts'
+import { oldestVersionOn, programOn, versionMismatch } from './restore-version.ts'
 import { CHUNK_TIMEOUT, fetchBackup } from './save.ts'
 import { CHUNK, type Manifest, type Snapshot, snapshotAt } from './snapshot.ts'
 import {
@@ -53,13 +53,26 @@ export const obstacles = (cluster: LiveCluster, wish: Wish): ReturnType<Rule> =>
   )
 }
 
+/** Why the members cannot start the snapshot. */
+export const wrongVersion = (cluster: LiveCluster, wish: Wish): Problem | undefined => {
+  const aim = aimOf(cluster, wish)
+  return aim && !aim.underWay ? versionMismatch(sourceOf(cluster, wish)!, aim.members) : undefined
+}
+
 /** A restore needs what a start does, and data that can be renamed. */
 const unready = (host: Host): Problem | undefined => {
   const lack = lackOn(host)
-  if (lack)
+  const { path } = programOn(host)
+  const hasProgram = host.file(path) !== undefined
+  // The inventory's version need not be installed: the restore uses the program in the unit.
+  if (lack && !(hasProgram && lack.runbook === '01-install'))
     return refused(`${host.name} is not ready for a restore`, {
       because: lack.what,
       next: `zx runbooks/${lack.runbook}.ts first; on a new machine 01, 02, 03 and 05, in this order`,
+    })
+  if (!hasProgram)
+    return refused(`The unit on ${host.name} starts ${path}, which does not exist`, {
+      next: 'zx runbooks/02-unit.ts',
     })
   if (stateOf(host)?.mounted)
     return refused(`The data directory of ${host.name} is a mount point, which can't be renamed`, {
@@ -134,14 +147,16 @@ export const fetchSurvivor = (cluster: LiveCluster, wish: Wish): Action[] => {
   const problem = notLost(cluster, survivors)
   if (problem) throw problem
   const due = survivors.filter(host => !stateOf(host)?.saved)
-  const { version, metricsPort } = cluster.etcd
+  const { metricsPort } = cluster.etcd
   if (due.length)
     return allAtOnce(
       `Let ${names(due)} apply what is in its log, stop it, and copy its database`,
       due,
       host => {
         const data = dataDirectory(cluster, host)
-        return [command('save_survivor', UNIT, data, staging(host), restorer(cluster), String(metricsPort))]
+        return [
+          command('save_survivor', UNIT, data, staging(host), programOn(host).restorer, String(metricsPort)),
+        ]
       },
       {
         timeout: TIMEOUT,
@@ -161,7 +176,7 @@ export const fetchSurvivor = (cluster: LiveCluster, wish: Wish): Action[] => {
     cluster: cluster.name,
     clusterId: '0',
     member: host.name,
-    version,
+    version: oldestVersionOn(survivors),
     ...saved,
     restored: false,
   }
@@ -244,10 +259,10 @@ export const copySnapshot = (cluster: LiveCluster, wish: Wish): Action[] => {
 }
 
 /** The restore of one member (etcd docs, "Disaster recovery", "Restoring a cluster"). */
-const restoreBeside = (host: Host, { into }: Aim): Command[] => {
-  const { cluster } = host
-  const { version } = cluster.etcd
-  const tool = restorer(cluster)
+const restoreBeside = (host: Host, { into, members }: Aim): Command[] => {
+  // All members must raise the revision, or none.
+  const version = oldestVersionOn(members)
+  const tool = programOn(host).restorer
   const [data, wal] = placesOf(host).toReversed()
   const own = into.initialCluster.split(',').find(entry => entry.startsWith(`${host.name}=`))
   const options = {

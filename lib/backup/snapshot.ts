@@ -4,7 +4,6 @@ import { basename } from 'node:path'
 import { attempt, type Host, remembered } from '../hosts/host.ts'
 import type { Cluster } from '../inventory/cluster.ts'
 import { backupDirectory } from '../inventory/paths.ts'
-import { minor } from '../inventory/releases.ts'
 import { quote } from '../show/commands.ts'
 import { type Problem, usage } from '../show/problem.ts'
 
@@ -165,12 +164,7 @@ export const readSnapshot = (path: string): Snapshot => {
 /** The same, read once in a run: hashing takes a while. */
 export const snapshotAt = remembered(readSnapshot)
 
-const number = (version: string) => Number(minor(version).split('.')[1])
-
-/**
- * That a snapshot is this cluster's and fits the version that is to read it: the same minor, or the one before, which
- * it upgrades (etcd docs, "Upgrade"). @throws Problem exit 2, before any host is contacted
- */
+/** Checks that a snapshot belongs to this cluster. @throws Problem exit 2, before any host is contacted */
 export const checkFits = ({ path, manifest }: Snapshot, cluster: Cluster, foreign: boolean): void => {
   if (manifest && manifest.cluster !== cluster.name && !foreign)
     throw usage(`${path} is a snapshot of the cluster ${manifest.cluster}, not of ${cluster.name}`, {
@@ -180,13 +174,5 @@ export const checkFits = ({ path, manifest }: Snapshot, cluster: Cluster, foreig
     throw usage(`${path} has no manifest beside it, so nothing says of which cluster it is`, {
       because: '08-backup writes one; other tools do not',
       next: `if you know that it is the right one: --foreign; else put the .json that came with it beside it`,
-    })
-  const { version } = cluster.etcd
-  const step = manifest ? number(version) - number(manifest.version) : 0
-  if (step < 0 || step > 1)
-    throw usage(`${path} was saved by etcd ${manifest!.version}; ${version} can't take it over`, {
-      because:
-        step < 0 ? 'an older etcd does not read newer data' : 'etcd upgrades one minor version at a time',
-      next: `set etcd.version to ${manifest!.version} in the inventory and install it: zx runbooks/01-install.ts`,
     })
 }

@@ -163,7 +163,14 @@ export const startRestored = (cluster: LiveCluster, wish: Wish): Action[] => {
     timeout: TIMEOUT,
     onFailure: {
       state: 'the restored data is in its place; members that came up stay up',
-      next: `on the host: journalctl -u etcd -n 50; then zx runbooks/${aim?.again} goes on`,
+      next: [
+        'read the log on the host:',
+        '  journalctl -u etcd -n 50',
+        'fix the cause and resume:',
+        `  zx runbooks/${aim?.again}`,
+        'or go back to the previous data:',
+        `  zx runbooks/${aim?.again} --give-up`,
+      ].join('\n'),
     },
   })
 }

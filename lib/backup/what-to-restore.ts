@@ -25,6 +25,7 @@ import {
   utcMinute,
 } from './catalog.ts'
 import { type Into, type Mark, staging, stampOf, stateOf } from './restore-progress.ts'
+import { oldestVersionOn } from './restore-version.ts'
 import { checkFits, goodBackups, isBackupName, type Snapshot, snapshotAt } from './snapshot.ts'
 
 /** A runbook's own options, with their values. */
@@ -74,11 +75,16 @@ export const checkRequest = (cluster: Cluster, options: Options): void => {
     throw usage('--snapshot and --from-survivor are different things to do', {
       next: 'one at a time; --help',
     })
+  const hasSnapshot = options.own.has('snapshot')
+  if (options.own.has('give-up') && (survivor || hasSnapshot))
+    throw usage('--give-up cannot be combined with --snapshot or --from-survivor', {
+      next: 'zx runbooks/09-restore.ts --give-up',
+    })
   const known = cluster.members.map(({ name }) => name)
   const strange = without.find(name => !known.includes(name))
   if (strange !== undefined)
     throw usage(`--without ${strange}: there is no such member`, { next: `one of ${known.join(', ')}` })
-  if (!survivor && 2 * without.length >= known.length)
+  if (hasSnapshot && 2 * without.length >= known.length)
     throw usage(`Without ${without.join(', ')} there would be no majority`, {
       because:
         'together those members could still be serving clients, while a restored cluster served others',
@@ -158,7 +164,7 @@ const goOn = (cluster: LiveCluster, wish: Wish, [first, ...others]: Marked[]): A
       {
         next: stranger
           ? 'put the old data of one of them back by hand: docs/restore.md, “By hand”'
-          : `zx runbooks/${again} finishes it; after that, restore this one`,
+          : `finish that restore first:\n  zx runbooks/${again}\nor give it up:\n  zx runbooks/${again} --give-up`,
       },
     )
   const all = into.initialCluster.split(',').map(entry => entry.split('=')[0]!)
@@ -195,6 +201,11 @@ export const aimOf = (cluster: LiveCluster, wish: Wish): Aim | undefined => {
     const mark = stateOf(member)?.mark
     return mark?.into ? [{ member, mark: { ...mark, into: mark.into } }] : []
   })
+  const givenUp = marked.find(({ mark }) => mark.stage === 'giving-up')
+  if (givenUp)
+    throw refused('A restore was given up, and its rollback is not finished', {
+      next: `zx runbooks/${givenUp.mark.again}`,
+    })
   if (marked.length) return goOn(cluster, wish, marked)
   const source = sourceOf(cluster, wish)
   if (!source || isRestored(cluster, wish, source.sha256)) return undefined
@@ -308,7 +319,7 @@ export const loss = (cluster: LiveCluster, wish: Wish): Told[] => {
   const aim = aimOf(cluster, wish)
   if (!aim || aim.underWay) return []
   const { old, now, named, saved, manifest } = compared(cluster, wish, aim)
-  const { version } = cluster.etcd
+  const version = oldestVersionOn(aim.members)
   const raises = supports(version, 'bumpRevision')
   const cells = (...numbers: (number | undefined)[]) => numbers.map(number => String(number ?? 'unknown'))
   return [

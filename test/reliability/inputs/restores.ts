@@ -97,14 +97,6 @@ export const restores: Entry[] = [
     '--foreign',
   ),
   restore(
-    '95f',
-    'A snapshot of a newer etcd',
-    snapshot,
-    { version: '3.7.4' },
-    "was saved by etcd 3.7.4; 3.6.17 can't take it over",
-    'an older etcd does not read newer data',
-  ),
-  restore(
     '95g',
     'A snapshot that nothing is known of',
     snapshot,

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { call, sandbox } from '../shell/sandbox.ts'
 
@@ -106,4 +106,32 @@ test('an etcd that does not end when it is told to is killed, and no other', asy
   stub('timeout', 'exit 124')
   assert.equal((await run([stop])).code, 0)
   assert.equal(read('work/calls'), `stop ${UNIT}\nkill -s KILL ${UNIT}\nstop ${UNIT}\n`)
+})
+
+for (const hadData of [true, false])
+  test(`an exchange is undone from any point and after a kill, ${hadData ? 'with' : 'without'} previous data`, async t => {
+    const { run, at, read, write, reset, killedAnywhere } = prepare(t)
+    const places = ['restore', 'restore/data', 'data', 'data.before', 'data.given-up']
+    const undo = [call(['undo_exchange', ...places.map(name => at(`work/${name}`))])]
+    for (const renames of [0, 1, 2]) {
+      const arrange = () => {
+        reset()
+        write('work/restore/data.inode', String(statSync(at('work/restore/data'), { bigint: true }).ino))
+        if (!hadData) rmSync(at('work/data'), { recursive: true })
+        else if (renames > 0) renameSync(at('work/data'), at('work/data.before'))
+        if (renames > 1) renameSync(at('work/restore/data'), at('work/data'))
+      }
+      const killed = await killedAnywhere(arrange, undo, async () => {
+        assert.equal((await run(undo)).code, 0)
+        assert.equal(read('work/data/keys'), hadData ? 'old' : undefined)
+        assert.equal(read('work/data.given-up/keys'), 'new')
+      })
+      assert.ok(killed > 0)
+    }
+  })
+
+test('a member without previous data is neither enabled nor started', async t => {
+  const { run, at, stub } = prepare(t)
+  stub('systemctl', 'exit 1')
+  assert.equal((await run([call(['start_previous', UNIT, at('none'), at('none/wal'), '2381'])])).code, 0)
 })

@@ -63,7 +63,13 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
   /** Backups that members have, by member, and the bytes of any file that is read from a host. */
   const backups = new Map<string, Manifest[]>()
   const contents = new Map<string, Buffer>()
-  const play = { free: 1e12, keys: 3, writes: 0 }
+  const play = {
+    free: 1e12,
+    keys: 3,
+    writes: 0,
+    /** Members whose etcd exits on restored data. */
+    refusing: [] as string[],
+  }
   /** What must never happen. */
   const wrong: string[] = []
   /** The cluster as it lists itself: names by data, and those without a vote. */
@@ -114,6 +120,10 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
       m.files.set(`${member}/wal`, entry())
     }
     const keys = keysOf(host)!
+    if (keys.startsWith('restored')) {
+      if (play.refusing.includes(host.name)) return
+      m.files.set(`${member}/written`, entry())
+    }
     const mark = JSON.parse(markOf(host) ?? '{}') as { into?: { initialCluster: string } }
     const together = mark.into
       ? demo.members.filter(({ name }) => mark.into!.initialCluster.includes(`${name}=`))
@@ -174,6 +184,19 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
       if (has(m, staged)) rename(m, data, aside)
       rename(m, staged, data)
       return has(m, data) ? undefined : 'neither is there'
+    },
+    undo_exchange: (m, [, staged = '', data = '', aside = '', givenUp = ''], host) => {
+      if (has(m, aside) || keysOf(host)?.startsWith('restored')) {
+        if (m.runs) return `${data} is in use`
+        rename(m, data, givenUp)
+      }
+      rename(m, aside, data)
+      return rename(m, staged, givenUp)
+    },
+    start_previous: (m, [unit], host) => {
+      if (!keysOf(host)) return
+      w.write(host.name, `enabled ${unit}`, '')
+      start(m, host)
     },
     drop_staging: (m, [staging = '']) =>
       has(m, `${staging}/data`) ? 'it was not put into its place' : remove(m, staging),
@@ -277,6 +300,9 @@ export const restorable = (size = 3, change: (of: Cluster) => void = () => {}) =
       if (script.includes('/chosen'))
         return m.files.get(`${paths.restoreStaging(demo, host)}/chosen`)?.text ?? ''
       if (script.includes('--consistency=s')) return JSON.stringify({ count: play.keys || undefined })
+      if (script.startsWith('restored_log') && keysOf(host)?.startsWith('restored'))
+        return m.files.has(`${dataOf(host)}/member/written`) ? 'written' : 'untouched'
+      if (script === '/usr/bin/etcd --version') return m.files.get('/usr/bin/etcd')?.text
       if (script.includes('hashkv'))
         return up()
           .filter(({ address }) => script.includes(`//${address}:`))

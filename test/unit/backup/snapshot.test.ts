@@ -109,19 +109,6 @@ test('another cluster’s snapshot, or one that nothing is known of, must be sai
   checkFits(snapshot({}), cluster(), false)
 })
 
-test('a snapshot fits the minor version that saved it, and the next', () => {
-  const fits = (saved: string, version: string) =>
-    checkFits(snapshot({ version: saved }), cluster({ version }), false)
-  fits('3.5.1', '3.5.33')
-  fits('3.5.33', '3.5.16')
-  fits('3.4.45', '3.5.33')
-  for (const [saved, version] of [
-    ['3.6.1', '3.5.33'],
-    ['3.4.45', '3.6.14'],
-  ])
-    assert.equal(refusal(() => fits(saved!, version!)).exit, 2)
-})
-
 test('a directory and a compressed snapshot are called what they are', () => {
   assert.match(refusal(() => readSnapshot(place)).message, /is not a file$/)
   lay(gzipSync(whole))
