@@ -10,6 +10,8 @@ load cluster.bash
 setup_file() {
   lab_up e2e-leavers --members 4 --lbs 0
   runbook all --yes
+  TOKEN=$(on etcd1 journalctl -u etcd | grep -om 1 "$LAB"'\.bootstrap-[0-9TZ]*')
+  export TOKEN
   ctl etcd1 user add root --no-password
   ctl etcd1 user grant-role root root
   ctl etcd1 auth enable
@@ -33,12 +35,18 @@ accepted() {
   done | xargs
 }
 
+# wipe HOST: deletes its data, and writes a configuration with the token of the bootstrap, as older clusters have it.
+wipe() {
+  on "$1" sh -c "systemctl stop etcd && rm -r /var/lib/etcd/$1.etcd/member &&
+    sed 's/^initial-cluster-token:.*/initial-cluster-token: $TOKEN/' /etc/etcd/etcd.yaml >/run/empty.yaml"
+}
+
 # start_empty_alone ERROR: etcd3 writes a new log while its peers are unreachable, and then logs this error.
 start_empty_alone() {
   make_leader etcd1
-  on etcd3 sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/etcd3.etcd/member'
+  wipe etcd3
   fault partition etcd3 --peers
-  on etcd3 systemd-run --collect --unit empty --uid etcd /opt/etcd/bin/etcd --config-file /etc/etcd/etcd.yaml
+  on etcd3 systemd-run --collect --unit empty --uid etcd /opt/etcd/bin/etcd --config-file /run/empty.yaml
   eventually 60 on etcd3 test -d /var/lib/etcd/etcd3.etcd/member/wal
   on etcd3 systemctl stop empty
   fault heal etcd3
@@ -68,8 +76,8 @@ start_empty_alone() {
 @test "a member that was started empty is replaced despite a leftover learner, with another member as leader" {
   make_leader etcd3
   eventually 30 ctl etcd1 member add leftover --learner --peer-urls=https://127.0.0.9:2380
-  on etcd2 sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/etcd2.etcd/member'
-  run ! on etcd2 timeout 30 runuser -u etcd -- /opt/etcd/bin/etcd --config-file /etc/etcd/etcd.yaml
+  wipe etcd2
+  run ! on etcd2 timeout 30 runuser -u etcd -- /opt/etcd/bin/etcd --config-file /run/empty.yaml
   [[ $output == *'has already been bootstrapped'* ]]
   members
   three_vote
