@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { attempt, type Host, type LiveCluster, names } from '../hosts/host.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
@@ -12,27 +12,29 @@ import { hasStartGuard } from './unit.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
 
-/** A marker file next to the fetched backups. It survives the loss of all hosts. */
+/** A marker file next to the fetched backups, and next to the CAs, which operators share. It survives the loss of all hosts. */
 const RECORD = 'bootstrapped'
 
-export const recordBootstrap = ({ name, backup }: LiveCluster): void => {
+export const recordBootstrap = ({ name, backup, pki }: LiveCluster): void => {
   const text = `The cluster ${name} was bootstrapped. This file stops an empty cluster from replacing it.\n`
   try {
     mkdirSync(backup.fetchTo, { recursive: true, mode: 0o700 })
     replaceFile(join(backup.fetchTo, RECORD), text, 0o600)
+    if (existsSync(pki.directory)) replaceFile(join(pki.directory, RECORD), text, 0o600)
   } catch (error) {
-    throw failed(`Cannot record the new cluster in ${backup.fetchTo}`, {
+    throw failed(`Cannot record on this machine that the cluster ${name} exists`, {
       because: (error as Error).message,
       state: 'all members are running',
-      next: 'make the directory writable or change backup.fetchTo, then run the same command again',
+      next: 'make that directory writable, then run the same command again',
     })
   }
 }
 
-const localTrace = ({ name, backup }: LiveCluster): string | undefined => {
+const localTrace = ({ name, backup, pki }: LiveCluster): string | undefined => {
   const files = attempt(() => readdirSync(backup.fetchTo)) ?? []
   const file = files.find(file => file === RECORD || (file.startsWith(`${name}-`) && file.endsWith('.db')))
-  return file && `this machine has ${join(backup.fetchTo, file)}`
+  const path = file ? join(backup.fetchTo, file) : join(pki.directory, RECORD)
+  return existsSync(path) ? `this machine has ${path}` : undefined
 }
 
 const hasMatch = (host: Host, prefix: string, pattern: string): boolean =>

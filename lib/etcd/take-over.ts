@@ -19,6 +19,7 @@ import { unifiedDiff } from '../show/text.ts'
 import { etcdPrograms } from './binaries.ts'
 import { hasTls, type Phase } from './config.ts'
 import { type Found, foundOn, urlOf } from './found.ts'
+import { recordBootstrap } from './lost-data.ts'
 import { entryOf, etcdctl, hasData, listed, placeIn, status, strangersIn } from './member.ts'
 import { dataDirectories, etcdUser, optionsFound, SOURCES, settings } from './member-files.ts'
 import { isOne, KUBERNETES, otherProcesses } from './ownership.ts'
@@ -265,6 +266,6 @@ export const snapshot = (members: Host[]): Action[] => {
     `Save ${file}`,
     [host],
     () => [command('save_first', backup.directory, String(status(host)?.size ?? 0), ...save)],
-    { timeout: LONG + 60 },
+    { timeout: LONG + 60, local: async () => recordBootstrap(first.cluster) },
   )
 }

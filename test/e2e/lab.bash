@@ -48,7 +48,7 @@ fault() { lab "$1" --name "$LAB" "${@:2}"; }
 runbook() { "$ROOT/bin/zx" "$ROOT/runbooks/$1.ts" --hosts "$INVENTORY" "${@:2}"; }
 
 # forget_cluster: removes this machine's record of the lab's cluster, for tests that bootstrap it again.
-forget_cluster() { rm -rf "${ROOT:?}/test/lab/backups/${LAB:?}"; }
+forget_cluster() { rm -rf "${ROOT:?}/test/lab/backups/${LAB:?}" "$ROOT/test/lab/pki/$LAB/bootstrapped"; }
 
 # address HOST: as the lab's inventory has it.
 address() { awk -v host="$1:" '$1 == host { print $2; exit }' "$INVENTORY"; }

@@ -22,8 +22,8 @@ import { cluster } from './fixture.ts'
 const demo = loaded(withLines())[0]!
 const ALL = ['etcd1', 'etcd2', 'etcd3']
 
-const bare = ({ backups = false } = {}) => {
-  const w = world(demo, {
+const bare = ({ backups = false, inventory = demo } = {}) => {
+  const w = world(inventory, {
     functions: { disable_unit: (m, words) => void m.files.delete(`enabled ${words.at(-1)}`) },
     output: (_, script) => (backups && script.includes('/*.db') && isLost ? 'a.db' : undefined),
   })
@@ -181,4 +181,13 @@ test('members without a write-ahead log do not count as a majority against --fro
     w.machines.get(name)!.files.delete(`/var/lib/etcd/${name}.etcd/member/wal`)
   await w.restore(['--from-survivor'])
   assert.match(w.keysOf(w.cluster.members[0]!)!, /^restored/)
+})
+
+test('in a fresh clone, the copied pki folder alone prevents a bootstrap', async t => {
+  const directory = mkdtempSync(join(tmpdir(), 'pki-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const w = await running({ inventory: { ...demo, pki: { ...demo.pki, directory } } })
+  ALL.forEach(w.wipe)
+  rmSync(w.fetchTo, { recursive: true })
+  await w.refuses(/--snapshot FILE/)
 })
