@@ -225,7 +225,7 @@ export const aimOf = (cluster: LiveCluster, wish: Wish): Aim | undefined => {
   return {
     into,
     revision:
-      saved !== undefined && supports(cluster.etcd.version, 'bumpRevision') ? saved + into.bump : saved,
+      saved !== undefined && supports(oldestVersionOn(members), 'bumpRevision') ? saved + into.bump : saved,
     aside,
     again,
     latestOf: wish.latest ? manifest?.clusterId : undefined,
