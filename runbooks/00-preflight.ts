@@ -1,84 +1,218 @@
-import { isAsListed, isRenamed, isWhole } from '../lib/etcd/ownership.ts'
-import { fitsQuota } from '../lib/etcd/quota.ts'
-import { otherMinor } from '../lib/etcd/versions.ts'
-import { flushOf } from '../lib/health/disks.ts'
-import { compareHosts } from '../lib/health/preflight.ts'
-import { hostNames, hostname } from '../lib/hosts/system.ts'
-import * as firewall from '../lib/network/firewall.ts'
-import { check, ensure, roll, runbook, step } from '../lib/run/runbook.ts'
+import { differentMembers, renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
+import { quotaTooSmall } from '../lib/cluster/quota.ts'
+import { inspect, inspectMembers, isMember, membersOf, serving } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { otherMinorVersion } from '../lib/cluster/versions.ts'
+import { type Cluster, type Host, onAll, reachable } from '../lib/core/host.ts'
+import { hasUnverifiedChange, type Service } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh, upload } from '../lib/core/script.ts'
+import { failed, firstFailure } from '../lib/errors/problem.ts'
+import { FIREWALL_SCRIPT, firewallSettings, renderFirewallUnit } from '../lib/firewall/firewall.ts'
+import { type OpenPort, openPorts } from '../lib/firewall/open-ports.ts'
+import { hostsOf } from '../lib/inventory/cluster.ts'
+import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../lib/inventory/paths.ts'
+import { leaderLast, untilHealthy } from '../lib/members/etcd-service.ts'
+import { quorumWouldBeLost } from '../lib/members/restart-checks.ts'
+import { formatOffset } from '../lib/preflight/clock.ts'
+import { fsyncMs, volumesOf } from '../lib/preflight/disks.ts'
+import { type Finding, findingsOn, refusal, warnings } from '../lib/preflight/findings.ts'
+import { osRelease } from '../lib/preflight/operating-system.ts'
+import { file, noFile } from '../lib/system/files.ts'
+import { hostname, hostsEntries } from '../lib/system/hostnames.ts'
+import { listeners } from '../lib/system/network.ts'
+import { osPackage } from '../lib/system/packages.ts'
+import { running, unit } from '../lib/system/systemd.ts'
+import { bytes, names } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'Preflight',
-  about: `
-Looks at every host before anything changes there: that ssh and root work; that it is the machine the inventory means,
-with the address and interface it names; that systemd runs it and the few tools it needs are there; that clocks agree,
-since certificates carry a time; that nobody else listens on etcd's and HAProxy's ports, and no other etcd lives there;
-that members get through to each other, and mean the same machines by their names; that data, programs and backups have
-room on a disk that etcd can work with, and that it is mounted and no link leads there; that etcd may have as many files
-open as it needs; that a cluster that lives there has the inventory's name, members and minor version. Where data will
-live a few blocks are written and flushed, to a file that has no name any more, because a slow flush is what makes members
-lose their leader.
+export default runbook(
+  import.meta,
+  {
+    title: 'Preflight',
+    about: `
+Checks every host before anything changes: ssh and root access, systemd, tools, limits, clock, addresses, DNS, ports and
+disks. Members must reach each other, and must not have another etcd. A running cluster must have the inventory's name,
+members and minor version. On new members it measures fsync with a temporary file, because slow disks cause leader elections.
 
-What it finds on all hosts is one table. A warning (!) can wait; whatever would endanger the cluster ends the run here,
-all of it in one go, before anything was changed (exit 5). When all is well it says nothing.
+The findings appear in one table. A warning (!) does not stop the run. All problems that would endanger the cluster are
+reported together, with exit code 5.
 
-Then it keeps a marked block in /etc/hosts with the cluster's names, so that people and logs can use them; the runbooks
-themselves do not depend on it. hostsFile: false leaves the file alone. A machine keeps the host name it has, unless the
-inventory gives it one with hostname.
+Then it writes the cluster's names into a marked block in /etc/hosts, unless the inventory has hostsFile: false. The runbooks
+do not depend on this block. A host name changes only if the inventory sets hostname.
 
-A firewall is touched only where the inventory asks for one: then just the cluster and its clients get in. One host at a
-time, each takes the change back by itself unless etcd is healthy with it and a new ssh connection gets in. firewall: off
-takes the rules out again.`,
-  takes: ['confirm-cluster'],
-  examples: [
-    'zx runbooks/00-preflight.ts',
-    'zx runbooks/00-preflight.ts --verbose    # the table, even when all is well',
-    'zx runbooks/00-preflight.ts --dry-run    # not even the flushed blocks',
-    'zx runbooks/00-preflight.ts --confirm-cluster demo    # after a change of firewall, with nobody to type the name',
-  ],
-  next: ['zx runbooks/01-install.ts', 'or everything in order: zx runbooks/all.ts'],
-  steps: ({ cluster, hosts, members, options }) => {
-    // Whoever is member and load balancer at once is one machine.
-    const machines = hosts.filter(({ machine }, at) => hosts.findIndex(one => one.machine === machine) === at)
-    const { tool } = cluster.firewall
-    return [
-      // Connecting did it: the run has ended already where a host or root there can't be had.
-      check('Reach every host', hosts),
-      check('Check that no restore is under way', [cluster], isWhole),
-      step(
-        'Write and flush a few blocks where data will live',
-        () => {
-          members.map(flushOf)
-          return []
-        },
-        options.dryRun ? [] : members,
-      ),
-      compareHosts(hosts, options),
-      check(
-        'Check that a cluster there is the one meant',
-        [cluster],
-        // The first speaks for all: what is behind it may only follow from it.
-        () => isRenamed(cluster) ?? isAsListed(cluster) ?? otherMinor(cluster),
-      ),
-      check('Check that the database fits the quota', [cluster], fitsQuota),
-      ensure("Keep the cluster's names in /etc/hosts", cluster.hostsFile ? machines : [], hostNames),
-      // After /etc/hosts, so that the machine can resolve its new name from the first moment.
-      ensure(
-        'Set the host names that the inventory gives',
-        hosts.filter(host => host.hostname),
-        host => hostname(host.hostname!),
-      ),
-      ...(tool === 'off'
-        ? []
-        : [ensure(`Install ${tool} and a program that loads our rules`, machines, firewall.tools)]),
-      roll(
-        tool === 'off'
-          ? "Leave the hosts' firewalls alone"
-          : 'Let in only the cluster and its clients, one host at a time',
-        machines,
-        firewall.settings,
-        firewall.gate(cluster),
-      ),
-    ]
+The firewall changes only if the inventory sets firewall. The rules allow the cluster and its clients, and are loaded on one
+host at a time. A host rolls back automatically unless etcd is healthy and a new ssh login works. To remove the rules, set
+firewall: off.`,
+    takes: ['confirm-cluster'],
+    examples: [
+      'zx runbooks/00-preflight.ts',
+      'zx runbooks/00-preflight.ts --verbose    # show the table even without findings',
+      'zx runbooks/00-preflight.ts --dry-run    # also skips the fsync test',
+      'zx runbooks/00-preflight.ts --confirm-cluster demo    # change the firewall without a question',
+    ],
+    next: ['zx runbooks/01-install.ts', 'or everything in order: zx runbooks/all.ts'],
   },
-})
+  async (run, { membersWillChange = false }: { membersWillChange?: boolean } = {}) => {
+    const { cluster, check, ensure } = run
+    const hosts = reachable(run.hosts)
+    // A member and a load balancer can share a machine.
+    const machines = hosts.filter(host => host === hosts.find(({ machine }) => machine === host.machine))
+
+    const [state] = await Promise.all([inspect(cluster), onAll(machines, prefetch)])
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await checkHosts(run, reachable([...membersOf(state, run.members), ...run.loadBalancers]))
+    await check(
+      'Check that the cluster matches the inventory',
+      firstFailure(
+        renamedCluster(state),
+        membersWillChange ? severalClusters(state) : differentMembers(state),
+        otherMinorVersion(state),
+      ),
+    )
+    await check('Check that the database fits the quota', quotaTooSmall(state))
+
+    // /etc/hosts comes first, so a machine can always resolve its own name.
+    if (cluster.hostsFile) await ensure("Write the cluster's names to /etc/hosts", machines, hostsEntries)
+    const named = hosts.filter(host => host.hostname)
+    await ensure('Set the host names', named, host => hostname(host.hostname!))
+
+    if (cluster.firewall.tool === 'off') await removeFirewall(run, machines)
+    else await setUpFirewall(run, machines, cluster.firewall.tool)
+  },
+)
+
+/** Caches the files that the last steps compare. This saves two round trips. */
+function prefetch(host: Host) {
+  const texts = ['/etc/hosts', ...firewallFiles(host.cluster)].map(host.text)
+  return Promise.all([...texts, host.file('/etc/hosts'), hasUnverifiedChange(host, firewallUnit)])
+}
+
+async function checkHosts({ options, check, table }: Run, hosts: Host[]) {
+  const findings = await findingsOn(hosts, options)
+  if (options.verbose || findings.some(({ problem }) => problem.level !== 'info'))
+    table({
+      columns: ['host', 'system', 'clock', 'disk', 'finding'],
+      rows: (await onAll(hosts, host => tableRows(host, findings, options.dryRun))).flat(),
+      optional: ['system', 'clock'],
+    })
+  await check('Check names, addresses, clocks, ports and disks', warnings(findings), refusal(findings))
+}
+
+async function tableRows(host: Host, findings: Finding[], dryRun?: boolean) {
+  const { name, version } = await osRelease(host)
+  const { offsetMs } = await host.clock()
+  const [volume] = await volumesOf(host)
+  const fsync = isMember(host) && !dryRun ? await fsyncMs(host) : undefined
+  const system = `${name.split(/[ /]/)[0]} ${version}`.trim()
+  const disk = [volume && `${bytes(volume.free)} free`, fsync && `fsync ${fsync.toFixed(1)} ms`]
+  const [first = '–', ...more] = findings
+    .filter(finding => finding.host === host.name)
+    .map(({ problem }) => problem.message)
+  return [
+    [host.name, system, formatOffset(offsetMs), disk.filter(Boolean).join(', '), first],
+    ...more.map(message => ['', '', '', '', message]),
+  ]
+}
+
+async function setUpFirewall(run: Run, machines: Host[], tool: 'nftables' | 'ufw') {
+  const { cluster, ensure, rolling } = run
+  // Required, because this unit rolls back unverified rules after a power cut.
+  await ensure(
+    `Install ${tool} and ${firewallUnit}`,
+    machines,
+    () => [
+      osPackage(tool),
+      file(firewallProgram(cluster), FIREWALL_SCRIPT, { mode: '0755' }),
+      file(firewallUnitFile, renderFirewallUnit(cluster)),
+      unit(firewallUnit),
+      running(firewallUnit),
+    ],
+    { required: true },
+  )
+  await rolling(
+    'Load the firewall rules',
+    machines,
+    host => firewallSettings(host, tool),
+    firewallService(run),
+  )
+}
+
+async function removeFirewall(run: Run, machines: Host[]) {
+  await run.rolling(
+    'Remove managed firewall rules, if any',
+    machines,
+    () => [
+      noFile(firewallRules.nftables, { restarts: true }),
+      noFile(firewallRules.ufw, { restarts: true }),
+      noFile(firewallUnitFile),
+      noFile(firewallProgram(run.cluster)),
+    ],
+    firewallService(run),
+  )
+}
+
+function firewallFiles(cluster: Cluster) {
+  return [...Object.values(firewallRules), firewallUnitFile, firewallProgram(cluster)]
+}
+
+const ROLLBACK_SECONDS = 30
+/** The change may remove the installed script, so the timer uses this copy. */
+const SCRIPT_COPY = '/run/etcd-runbooks/etcd-firewall'
+
+/** How the rules change: a timer rolls them back, unless etcd is healthy and new connections work. */
+function firewallService({ cluster, agreeByName }: Run): Service {
+  const servingOn = async (host: Host) =>
+    serving(await inspect(cluster)).filter(({ machine }) => machine === host.machine)
+  const ufwWarning =
+    cluster.firewall.tool === 'ufw' ? ' This enables ufw, which by default blocks all other ports.' : ''
+  return {
+    verb: 'Load the firewall rules on',
+    unit: firewallUnit,
+    files: firewallFiles(cluster),
+    timeout: 20,
+    isRunning: async () => true,
+    order: async hosts => [
+      ...hosts.filter(({ role }) => role === 'loadBalancer'),
+      ...leaderLast(await inspectMembers(hosts.filter(({ role }) => role === 'member'))),
+    ],
+    confirm: hosts =>
+      agreeByName(`Change the firewall of ${names(hosts)}, one host at a time.${ufwWarning}
+Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a new ssh login works.`),
+    // A wrong rule must not cost quorum. Nothing restarts, so small clusters do not need --allow-downtime.
+    blocked: async host =>
+      (await servingOn(host)).map(member =>
+        quorumWouldBeLost(member, true, `Not changing the firewall of ${host.name}`),
+      ),
+    restart: async host => sh`
+      start_rollback_timer ${ROLLBACK_SECONDS} ${SCRIPT_COPY} ${upload(FIREWALL_SCRIPT)}
+      sh ${SCRIPT_COPY} load
+      ${(await servingOn(host)).map(untilHealthy)}`,
+    // No `waitFor`: a blocked port stays blocked, and the timer is running.
+    unavailable: async host => (await host.testLogin()) ?? blockedPorts(host),
+    rollbackTimer: {
+      seconds: ROLLBACK_SECONDS,
+      cancel: sh`stop_rollback_timer ${firewallUnit} ${ROLLBACK_SECONDS}`,
+    },
+  }
+}
+
+/** Open connections survive a wrong rule until the next restart. So the other hosts test new connections. */
+async function blockedPorts(host: Host) {
+  const { cluster, machine } = host
+  const listening = (await listeners(host)).filter(({ address }) => !/^(127\.|\[::1\])/.test(address))
+  const sources = ({ purpose }: OpenPort) =>
+    reachable(purpose === 'peers' ? cluster.members : hostsOf(cluster)).filter(
+      other => other.machine !== machine,
+    )
+  return openPorts(cluster, machine)
+    .filter(({ purpose, port }) => purpose !== 'metrics' && listening.some(socket => socket.port === port))
+    .flatMap(port => sources(port).map(source => cannotConnect(source, host, port)))
+}
+
+async function cannotConnect(from: Host, to: Host, { purpose, address, port }: OpenPort) {
+  if ((await from.output(`timeout 5 bash -c ': </dev/tcp/${address}/${port}'`)) !== undefined) return
+  return failed(`${from.name} cannot connect to ${to.name} for ${purpose} (${address} port ${port})`, {
+    output: `${from.name} may use a source address that is not in the inventory`,
+  })
+}

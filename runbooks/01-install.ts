@@ -1,70 +1,146 @@
-import { checkInstallable, etcdPrograms, programsOf } from '../lib/etcd/binaries.ts'
-import { renderProfile } from '../lib/etcd/etcdctl.ts'
-import { isWhole, noOther, noOtherProcess } from '../lib/etcd/ownership.ts'
-import { findPackages, runsPackaged } from '../lib/etcd/packages.ts'
-import { otherMinor } from '../lib/etcd/versions.ts'
-import { directory, file, link } from '../lib/hosts/files.ts'
-import { binary, profileFile } from '../lib/inventory/paths.ts'
-import { type Context, check, ensure, runbook, step } from '../lib/run/runbook.ts'
+import { otherEtcdData, otherEtcdProcess } from '../lib/cluster/other-etcd.ts'
+import { inspect, inspectMembers, type Member } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { otherMinorVersion } from '../lib/cluster/versions.ts'
+import { compare } from '../lib/core/ensure.ts'
+import { type Host, hostsWhere, onAll } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { failed, notice, refused } from '../lib/errors/problem.ts'
+import { renderProfile } from '../lib/install/etcdctl-wrapper.ts'
+import { readPackages } from '../lib/install/packages.ts'
+import { binariesOf, etcdBinaries, requireArchive } from '../lib/install/release.ts'
+import { binary, profileFile, program, unitFile } from '../lib/inventory/paths.ts'
+import { releaseOf } from '../lib/inventory/releases.ts'
+import { directory, file, link } from '../lib/system/files.ts'
+import { linesOf, names } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'Install',
-  about: `
-etcd is one program, etcdctl its command line, etcdutl its tool for files (since 3.5). The release archive comes from
-the project's own download sites, from a mirror of yours (install.from: mirror), or from this machine (push). Its
-sha256 is known before it is fetched and compared before it is unpacked; the unpacked program must run and name the
-right version before anything points to it.
+export default runbook(
+  import.meta,
+  {
+    title: 'Install',
+    about: `
+Installs etcd, etcdctl and, since 3.5, etcdutl. The release archive comes from etcd's download sites, from your mirror
+(install.from: mirror), or from this machine (push). Its SHA-256 is verified before it is unpacked. The unpacked etcd must
+print the right version.
 
-Each version has a directory of its own, so a running etcd never has its program changed under it: the unit names the
-directory, and the links in install.bin only serve people's PATH. Running this again downloads nothing.
+Each version has its own directory, so the binary of a running member is never replaced. The unit names that directory.
+The links in install.bin are only for login shells. A second run downloads nothing.
 
-With install.from: package it is the distribution's package instead, in /usr/bin, by apt, dnf or yum. It must be the
-version etcd.version says; another one is refused by name. It is held at that version, so that an unattended upgrade
-restarts no member: a new one comes with a new etcd.version, one member at a time. The package's own unit, which would
-start a cluster of one, never gets to start; its defaults file and data directory are not ours and stay as they are.
-From releases to packages and back, running members change over in 04-cluster, through the rolling gate.`,
-  examples: [
-    'zx runbooks/01-install.ts',
-    'zx runbooks/01-install.ts --dry-run',
-    'zx runbooks/01-install.ts --limit etcd2',
-  ],
-  before: checkInstallable,
-  steps: context => {
-    const { cluster, members } = context
-    const { etcd, install } = cluster
-    return [
-      check('Check that no restore is under way', [cluster], isWhole),
-      check('Check that the members may take this version', [cluster], otherMinor),
-      ...(install.from === 'package'
-        ? fromPackages(context)
-        : [ensure(`Install etcd ${etcd.version} and check its sha256`, members, etcdPrograms)]),
-      ensure("Put etcd's programs on every login shell's PATH", members, () => [
-        directory(install.bin),
-        ...programsOf(etcd.version).map(name => link(`${install.bin}/${name}`, binary(cluster, name))),
-        file(profileFile, renderProfile(cluster)),
-      ]),
-    ]
+With install.from: package, apt, dnf or yum installs the distribution's packages. Their version must match etcd.version.
+They are held, so an unattended upgrade restarts no member. The package's own unit never starts, and its defaults file and
+data directory stay unchanged.
+
+This runbook restarts nothing. 04-cluster moves running members to a new version or source, one at a time.`,
+    examples: [
+      'zx runbooks/01-install.ts',
+      'zx runbooks/01-install.ts --dry-run',
+      'zx runbooks/01-install.ts --limit etcd2',
+    ],
+    prepare: requireArchive,
   },
-})
+  async (run, { minorUpgrade = false }: { minorUpgrade?: boolean } = {}) => {
+    const { cluster, members, check, ensure } = run
+    const { etcd, install } = cluster
 
-const fromPackages = ({ cluster, members }: Context) => [
-  check(
-    'Check that no etcd of others runs there',
-    [members],
-    hosts => noOther(hosts) ?? hosts.flatMap(noOtherProcess),
-  ),
-  step(
-    `Find etcd ${cluster.etcd.version} among the distribution's packages`,
-    () => findPackages(cluster, members),
-    members,
-  ),
-  ensure(
-    `Install etcd ${cluster.etcd.version} from the distribution's packages and hold it`,
-    members,
-    etcdPrograms,
-    host =>
-      runsPackaged(host)
-        ? 'etcd runs from that package; 04-cluster brings it in, one member at a time'
-        : undefined,
-  ),
-]
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    if (!minorUpgrade) await check('Check that the members can run this version', otherMinorVersion(state))
+
+    if (install.from === 'package') await installPackages(run)
+    else await ensure(`Install etcd ${etcd.version} and check its sha256`, members, etcdBinaries)
+
+    await ensure('Add the etcd binaries to PATH', members, () => [
+      directory(install.bin),
+      ...binariesOf(etcd.version).map(name => link(`${install.bin}/${name}`, binary(cluster, name))),
+      file(profileFile, renderProfile(cluster)),
+    ])
+  },
+)
+
+async function installPackages({ cluster, members, check, change, ensure, report }: Run) {
+  const { version } = cluster.etcd
+  await check('Check for an unmanaged etcd', unmanagedEtcd(await inspectMembers(members)))
+
+  const outdated = await hostsWhere(members, async member => {
+    const { packages, isRefreshed } = await readPackages(member)
+    return !isRefreshed && packages.some(({ wanted }) => !wanted)
+  })
+  const next = 'give the host access to its package sources, or set install.from: push'
+  await change(
+    'Refresh the package lists',
+    outdated,
+    member => member.change({ timeout: 300, state: 'nothing was installed', next })`refresh_packages`,
+    { timeout: 300 },
+  )
+  await check(
+    `Check that the distribution has etcd ${version}`,
+    members.map(noPackageManager),
+    missingPackages(members),
+  )
+
+  // There is only one /usr/bin/etcd. A member that crashes would start the new binary unverified.
+  const inspected = await inspectMembers(members)
+  const running = await hostsWhere(inspected, runsFromPackage)
+  const others = inspected.filter(member => !running.includes(member))
+  await ensure(`Install and hold the packages of etcd ${version}`, others, etcdBinaries)
+  await report(running.map(postponedPackages))
+}
+
+async function unmanagedEtcd(members: Member[]) {
+  return (await otherEtcdData(members)) ?? members.map(otherEtcdProcess)
+}
+
+async function runsFromPackage(member: Member) {
+  return (
+    member.hasProcess &&
+    linesOf(await member.text(unitFile)).some(line => line.split(' ')[0] === `ExecStart=${program('etcd')}`)
+  )
+}
+
+async function postponedPackages(member: Host) {
+  return (
+    (await compare(member, etcdBinaries(member))).length > 0 &&
+    notice(`${member.name}: etcd is running. 04-cluster changes its packages, one member at a time.`)
+  )
+}
+
+async function noPackageManager(member: Host) {
+  return (
+    !(await readPackages(member)).manager &&
+    failed(`${member.name} has no apt-get, dnf or yum`, {
+      state: 'nothing was installed',
+      next: 'set install.from to release, mirror or push in the inventory',
+    })
+  )
+}
+
+async function missingPackages(members: Host[]) {
+  const lacking = (await onAll(members, readPackages)).filter(({ packages }) =>
+    packages.some(({ wanted }) => !wanted),
+  )
+  if (!lacking[0]) return
+  const { etcd, install } = lacking[0].host.cluster
+
+  const offers = new Map<string, Host[]>()
+  for (const { host, manager, packages } of lacking) {
+    const each = packages.map(
+      ({ name, versions }) => `${name} ${versions.slice(0, 3).join(' or ') || '(no such package)'}`,
+    )
+    const offer = `${manager} offers ${each.join(', ')}`
+    offers.set(offer, [...(offers.get(offer) ?? []), host])
+  }
+  const [newest] = lacking[0].packages[0]!.versions
+  const fix = !newest
+    ? 'set install.packages, or add a package source on the host'
+    : releaseOf(newest) === etcd.version
+      ? `set install.packageVersion: ${newest}, or leave it out`
+      : `set etcd.version: ${releaseOf(newest)} in the inventory`
+  const hosts = names(lacking.map(({ host }) => host))
+  return refused(`There is no package of etcd ${install.packageVersion ?? etcd.version} for ${hosts}`, {
+    output: [...offers].map(([offer, hosts]) => `${names(hosts)}: ${offer}`).join('\n'),
+    because: 'the package version must match the inventory',
+    state: 'nothing was installed',
+    next: `${fix}; or set install.from: release, which has every version`,
+  })
+}

@@ -1,33 +1,52 @@
-import { etcdUnit, etcdUser, phaseFor, unitWaits } from '../lib/etcd/member-files.ts'
-import { isWhole, noOther } from '../lib/etcd/ownership.ts'
-import { directory } from '../lib/hosts/files.ts'
+import { otherEtcdData } from '../lib/cluster/other-etcd.ts'
+import { inspect, inspectMember, type Member, membersOf } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { compare } from '../lib/core/ensure.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { notice } from '../lib/errors/problem.ts'
 import { etcdDirectory } from '../lib/inventory/paths.ts'
-import { check, ensure, runbook } from '../lib/run/runbook.ts'
+import { etcdUnit, etcdUser, tlsPhaseFor } from '../lib/members/settings.ts'
+import { directory } from '../lib/system/files.ts'
 
-export default runbook(import.meta, {
-  title: 'Unit',
-  about: `
-systemd runs etcd as its own user without any privilege, sees only what it needs of the machine, and is told by etcd
-itself when the member has joined (Type=notify): a member that is active is a member in quorum. It is enabled, so a
-reboot brings it back; it restarts after a failure, but not after it was removed from the cluster.
+export default runbook(
+  import.meta,
+  {
+    title: 'Unit',
+    about: `
+Writes and enables etcd.service. etcd runs in a sandbox, as its own user without privileges. The unit becomes active when
+the member has joined a cluster with quorum (Type=notify). It restarts after a failure, but not after the member is removed.
 
-How etcd is told its settings is etcd.style: by a file (the default), by variables in /etc/default/etcd, or by flags in
-this very unit. Flags say where etcd listens and which certificates it has, so then 04-cluster writes the unit, once
-that is known; this runbook keeps it as it is.
+This runbook starts and restarts nothing. 04-cluster starts the members. It also applies a changed unit to running members,
+one at a time.
 
-The unit is written but nothing is started here: 04-cluster starts the members together, because the first of several
-is ready only once a majority is. Nor does a changed unit restart a running member: 04-cluster takes it through the
-rolling gate, one member at a time, so that nothing unproven lies on two members at once.`,
-  examples: ['zx runbooks/02-unit.ts', 'systemd-analyze security etcd.service   # on a member: about 1.1'],
-  steps: ({ cluster, members }) => [
-    check('Check that no restore is under way', [cluster], isWhole),
-    check('Check that it does not replace the unit of an etcd that has data', [members], noOther),
-    ensure('Create the etcd system user', members, host => [etcdUser(host)]),
-    ensure(
-      'Write the hardened unit and enable it',
-      members,
-      host => [directory(etcdDirectory), ...etcdUnit(host, phaseFor(host))],
-      unitWaits,
-    ),
-  ],
-})
+With etcd.style: flags, the settings are in the unit and depend on the certificates. Then 04-cluster writes the first unit.`,
+    examples: ['zx runbooks/02-unit.ts', 'systemd-analyze security etcd.service   # on a member: about 1.1'],
+  },
+  async run => {
+    const { cluster, members, check, ensure, report } = run
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check for data of another etcd', otherEtcdData(membersOf(state, members)))
+
+    await ensure('Create the etcd system user', members, member => [etcdUser(member)])
+    await ensure('Write and enable the hardened unit', members, async host => {
+      const member = await inspectMember(host)
+      const resources = [directory(etcdDirectory), ...etcdUnit(member, tlsPhaseFor(member))]
+      const reason = reasonToPostpone(member)
+      if (!reason) return resources
+      if ((await compare(member, resources)).length) await report(notice(`${member.name}: ${reason}`))
+      return []
+    })
+  },
+)
+
+/** Why only 04-cluster may write this member's unit. */
+function reasonToPostpone({ hasProcess, style, cluster }: Member) {
+  if (hasProcess) return 'etcd is running, so 04-cluster applies the new unit'
+  // A unit without its settings would lose the member's TLS phase.
+  if (style && style !== cluster.etcd.style)
+    return `its settings are still in style ${style}, so 04-cluster writes the unit`
+  if (cluster.etcd.style === 'flags' && !cluster.members.some(member => member.tlsPhase))
+    return 'the flags depend on the certificates, so 04-cluster writes the unit'
+}

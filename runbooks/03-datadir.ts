@@ -1,21 +1,38 @@
-import { warnOfLostData, wouldStartEmpty } from '../lib/etcd/lost-data.ts'
-import { dataDirectories, etcdUser } from '../lib/etcd/member-files.ts'
-import { isWhole, ownData } from '../lib/etcd/ownership.ts'
-import { check, ensure, runbook } from '../lib/run/runbook.ts'
+import { unmanagedData } from '../lib/cluster/other-etcd.ts'
+import { type ClusterState, inspect, membersOf } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { warning } from '../lib/errors/problem.ts'
+import { lostData } from '../lib/members/lost-data.ts'
+import { dataDirectories, etcdUser } from '../lib/members/settings.ts'
 
-export default runbook(import.meta, {
-  title: 'Data directory',
-  about: `
-etcd keeps its log and its snapshots in one directory per member, <dataBase>/<name>.etcd, readable by etcd alone.
-Losing it means losing the member, so nothing in these runbooks ever empties or deletes one; where one must give way
-it is renamed and the new name is printed. Data of an etcd that these runbooks did not set up stops the run.`,
-  examples: ['zx runbooks/03-datadir.ts', 'zx runbooks/03-datadir.ts --limit etcd3 --dry-run'],
-  steps: ({ cluster, members }) => [
-    check('Check that no restore is under way', [cluster], isWhole),
-    check('Check that no other cluster lives there', [members], ownData),
-    check('Check for members that lost their data', [cluster], warnOfLostData),
-    check('Check that systemd will not start an empty member', members, wouldStartEmpty),
-    ensure('Create the etcd system user', members, host => [etcdUser(host)]),
-    ensure('Create the data directory', members, dataDirectories),
-  ],
-})
+export default runbook(
+  import.meta,
+  {
+    title: 'Data directory',
+    about: `
+Creates one data directory for each member, <dataBase>/<name>.etcd. Only the etcd user can read it.
+
+No runbook empties or deletes a data directory. A directory that must go is renamed, and the new name is printed. The run
+stops if a host has the data of an unmanaged etcd.`,
+    examples: ['zx runbooks/03-datadir.ts', 'zx runbooks/03-datadir.ts --limit etcd3 --dry-run'],
+  },
+  async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
+    const { cluster, members, check, ensure } = run
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check for data of another cluster', unmanagedData(membersOf(state, members)))
+    if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
+
+    await ensure('Create the etcd system user', members, member => [etcdUser(member)])
+    await ensure('Create the data directory', members, dataDirectories)
+  },
+)
+
+/** Only a warning, because a restore needs the data directories. The advice leaves out this runbook. */
+async function warnOfLostData(state: ClusterState) {
+  const loss = await lostData(state)
+  const next = loss?.details.next?.replace(/^.*03-datadir.*\n/m, '')
+  return loss && warning(`${loss.message}. Empty members will not start.\n${next}`)
+}

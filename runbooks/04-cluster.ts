@@ -1,126 +1,277 @@
-import { checkRegistryFiles, makeToken, registryFiles } from '../lib/etcd/discovery.ts'
-import { meetByDns } from '../lib/etcd/dns-records.ts'
-import { mustBeReplaced } from '../lib/etcd/lost-log.ts'
-import { isDown } from '../lib/etcd/member.ts'
-import { cantSpeak, phaseFor, programAndSettings, SOURCES } from '../lib/etcd/member-files.ts'
-import { isAsListed, isWhole, ownData } from '../lib/etcd/ownership.ts'
-import { fitsQuota } from '../lib/etcd/quota.ts'
-import { memberGate } from '../lib/etcd/rolling-restart.ts'
+import { bootstrapToken, isDiscoveryDone, tokenOn, withTimestamp } from '../lib/cluster/bootstrap-token.ts'
+import { conflictingSettings } from '../lib/cluster/conflicting-settings.ts'
+import { differentMembers } from '../lib/cluster/identity.ts'
+import { mustBeReplaced } from '../lib/cluster/lost-wal.ts'
+import { unmanagedData } from '../lib/cluster/other-etcd.ts'
+import { quotaTooSmall } from '../lib/cluster/quota.ts'
 import {
-  confirmReplacement,
-  markNewMembers,
-  mayNotStart,
-  mayNotStartEmpty,
-  notReady,
-  smokeTest,
-  smokeTestTitle,
-  startTogether,
-} from '../lib/etcd/start.ts'
-import { secondSources } from '../lib/etcd/unit.ts'
-import { otherMinor } from '../lib/etcd/versions.ts'
-import type { Host } from '../lib/hosts/host.ts'
-import { guardsMetrics, watched } from '../lib/network/firewall.ts'
-import { requireGuard } from '../lib/pki/trusted-cas.ts'
-import { check, ensure, roll, runbook, step, verify } from '../lib/run/runbook.ts'
+  type ClusterState,
+  inspect,
+  inspectMember,
+  inspectMembers,
+  isEstablished,
+  isStopped,
+  type Member,
+  membersOf,
+} from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { otherMinorVersion } from '../lib/cluster/versions.ts'
+import type { Cluster, Host } from '../lib/core/host.ts'
+import { RESTART_TIMEOUT } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { waitFor } from '../lib/core/wait.ts'
+import { failed, firstFailure, refused } from '../lib/errors/problem.ts'
+import { unguardedMetricsPort } from '../lib/firewall/firewall.ts'
+import { bootstrapMarker, startupFiles, unitFile, walFilesDirectory } from '../lib/inventory/paths.ts'
+import { discoveryCertificates, readDiscoveryTls, requestToken } from '../lib/members/discovery.ts'
+import { wrongDnsRecords } from '../lib/members/dns-srv.ts'
+import { etcdService, hasNewPeerAddress, untilHealthy, updatePeerUrl } from '../lib/members/etcd-service.ts'
+import { isAllEmpty, lostData, recordBootstrap } from '../lib/members/lost-data.ts'
+import { missingCertificates, notReady } from '../lib/members/prerequisites.ts'
+import { memberSettings } from '../lib/members/settings.ts'
+import { smokeTest } from '../lib/members/smoke-test.ts'
+import { requirePeerGuard } from '../lib/pki/peer-guard.ts'
+import { names } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'Cluster',
-  about: `
-Every member gets one etcd.yaml from the same template; keys of your own go under etcd.config in the inventory and are
-checked against the version's list first, because etcd ignores what it does not know. With etcd.style: env the same
-settings are variables in /etc/default/etcd, with flags they are in the unit. A changed style is a change like any
-other: each member gets the new source, loses the old one and restarts once.
+export default runbook(
+  import.meta,
+  {
+    title: 'Cluster',
+    about: `
+Writes the settings of each member, starts stopped members, and restarts members whose settings have changed. Put your own
+settings under etcd.config in the inventory. They are validated first, because etcd ignores unknown keys. etcd.style
+chooses where the settings go: etcd.yaml, variables in /etc/default/etcd, or flags in the unit.
 
-A new cluster starts with TLS, from the certificates of 05-pki. To learn, or to migrate later, an empty cluster may be
-started in plain http with --plaintext. All members start together, since the first is ready only when a majority is. A
-mark beside each data directory says that the cluster has not formed yet. It is there before anything that a boot could
-start, and goes once all members are ready, so a run that is killed in between, or a host that loses its power, can be
-followed by another run, and data that is there is never begun anew.
+A new cluster starts with TLS and the certificates from 05-pki. All members start at the same time, because no member is
+ready without quorum. Until all members are ready, a marker file next to each data directory lets an interrupted
+bootstrap resume.
 
 A cluster that has existed is not bootstrapped again. If members have lost their data, the run stops and prints the
 commands that recover it. Each bootstrap gets its own cluster ID.
 
-Members may also find each other by DNS (etcd.discovery: srv) or at a discovery service (token). What DNS lacks is told
-as lines for the zone before anything starts; a token is made when it is needed. Once the cluster has formed, each
-configuration names all members, and neither is asked again.
+New members can also find each other in DNS (etcd.discovery: srv) or at a discovery service (token). The run prints
+missing DNS records, or creates the token. After the bootstrap, the cluster no longer needs discovery.
 
-On a running cluster a changed value goes through the rolling gate: followers first, the leader last after handing over
-its leadership; each is proven healthy before the next. A value that etcd refuses is put back on the one follower that
-tried it, and the run stops. Comments and keys that etcd reads only once restart nothing.`,
-  takes: ['allow-downtime', 'confirm-cluster'],
-  options: {
-    plaintext: 'start an empty cluster without TLS; 06-tls migrates it later',
-    'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name',
+Running members restart one at a time, and each must be healthy before the next. The leader transfers leadership and
+restarts last. If etcd refuses a value, that member is rolled back and the run stops. Changed comments and bootstrap
+settings need no restart.`,
+    takes: ['allow-downtime', 'confirm-cluster'],
+    options: {
+      plaintext: 'start an empty cluster without TLS; 06-tls migrates it later',
+      'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name',
+    },
+    examples: [
+      'zx runbooks/04-cluster.ts',
+      'zx runbooks/04-cluster.ts --dry-run         # shows the diffs and the order of restarts',
+      'zx runbooks/04-cluster.ts --plaintext       # as in the tutorial',
+    ],
+    prepare: cluster => {
+      readDiscoveryTls(cluster)
+      requirePeerGuard(cluster)
+    },
   },
-  before: cluster => {
-    checkRegistryFiles(cluster)
-    requireGuard(cluster)
+  async run => {
+    const { cluster, members, options, ensure, rolling } = run
+    const settings = (member: Host) => memberSettings(member, { plaintext: options.own.has('plaintext') })
+
+    await checkMembers(run)
+    if (cluster.etcd.discoveryTls)
+      await ensure('Install the certificates for the discovery service', members, discoveryCertificates)
+
+    if (await isNew(cluster)) {
+      await confirmDataLoss(run)
+      await writeBootstrapMarkers(run)
+      if (cluster.etcd.discovery === 'token') await createDiscoveryToken(run)
+    }
+
+    await ensure('Write the settings of stopped members', await membersToStart(run), async member =>
+      isStopped(await inspectMember(member)) ? settings(member) : [],
+    )
+    await startMembers(run)
+    await finishBootstrap(run)
+
+    // After a bootstrap, this also removes the token and the discovery settings. That needs no restart.
+    const running = (await inspectMembers(members)).filter(member => !isStopped(member))
+    const etcd = etcdService(run, quotaTooSmall)
+    await rolling('Update the settings of running members', running, settings, etcd)
+
+    await smokeTest(run)
   },
-  examples: [
-    'zx runbooks/04-cluster.ts',
-    'zx runbooks/04-cluster.ts --dry-run         # what a changed hosts.yaml would roll',
-    'zx runbooks/04-cluster.ts --plaintext       # the tutorial path',
-  ],
-  steps: ({ cluster, members, options }) => {
-    const { discovery, discoveryTls, style } = cluster.etcd
-    const plaintext = options.own.has('plaintext')
-    const phase = (host: Host) => phaseFor(host, plaintext)
-    const wanted = (host: Host) => programAndSettings(host, phase(host))
-    const mistake = (hosts: Host[]) =>
-      // The first speaks for all: what is behind it may only follow from it.
-      [
-        ownData(hosts),
-        ...hosts.map(mustBeReplaced),
-        isAsListed(cluster),
-        mayNotStartEmpty(cluster, hosts, options.own.has('new-cluster')),
-        notReady(hosts),
-        mayNotStart(cluster, hosts),
-        cantSpeak(hosts, plaintext),
-        meetByDns(hosts, phase),
-      ].find(problem => problem)
-    return [
-      check('Check that no restore is under way', [cluster], isWhole),
-      check('Check that the members may take this version', [cluster], otherMinor),
-      check(
-        'Check that the members and their data belong to this cluster',
-        [members],
-        mistake,
-        secondSources,
-      ),
-      check('Check that the database fits the quota', [cluster], fitsQuota),
-      check('Check that a firewall guards the port for metrics', watched(members), guardsMetrics),
-      ...(discoveryTls
-        ? [ensure('Install what members show the discovery registry', members, registryFiles)]
-        : []),
-      step(
-        'Mark the members of a cluster that has not formed yet',
-        () => confirmReplacement(cluster, markNewMembers(cluster, members)),
-        members,
-      ),
-      ...(discovery === 'token'
-        ? [
-            step(
-              'Make a discovery token for the first start',
-              () => confirmReplacement(cluster, makeToken(cluster, members)),
-              members,
-            ),
-          ]
-        : []),
-      ensure(`Write ${SOURCES[style].called} where etcd does not run`, members, host =>
-        isDown(host) ? wanted(host) : [],
-      ),
-      step(
-        'Start the members together',
-        () => confirmReplacement(cluster, startTogether(cluster, members)),
-        members,
-      ),
-      roll(
-        'Bring changes into running members, one at a time',
-        members,
-        host => (isDown(host) ? [] : wanted(host)),
-        memberGate(cluster, options),
-      ),
-      verify(smokeTestTitle(cluster.members), () => smokeTest(cluster), cluster.members),
-    ]
-  },
-})
+)
+
+/** All checks come before the first write, because a reboot starts etcd with whatever is on the disk. */
+async function checkMembers(run: Run) {
+  const { cluster, options, check } = run
+  const state = await inspect(cluster)
+  const members = membersOf(state, run.members)
+  const plaintext = options.own.has('plaintext')
+
+  await check('Check that no restore is running', unfinishedRestore(state, run.name))
+  await check('Check that the members can run this version', otherMinorVersion(state))
+  await check(
+    'Check the members and their data',
+    firstFailure(
+      unmanagedData(members),
+      members.map(mustBeReplaced),
+      differentMembers(state),
+      emptyMembers(state, members, options.own.has('new-cluster')),
+      members.map(notReady),
+      partialBootstrap(state, members),
+      missingCertificates(members, plaintext),
+      wrongDnsRecords(members, plaintext),
+    ),
+    conflictingSettings(members),
+  )
+  await check('Check that the database fits the quota', quotaTooSmall(state))
+  if (cluster.monitoring.from.length)
+    await check('Check that a firewall guards the metrics port', unguardedMetricsPort(members))
+}
+
+/** With --new-cluster, an empty cluster can replace a cluster that lost all its data. */
+async function confirmDataLoss(run: Run) {
+  const loss = run.options.own.has('new-cluster') && (await lostData(await inspect(run.cluster)))
+  if (!loss) return
+  await run.agreeByName(`The cluster ${run.cluster.name} has existed before: ${loss.details.because}.
+The new cluster has no keys, and its backups will replace the old backups on the members.`)
+  await checkMembers(run)
+}
+
+/** The marker file lets systemd start an empty member. It holds the token of this bootstrap. */
+async function writeBootstrapMarkers({ cluster, change }: Run) {
+  const state = await inspect(cluster)
+  const unmarked = state.members.filter(
+    member => isStopped(member) && !member.hasData && !member.isBootstrapping && !member.unreachable,
+  )
+  const token =
+    cluster.etcd.discovery === 'token'
+      ? (bootstrapToken(state) ?? '')
+      : (state.members.map(tokenOn).find(Boolean) ?? withTimestamp(cluster.etcd.token))
+
+  const mark = async (member: Member) => {
+    // A disk may have been mounted while --confirm waited for an answer.
+    if (!(await isNew(cluster)))
+      throw refused('A member has its data again', { next: 'run the same command again' })
+    // systemd must not start etcd with the old token. The unit is enabled again with the new settings.
+    if (member.settings && (await member.file(unitFile))) await member.change`disable_unit --now etcd.service`
+    await member.change`mark_bootstrap ${bootstrapMarker(cluster, member)} ${token}`
+  }
+  await change('Write the bootstrap marker files', unmarked, mark, { required: true })
+}
+
+/** A member can register only once with a token. So if etcd exits during discovery, all members need a new token. */
+async function createDiscoveryToken({ cluster, members, change }: Run) {
+  const state = await inspect(cluster)
+  if (members.length < cluster.members.length || isDiscoveryDone(state)) return
+  const first = members.slice(0, 1)
+  const required = { required: true }
+
+  if (bootstrapToken(state)) {
+    if (!state.members.some(hasCrashed)) return
+    const discard = (member: Host) => member.change`mark_bootstrap ${bootstrapMarker(cluster, member)}`
+    await change('Discard the used discovery token', first, discard, required)
+  }
+
+  const started = (await inspectMembers(members)).filter(member => member.hasProcess || hasCrashed(member))
+  const stop = (member: Host) =>
+    member.change({
+      timeout: RESTART_TIMEOUT,
+    })`stop_unjoined ${walFilesDirectory(cluster, member)} etcd.service`
+  await change('Stop members that use the old token', started, stop, required)
+
+  const onFailure = {
+    state: 'nothing was started',
+    next: `check that ${names(first)} reaches the discovery service, then run the same command again`,
+  }
+  const create = (member: Host) => member.change(onFailure)`${requestToken(member)}`
+  await change(`Create a discovery token for ${members.length} members`, first, create, required)
+}
+
+/** Members start at the same time, because no member is ready without quorum. */
+async function startMembers(run: Run) {
+  const timeout = RESTART_TIMEOUT
+  const onFailure = {
+    state: 'started members keep running, and systemd retries the other members',
+    next: `if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:
+journalctl -u etcd -n 50   # on the host`,
+  }
+
+  const start = async (member: Member) => {
+    // Each member gets a copy of the token, so the bootstrap can resume without the first member.
+    const token = member.isBootstrapping && !member.hasWal && bootstrapToken(member.cluster)
+    if (token && token !== tokenOn(member))
+      await member.change`mark_bootstrap ${bootstrapMarker(run.cluster, member)} ${token}`
+
+    await member.change({ timeout, ...onFailure })`
+      start_or_restart etcd.service ${startupFiles}
+      ${untilHealthy(member)}`
+  }
+  await run.change('Start etcd', await membersToStart(run), start, { timeout })
+}
+
+/** Without the marker files, an empty member can no longer start. So they stay until every member runs. */
+async function finishBootstrap({ cluster, check, change, changeLocally }: Run) {
+  const { members } = await inspect(cluster)
+  const marked = members.filter(member => member.isBootstrapping)
+  if (!marked.length || !members.every(member => member.isActive)) return
+  await check(
+    'Wait until every member has a leader',
+    waitFor(cluster, () => members.map(noLeader)),
+  )
+
+  // DNS discovery leaves names in the member list. etcd accepts one membership change at a time.
+  for (const host of (await inspectMembers(members)).filter(hasNewPeerAddress)) {
+    const update = updatePeerUrl(await inspectMember(host))
+    await change(`Set the peer address of ${host.name}`, [host], () => host.change`${update}`)
+  }
+
+  const record = () => recordBootstrap(cluster)
+  await changeLocally('Record on this machine that the cluster exists', record, { required: true })
+
+  const unmark = (member: Host) => member.change`remove_file ${bootstrapMarker(cluster, member)}`
+  await change('Remove the bootstrap marker files', marked, unmark)
+}
+
+/** No member belongs to a cluster that has formed. */
+async function isNew(cluster: Cluster) {
+  return !(await inspect(cluster)).members.some(isEstablished)
+}
+
+/** An empty member starts only in a bootstrap. 11-members adds it to an existing cluster. */
+async function membersToStart({ cluster, members }: Run) {
+  const stopped = (await inspectMembers(members)).filter(isStopped)
+  return (await isNew(cluster)) ? stopped : stopped.filter(member => member.hasData || member.isBootstrapping)
+}
+
+/** etcd has exited at least once since these runbooks started it. */
+function hasCrashed({ service }: Member) {
+  return (
+    service.ActiveState === 'failed' || service.SubState === 'auto-restart' || Number(service.NRestarts) > 0
+  )
+}
+
+async function noLeader(host: Host) {
+  const { status } = await inspectMember(host)
+  if (!status) return failed(`${host.name} has no leader`, { next: 'zx runbooks/status.ts' })
+}
+
+/** Members have lost their data. --new-cluster overrides this only if no member has any data. */
+async function emptyMembers(state: ClusterState, members: Member[], newCluster: boolean) {
+  const loss = await lostData(state, members)
+  if (!loss || !isAllEmpty(state)) return loss
+  if (newCluster) return
+  return refused(loss.message, {
+    ...loss.details,
+    next: `${loss.details.next}\nIf the old keys are no longer needed, --new-cluster bootstraps an empty cluster.`,
+  })
+}
+
+/** --limit leaves out a member of a new cluster. */
+function partialBootstrap({ members }: ClusterState, chosen: Member[]) {
+  if (members.some(isEstablished) || !members.some(member => !member.unreachable && isStopped(member))) return
+  const missing = members.filter(member => !chosen.includes(member))
+  if (!missing.length) return
+  return refused(`A new cluster needs all of its members, but ${names(missing)} would be missing`, {
+    next: 'make every member reachable, and run this again without --limit',
+  })
+}

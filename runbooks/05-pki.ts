@@ -1,195 +1,234 @@
 import { relative } from 'node:path'
-import { knowsAdmin } from '../lib/etcd/access.ts'
-import { isUp } from '../lib/etcd/member.ts'
-import { etcdUser, phaseFound } from '../lib/etcd/member-files.ts'
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { memberGate, unfit } from '../lib/etcd/rolling-restart.ts'
-import type { Action, Gate, Resource, Rule, Step } from '../lib/hosts/actions.ts'
-import { type Host, names } from '../lib/hosts/host.ts'
+import { unknownAdminUser } from '../lib/clients/users.ts'
+import { inspect, inspectMember } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { compare, type Resource } from '../lib/core/ensure.ts'
+import { type Cluster, type Host, hostsWhere, onAll } from '../lib/core/host.ts'
+import type { Service } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { firstFailure, notice, refused } from '../lib/errors/problem.ts'
 import { hostsOf } from '../lib/inventory/cluster.ts'
 import { balancerSsl } from '../lib/inventory/paths.ts'
-import * as haproxy from '../lib/network/haproxy.ts'
-import { isProvided, KINDS, makeAuthorities } from '../lib/pki/authority.ts'
+import { haproxyService, hasHaproxy } from '../lib/load-balancer/haproxy.ts'
+import { haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
+import { etcdService } from '../lib/members/etcd-service.ts'
+import { unusableCertificate } from '../lib/members/restart-checks.ts'
+import { etcdUser } from '../lib/members/settings.ts'
+import { CA_KINDS, caExists, caPaths, isManagedCa, isProvided } from '../lib/pki/ca.ts'
+import { ensureCa } from '../lib/pki/ca-lifecycle.ts'
+import { certificatesIn, day, daysLeft, inspectCertificate, sanValue } from '../lib/pki/certificate.ts'
 import {
-  adminCertificate,
-  balancerCertificates,
-  certificateTable,
-  dialsFromElsewhere,
-  isCertified,
-  memberCertificates,
-} from '../lib/pki/installed.ts'
-import { recorded, recordFile } from '../lib/pki/machine-record.ts'
+  hasCertificates,
+  hostCertificates,
+  installedCertificates,
+  uncoveredSourceAddress,
+} from '../lib/pki/host-certificates.ts'
+import { requirePeerGuard } from '../lib/pki/peer-guard.ts'
 import { prepareCertificates } from '../lib/pki/prepare.ts'
-import { effectOfNewCas } from '../lib/pki/rotation.ts'
+import { recordSerials } from '../lib/pki/serial-record.ts'
 import {
-  hasLoadedCas,
+  casNotLoaded,
   hasOldCa,
-  hasReadCas,
-  oldCas,
-  requireGuard,
+  loadedCas,
+  mayRunWithOldCas,
   trustedCas,
-  trustsAnother,
+  trustsAnotherCa,
+  wantedCas,
 } from '../lib/pki/trusted-cas.ts'
-import { type Context, check, ensure, roll, runbook, step, tell } from '../lib/run/runbook.ts'
-import { notice } from '../lib/show/problem.ts'
+import { listed, names } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'Certificates',
-  about: `
-Two small certificate authorities of your own, or the ones the inventory gives: one vouches for clients and servers,
-the other for members among themselves, so that no client can ever pose as a member. Their keys lie in pki/<cluster>
-beside the inventory and nowhere else: back that folder up, and hand it to whoever operates the cluster with you.
+export default runbook(
+  import.meta,
+  {
+    title: 'Certificates',
+    about: `
+Creates two CAs, unless the inventory names your own. One CA signs client and server certificates. The other signs peer
+certificates, so a client cannot impersonate a member. The CA keys exist only in pki/<cluster>, next to the inventory. Back
+up that directory, and share it with the other operators of the cluster.
 
-From them each host gets what it needs and no more: a server certificate (both key usages, since etcd's own gateway
-dials with it), a peer certificate that covers every address the member dials from, an admin certificate for etcdctl
-and backups, and on load balancers one for health checks. Keys are made here, sent over ssh, and kept only there.
+Each member gets a server certificate, a peer certificate, and an admin certificate for etcdctl and backups. Each load
+balancer gets a certificate for health checks. Their keys are generated here, sent over ssh, and stored only on the host.
 
-A certificate is issued anew only when what it must say has changed or a third of its life is left. It flips together
-with its key; etcd picks both up at the next handshake, so nothing restarts.
+A certificate is reissued when its content must change, or when a third of its lifetime is left. etcd loads it at the next
+handshake, so nothing restarts.
 
-Only whom they trust members read when they start. So another CA first comes in beside the old one: members restart one
-at a time to load it, and certificates are issued from it after that. Once the inventory no longer has the old one, they
-restart again and refuse what it has issued. docs/certificates.md has the steps, under “Another CA”.
+etcd reads its CAs only at startup. So members restart one at a time to load a new CA, before that CA issues certificates.
+They restart again when you remove the old CA. See docs/certificates.md, “Another CA”.
 
-Certificates that mkcert, cfssl, openssl or a company CA has made are used instead where pki.from names their directory:
-each is checked before any host is contacted, and a new one in the directory is brought in by the next run. Those are
-never renewed here; this and status say in time which must be, and by whom. With pki.trustStore the hosts themselves
-trust the client CA, too.`,
-  takes: ['allow-downtime', 'pki-passphrase-fd'],
-  examples: [
-    'zx runbooks/05-pki.ts',
-    'zx runbooks/05-pki.ts --dry-run --verbose',
-    'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -text   # on a member',
-  ],
-  before: async (cluster, options, asking) => {
-    await prepareCertificates(cluster, options, asking)
-    requireGuard(cluster)
-  },
-  steps: context => {
-    const { cluster, hosts, members, loadBalancers } = context
-    const made = KINDS.filter(kind => !isProvided(cluster, kind))
-    const install = made.length === 2 ? 'Issue and install' : made.length ? 'Issue or install' : 'Install'
-    const folder = relative(cluster.inventory.directory, cluster.pki.directory)
-    return [
-      check('Check that no restore is under way', [cluster], isWhole),
-      // All hosts, also with --limit: else a second authority would be made beside theirs.
-      check('Check whom the hosts trust already', hostsOf(cluster), canBeTrusted(hosts)),
-      ...(isProvided(cluster, 'client')
-        ? [check('Check that etcd knows whom the admin certificate names', [cluster], knowsAdmin)]
-        : []),
-      ...(made.length
-        ? [
-            step(`Create the certificate authorities (${made.join(', ')}) in ${folder}`, () =>
-              makeAuthorities(cluster),
-            ),
-          ]
-        : []),
-      bringNewCas(context),
-      bringNewClientCa(context),
-      ensure(`${install} server and peer certificates`, members, host => [
-        etcdUser(host),
-        ...memberCertificates(host),
-      ]),
-      ensure(`${install} the admin certificate`, members, adminCertificate),
-      ensure(`${install} the load balancer's check certificate`, loadBalancers, balancerCertificates),
-      step('Record the serial numbers on every member', () => recordSerials(context), members),
-      loadNewCheck(context),
-      takeOldCas(context),
-      tell('Show what was issued', () => certificateTable(hosts, new Date()), hosts),
-    ]
-  },
-})
+To use certificates from mkcert, cfssl, openssl or a company CA, set pki.from to their directory. They are verified before
+any host is contacted. This runbook and status.ts warn before they expire. Replace the files, then run this again.
 
-/** 11-members revokes the certificates of a lost machine from this record. */
-export const recordSerials = (
-  { cluster, members }: Pick<Context, 'cluster' | 'members'>,
-  leaving: Host[] = [],
-): Action[] => {
-  const all = recorded(cluster, leaving)
-  return ensure(`Record ${all.length} serial numbers`, members, () => [recordFile(all)]).plan()
-}
-
-const canBeTrusted =
-  (hosts: Host[]): Rule =>
-  host =>
-    trustsAnother(host) ??
-    (hosts.includes(host)
-      ? dialsFromElsewhere(host)
-      : hasLoadedCas('bring a new CA in by a run about all hosts, without --limit')(host))
-
-/** Members read whom they trust when they start; one that speaks no TLS yet, or lacks certificates, does not care. */
-const caresForCas = (host: Host): boolean => {
-  const speaksTls = (phaseFound(host) ?? 'plain') !== 'plain'
-  return host.role === 'member' && [isUp(host), isCertified(host), speaksTls].every(Boolean)
-}
-
-const restartsFor = (
-  { cluster, options }: Context,
-  why: string,
-  effect: (hosts: Host[]) => string,
-): Gate => ({
-  ...memberGate(cluster, options),
-  isRunning: caresForCas,
-  question: hosts => `${effect(hosts)} Restart ${names(hosts)}, one at a time, ${why}?`.trim(),
-})
-
-/** Everybody loads a new CA before any certificate of it is issued. What is trusted already stays until `takeOldCas`. */
-const bringNewCas = (context: Context): Step => {
-  const title = 'Bring new CAs to members; running ones restart in turn'
-  const gate = restartsFor(context, 'to load the CAs', () => effectOfNewCas(context.cluster))
-  const cas = (host: Host) => trustedCas(host, { keep: true })
-  const read: Resource = host => {
-    const change = hasReadCas(host)
-    return caresForCas(host) ? change : undefined
-  }
-  // One that has them all, but could not come back with its certificates, gets others first.
-  const isDue = (host: Host) => cas(host).some(resource => resource(host)) || !unfit(host, new Date())
-  return step(
-    title,
-    () => roll(title, context.members.filter(isDue), host => [...cas(host), read], gate).plan(),
-    context.members,
-  )
-}
-
-const bringNewClientCa = ({ loadBalancers }: Context): Step =>
-  roll(
-    'Bring a new client CA to load balancers; HAProxy reloads',
-    loadBalancers,
-    host => trustedCas(host, { keep: true }),
-    {
-      ...haproxy.gate,
-      files: [...haproxy.gate.files, balancerSsl.ca],
-      // It loads nothing where a file is missing that its configuration names.
-      isRunning: host =>
-        [haproxy.gate.isRunning(host), haproxy.isSetUp(host), host.file(balancerSsl.check)].every(Boolean),
+With pki.trustStore, the client CA is also added to the system trust store of each host.`,
+    takes: ['allow-downtime', 'pki-passphrase-fd'],
+    examples: [
+      'zx runbooks/05-pki.ts',
+      'zx runbooks/05-pki.ts --dry-run --verbose',
+      'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -text   # on a member',
+    ],
+    prepare: async (cluster, options, prompts) => {
+      await prepareCertificates(cluster, options, prompts)
+      requirePeerGuard(cluster)
     },
-  )
+  },
+  async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
+    const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
-/** Members that have lost the old CA would refuse the certificate that a running HAProxy has loaded. */
-const loadNewCheck = ({ hosts, loadBalancers }: Context): Step => {
-  const title = 'Have HAProxy load its certificate before an old CA goes'
-  const due = () => (hosts.some(hasOldCa) ? loadBalancers.filter(haproxy.isSetUp) : [])
-  return step(title, () => roll(title, due(), haproxy.settings, haproxy.gate).plan(), loadBalancers)
+    await check('Check that no restore is running', unfinishedRestore(await inspect(cluster), run.name))
+    await check('Check which CAs the hosts trust', trustProblems(run))
+    if (isProvided(cluster, 'client'))
+      await check('Check that the admin certificate names an etcd user', unknownAdminUser(cluster))
+
+    // Every host trusts a CA before it sees a certificate from that CA.
+    await createCas(run)
+    await addCasToMembers(run, members)
+    await addCaToLoadBalancers(run)
+
+    const withOldCa = await hostsWhere(hosts, hasOldCa)
+    const required = withOldCa.length > 0
+    const certificates = (host: Host) => hostCertificates(host, renewBefore)
+    const userAndCertificates = async (host: Host) => [etcdUser(host), ...(await certificates(host))]
+    await ensure('Install the server, peer and admin certificates', members, userAndCertificates, {
+      required,
+    })
+    await ensure('Install the certificate for health checks', loadBalancers, certificates, { required })
+    await recordSerials(run)
+
+    // Members that needed new certificates first can restart now.
+    if (!options.dryRun) await addCasToMembers(run, await hostsWhere(members, mayRunWithOldCas))
+
+    if (withOldCa.length) await removeOldCas(run, withOldCa)
+    await showCertificates(run)
+  },
+)
+
+/** Also checks the hosts outside --limit, because they must accept the new certificates. */
+function trustProblems({ cluster, hosts }: Run) {
+  return hostsOf(cluster).map(host =>
+    firstFailure(
+      trustsAnotherCa(host),
+      hosts.includes(host)
+        ? uncoveredSourceAddress(host)
+        : casNotLoaded(host, 'run this again without --limit'),
+    ),
+  )
 }
 
-/** Once no certificate is of them any more. HAProxy loads what is left by 07. */
-const takeOldCas = (context: Context): Step => {
-  const { cluster, hosts } = context
-  const title = 'Take away CAs that the inventory no longer has'
-  const isLimited = hosts.length < hostsOf(cluster).length
-  const gate = restartsFor(context, 'to refuse certificates of the old CA', members =>
-    members.flatMap(oldCas).includes('client')
-      ? 'Clients with a certificate from the old client CA lose access.'
-      : 'Only the old peer CA is removed. Clients are not affected.',
-  )
-  const cas = (host: Host) => trustedCas(host, { keep: false })
-  return {
-    title,
-    on: hosts,
-    plan: () => (isLimited ? [] : roll(title, hosts.filter(hasOldCa), cas, gate).plan()),
-    tell: () =>
-      hosts
-        .filter(host => isLimited && hasOldCa(host))
-        .map(({ name }) => notice(`${name} goes on trusting the old CA, until a run without --limit`)),
+async function createCas({ cluster, changeLocally }: Run) {
+  const missing = CA_KINDS.filter(kind => !isProvided(cluster, kind) && !caExists(caPaths(cluster, kind)))
+  if (!missing.length) return
+  const unreachable = cluster.members.filter(member => member.unreachable)
+  if (unreachable.length)
+    throw refused(`Not creating a CA: ${names(unreachable)} cannot be reached, and may trust another CA`, {
+      state: 'no certificate was changed',
+      next: 'make every member reachable, then run this again',
+    })
+
+  const directory = relative(cluster.inventory.directory, cluster.pki.directory)
+  const create = async () => {
+    for (const kind of missing) await ensureCa(cluster, kind, new Date())
   }
+  await changeLocally(`Create the ${listed(missing)} CA in ${directory}`, create, { required: true })
+}
+
+async function addCasToMembers(run: Run, members: Host[]) {
+  const caFiles = (host: Host) => trustedCas(host, { keepOld: true })
+  const loaded: Resource = async host => ((await runsWithTls(host)) ? loadedCas(host) : undefined)
+  // A member with current CA files and a bad certificate needs a new certificate before it can restart.
+  const ready = await hostsWhere(members, async host => {
+    const [changes, mustRestart] = await Promise.all([
+      compare(host, await caFiles(host)),
+      mayRunWithOldCas(host),
+    ])
+    return changes.length || !mustRestart || !(await unusableCertificate(host, new Date()))
+  })
+  await run.rolling(
+    'Install the CAs on the members',
+    ready,
+    async host => [...(await caFiles(host)), loaded],
+    restartForCas(run, effectOfNewCas(run.cluster), 'to load the CAs'),
+    { required: true },
+  )
+}
+
+function addCaToLoadBalancers({ loadBalancers, rolling }: Run) {
+  return rolling(
+    'Install the client CA on the load balancers',
+    loadBalancers,
+    host => trustedCas(host, { keepOld: true }),
+    {
+      ...haproxyService,
+      files: [...haproxyService.files, balancerSsl.ca],
+      // HAProxy cannot reload while its certificate is missing.
+      isRunning: async host =>
+        (await haproxyService.isRunning(host)) &&
+        (await hasHaproxy(host)) &&
+        (await host.file(balancerSsl.check)) !== undefined,
+    },
+    { required: true },
+  )
+}
+
+async function removeOldCas(run: Run, withOldCa: Host[]) {
+  const { cluster, ensure, rolling, report } = run
+
+  // A running HAProxy may still present a certificate from the old CA.
+  const withHaproxy = await hostsWhere(run.loadBalancers, hasHaproxy)
+  await rolling('Load the new certificate into HAProxy', withHaproxy, haproxySettings, haproxyService, {
+    required: true,
+  })
+
+  // So may the hosts outside --limit.
+  if (run.hosts.length < hostsOf(cluster).length)
+    return report(
+      withOldCa.map(({ name }) => notice(`${name} trusts the old CA until a run without --limit`)),
+    )
+
+  const members = withOldCa.filter(host => host.role === 'member')
+  const loadBalancers = withOldCa.filter(host => host.role !== 'member')
+  const effect = (await hostsWhere(members, host => hasOldCa(host, 'client'))).length
+    ? 'Clients with a certificate from the old client CA lose access.'
+    : 'Only the old peer CA is removed. Clients are not affected.'
+  const caFiles = (host: Host) => trustedCas(host, { keepOld: false })
+  const restart = restartForCas(run, effect, 'to refuse certificates of the old CA')
+  await ensure('Remove the old CA from the load balancers', loadBalancers, caFiles)
+  await rolling('Remove the old CAs from the members', members, caFiles, restart)
+}
+
+async function runsWithTls(host: Host): Promise<boolean> {
+  const { isActive, tlsPhase = 'plain' } = await inspectMember(host)
+  return isActive && tlsPhase !== 'plain' && hasCertificates(host)
+}
+
+/** A member without TLS gets its CA files without a restart. */
+function restartForCas(run: Run, effect: string, purpose: string): Service {
+  return {
+    ...etcdService(run),
+    isRunning: runsWithTls,
+    confirm: hosts => run.agree(`${effect} Restart ${names(hosts)}, one at a time, ${purpose}?`.trim()),
+  }
+}
+
+/** What loading the CAs means for clients. Empty unless there are several client CAs. */
+function effectOfNewCas(cluster: Cluster): string {
+  const cas = certificatesIn(wantedCas(cluster, 'client'))
+  if (cas.length < 2) return ''
+  const isCrossSigned =
+    isManagedCa(cluster, 'client') && cas.every(({ validTo }) => new Date(validTo) > new Date())
+  return isCrossSigned
+    ? 'Clients that trust only the old CA keep working.'
+    : 'If the client CA changes, clients must already trust the new CA. kube-apiserver needs a restart for that.'
+}
+
+async function showCertificates({ hosts, table }: Run) {
+  const rowsOf = async (host: Host) =>
+    Object.entries(await installedCertificates(host)).flatMap(([use, pem = '']) => {
+      const found = inspectCertificate(pem)
+      if (!found) return []
+      const until = `${day(found.notAfter)}, ${daysLeft(found, new Date())} days`
+      const sans = found.sans.map(sanValue).join(' ') || '–'
+      return [[host.name, use, found.commonName ?? '', found.purposes.join(' '), until, sans]]
+    })
+  const rows = (await onAll(hosts, rowsOf)).flat()
+  if (rows.length) table({ columns: ['HOST', 'PAIR', 'COMMON NAME', 'FOR', 'VALID UNTIL', 'NAMES'], rows })
 }

@@ -1,56 +1,162 @@
-import { etcdctls } from '../lib/etcd/member-files.ts'
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { fitsQuota } from '../lib/etcd/quota.ts'
-import { smokeTest, smokeTestTitle } from '../lib/etcd/start.ts'
-import { cantMigrate, migrate } from '../lib/etcd/tls.ts'
-import { guardsMetrics, watched } from '../lib/network/firewall.ts'
-import * as haproxy from '../lib/network/haproxy.ts'
-import { requireGuard } from '../lib/pki/trusted-cas.ts'
-import { check, ensure, roll, runbook, step, verify } from '../lib/run/runbook.ts'
+import { quotaTooSmall } from '../lib/cluster/quota.ts'
+import { type ClusterState, inspect, inspectMember, type Member, serving } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { TLS_PHASES, type TlsPhase } from '../lib/config/etcd-yaml.ts'
+import { type Cluster, type Host, hostsWhere, reachable } from '../lib/core/host.ts'
+import type { Service } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
+import { firstFailure, type Problems, refused } from '../lib/errors/problem.ts'
+import { unguardedMetricsPort } from '../lib/firewall/firewall.ts'
+import { pair } from '../lib/inventory/paths.ts'
+import { haproxyService, hasHaproxy } from '../lib/load-balancer/haproxy.ts'
+import { haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
+import { etcdService, updatePeerUrl } from '../lib/members/etcd-service.ts'
+import { etcdctls, settingsFiles } from '../lib/members/settings.ts'
+import { smokeTest } from '../lib/members/smoke-test.ts'
+import { isProvided } from '../lib/pki/ca.ts'
+import { inspectCertificate, sanValue } from '../lib/pki/certificate.ts'
+import { requirePeerGuard } from '../lib/pki/peer-guard.ts'
+import { sourceTowards } from '../lib/system/network.ts'
+import { names } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'TLS',
-  about: `
-Takes a running cluster from http to https without losing a write and without an interruption. Each member restarts
-three times, one at a time, the leader last after handing over:
+export default runbook(
+  import.meta,
+  {
+    title: 'TLS',
+    about: `
+Migrates a running cluster from http to https, without an outage. Each member restarts three times, one member at a time
+and the leader last:
 
-  first   it loads the certificates and answers clients in both http and https, on the same port
-  then    it announces an https peer URL and speaks it; everybody can already dial it, since all have the CA
-  last    it stops answering plain http
+  1. It loads the certificates, and serves clients over both http and https on the same port.
+  2. It switches its peer URL to https.
+  3. It stops serving plain http.
 
-Nobody goes a phase ahead before all have reached the one before, so every member understands every other at any
-moment, and each restart is proven by a read through the member and by live links to all its peers, both ways. What
-has been reached is read from the members themselves: killed anywhere, the same command goes on.
+All members finish a phase before the next phase starts, so they can always connect to each other. After each restart, the
+member must answer a linearizable read and be connected to all its peers. If the run is killed, the same command resumes.
 
-On a cluster that is TLS already it checks and changes nothing. It also installs etcdctls on every member: etcdctl with
-all endpoints and the admin certificate set.`,
-  wholeCluster: true,
-  takes: ['allow-downtime'],
-  examples: [
-    'zx runbooks/06-tls.ts',
-    'zx runbooks/06-tls.ts --dry-run',
-    'zx runbooks/06-tls.ts --yes   # clients speak https by the last phase',
-  ],
-  before: requireGuard,
-  steps: ({ cluster, members, loadBalancers, options }) => [
-    check('Check that no restore is under way', [cluster], isWhole),
-    check("Check that members accept each other's peer certificates", [cluster], cantMigrate),
-    check('Check that the database fits the quota', [cluster], fitsQuota),
-    check('Check that a firewall guards the port for metrics', watched(members), guardsMetrics),
-    step(
-      'Speak https to each other and, besides http, to clients',
-      () => migrate(cluster, ['both', 'peer'], options),
-      members,
-    ),
-    roll(
-      'Let the load balancers check the members over TLS',
-      loadBalancers,
-      haproxy.settings,
-      haproxy.gate,
-      host => (haproxy.isSetUp(host) ? undefined : 'no HAProxy of ours yet; 07-haproxy sets it up'),
-    ),
-    step('Stop answering plain http', () => migrate(cluster, ['tls'], options), members),
-    ensure('Install etcdctls, etcdctl with endpoints and certificate', members, host => [etcdctls(host)]),
-    verify(smokeTestTitle(members), () => smokeTest(cluster), members),
-  ],
-})
+On a cluster that already uses TLS, nothing restarts. The runbook also installs etcdctls on every member: etcdctl with all
+endpoints and the admin certificate.`,
+    wholeCluster: true,
+    takes: ['allow-downtime'],
+    examples: [
+      'zx runbooks/06-tls.ts',
+      'zx runbooks/06-tls.ts --dry-run',
+      'zx runbooks/06-tls.ts --yes   # clients must use https before the last phase',
+    ],
+    prepare: requirePeerGuard,
+  },
+  async run => {
+    const { cluster, members, loadBalancers, check, ensure, rolling } = run
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that the members are ready for TLS', notReadyForTls(state))
+    await check('Check that the database fits the quota', quotaTooSmall(state))
+    await check('Check that a firewall protects the metrics port', unguardedMetricsPort(members))
+
+    const required = { required: true }
+    const restart = restartForTls(run, 'Migrate the running cluster to TLS, one member at a time?')
+
+    // A member's phase is read from its settings, so the member must run with these settings.
+    const interrupted = state.members.filter(member => member.hasUnverifiedChange)
+    const resume = restartForTls(run, `A restart was interrupted. Restart ${names(interrupted)} again?`)
+    await rolling('Finish the interrupted restart', interrupted, () => [], resume, required)
+
+    const httpOnly = await membersBefore(cluster, 'both')
+    await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, required)
+
+    const httpPeers = await membersBefore(cluster, 'peer')
+    await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, required)
+
+    const proxies = await hostsWhere(loadBalancers, hasHaproxy)
+    await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, required)
+
+    const stillHttp = await membersBefore(cluster, 'tls')
+    const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')
+    await rolling('Stop serving plain http', stillHttp, settingsFor('tls'), lastRestart)
+
+    await ensure('Install the etcdctls wrapper', members, async host => [etcdctls(await inspectMember(host))])
+    await smokeTest(run)
+  },
+)
+
+/** The members that have not reached this phase. In a dry run, a new member has no phase yet. */
+async function membersBefore(cluster: Cluster, phase: TlsPhase) {
+  return (await inspect(cluster)).members.filter(
+    ({ tlsPhase }) => tlsPhase && TLS_PHASES.indexOf(tlsPhase) < TLS_PHASES.indexOf(phase),
+  )
+}
+
+function settingsFor(phase: TlsPhase) {
+  return async (host: Host) => settingsFiles(await inspectMember(host), phase)
+}
+
+/** The usual rolling restart, but it needs all members, and it updates the peer URL. It asks only once. */
+function restartForTls(run: Run, question: string): Service {
+  const etcd = etcdService(run, state => [notReadyForTls(state), quotaTooSmall(state)])
+  let hasAgreed = false
+  return {
+    ...etcd,
+    isRunning: async () => true,
+    confirm: async () => {
+      if (!hasAgreed) await run.agree(question)
+      hasAgreed = true
+    },
+    // The member connects to its peers itself, so it can join before they know its new URL.
+    restart: async host => sh`
+      ${await etcd.restart(host)}
+      ${updatePeerUrl(await inspectMember(host))}`,
+  }
+}
+
+function notReadyForTls(state: ClusterState): Problems {
+  const { members, etcd } = state
+  if (reachable(members).every(member => member.tlsPhase === 'tls')) return
+  const next = 'zx runbooks/04-cluster.ts'
+
+  const otherStyle = members.filter(({ style }) => style && style !== etcd.style)
+  if (otherStyle.length)
+    return refused(`${names(otherStyle)}: not in etcd.style ${etcd.style} yet`, {
+      because: 'a migration changes one thing at a time',
+      next,
+    })
+
+  const down = members.filter(member => !serving(state).includes(member))
+  if (down.length)
+    return refused(
+      `${names(down)} ${down[1] ? 'are' : 'is'} not serving, and a migration needs every member`,
+      {
+        next: `find the cause:\nzx runbooks/status.ts\nor start a stopped member:\n${next}`,
+      },
+    )
+
+  const unknown = members.filter(member => !member.tlsPhase)
+  if (unknown.length) return refused(`The TLS settings of ${names(unknown)} are not recognized`, { next })
+
+  return firstFailure(members.map(refusedPeerCertificate))
+}
+
+/** A peer compares the source address of a connection with the certificate. A mismatch would cost the quorum. */
+async function refusedPeerCertificate(member: Member) {
+  const { cluster, name } = member
+  const sans = inspectCertificate((await member.text(pair('peer').certificate)) ?? '')?.sans
+  if (!sans) return refused(`${name} has no peer certificate`, { next: 'zx runbooks/05-pki.ts' })
+  const covered = sans.filter(san => san.startsWith('IP:')).map(sanValue)
+
+  const peers = cluster.members.filter(peer => peer !== member)
+  return peers.map(async peer => {
+    const source = await sourceTowards(member, peer.peerAddress)
+    if (!source || covered.includes(source)) return
+    return refused(`${peer.name} would refuse ${name}'s peer certificate`, {
+      host: `${peer.name} (${peer.peerAddress})`,
+      command: `ip route get ${peer.peerAddress}, on ${name}`,
+      output: `${peer.peerAddress} src ${source}`,
+      because: `${name} connects from ${source}, which is not in its peer certificate (${covered.join(', ')})`,
+      next: isProvided(cluster, 'peer')
+        ? 'add that address to the certificate in pki.from, then install it:\nzx runbooks/05-pki.ts'
+        : 'reissue the certificate:\nzx runbooks/05-pki.ts',
+    })
+  })
+}

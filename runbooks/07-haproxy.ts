@@ -1,92 +1,232 @@
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { waitFor } from '../lib/hosts/actions.ts'
-import { packaged, running, unit } from '../lib/hosts/system.ts'
-import * as haproxy from '../lib/network/haproxy.ts'
-import * as keepalived from '../lib/network/keepalived.ts'
-import { providedOf } from '../lib/pki/provided.ts'
-import { check, ensure, roll, runbook, settle, step, tell, verify } from '../lib/run/runbook.ts'
-import { notice } from '../lib/show/problem.ts'
+import { type ClusterState, inspect, serving } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../lib/core/host.ts'
+import type { Service } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
+import { waitFor } from '../lib/core/wait.ts'
+import { failed, notice, type Problems, refused, stopIf } from '../lib/errors/problem.ts'
+import { url } from '../lib/inventory/formats.ts'
+import {
+  haproxyUnit,
+  keepalivedCheckScript,
+  keepalivedConfig,
+  keepalivedDropIn,
+  keepalivedUnit,
+  pair,
+} from '../lib/inventory/paths.ts'
+import { backendsDown, haproxyService } from '../lib/load-balancer/haproxy.ts'
+import { checkCertificateHash, checksUseTls, haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
+import { keepalivedSettings } from '../lib/load-balancer/keepalived-config.ts'
+import { configuredVirtualIp, holdersLast, notOneHolder } from '../lib/load-balancer/virtual-ip.ts'
+import { inspectCertificate } from '../lib/pki/certificate.ts'
+import { readProvided } from '../lib/pki/provided.ts'
+import { byHand } from '../lib/ssh/arguments.ts'
+import { interfaceWith } from '../lib/system/network.ts'
+import { osPackage } from '../lib/system/packages.ts'
+import { running, unit } from '../lib/system/systemd.ts'
+import { listed, names } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'HAProxy',
-  about: `
-One address for all clients, which stays while members come and go. HAProxy passes TCP through to one member after the
-other, TLS included: a client still shows its own certificate to the member and checks that of the member, which covers
-the balancer's name and address too.
+export default runbook(
+  import.meta,
+  {
+    title: 'HAProxy',
+    about: `
+Gives clients one address that stays the same when members change. HAProxy passes TLS through, so clients and members still
+verify each other's certificates.
 
-Only members that can serve get clients. HAProxy asks each one every second, with GET, since etcd answers nothing else,
-over TLS with a certificate of its own that has no rights: whether it has a leader, reads through quorum and is no
-learner. A cluster that has run out of space stays reachable, because only clients can free some.
+HAProxy checks each member every second, with a certificate that has no permissions. A member gets clients only if it has a
+leader, answers a linearizable read, and is not a learner. A cluster over its space quota stays reachable, because only
+clients can free space.
 
-HAProxy must accept a new configuration before it is switched in, and reads it by reload: open connections go on in the
-old process. One that is refused leaves the old one serving. Statistics are on a socket and on loopback, never
-elsewhere.
+A new configuration is validated, then loaded by a reload. Open connections continue. If the reload fails, the change is
+rolled back. Statistics are available only on a socket and on loopback.
 
-With a virtualAddress in the inventory keepalived keeps that address on one load balancer whose HAProxy answers and sees
-a member up. When that host or its HAProxy is gone, another has the address within two or three seconds; clients connect
-again. It stays there: a host that comes back only stands by. Where the key has gone from the inventory, so does
-keepalived.`,
-  examples: [
-    'zx runbooks/07-haproxy.ts',
-    "curl -s 'http://127.0.0.1:8404/;csv'   # on a balancer: what it sees",
-    'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
-  ],
-  // Where certificates are made elsewhere, they say at which names members can be reached.
-  before: cluster => void providedOf(cluster),
-  steps: ({ cluster, loadBalancers }) => {
-    if (!loadBalancers.length)
-      return [
-        tell('Find the load balancers', () => [
-          cluster.loadBalancers.length
-            ? notice('no load balancer is within --limit')
-            : notice('the inventory has no loadBalancers; clients use the members'),
-        ]),
-      ]
-    // Those that share an address which moves; none where the inventory has no such address.
-    const sharing = cluster.virtualAddress ? loadBalancers : []
-    return [
-      check('Check that no restore is under way', [cluster], isWhole),
-      check('Check that the virtual address is free', sharing, keepalived.hasItsAddress, keepalived.isFree),
-      check(
-        'Check that certificates cover the virtual address',
-        sharing.length ? [cluster] : [],
-        keepalived.isCovered,
-      ),
-
-      check('Check that HAProxy can check the members over TLS', loadBalancers, haproxy.canCheck),
-      ensure('Install HAProxy, without starting it yet', loadBalancers, () => [
-        packaged('haproxy', haproxy.UNIT),
-      ]),
-      roll('Write haproxy.cfg; a running HAProxy reloads', loadBalancers, haproxy.settings, haproxy.gate),
-      ensure('Start HAProxy', loadBalancers, () => [unit(haproxy.UNIT), running(haproxy.UNIT)]),
-      settle('Check that HAProxy sees a majority of the members up', loadBalancers, haproxy.balances),
-
-      ensure('Install keepalived, without starting it yet', sharing, () => [
-        packaged('keepalived', keepalived.UNIT),
-      ]),
-      roll(
-        'Write keepalived.conf; who holds the address reloads last',
-        sharing,
-        keepalived.settings,
-        keepalived.gate,
-      ),
-      ensure('Start keepalived', sharing, () => [unit(keepalived.UNIT), running(keepalived.UNIT)]),
-      settle('Check that exactly one load balancer holds the address', sharing, keepalived.isHeldByOne),
-      step(
-        'Give up a virtual address that the inventory no longer has',
-        () => keepalived.giveUp(loadBalancers),
-        cluster.virtualAddress ? [] : loadBalancers,
-      ),
-
-      verify(
-        'Read from the cluster through the balancers',
-        () => [
-          ...waitFor('Read through each', loadBalancers, haproxy.serves),
-          ...waitFor('Read at the virtual address', sharing, keepalived.serves),
-          ...keepalived.watch(sharing),
-        ],
-        loadBalancers,
-      ),
-    ]
+With virtualAddress in the inventory, keepalived keeps that virtual IP on one healthy load balancer. If this host or its
+HAProxy fails, the virtual IP moves within about 3 s and clients reconnect. It does not move back. If you remove
+virtualAddress, this runbook stops keepalived.`,
+    examples: [
+      'zx runbooks/07-haproxy.ts',
+      "curl -s 'http://127.0.0.1:8404/;csv'   # on a load balancer: the state of each member",
+      'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
+    ],
+    // Health checks verify the names in provided certificates.
+    prepare: cluster => readProvided(cluster),
   },
-})
+  async run => {
+    const { cluster, check, report, verify } = run
+    const hosts = reachable(run.loadBalancers)
+    const virtualIp = cluster.virtualAddress?.address
+    if (!cluster.loadBalancers.length)
+      return report(notice('the inventory has no loadBalancers, so clients connect to the members'))
+    if (!hosts.length) return report(notice('no load balancer is within --limit'))
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    if (virtualIp) {
+      await check(
+        'Check that the virtual IP is free',
+        hosts.map(host => [missingOwnAddress(host), virtualIpInUse(host, virtualIp)]),
+      )
+      await check('Check that certificates cover the virtual IP', notInCertificates(cluster, virtualIp))
+    }
+    await check(
+      'Check the certificate for health checks',
+      hosts.map(host => missingCheckCertificate(host, state)),
+    )
+
+    await setUpHaproxy(run, hosts)
+    if (virtualIp) await setUpKeepalived(run, hosts, virtualIp)
+    else await removeKeepalived(run, hosts)
+
+    await verify('Read from the cluster through each load balancer', hosts, host =>
+      stopIf(waitFor(cluster, () => readFails(cluster, host.address))),
+    )
+    if (virtualIp)
+      await verify('Read from the cluster at the virtual IP', hosts, async host => {
+        await stopIf(waitFor(cluster, () => readFails(cluster, virtualIp)))
+        await host.change`until_vrrp_settles ${virtualIp}`
+        await stopIf(waitFor(cluster, () => notOneHolder(cluster)))
+      })
+  },
+)
+
+async function setUpHaproxy(run: Run, hosts: Host[]) {
+  const { check, ensure, rolling } = run
+  await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', haproxyUnit)], { required: true })
+  await rolling('Configure HAProxy', hosts, haproxySettings, haproxyService)
+  await ensure('Start HAProxy', hosts, () => [unit(haproxyUnit), running(haproxyUnit)])
+  await check(
+    'Check that HAProxy sees a majority of members',
+    lasting(run, () => hosts.map(backendsDown)),
+  )
+}
+
+async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
+  const { cluster, check, ensure, rolling } = run
+  const keepalivedService: Service = {
+    verb: 'Reload keepalived on',
+    unit: keepalivedUnit,
+    files: [keepalivedConfig, keepalivedDropIn],
+    isRunning: runsKeepalived,
+    order: holdersLast,
+    restart: () => sh`
+      systemctl reload ${keepalivedUnit}
+      wait_ready ${keepalivedUnit}
+      until_vrrp_settles ${virtualIp}`,
+    unavailable: () => waitFor(cluster, () => readFails(cluster, virtualIp)),
+  }
+  await ensure('Install keepalived', hosts, () => [osPackage('keepalived', keepalivedUnit)], {
+    required: true,
+  })
+  // Required, because the example configuration of RHEL's package would claim other addresses.
+  await rolling('Configure keepalived', hosts, keepalivedSettings, keepalivedService, { required: true })
+  await ensure('Start keepalived', hosts, () => [unit(keepalivedUnit), running(keepalivedUnit)])
+  await check(
+    'Check that exactly one load balancer holds the virtual IP',
+    lasting(run, () => notOneHolder(cluster)),
+  )
+}
+
+/** An unmanaged keepalived stays. keepalived.conf is removed last, so a killed run resumes. */
+async function removeKeepalived({ agree, change }: Run, hosts: Host[]) {
+  const managed = await hostsWhere(hosts, configuredVirtualIp)
+  if (!managed.length) return
+  const virtualIps = listed([...new Set(await onAll(managed, configuredVirtualIp))].map(String))
+  await agree(
+    `Clients at ${virtualIps} will get no answer. The inventory has no virtualAddress. Remove the virtual IP?`,
+  )
+  await change(
+    'Stop keepalived and remove the virtual IP',
+    managed,
+    host => host.change`
+      disable_unit --now ${keepalivedUnit}
+      forget_old ${keepalivedUnit}
+      remove_file ${keepalivedCheckScript}
+      remove_file ${keepalivedDropIn}
+      reload_units
+      remove_file ${keepalivedConfig}`,
+  )
+}
+
+/** The problems that remain after a service had time to start. A dry run starts nothing, so it does not wait. */
+function lasting({ cluster, options }: Run, problems: () => Problems) {
+  return options.dryRun ? problems() : waitFor(cluster, problems)
+}
+
+async function runsKeepalived(host: Host) {
+  return (await host.unit(keepalivedUnit)).ActiveState === 'active'
+}
+
+/** A member acts as the client, because it has a certificate. Without a serving member there is nothing to test. */
+async function readFails(cluster: Cluster, address: string) {
+  const [client] = serving(await inspect(cluster))
+  if (!client) return
+  const read = sh`etcdctl_at ${url('http', address, cluster.haproxy.port)} get /etcd-runbooks/proof`
+  const output = await client.output(
+    sh`error=$(${read} 2>&1) && echo served || printf '%s\n' "$error" | tail -n 3`,
+  )
+  if (output === 'served') return
+  return failed(`Clients are not served at ${address}`, {
+    output,
+    state: 'the load balancers keep their configuration',
+    next: 'zx runbooks/status.ts',
+  })
+}
+
+async function missingCheckCertificate(host: Host, state: ClusterState) {
+  if (!checksUseTls(state) || (await checkCertificateHash(host))) return
+  return refused(`${host.name} has no certificate for health checks`, {
+    because: 'the members require a client certificate',
+    next: 'zx runbooks/05-pki.ts   # then run this command again',
+  })
+}
+
+async function missingOwnAddress(host: Host) {
+  if (await interfaceWith(host, host.address)) return
+  return failed(`${host.name} does not have its address ${host.address}`, {
+    because: 'keepalived sends its VRRP advertisements from this address',
+    state: 'nothing was changed',
+    next: `correct the address of ${host.name} in the inventory`,
+  })
+}
+
+async function virtualIpInUse(host: Host, virtualIp: string) {
+  const { haproxy, loadBalancers } = host.cluster
+  const possibleHolders = await hostsWhere(
+    loadBalancers,
+    async other => other.unreachable || (await configuredVirtualIp(other)) || runsKeepalived(other),
+  )
+  if (possibleHolders.includes(host)) return
+  if (await interfaceWith(host, virtualIp))
+    return refused(`${host.name} has ${virtualIp} as a static address`, {
+      because: 'keepalived could give the same address to a second load balancer',
+      next: `remove it from the network configuration of ${host.name}. To find its interface:\n${byHand(host, `ip addr show to ${virtualIp}`)}`,
+    })
+  if (possibleHolders.length) return
+
+  // Connecting fills the neighbor cache. After a timeout, a stale entry may belong to a former owner of the address.
+  const neighbor = await host.output(`timeout 1 bash -c ': </dev/tcp/${virtualIp}/${haproxy.port}'
+case $? in 124) state=REACHABLE ;; *) state= ;; esac
+ip -o neigh show to ${virtualIp} | grep "$state" | grep -o 'lladdr [^ ]*'`)
+  if (!neighbor) return
+  return refused(`${virtualIp} already belongs to another machine`, {
+    host: `${host.name} (${host.address})`,
+    command: `ip neigh show to ${virtualIp}`,
+    output: neighbor,
+    next: 'choose another virtualAddress, or remove the address from that machine',
+  })
+}
+
+async function notInCertificates({ members }: Cluster, virtualIp: string) {
+  const uncovered = await hostsWhere(reachable(members), async member => {
+    const certificate = inspectCertificate((await member.text(pair('server').certificate)) ?? '')
+    return certificate && !certificate.sans.includes(`IP:${virtualIp}`)
+  })
+  if (!uncovered.length) return
+  return refused(`Clients would refuse ${names(uncovered)} at ${virtualIp}`, {
+    because: 'HAProxy passes TLS through, and the server certificates do not cover the virtual IP',
+    next: 'zx runbooks/05-pki.ts   # reissues them without a restart; then run this command again',
+  })
+}

@@ -1,63 +1,100 @@
-import { relative } from 'node:path'
-import { backupNow, hasEtcd, recentBackup } from '../lib/backup/save.ts'
-import { backupProgram, backupUnits, understandsSchedule } from '../lib/backup/schedule.ts'
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { directory } from '../lib/hosts/files.ts'
-import { running } from '../lib/hosts/system.ts'
-import { backupDirectory, backupTimer } from '../lib/inventory/paths.ts'
-import { providedOf } from '../lib/pki/provided.ts'
-import { check, ensure, runbook, step } from '../lib/run/runbook.ts'
+import { dirname } from 'node:path'
+import { CHUNK_TIMEOUT, fetchBackup } from '../lib/backup/fetch.ts'
+import { backupsOn, newestBackupOf } from '../lib/backup/manifest.ts'
+import { takeBackup } from '../lib/backup/save.ts'
+import { invalidSchedule } from '../lib/backup/schedule.ts'
+import { renderProgram, renderService, renderTimer } from '../lib/backup/service.ts'
+import { inspect, type Member, membersOf } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { onAll } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { failed, notice, refused } from '../lib/errors/problem.ts'
+import { backupDirectory, backupScript, backupService, backupTimer } from '../lib/inventory/paths.ts'
+import { readProvided } from '../lib/pki/provided.ts'
+import { directory, file } from '../lib/system/files.ts'
+import { running, unit } from '../lib/system/systemd.ts'
 
-export default runbook(import.meta, {
-  title: 'Backup',
-  about: `
-A timer on every member saves a snapshot of what that member has: no host needs another's key, and losing one host
-loses one of several copies. They lie in <backup.directory>/<cluster>, which only root may enter, since a snapshot holds
-every key of the cluster.
+export default runbook(
+  import.meta,
+  {
+    title: 'Backup',
+    about: `
+Installs a timer on every member that saves a snapshot of that member. No host needs another host's key, and a lost host
+takes only its own copies with it. The snapshots are in <backup.directory>/<cluster>. Only root can read them, because a
+snapshot holds every key of the cluster.
 
-A snapshot counts only once it was proven: its SHA-256 trailer is right, and it was restored on trial into a scratch
-directory. Then it gets its name and a manifest beside it: cluster, revision, hash, size, SHA-256. Only after that old
-ones go: the newest of each of the last 24 hours stay, and one for each of 7 days beyond (backup.keepHourly,
-backup.keepDaily). When there is too little room, nothing is saved and nothing removed. backup.copy is a command of
-yours that takes each good snapshot elsewhere; do set it.
+Each snapshot is verified: its checksum must match, and it is test-restored into a scratch directory. Then it gets its name
+and a manifest with its cluster, revision, size and SHA-256. Only then are old snapshots removed. One snapshot stays for
+each of the last 24 hours (backup.keepHourly), and one for each of 7 more days (backup.keepDaily). If the disk is too full,
+nothing is saved or removed. Set backup.copy to a command that copies each good snapshot to another place.
 
-The first backup is taken right away, on a follower. --now takes one at any time and fetches it to this machine.
+The first backup is taken immediately, on a follower. --now takes another backup and fetches it to this machine.
 
 A backup taken after an accident does not replace the good one. Each member keeps its last 10 backups from --now and
 10-upgrade separately. The newest 24 other backups (backup.keepHourly) also stay, even if they are from the same hour.`,
-  options: { now: 'take a backup now, prove it, and fetch it to this machine (backup.fetchTo)' },
-  examples: [
-    'zx runbooks/08-backup.ts',
-    'zx runbooks/08-backup.ts --now',
-    'systemctl list-timers etcd-backup.timer    # on a member',
-    'journalctl -u etcd-backup                  # what the last ones said',
-  ],
-  next: ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now'],
-  // Where certificates are made elsewhere, they say at which names members can be reached.
-  before: cluster => void providedOf(cluster),
-  steps: ({ cluster, members, options }) => {
-    const fetchTo = relative(cluster.inventory.directory, cluster.backup.fetchTo)
-    return [
-      check('Check that no restore is under way', [cluster], isWhole),
-      check(
-        'Check that etcd is there, and that systemd understands the schedule',
-        members,
-        hasEtcd,
-        understandsSchedule,
-      ),
-      ensure('Create the directory for snapshots, for root alone', members, () => [
-        directory(backupDirectory(cluster), { mode: '0700' }),
-      ]),
-      ensure('Install the backup program', members, backupProgram),
-      ensure('Write the service and its timer', members, backupUnits),
-      ensure(`Start the timer: ${cluster.backup.schedule}`, members, () => [running(backupTimer)]),
-      options.own.has('now')
-        ? {
-            title: `Take a backup now, and fetch it to ${fetchTo} on this machine`,
-            on: members,
-            ...backupNow(members),
-          }
-        : step('Take a first backup, if there is none yet', () => recentBackup(members), members),
-    ]
+    options: { now: 'take a backup now, and fetch it to this machine (backup.fetchTo)' },
+    examples: [
+      'zx runbooks/08-backup.ts',
+      'zx runbooks/08-backup.ts --now',
+      'systemctl list-timers etcd-backup.timer    # on a member',
+      'journalctl -u etcd-backup                  # the log of recent backups',
+    ],
+    next: ({ own }) => [
+      'zx runbooks/status.ts',
+      ...(own.has('now') ? [] : ['zx runbooks/08-backup.ts --now']),
+    ],
+    // Provided certificates decide which address the backup program connects to.
+    prepare: cluster => readProvided(cluster),
   },
-})
+  async run => {
+    const { cluster, members, options, check, ensure } = run
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that etcd is installed', membersOf(state, members).map(notInstalled))
+    await check('Check the backup schedule', members.map(invalidSchedule))
+
+    await ensure('Install the backup program', members, member => [
+      directory(backupDirectory(cluster), { mode: '0700' }),
+      directory(cluster.install.directory),
+      directory(dirname(backupScript(cluster))),
+      // Only root may read the program, because backup.copy can hold a password.
+      file(backupScript(cluster), renderProgram(cluster, member), { mode: '0700' }),
+    ])
+    await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [
+      file(`/etc/systemd/system/${backupService}`, renderService(cluster, member)),
+      file(`/etc/systemd/system/${backupTimer}`, renderTimer(cluster)),
+      unit(backupTimer),
+      running(backupTimer),
+    ])
+
+    if (!members.length) return
+    if (options.own.has('now')) await backUpAndFetch(run)
+    else if (!(await newestBackupOf(members))) await takeBackup(run, members)
+  },
+)
+
+function notInstalled({ name, cluster, isInstalled }: Member) {
+  return (
+    !isInstalled &&
+    refused(`etcd ${cluster.etcd.version} is not installed on ${name}, so there is nothing to back up`, {
+      next: 'set up the cluster first:\nzx runbooks/all.ts',
+    })
+  )
+}
+
+async function backUpAndFetch(run: Run) {
+  // The new backup is found by its name. With a wrong clock it may not be the newest one.
+  const earlier = (await onAll(run.members, backupsOn)).flat().map(backup => backup.file)
+  const member = await takeBackup(run, run.members, { manual: true })
+
+  let path: string | undefined
+  const fetch = async () => {
+    const backup = (await backupsOn(member)).find(backup => !earlier.includes(backup.file))
+    if (!backup) throw failed('There is no new snapshot to fetch', { next: 'run the same command again' })
+    path = await fetchBackup(member, backup, run.emit)
+  }
+  await run.changeLocally('Fetch the snapshot to this machine', fetch, { timeout: CHUNK_TIMEOUT })
+  if (path) await run.report(notice(`the snapshot is at ${path}`))
+}

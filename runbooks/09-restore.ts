@@ -1,138 +1,304 @@
-import { backupList, RESTORE } from '../lib/backup/catalog.ts'
-import { emptyMembers, giveUp, previousServes } from '../lib/backup/give-up.ts'
+import { listBackups, RESTORE } from '../lib/backup/catalog.ts'
+import type { Snapshot } from '../lib/backup/snapshot.ts'
+import { inspect, inspectMember, leader } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { isFull } from '../lib/cluster/writes.ts'
+import type { Host } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
+import { etcdDirectory, startupFiles, UNIT } from '../lib/inventory/paths.ts'
+import { untilHealthy } from '../lib/members/etcd-service.ts'
+import { type NewCluster, writeJson, writeMarker } from '../lib/members/marker.ts'
 import {
-  copySnapshot,
-  fetchRequested,
-  fetchSurvivor,
-  obstacles,
-  prepareData,
-  wrongVersion,
-} from '../lib/backup/restore.ts'
-import { exchangeData, finish, oldData, startRestored } from '../lib/backup/swap-data.ts'
+  dataPaths,
+  disableMember,
+  enableMember,
+  oldDataPath,
+  stopMember,
+} from '../lib/members/replace-data.ts'
+import { dataDirectories, settingsFiles, tlsPhaseFor } from '../lib/members/settings.ts'
+import { smokeTest } from '../lib/members/smoke-test.ts'
 import {
-  checkRequest,
-  doubtfulLatest,
-  latestBackup,
-  loss,
-  nothingToDo,
-  present,
-  wishOf,
-} from '../lib/backup/what-to-restore.ts'
-import { dataDirectories, phaseFor, phaseFound, SOURCES, settingsFiles } from '../lib/etcd/member-files.ts'
-import { isWholeBut } from '../lib/etcd/ownership.ts'
-import { directory } from '../lib/hosts/files.ts'
-import { etcdDirectory } from '../lib/inventory/paths.ts'
-import { check, ensure, runbook, step, tell, verify } from '../lib/run/runbook.ts'
+  cannotCopy,
+  cannotRestore,
+  cannotResume,
+  differentKeys,
+  outdatedPreparation,
+} from '../lib/restore/checks.ts'
+import { chooseSnapshot, findSnapshot, latestBackup } from '../lib/restore/choose-snapshot.ts'
+import { giveUp } from '../lib/restore/give-up.ts'
+import { markerFor, planNewCluster, restoreFlags } from '../lib/restore/new-cluster.ts'
+import { includedMembers, validateOptions } from '../lib/restore/options.ts'
+import { restoreQuestion, showComparison } from '../lib/restore/preview.ts'
+import { interruptedRestore, membersIn, notYet, type RestoreMarker } from '../lib/restore/progress.ts'
+import {
+  LONG,
+  snapshotCopy,
+  stagedPath,
+  stagedPaths,
+  staging,
+  uploadSnapshot,
+} from '../lib/restore/staging.ts'
+import { snapshotOfSurvivor } from '../lib/restore/survivor.ts'
+import { installedEtcd, versionMismatch } from '../lib/restore/version.ts'
+import { directory } from '../lib/system/files.ts'
 
-export default runbook(import.meta, {
-  title: 'Restore',
-  about: `
-Puts the keys of a snapshot back, as a new cluster of the same members. What clients wrote since is gone from it, so the
-cluster's name must be typed; --yes does not answer.
+export default runbook(
+  import.meta,
+  {
+    title: 'Restore',
+    about: `
+Restores a snapshot as a new cluster with the same members. The cluster loses all writes after the snapshot, so you must type
+its name. --yes does not answer that question.
 
 --snapshot list shows all backups with their time, revision and number of keys. Pass a name from the list to --snapshot.
 --snapshot latest takes the backup with the highest revision of the current cluster.
 
-First the same file is brought to every member and restored there, beside the data, while the old cluster goes on: what
-is wrong with a snapshot shows before anything stops. Then all members are stopped, their data is renamed (never
-deleted; the names are shown), the restored takes its place, and they start together. That is the only interruption,
-some seconds long. Last, all members must have one hash of all keys.
+Every member first restores the snapshot next to its data, while the old cluster keeps serving. Then all members stop, rename
+their old data, and start with the restored data. Clients get no answer for a few seconds. The old data is never deleted.
 
-The new cluster has a token of its own, so nothing of the old one can ever join it. Its revision is raised beyond all
-that were and marked compacted, so that no client waits for one of those: watches end, and clients list anew (etcd
-3.4.27, 3.5.10 and newer). Users, roles and leases are those of the snapshot.
+The new cluster has its own token, so a member with old data cannot join it. The revision is bumped and marked as compacted, so
+watches end and clients list again (etcd 3.4.27, 3.5.10 and newer). Users, roles and leases come from the snapshot.
 
-Killed anywhere, zx runbooks/09-restore.ts goes on. Until then a mark lies beside the data, no other runbook touches the
-cluster, and not even a reboot starts a member: neither half-restored, nor empty.
+To resume an interrupted restore, run this runbook again. Until then other runbooks refuse to change the cluster, and a reboot
+does not start etcd.
 
 The snapshot must fit the etcd version that the members' units start. If etcd still refuses the restored data, --give-up
 brings the previous data back. Giving up is refused once the restored cluster may have acknowledged a write.
 
-A machine that is off is left out with --without; later 11-members lets it join again, empty, and keeps its old data
-aside. When a majority is gone for good, --from-survivor takes the data of the member that has most
-of what is left. docs/restore.md says which way is right when.`,
-  options: {
-    foreign: 'take a snapshot of another cluster, or one that no manifest says the cluster of',
-    again: 'restore once more what was restored here last',
-    'give-up': 'roll back an unfinished restore, and start the members with their previous data',
-    'from-survivor': 'quorum is lost for good: restore from the member that has most of what is left',
-    'snapshot FILE':
-      'restore a file on this machine, a backup by its name, or latest; list shows all backups',
-    'without NAME': 'go on although these members (NAME,…) are out of reach',
+--without leaves out a machine that is off. 11-members adds it again later. If a majority of the members is lost for good, use
+--from-survivor. docs/restore.md helps you choose.`,
+    options: {
+      foreign: 'accept a snapshot of another cluster, or a snapshot without a manifest',
+      again: 'restore the same snapshot as the last time',
+      'give-up': 'roll back an unfinished restore, and start the members with their previous data',
+      'from-survivor': 'restore the newest data of the remaining members, after quorum is lost for good',
+      'snapshot FILE':
+        'restore a file on this machine, a backup by its name, or latest; list shows all backups',
+      'without NAME': 'leave out these unreachable members (NAME,…)',
+    },
+    examples: [
+      'zx runbooks/09-restore.ts --snapshot list',
+      'zx runbooks/09-restore.ts --snapshot latest --dry-run',
+      'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
+      'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
+      'zx runbooks/09-restore.ts    # resumes an interrupted restore',
+      'zx runbooks/09-restore.ts --give-up',
+    ],
+    wholeCluster: true,
+    takes: ['confirm-cluster'],
+    prepare: validateOptions,
+    needs: run => (run.options.own.get('snapshot') === 'list' ? [] : includedMembers(run)),
+    next: ({ own }) =>
+      own.get('snapshot') === 'list'
+        ? [`${RESTORE} NAME`]
+        : ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now'],
   },
-  wholeCluster: true,
-  takes: ['confirm-cluster'],
-  needs: ({ cluster, options }) => (wishOf(options).list ? [] : present(cluster, wishOf(options))),
-  examples: [
-    'zx runbooks/09-restore.ts --snapshot list',
-    'zx runbooks/09-restore.ts --snapshot latest --dry-run',
-    'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
-    'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
-    'zx runbooks/09-restore.ts    # goes on with a restore that was interrupted',
-    'zx runbooks/09-restore.ts --give-up',
-  ],
-  before: (cluster, options, asking) => {
-    checkRequest(cluster, options)
-    if (wishOf(options).list) return
-    if (!options.dryRun && (options.own.has('snapshot') || options.own.has('from-survivor')))
-      asking.canType('a restore takes back what clients have written since; --yes does not answer for that')
+  async run => {
+    const { cluster, options, check } = run
+    if (options.own.get('snapshot') === 'list') return listBackups(run, await latestBackup(cluster))
+
+    await check(
+      'Check that no other runbook is unfinished',
+      unfinishedRestore(await inspect(cluster), run.name),
+    )
+    if (!options.own.has('give-up')) {
+      await check('Check that the members can be restored', cannotRestore(run))
+      const interrupted = await interruptedRestore(cluster)
+      return !interrupted ? restore(run) : resume(run, interrupted)
+    }
+    await giveUp(run)
   },
-  next: options =>
-    wishOf(options).list ? [`${RESTORE} NAME`] : ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now'],
-  steps: ({ cluster, members, options }) => {
-    if (options.own.has('give-up'))
-      return [
-        check('Check that no other runbook is unfinished', [cluster], isWholeBut('09-restore')),
-        step('Roll back the unfinished restore, if there is one', () => giveUp(cluster), members),
-        verify('Wait for the members to serve the previous data', () => previousServes(cluster), members),
-        tell('List members without data', () => emptyMembers(cluster)),
-      ]
-    const wish = wishOf(options)
-    if (wish.list)
-      return [tell('List the backups', () => backupList(cluster, latestBackup(cluster)?.manifest))]
-    const { called } = SOURCES[cluster.etcd.style]
+)
+
+async function restore(run: Run) {
+  const { options, check, agreeByName } = run
+  const snapshot = options.own.has('from-survivor')
+    ? await snapshotOfSurvivor(run)
+    : await chooseSnapshot(run)
+  if (!snapshot) return
+  await check('Check that the installed etcd can start the snapshot', versionMismatch(run, snapshot))
+
+  const newCluster = await planNewCluster(run, snapshot)
+  await prepareData(run, newCluster, snapshot)
+
+  const marker = await markerFor(run, newCluster, snapshot)
+  await showComparison(run, snapshot, marker.revision)
+  // A snapshot from a member was confirmed before it was fetched.
+  if (!snapshot.member) await agreeByName(await restoreQuestion(run, snapshot))
+  if (!options.dryRun)
+    await check(
+      'Check that the members are still ready',
+      cannotRestore(run),
+      versionMismatch(run, snapshot),
+      outdatedPreparation(run, newCluster),
+    )
+  await switchData(run, marker)
+}
+
+/** The operator has already confirmed this restore. The snapshot file is needed only if a member lost its copy. */
+async function resume(run: Run, marker: RestoreMarker) {
+  const snapshot = await findSnapshot(run)
+  await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
+  await prepareData(run, marker.newCluster, snapshot)
+  await switchData(run, marker)
+}
+
+/** Each step depends on the step before, so --confirm cannot skip any. */
+const QUICK = { required: true, timeout: 120 }
+const SLOW = { required: true, timeout: LONG }
+
+/** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
+async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot) {
+  const { check, change, ensure } = run
+  const members = membersIn(run, newCluster)
+
+  const missingSettings = async (host: Host) => {
+    const member = await inspectMember(host)
+    if (member.tlsPhase) return []
     return [
-      check(
-        'Check that the members can be restored',
-        [cluster],
-        () => obstacles(cluster, wish),
-        () => nothingToDo(cluster, wish),
-        () => doubtfulLatest(cluster, wish),
-      ),
-      ...(wish.latest || wish.name
-        ? [step('Fetch the backup to this machine', () => fetchRequested(cluster, wish), members)]
-        : []),
-      ...(wish.survivor
-        ? [step('Fetch the data of the member that has most', () => fetchSurvivor(cluster, wish), members)]
-        : []),
-      // After the fetch, so that the advice can name a file: an upgrade takes a backup, which changes what `latest` means.
-      check('Check that the installed etcd can start the snapshot', [cluster], () =>
-        wrongVersion(cluster, wish),
-      ),
-      ensure(`Write ${called} on machines that have none`, present(cluster, wish), host =>
-        phaseFound(host)
-          ? []
-          : [directory(etcdDirectory), ...dataDirectories(host), ...settingsFiles(host, phaseFor(host))],
-      ),
-      step('Copy the snapshot to every member', () => copySnapshot(cluster, wish), members),
-      {
-        ...step('Restore it on every member, beside the data', () => prepareData(cluster, wish), members),
-        tell: () => loss(cluster, wish),
-      },
-      {
-        ...step(
-          'Stop the members, and put the restored data in the place of the old',
-          () => exchangeData(cluster, wish),
-          members,
-        ),
-        tell: () => oldData(cluster),
-      },
-      step('Start the restored members together', () => startRestored(cluster, wish), members),
-      step(
-        'Compare the keys of all members, let reboots start them again, and resume their backups',
-        () => finish(cluster, wish),
-        members,
-      ),
+      directory(etcdDirectory),
+      ...dataDirectories(member),
+      ...settingsFiles(member, tlsPhaseFor(member)),
     ]
-  },
-})
+  }
+  await ensure('Write the settings on new machines', members, missingSettings, { required: true })
+
+  const withoutCopy = await notYet('copied', members, newCluster)
+  await check('Check that the snapshot can be copied', cannotCopy(run, withoutCopy, newCluster, snapshot))
+  await change(
+    'Copy the snapshot to the members',
+    withoutCopy,
+    member => uploadSnapshot(member, snapshot!, run.emit),
+    SLOW,
+  )
+
+  const onFailure = { state: 'no member was stopped', next: `choose another backup:\n  ${RESTORE} list` }
+  await change(
+    'Restore the snapshot next to the old data',
+    await notYet('prepared', members, newCluster),
+    async member => {
+      const { etcdutl } = await installedEtcd(member)
+      const flags = await restoreFlags(run, member, newCluster)
+      const copy = snapshotCopy(member, newCluster)
+      await member.change({ ...SLOW, ...onFailure })`
+        clear_staged_data ${staging(member)} ${stagedPaths(member)}
+        unset ETCDCTL_API
+        ${etcdutl} snapshot status ${copy} -w json > ${staging(member)}/status
+        ${etcdutl} snapshot restore ${copy} ${flags}
+        chown -R etcd:etcd ${stagedPaths(member)}
+        seal_staged_data ${staging(member)} ${stagedPaths(member)}
+        ${writeJson(`${staging(member)}/prepared`, newCluster)}`
+    },
+    SLOW,
+  )
+}
+
+/** Clients get no answer from the stop of the followers until a majority has started. */
+async function switchData(run: Run, marker: RestoreMarker) {
+  const members = membersIn(run, marker.newCluster)
+  const withOldData = await notYet('exchanged', members, marker.newCluster)
+  const notStarted = await notYet('started', members, marker.newCluster)
+  const unfinished = await notYet('finished', members, marker.newCluster)
+
+  await stopOldCluster(run, withOldData, marker)
+  await exchangeData(run, withOldData, marker)
+  showOldData(run, unfinished, marker)
+  await startNewCluster(run, notStarted, marker)
+  await testNewCluster(run, members, marker)
+  await run.change(
+    'Enable etcd and resume the backups',
+    unfinished,
+    member => member.change`
+      remove_staging ${staging(member)}
+      ${enableMember(member)}`,
+    QUICK,
+  )
+}
+
+async function stopOldCluster({ cluster, change }: Run, members: Host[], marker: RestoreMarker) {
+  const onFailure = {
+    state: 'the old data is unchanged. Some members may be stopped',
+    next: `zx runbooks/${marker.again}`,
+  }
+  const disable = (member: Host) =>
+    member.change({ ...QUICK, ...onFailure })`${disableMember(member, { ...marker, stage: 'stopping' })}`
+  const stop = (member: Host) => member.change({ ...QUICK, ...onFailure })`${stopMember(member)}`
+
+  await change('Disable etcd and pause the backups', members, disable, QUICK)
+
+  // A leader that still sees a follower tries for 7 s to transfer leadership. So it stops last.
+  const leaderName = leader(await inspect(cluster))?.name
+  const followers = members.filter(({ name }) => name !== leaderName)
+  const leaders = members.filter(({ name }) => name === leaderName)
+  await change('Stop the followers', followers, stop, QUICK)
+  await change('Stop the leader', leaders, stop, QUICK)
+}
+
+async function exchangeData({ change }: Run, members: Host[], marker: RestoreMarker) {
+  const onFailure = {
+    state: 'all members are stopped. The old data and the restored data are both kept',
+    next: `zx runbooks/${marker.again}`,
+  }
+  const exchange = (member: Host, path: string) =>
+    sh`exchange_data ${stagedPath(member, path)} ${path} ${oldDataPath(path, marker.timestamp)} ${UNIT}`
+  await change(
+    'Rename the old data and move the restored data in',
+    members,
+    member => member.change(onFailure)`
+      ${dataPaths(member).map(path => exchange(member, path))}
+      ${writeMarker(member, { ...marker, stage: 'exchanged' })}`,
+    QUICK,
+  )
+}
+
+function showOldData({ table }: Run, members: Host[], { timestamp }: RestoreMarker) {
+  const rows = members.flatMap(member =>
+    dataPaths(member).map(path => [member.name, oldDataPath(path, timestamp)]),
+  )
+  table({ columns: ['MEMBER', 'OLD DATA'], rows })
+}
+
+async function startNewCluster({ cluster, change, verify }: Run, members: Host[], { again }: RestoreMarker) {
+  const onFailure = {
+    state: 'the restored data is in place. Members that started keep running',
+    next: `read the log on the host:
+  journalctl -u etcd -n 50
+fix the cause and resume:
+  zx runbooks/${again}
+or go back to the previous data:
+  zx runbooks/${again} --give-up`,
+  }
+  // One at a time: etcd's initial corruption check waits 7 s for each peer that listens but does not answer yet.
+  for (const member of members)
+    await change(
+      `Start ${member.name} with the restored data`,
+      [member],
+      () => member.change({ ...QUICK, ...onFailure })`
+        start_or_restart ${UNIT} ${startupFiles}
+        until_answering ${UNIT} ${cluster.etcd.metricsPort}`,
+      QUICK,
+    )
+  await verify('Wait until the members are healthy', members, async member => {
+    await member.change({ ...QUICK, ...onFailure })`${untilHealthy(await inspectMember(member))}`
+  })
+}
+
+async function testNewCluster(run: Run, members: Host[], marker: RestoreMarker) {
+  const { cluster, options, change, check } = run
+  if (options.dryRun) return
+
+  // A snapshot contains the old alarms. NOSPACE is still true, and blocks writes until 14-maintenance runs.
+  // CORRUPT is no longer true, because all members start with the same data.
+  if (!(await isFull(await inspect(cluster)))) {
+    await change(
+      'Disarm the old alarms',
+      members.slice(0, 1),
+      member => member.change`etcdctl alarm disarm`,
+      QUICK,
+    )
+    await smokeTest(run)
+  }
+  await check('Check that all members have the same keys', differentKeys(run, marker))
+}

@@ -1,126 +1,303 @@
-import { backupBeforeUpgrade, usableBackup } from '../lib/backup/save.ts'
-import { etcdctls, programAndSettings } from '../lib/etcd/member-files.ts'
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { fitsQuota } from '../lib/etcd/quota.ts'
-import { memberGate } from '../lib/etcd/rolling-restart.ts'
-import { smokeTest, smokeTestTitle } from '../lib/etcd/start.ts'
+import { newestBackupOf } from '../lib/backup/manifest.ts'
+import { takeBackup } from '../lib/backup/save.ts'
+import { quotaTooSmall } from '../lib/cluster/quota.ts'
+import { type ClusterState, inspect, inspectMember, type Member, serving } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { isMixed, unfinishedUpgrade } from '../lib/cluster/versions.ts'
+import { notServing, raisedAlarms } from '../lib/cluster/writes.ts'
+import { STYLES } from '../lib/config/styles.ts'
+import type { Resource } from '../lib/core/ensure.ts'
+import { type Host, hostsWhere } from '../lib/core/host.ts'
+import type { Service } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
+import { waitFor } from '../lib/core/wait.ts'
+import { notice, refused, warning } from '../lib/errors/problem.ts'
+import { unguardedMetricsPort } from '../lib/firewall/firewall.ts'
+import { dataDirectory, ETCD_USER, startedLink } from '../lib/inventory/paths.ts'
+import { minor } from '../lib/inventory/releases.ts'
+import { etcdService, leaderLast } from '../lib/members/etcd-service.ts'
+import { etcdctls, memberSettings } from '../lib/members/settings.ts'
+import { smokeTest } from '../lib/members/smoke-test.ts'
+import { file } from '../lib/system/files.ts'
 import {
-  allowOlder,
-  goingOn,
-  hasNoAlarm,
-  isNeeded,
-  isNextDoor,
-  isReadable,
-  keepsPasswords,
-  lastQuestion,
-  snapshotGate,
-  turns,
-  writesSnapshot,
-} from '../lib/etcd/upgrade.ts'
-import { guardsMetrics, watched } from '../lib/network/firewall.ts'
-import {
-  type Context,
-  check,
-  ensure,
-  type Runbook,
-  roll,
-  runbook,
-  step,
-  tell,
-  verify,
-} from '../lib/run/runbook.ts'
+  incompatibleSetting,
+  minorNumber,
+  oldestVersion,
+  passwordsAtRisk,
+  unsupportedVersionChange,
+} from '../lib/upgrade/checks.ts'
+import { names } from '../lib/util/text.ts'
 import install from './01-install.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 
-/** Left out while one member runs the new version alone: load balancers may then ask what only the new one answers. */
-const unlessAlone = (book: Runbook): Runbook => ({
-  ...book,
-  steps: context => (context.options.own.has('canary') ? [] : book.steps(context)),
-})
+export default runbook(
+  import.meta,
+  {
+    title: 'Upgrade',
+    about: `
+Upgrades a running cluster to the next minor version, such as from 3.5 to 3.6, while clients write. Set etcd.version in
+hosts.yaml first. For a new patch release, run all.ts instead.
 
-/** Whether the way is free. */
-const first = ({ cluster, members, options }: Context) => [
-  check('Check that no restore is under way', [cluster], isWhole),
-  // In the place of the check of that name in 01, which takes another patch alone.
-  check('Check that the members may take this version', [cluster], isNextDoor(options.own.has('back'))),
-  check('Check that every member takes part, and its data can be read', members, isNeeded, isReadable),
-  check('Check that no alarm is raised', [cluster], hasNoAlarm),
-  check('Check that users keep their passwords', [cluster], keepsPasswords),
-  check('Check that the database fits the quota', [cluster], fitsQuota),
-  check('Check that a firewall guards the port for metrics', watched(members), guardsMetrics),
-]
+All members must be healthy, and run a patch release that the new version supports. Every run that changes a version takes
+a new backup and test-restores it. Scheduled backups never replace that backup.
 
-export default runbook(import.meta, {
-  title: 'Upgrade',
-  about: `
-Brings a running cluster to the next minor version, such as from 3.5 to 3.6, while clients write: set etcd.version in
-hosts.yaml and run this. A new patch release needs none of it; all.ts brings it.
+etcd 3.6 and later need a recent raft snapshot. A member without one first restarts on its current version to write it.
+Then the followers are upgraded, one at a time. The leader transfers leadership and is upgraded last.
 
-First it looks whether the way is free: one minor version at a time, from a patch that leaves the data as the next one
-needs it, with every member healthy. What is in the way is told with its cure. Then it takes a snapshot and restores it on
-trial. Where members have written no raft snapshot for long, each restarts once on the version it runs and writes one, since
-the next version would stumble over what was never brought up to date. Then one follower gets the new version, the other
-followers, and the leader last after handing over.
-
-Every run that changes a version takes a new snapshot. Scheduled backups never replace it.
-
-With --canary it stops after the first follower, so that you can watch it for a day. Until the last member has followed,
-going back is free: set etcd.version to what it was, and run this with --back. After that there is no way from 3.5 to 3.4.
-From 3.6 on the same command takes a whole cluster back: etcd first goes over to writing what the older version reads.`,
-  wholeCluster: true,
-  takes: ['allow-downtime'],
-  options: {
-    canary: 'bring the new version to one follower alone; the same command without it goes on',
-    back: 'go back to the older minor version that etcd.version has by now',
+--canary stops after the first follower, so you can watch it for a day. Until the last member is upgraded, a rollback is
+simple: set etcd.version to the old version, and use --back. From 3.6 on, --back also downgrades a fully upgraded cluster.
+There is no downgrade from 3.5 to 3.4.`,
+    examples: [
+      'zx runbooks/10-upgrade.ts --dry-run',
+      'zx runbooks/10-upgrade.ts --canary',
+      'zx runbooks/10-upgrade.ts',
+      'zx runbooks/10-upgrade.ts --back    # with the older version in hosts.yaml',
+    ],
+    options: {
+      canary: 'upgrade only one follower',
+      back: 'roll back or downgrade to the older minor version in etcd.version',
+    },
+    takes: ['allow-downtime'],
+    wholeCluster: true,
+    includes: [install, backup, haproxy],
+    next: ['zx runbooks/status.ts'],
   },
-  examples: [
-    'zx runbooks/10-upgrade.ts --dry-run',
-    'zx runbooks/10-upgrade.ts --canary',
-    'zx runbooks/10-upgrade.ts',
-    'zx runbooks/10-upgrade.ts --back    # with the older version in hosts.yaml',
-  ],
-  next: ['zx runbooks/status.ts'],
-  chain: own => [{ ...own, steps: first }, install, backup, own, unlessAlone(haproxy)],
-  steps: ({ cluster, members, options }) => {
-    const gate = { ...memberGate(cluster, options), verb: 'Upgrade' }
-    // Once the last one has joined, the cluster writes what the older version can't read: so nothing is put back for a link.
-    const lastGate = { ...gate, unavailable: undefined, question: lastQuestion }
-    // The canary of a single-member cluster is also its last member.
-    const followerGate = members.length > 1 ? gate : { ...gate, question: lastQuestion }
-    const isDue = () => Object.values(turns(cluster, options.own.has('canary'))).flat().length > 0
-    const isTurn = (whose: 'followers' | 'last') => (host: (typeof members)[number]) =>
-      turns(cluster, options.own.has('canary'))[whose].includes(host) ? programAndSettings(host) : []
-    return [
-      step('Take a snapshot and restore it on trial', backupBeforeUpgrade(members, isDue), members),
-      ...(options.own.has('back')
-        ? [
-            step('Go over to writing what the older version reads', () => allowOlder(cluster), members),
-            roll(
-              'Take the members back',
-              members,
-              host => [...isTurn('followers')(host), ...isTurn('last')(host)],
-              gate,
-            ),
-            step(
-              'Replace a backup that the older version could not start from',
-              () => usableBackup(members),
-              members,
-            ),
-          ]
-        : [
-            roll(
-              'Have members write a raft snapshot first, on the version they run',
-              members,
-              writesSnapshot,
-              snapshotGate(gate),
-            ),
-            roll('Upgrade followers', members, isTurn('followers'), followerGate),
-            roll('Upgrade the last member (simple rollback ends here)', members, isTurn('last'), lastGate),
-          ]),
-      ensure('Bring etcdctls to the same version', members, host => [etcdctls(host)]),
-      verify(smokeTestTitle(members), () => smokeTest(cluster), members),
-      tell('Say how it goes on', () => goingOn(cluster)),
-    ]
+  async run => {
+    const { cluster, members, options, check, ensure, include, report } = run
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await checkMembers(run, state)
+    await check('Check that the settings fit the new version', state.members.map(incompatibleSetting))
+    await check('Check that no alarm is raised', raisedAlarm(state))
+    await check('Check that users keep their passwords', passwordsAtRisk(state))
+    await check('Check that the database fits the quota', quotaTooSmall(state))
+    await check('Check that a firewall guards the metrics port', unguardedMetricsPort(state.members))
+
+    // Only a backup from the oldest version can be restored with that version.
+    const oldest = serving(state).filter(member => member.status?.version === oldestVersion(state))
+    const changesVersion = membersToChange(run, state).length > 0
+
+    await include(install, { minorUpgrade: true })
+    await include(backup)
+    if (changesVersion) await takeBackup(run, oldest, { manual: true })
+
+    if (options.own.has('back')) await downgrade(run)
+    else await upgrade(run)
+
+    await ensure('Update the etcdctls wrapper', members, async host => [etcdctls(await inspectMember(host))])
+    await smokeTest(run)
+    await report(remainingWork(await inspect(cluster)))
+
+    // The new health check of HAProxy may work only with the new version.
+    if (!options.own.has('canary')) await include(haproxy)
   },
-})
+)
+
+/** Runs again before members are chosen, because a member that went down meanwhile would be left out. */
+async function checkMembers({ options, check }: Run, state: ClusterState) {
+  const back = options.own.has('back')
+  await check('Check that etcd supports this version change', unsupportedVersionChange(state, back))
+  await check('Check that every member is healthy', unhealthyMembers(state))
+}
+
+async function upgrade(run: Run) {
+  const { cluster, members, rolling, agree } = run
+  const { version } = cluster.etcd
+  await writeRaftSnapshots(run)
+
+  const state = await inspect(cluster)
+  await checkMembers(run, state)
+  const planned = membersToChange(run, state)
+  const last = planned.filter(member => member === onOtherVersion(state).at(-1))
+  const followers = planned.filter(member => !last.includes(member))
+  const service = guardedService(run, 'Upgrade')
+  await rolling('Upgrade followers', members, settingsFor(followers), service, { required: true })
+
+  const rollback =
+    minorNumber(version) < 6
+      ? 'you can only go back by restoring a snapshot, which loses all later writes'
+      : 'going back needs a downgrade of the whole cluster, with every member healthy'
+  const question = `Simple rollback ends with this last member. Afterwards ${rollback}. Upgrade ${names(last)} to etcd ${version} now?`
+  await rolling('Upgrade the last member (simple rollback ends here)', last, memberSettings, {
+    ...service,
+    confirm: () => agree(question),
+    // Once this member has joined, the old version cannot start. So a slow peer connection must not cause a rollback.
+    unavailable: undefined,
+  })
+  if (await hasMissedMembers(run, planned)) await upgrade(run)
+}
+
+async function downgrade(run: Run): Promise<void> {
+  const { cluster, members, rolling } = run
+
+  let state = await inspect(cluster)
+  await checkMembers(run, state)
+  if (!isMixed(state) && onOtherVersion(state).length) await convertStorage(run)
+
+  // A killed upgrade may have left the newer version on a member that does not serve yet.
+  state = await inspect(cluster)
+  const planned = [
+    ...membersToChange(run, state),
+    ...state.members.filter(member => member.hasUnverifiedChange),
+  ]
+  await rolling('Downgrade the members', members, settingsFor(planned), guardedService(run, 'Downgrade'))
+  if (await hasMissedMembers(run, planned)) return downgrade(run)
+
+  // The older version cannot start from a backup of the newer version.
+  const newest = await newestBackupOf(members)
+  if (newest && minorNumber(newest.version) > minorNumber(cluster.etcd.version))
+    await takeBackup(run, members)
+}
+
+/** `downgrade enable` returns immediately. No member may restart until all members have converted their data. */
+async function convertStorage({ cluster, members, options, change, check }: Run) {
+  const target = minor(cluster.etcd.version)
+  const reports = async (member: Host, json: string) =>
+    (await member.output(sh`etcdctl endpoint status -w json`))?.includes(json)
+  const notConverted = async (member: Host) =>
+    !(await reports(member, `"storageVersion":"${target}.0"`)) &&
+    refused(`${member.name} has not converted its data to the ${target} format`, {
+      next: 'zx runbooks/status.ts',
+    })
+
+  const enabled = await hostsWhere(members, member => reports(member, '"enabled":true'))
+  if (!enabled.length && (await notConverted(members[0]!)))
+    await change(
+      `Enable the downgrade to etcd ${target}`,
+      members.slice(0, 1),
+      member => member.change`
+        etcdctl downgrade validate ${target}
+        etcdctl downgrade enable ${target}`,
+      { required: true },
+    )
+  if (!options.dryRun)
+    await check(
+      'Wait until all members have converted their data',
+      waitFor(cluster, () => members.map(notConverted)),
+    )
+}
+
+/** Serving members on another minor version than the inventory's, with the leader last. */
+function onOtherVersion(state: ClusterState): Member[] {
+  return leaderLast(
+    serving(state).filter(member => minor(member.status!.version) !== minor(state.etcd.version)),
+  )
+}
+
+function membersToChange({ options }: Run, state: ClusterState): Member[] {
+  if (!options.own.has('canary')) return onOtherVersion(state)
+  return isMixed(state) ? [] : onOtherVersion(state).slice(0, 1)
+}
+
+/** A member was down when `planned` was chosen, and now serves with the other version. */
+async function hasMissedMembers(run: Run, planned: Host[]) {
+  return membersToChange(run, await inspect(run.cluster)).some(
+    member => !planned.some(({ name }) => name === member.name),
+  )
+}
+
+/** The other members keep their files. They only restart if a killed run left an unverified change. */
+function settingsFor(planned: Host[]) {
+  return (host: Host) => (planned.some(({ name }) => name === host.name) ? memberSettings(host) : [])
+}
+
+/** Repeats the health checks before each restart. */
+function guardedService(run: Run, verb: string): Service {
+  const etcd = etcdService(run, quotaTooSmall)
+  return {
+    ...etcd,
+    verb,
+    // A member that has crashed in the meantime must not get another version unverified.
+    isRunning: async () => true,
+    blocked: async host => {
+      const { cluster: state, hasUnverifiedChange } = await inspectMember(host)
+      return [etcd.blocked?.(host), !hasUnverifiedChange && [unhealthyMembers(state), raisedAlarm(state)]]
+    },
+  }
+}
+
+/**
+ * etcd 3.6 reads the membership from records that older releases update only with a raft snapshot (etcd #19557, #20967).
+ * A quiet cluster may not have written one for years.
+ */
+async function writeRaftSnapshots(run: Run) {
+  const { members, rolling, agree } = run
+  const service = guardedService(run, 'Restart')
+  const withSnapshot: Service = {
+    ...service,
+    confirm: hosts => agree(`Restart ${names(hosts)} on the current version, one at a time?`),
+    restart: async host => {
+      const restart = await service.restart(host)
+      const { settings } = await inspectMember(host)
+      // This step also finishes the restart of a killed upgrade, which needs no snapshot.
+      if (settings?.['snapshot-count'] !== '1' && !(await frequentSnapshots(host)).length) return restart
+      // The key does not exist, but its deletion adds an entry to the raft log.
+      return sh`
+        ${restart}
+        must_print 0 etcdctl del /etcd-runbooks/none
+        until_ok ${`${host.name} has written a raft snapshot`} ${hasRaftSnapshot(host)}`
+    },
+  }
+  await rolling('Write a raft snapshot on the current version', members, frequentSnapshots, withSnapshot, {
+    required: true,
+  })
+}
+
+function hasRaftSnapshot(host: Host) {
+  return sh`has_raft_snapshot ${dataDirectory(host.cluster, host)} ${startedLink}`
+}
+
+/** The current settings with `snapshot-count: 1`, if the member needs a snapshot. The upgrade replaces these settings. */
+async function frequentSnapshots(host: Host): Promise<Resource[]> {
+  const member = await inspectMember(host)
+  const { cluster: state, style } = member
+  if (minorNumber(state.etcd.version) < 6 || isMixed(state) || !onOtherVersion(state).includes(member))
+    return []
+  const text = style && member.settingsTexts[STYLES[style].path]
+  if (!text || (await host.output(hasRaftSnapshot(host)))) return []
+
+  const { path, effective } = STYLES[style]
+  const changed = {
+    file: `${text.replace(/^snapshot-count:.*\n/m, '')}snapshot-count: 1\n`,
+    env: `${text.replace(/^ETCD_SNAPSHOT_COUNT=.*\n/m, '')}ETCD_SNAPSHOT_COUNT="1"\n`,
+    flags: text.replace(/ --snapshot-count=\S+/, '').replace(/^(ExecStart=\S+)/m, '$1 --snapshot-count=1'),
+  }
+  return [
+    file(path, changed[style], { effective, ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }) }),
+  ]
+}
+
+/** Only the start needs all members. Later, a failed member may be the reason for a rollback. */
+function unhealthyMembers(state: ClusterState) {
+  return (
+    !isMixed(state) &&
+    onOtherVersion(state).length > 0 &&
+    state.members.filter(member => !member.hasUnverifiedChange).map(notServing)
+  )
+}
+
+/** An alarm outlasts the upgrade, and would fail the final write test. */
+async function raisedAlarm(state: ClusterState) {
+  const [alarm] = await raisedAlarms(state)
+  if (!alarm) return
+  return refused(`The cluster has raised an alarm: ${alarm}`, {
+    next: alarm.includes('NOSPACE') ? 'zx runbooks/14-maintenance.ts' : 'zx runbooks/status.ts',
+  })
+}
+
+function remainingWork(state: ClusterState) {
+  const mixed = unfinishedUpgrade(state)
+  const down = state.members.filter(member => !member.status)
+  return [
+    mixed && notice(`${mixed.what}. The cluster can run like this for days. ${mixed.next}`),
+    mixed && passwordsAtRisk(state),
+    down.length > 0 &&
+      warning(`Skipped members that are down: ${names(down)}`, {
+        next: `start them with etcd ${state.etcd.version}: zx runbooks/all.ts`,
+      }),
+  ]
+}

@@ -1,91 +1,87 @@
-import { formerCertificates, revocationNotes, stillMembers } from '../lib/backup/former-machines.ts'
+import { strandedClients } from '../lib/clients/endpoints.ts'
+import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
+import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
+import { unlistedMembers } from '../lib/cluster/member-list.ts'
+import { inspect, inspectMember, inspectMembers, leader, serving } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { otherMinorVersion } from '../lib/cluster/versions.ts'
+import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { waitFor } from '../lib/core/wait.ts'
+import { firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
+import { dataDirectory } from '../lib/inventory/paths.ts'
+import { drainForRemoval } from '../lib/load-balancer/drain.ts'
+import { etcdService, untilHealthy } from '../lib/members/etcd-service.ts'
+import { nothingToJoin } from '../lib/members/lost-data.ts'
+import { type Marker, markerOf, timestampOf, writeMarker } from '../lib/members/marker.ts'
 import {
-  add,
-  clear,
+  disableMember,
+  enableMember,
+  oldDataPath,
+  renameData,
+  stopMember,
+} from '../lib/members/replace-data.ts'
+import { formerCertificates, isReused } from '../lib/membership/former-machines.ts'
+import {
+  cannotJoin,
+  joiningMembers,
   joiningSettings,
-  leavers,
-  leftovers,
-  mayJoin,
-  mayLeave,
-  plan,
-  remove,
-  retire,
-  settle,
-  start,
-  unreached,
-} from '../lib/backup/members.ts'
-import { revokeSerials } from '../lib/etcd/access.ts'
-import { clientsKeepAnEndpoint } from '../lib/etcd/client-endpoints.ts'
-import { nothingToJoin } from '../lib/etcd/lost-data.ts'
-import { isOne, isRenamed, isWholeBut } from '../lib/etcd/ownership.ts'
-import { memberGate } from '../lib/etcd/rolling-restart.ts'
-import { otherMinor } from '../lib/etcd/versions.ts'
-import { steered } from '../lib/network/haproxy.ts'
-import { revokedOnMembers } from '../lib/pki/revocation.ts'
-import { type Context, check, ensure, roll, runbook, step, tell } from '../lib/run/runbook.ts'
-import { listed } from '../lib/show/text.ts'
+  joiningUrl,
+  joinProgress,
+  notInCluster,
+  promotionOf,
+  reasonToJoin,
+  replacedEntries,
+  servingPeers,
+} from '../lib/membership/joining.ts'
+import {
+  cannotRemove,
+  isRemoved,
+  leavingHosts,
+  nameOrId,
+  noQuorumAfterRemoval,
+  votes,
+} from '../lib/membership/leaving.ts'
+import { showPlan } from '../lib/membership/plan.ts'
+import { revokeSerials } from '../lib/pki/revocation.ts'
+import { recordSerials } from '../lib/pki/serial-record.ts'
+import { listed, names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir from './03-datadir.ts'
-import cluster from './04-cluster.ts'
-import pki, { recordSerials } from './05-pki.ts'
+import settings from './04-cluster.ts'
+import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 
-/** What is looked at before the machine of a member that joins is prepared. */
-const first = ({ cluster, members, others, options }: Context) => [
-  check('Check that no restore is under way', [cluster], isWholeBut('11-members')),
-  // In the place of the check of that name in 00, which wants the members that there are.
-  check(
-    'Check that a cluster there is the one meant',
-    [cluster],
-    () => isRenamed(cluster) ?? isOne(cluster) ?? otherMinor(cluster) ?? mayLeave(cluster),
-  ),
-  // Replaces the warning of the same title in 03.
-  { ...check('Check for members that lost their data', [cluster], nothingToJoin), first: true },
-  tell('Compare the members with the inventory', () => [
-    ...plan(cluster, members),
-    ...unreached(others),
-    ...revocationNotes(cluster, others),
-  ]),
-  check('Check that every client keeps an endpoint', [cluster], () =>
-    clientsKeepAnEndpoint(cluster, others, options.own.has('clients-updated')),
-  ),
-]
+/** Seconds to stop or start etcd. */
+const timeout = 120
+/** Seconds to copy 8 GiB from the leader. */
+const CATCH_UP = 1800
+/** No step of a join can be skipped. */
+const required = true
 
-const REVOKE = 'Revoke the certificates of removed and replaced machines'
+export default runbook(
+  import.meta,
+  {
+    title: 'Members',
+    about: `
+Adds, removes, replaces and moves members until the cluster matches the inventory. Edit members: in hosts.yaml, then run
+this. It shows its plan before it asks.
 
-const revoke = ({ cluster, members, options }: Pick<Context, 'cluster' | 'members' | 'options'>) => {
-  const former = formerCertificates(cluster)
-  if (!former.length) return []
-  const revoked = revokedOnMembers(cluster)
-  const due = new Set(former.filter(({ serial }) => !revoked.includes(serial)).map(({ name }) => name))
-  const question = `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed([...due])}?`
-  const resources = revokeSerials(former.map(({ serial }) => serial))
-  return roll(REVOKE, members, () => resources, memberGate(cluster, options))
-    .plan()
-    .map(action => (due.size ? { ...action, question } : action))
-}
+To add a member, add its name. Its machine is prepared as in all.ts. It joins as a learner (non-voting member), and is
+promoted when it has all keys. Members join one at a time.
 
-export default runbook(import.meta, {
-  title: 'Members',
-  about: `
-Makes the cluster have the members that the inventory lists. Edit members: in hosts.yaml and run this; it shows what that
-means before it asks.
+To remove a member, delete its name. You must type the cluster name to confirm. Load balancers drain the member, and it
+transfers leadership. On its host etcd is disabled, and the data directory is renamed, never deleted.
 
-A new name joins: its machine is prepared by the same runbooks as ever, then it comes in as a learner, which counts for no
-quorum, and votes once it has all keys. One after the other, so a cluster that grows from one to three, or from three to
-five, stands at an even number only for as long as one member takes.
+To replace a lost machine, give its name the address of a new machine, or put in an empty disk. A member is also replaced
+if it lost its write-ahead log, or was started in an empty directory.
 
-A name that is gone leaves: load balancers send its clients elsewhere, it hands over what it leads, then it is removed.
-On its own host etcd is switched off and its data renamed, never deleted; the cluster's name must be typed for that.
-Unlisted members that are down, never started or are learners leave first, because they block every join.
-
-A machine that burnt down is replaced: give its name the address of the new machine, or put an empty disk into the old
-one. A member that has its data and another address than before has moved, and the others are told.
-A member that lost its write-ahead log, or was started in an empty directory, is replaced too.
+To move a member, change its address. It keeps its data, and updates its peer URL.
 
 Clients such as kube-apiserver read their endpoints only at startup. This runbook refuses to remove the last member that
 a client is connected to, even with --yes. Update and restart the client first: see docs/clients.md.
@@ -93,46 +89,233 @@ a client is connected to, even with --yes. Update and restart the client first: 
 The admin, server and peer certificates of a removed or replaced machine are revoked, even if it is unreachable. All
 clients reconnect once. docs/certificates.md has the limits, under “Machines that leave”.
 
-Then everybody learns of it: /etc/hosts, firewalls, certificates, HAProxy, and the configuration of the others, which
-restarts nobody.`,
-  takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
-  options: { 'clients-updated': 'confirm that every client has the address of a member that stays' },
-  examples: [
-    'zx runbooks/11-members.ts --dry-run',
-    'zx runbooks/11-members.ts',
-    'zx runbooks/11-members.ts --confirm-cluster demo   # lets members leave with nobody to type the name',
-  ],
-  next: ['zx runbooks/status.ts'],
-  others: leavers,
-  chain: own => [
-    { ...own, steps: first },
-    ...[preflight, install, unit, datadir, pki],
-    own,
-    ...[cluster, tls, haproxy, backup],
-  ],
-  steps: ({ cluster, members, loadBalancers, others, options }) => [
-    step(
-      'Record the certificates of members that leave',
-      () => recordSerials({ cluster, members }, stillMembers(others)),
-      others,
-    ),
-    step(
-      'Remove unlisted members that are down or do not vote',
-      () => remove(cluster, others, steered(loadBalancers), leftovers(cluster)),
-      members,
-    ),
-    check('Check that whoever joins can', [cluster], mayJoin),
-    step('Make room for a member that joins', () => clear(members), members),
-    step('Add it as a learner', () => add(members), members),
-    ensure('Write the configuration with which it joins', members, joiningSettings),
-    step('Start it, and let it vote once it has all keys', () => start(members), members),
-    step('Let a reboot start it again, and resume its backups', () => settle(members), members),
-    step(
-      'Remove members that the inventory does not list',
-      () => remove(cluster, others, steered(loadBalancers)),
-      members,
-    ),
-    step('Retire them on their hosts', () => retire(others), others),
-    step(REVOKE, () => revoke({ cluster, members, options }), members),
-  ],
-})
+The run also updates /etc/hosts, firewalls, HAProxy and the settings of the other members. These members do not restart.`,
+    takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
+    options: { 'clients-updated': 'confirm that every client has the address of a member that stays' },
+    examples: [
+      'zx runbooks/11-members.ts --dry-run',
+      'zx runbooks/11-members.ts',
+      'zx runbooks/11-members.ts --yes --confirm-cluster demo   # removes members without a terminal',
+    ],
+    includes: [preflight, install, unit, datadir, pki, settings, tls, haproxy, backup],
+    next: ['zx runbooks/status.ts'],
+  },
+  async run => {
+    const { cluster, options, check, connect, include } = run
+
+    let state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check(
+      'Check the name and version of the cluster',
+      firstFailure(renamedCluster(state), severalClusters(state), otherMinorVersion(state)),
+    )
+    await check('Check that the remaining members have quorum', noQuorumAfterRemoval(state))
+    await check('Check that empty members have a cluster to join', nothingToJoin(state))
+
+    const leaving = await Promise.all((await leavingHosts(state)).map(connect))
+    const stillMembers = leaving.filter(host => !isRemoved(state, host))
+    await showPlan(run, leaving)
+    await checkClients(run, leaving)
+
+    // Prepare the new machines.
+    await include(preflight, { membersWillChange: true })
+    await include(install)
+    await include(unit)
+    await include(datadir, { membersWillJoin: true })
+    await include(pki)
+    if (stillMembers.length) await recordSerials(run, stillMembers)
+
+    // A member that does not vote blocks every join, so it leaves first. A member that votes helps quorum, so it leaves last.
+    state = await inspect(cluster)
+    const notVoting = unlistedMembers(state).filter(entry => !votes(state, entry))
+    const voting = unlistedMembers(state).filter(entry => votes(state, entry))
+    await removeMembers(run, notVoting, leaving)
+    await addMembers(run)
+    await removeMembers(run, voting, leaving)
+    await retireHosts(run, leaving)
+    await revokeCertificates(run)
+
+    // This also restarts members at their new addresses. Until then, they need their old certificates.
+    await include(settings)
+    if (!options.dryRun) {
+      await include(pki)
+      await revokeCertificates(run)
+    }
+    await include(tls)
+    await include(haproxy)
+    await include(backup)
+  },
+)
+
+async function checkClients({ cluster, options, check }: Run, leaving: Host[]) {
+  const isUpdated = options.own.has('clients-updated')
+  await check('Check that every client keeps an endpoint', strandedClients(cluster, leaving, isUpdated))
+}
+
+/** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */
+async function addMembers(run: Run) {
+  for (const host of await joiningMembers(run.members)) {
+    await run.check(`Check that ${host.name} can join`, cannotJoin(host))
+    const member = await inspectMember(host)
+    const [peer] = servingPeers(member)
+    // Only a dry run continues after a failed check.
+    if (!peer) return
+    const done = joinProgress(member)
+
+    if (!done.emptied) await emptyDataDirectory(run, host)
+    if (!done.added) await addLearner(run, host, peer)
+    // With other settings, an empty member would bootstrap a new cluster.
+    if (!done.joined)
+      await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings, { required })
+    if (!done.started) await startLearner(run, host)
+    if (!done.promoted) await promoteLearner(run, host, peer)
+    await finishJoin(run, host)
+  }
+}
+
+async function emptyDataDirectory({ cluster, agree, change, report }: Run, host: Host) {
+  const member = await inspectMember(host)
+  const { name, hasData } = member
+  const data = dataDirectory(cluster, host)
+  const timestamp = markerOf(member)?.timestamp ?? timestampOf(new Date())
+  const marker: Marker = { format: 1, again: '11-members.ts', stage: 'stopping', timestamp }
+
+  if (!markerOf(member))
+    await agree(
+      `${name} ${await reasonToJoin(member)}. Until it votes, the cluster depends on ${names(servingPeers(member))}. Add ${name} now?`,
+    )
+  if (hasData) await report(keptData(host, timestamp))
+
+  const empty = async () => {
+    await stopIf(cannotJoin(host))
+    await host.change({ timeout })`
+      ${disableMember(host, marker)}
+      ${stopMember(host)}
+      ${renameData(host, timestamp)}
+      make_directory ${data} 0700 etcd etcd
+      ${writeMarker(host, { ...marker, stage: 'exchanged' })}`
+  }
+  await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout, required })
+}
+
+/** A learner does not count towards quorum, so a failed join cannot harm the cluster. */
+async function addLearner({ members, change }: Run, host: Host, peer: Host) {
+  const { name } = host
+  const url = joiningUrl(await inspectMember(host))
+  const onFailure = {
+    state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
+    next: 'zx runbooks/status.ts   # shows which member is down; start it, then run this again',
+  }
+
+  const add = async () => {
+    for (const { id } of await replacedEntries(host, members))
+      await peer.change(onFailure)`retry_unless 'member not found' etcdctl member remove ${id}`
+    await peer.change(onFailure)`
+      until_ok 'the learner is added' etcdctl member add ${name} --peer-urls=${url} --learner`
+  }
+  await change(`Add ${name} as a learner`, [peer], add, { required })
+}
+
+async function startLearner({ change }: Run, host: Host) {
+  const start = () => host.change({ timeout })`
+    start_unit etcd.service
+    wait_ready etcd.service`
+  await change(`Start ${host.name}`, [host], start, { timeout, required })
+}
+
+/** etcd refuses the promotion until the learner has caught up with the leader. */
+async function promoteLearner({ cluster, change }: Run, host: Host, peer: Host) {
+  const promote = async () => {
+    await stopIf(waitFor(cluster, () => notInCluster(host)))
+    const { id, voters } = await promotionOf(host)
+    // Quorum may depend on the new vote, so a reboot must start this member from now on.
+    await host.change`enable_unit etcd.service`
+    await peer.change({ timeout: CATCH_UP })`
+      retry_unless 'can only promote a learner member$' etcdctl_at_leader ${voters} member promote ${id}`
+  }
+  await change(`Promote ${host.name} when it has all keys`, [peer], promote, { timeout: CATCH_UP, required })
+}
+
+async function finishJoin({ cluster, change }: Run, host: Host) {
+  const enable = async () => {
+    await stopIf(waitFor(cluster, () => notInCluster(host)))
+    await host.change({ timeout })`
+      ${untilHealthy(await inspectMember(host))}
+      ${enableMember(host)}`
+  }
+  await change(`Resume the backups on ${host.name}`, [host], enable, { timeout, required })
+}
+
+async function removeMembers(run: Run, entries: ListedMember[], leaving: Host[]) {
+  if (!entries.length) return
+  await run.agreeByName(
+    `${listed(entries.map(nameOrId))} will leave the cluster. The data is renamed, not deleted.`,
+  )
+  await checkClients(run, leaving)
+  for (const entry of entries) await removeMember(run, entry, leaving)
+}
+
+async function removeMember({ cluster, check, change }: Run, entry: ListedMember, leaving: Host[]) {
+  const host = reachable(leaving).find(({ name }) => name === entry.name)
+  const before = await inspect(cluster)
+  await check('Check that the remaining members have quorum', cannotRemove(before))
+
+  await change(`Remove ${nameOrId(entry)} from the cluster`, serving(before).slice(0, 1), async peer => {
+    const state = await inspect(cluster)
+    await stopIf(cannotRemove(state))
+    if (host && (await isEnabled(host, 'etcd.service'))) await host.change`disable_unit etcd.service`
+    await drainForRemoval(cluster, entry)
+
+    // Only the leader can transfer leadership. If no remaining member is the leader, it may be this member.
+    const [url] = entry.clientUrls
+    if (url && !leader(state) && votes(state, entry))
+      await peer.change`retry_unless 'no leader endpoint given' etcdctl_at ${url} move-leader ${peer.status!.id}`
+    await peer.change`retry_unless 'member not found' etcdctl member remove ${entry.id}`
+  })
+}
+
+/** Disables etcd and its backups on the hosts of removed members. */
+async function retireHosts({ cluster, options, change, report }: Run, leaving: Host[]) {
+  // During an election there is no member list that shows who was removed.
+  if (leaving.length && !options.dryRun)
+    await stopIf(waitFor(cluster, async () => cannotRemove(await inspect(cluster))))
+  const removed = await hostsWhere(await inspectMembers(reachable(leaving)), async host => {
+    if (!options.dryRun && !isRemoved(host.cluster, host)) return false
+    return (host.isActive || host.hasData) && !(await isReused(host))
+  })
+  const timestamp = timestampOf(new Date())
+  // This file would raise alerts about the certificates of the host.
+  const metrics = `${cluster.monitoring.textfiles}/etcd.prom`
+
+  await change('Stop etcd and rename the data of removed members', removed, async host => {
+    if (await isEnabled(host, 'etcd-backup.timer')) await host.change`disable_unit etcd-backup.timer`
+    await host.change`pause_backups etcd-backup.timer etcd-backup.service`
+    if (await host.file(metrics)) await host.change`remove_file ${metrics}`
+    await host.change`
+      disable_unit etcd.service
+      ${stopMember(host)}
+      ${renameData(host, timestamp)}`
+    if (host.hasData) await report(keptData(host, timestamp))
+  })
+}
+
+async function revokeCertificates(run: Run) {
+  const former = await formerCertificates(await inspect(run.cluster))
+  if (!former.length) return
+  const owners = [...new Set(former.filter(({ isRevoked }) => !isRevoked).map(({ name }) => name))]
+  if (owners.length)
+    await run.agree(
+      `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed(owners)}?`,
+    )
+  const revoked = () => revokeSerials(former.map(({ serial }) => serial))
+  await run.rolling('Revoke the certificates of former machines', run.members, revoked, etcdService(run))
+}
+
+async function isEnabled(host: Host, unit: string) {
+  return (await host.unit(unit)).UnitFileState === 'enabled'
+}
+
+function keptData(host: Host, timestamp: string) {
+  const path = oldDataPath(dataDirectory(host.cluster, host), timestamp)
+  return notice(`${host.name} keeps its old data in ${path}`)
+}

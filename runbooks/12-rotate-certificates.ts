@@ -1,94 +1,263 @@
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { restartCutOff } from '../lib/etcd/rolling-restart.ts'
-import { hasEnded, KINDS } from '../lib/pki/authority.ts'
-import { certificatesOf } from '../lib/pki/installed.ts'
+import type { X509Certificate } from 'node:crypto'
+import { join, relative } from 'node:path'
+import { inspect, inspectMembers, quorum } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { type Cluster, type Host, hostsWhere, onAll } from '../lib/core/host.ts'
+import { RESTART_TIMEOUT } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { notice, refused, usage } from '../lib/errors/problem.ts'
+import { type ClusterSpec, hostsOf } from '../lib/inventory/cluster.ts'
+import { UNIT } from '../lib/inventory/paths.ts'
+import { leaderLast } from '../lib/members/etcd-service.ts'
+import { CA_KINDS, type CaKind, caPaths, isCaExpired, isExternalCa, isManagedCa } from '../lib/pki/ca.ts'
 import {
-  dropOld,
-  finishRefusal,
-  isBeingReplaced,
-  isUnderWay,
-  kindsAsked,
-  makeNext,
-  useNext,
-  whoNeedsOld,
-} from '../lib/pki/rotation.ts'
-import { hasEndedCa, trustedCas } from '../lib/pki/trusted-cas.ts'
-import { type Context, check, ensure, runbook, step, tell } from '../lib/run/runbook.ts'
+  activateNextCa,
+  addNextCa,
+  hasNextCa,
+  isRotating,
+  managedCas,
+  oldCas,
+  removeOldCa,
+} from '../lib/pki/ca-lifecycle.ts'
+import { day, inspectCertificate, issuerAmong, readableCertificates } from '../lib/pki/certificate.ts'
+import { hostCertificates, installedCertificates } from '../lib/pki/host-certificates.ts'
+import { requirePeerGuard } from '../lib/pki/peer-guard.ts'
+import { prepareCertificates } from '../lib/pki/prepare.ts'
+import { validClientCertificates } from '../lib/pki/revocation.ts'
+import { casNotLoaded, hasNewerCas, hasOldCa, readCaFiles, trustedCas } from '../lib/pki/trusted-cas.ts'
+import { addressesOf, connectedTo } from '../lib/system/network.ts'
+import { listed, names } from '../lib/util/text.ts'
 import pki from './05-pki.ts'
 import haproxy from './07-haproxy.ts'
 
-/** New authorities come in before 05 brings their certificates. */
-const first = ({ cluster, hosts, members, options }: Context) => {
-  const began = new Date()
-  const asked = kindsAsked(cluster, options.own.get('ca'))
-  /** Where a run was killed, this one goes on with the authority that is there, and makes no other. */
-  let due: typeof asked | undefined
-  return [
-    check('Check that no restore is under way', [cluster], isWhole),
-    {
-      ...check('Check that clients are ready for --finish', [cluster], () =>
-        options.own.has('finish') && !options.own.has('clients-updated')
-          ? finishRefusal(cluster, asked)
-          : undefined,
-      ),
-      first: true,
-    },
-    step('Make new authorities beside the old ones', () => {
-      due ??= asked.filter(kind => !isUnderWay(cluster, kind))
-      return makeNext(cluster, due, began)
-    }),
-    step('Let them issue certificates once every host trusts them', () => useNext(cluster)),
-    ensure('Bring new certificates where an authority has ended', hosts, host =>
-      hasEndedCa(host) ? [...trustedCas(host, { keep: true }), ...certificatesOf(host)] : [],
-    ),
-    step('Restart members that could not join alone', () => restartCutOff(members), members),
-  ]
-}
+export default runbook(
+  import.meta,
+  {
+    title: 'Rotate certificates',
+    about: `
+Reissues every certificate on the hosts now, each with a new key. No member restarts. Use it if a key may have leaked.
+05-pki does the routine renewals.
 
-export default runbook(import.meta, {
-  title: 'Rotate certificates',
-  about: `
-Renews every certificate on the hosts now, with a new key each; nothing restarts, since etcd reads them at the next
-handshake. 05-pki does that by itself when a third of their life is left; this is for a key that somebody may have seen.
+--ca replaces the CAs while clients keep working. Members restart one at a time to trust the new CA. Then the new CA issues
+all certificates on the hosts. The old CA cross-signs the new CA, so clients that trust only the old CA keep working.
 
---ca replaces the authorities themselves, both, or the client's or the peers' alone, while clients write. The new one
-first comes in beside the old one, which costs a restart of each member, one at a time; then every certificate on the
-hosts is issued from it. Clients that know only the old one are served all the same, because the old one vouches for the
-new. Who may still need the old one is shown: certificates that were handed out, and whoever is connected. Take days or
-weeks to give them new ones. Then --finish gives the old one up: members restart once more, and refuse it. If nobody is
-left, and for peers always, that is done in the same run.
+The old peer CA is removed in the same run, with a second rolling restart. So is the old client CA if no client needs it.
+Otherwise the run lists the issued client certificates and the connected clients. You can take weeks to update them. Then
+--finish removes the old client CA.
 
 Restart each client after you copy its new files: kube-apiserver reads its CA file only at startup. While clients may need
 the old CA, --finish is refused without --clients-updated, even with --yes. docs/clients.md has the steps.
 
-What has ended already comes back by the same command. Certificates alone need no restart. After an authority has ended,
-no member could join the others alone, so a majority restarts at once; don't restart any by hand before.
+This runbook also replaces expired certificates and CAs. After a CA has expired, a member cannot rejoin alone. So a majority
+restarts at the same time. Do not restart a member by hand before that.
 
-Where it was killed, the same command goes on.`,
-  wholeCluster: true,
-  takes: ['allow-downtime', 'pki-passphrase-fd'],
-  options: {
-    finish: 'remove the old client CA',
-    'clients-updated': 'confirm for --finish that every client has the new files and was restarted',
-    'ca [client|peer]': 'replace the authorities, both unless one is named',
+If the run is killed, the same command resumes.`,
+    wholeCluster: true,
+    takes: ['allow-downtime', 'pki-passphrase-fd'],
+    options: {
+      finish: 'remove the old client CA',
+      'clients-updated': 'confirm for --finish that every client has the new files and was restarted',
+      'ca [client|peer]': 'replace both CAs, or only the named CA',
+    },
+    examples: [
+      'zx runbooks/12-rotate-certificates.ts',
+      'zx runbooks/12-rotate-certificates.ts --ca',
+      'zx runbooks/12-rotate-certificates.ts --finish --clients-updated   # after clients restarted with new files',
+    ],
+    next: ['zx runbooks/status.ts'],
+    // 05-pki is not listed, because its `prepare` refuses an expired CA.
+    includes: [haproxy],
+    prepare: async (cluster, options, prompts) => {
+      requestedCas(cluster, options.own.get('ca'))
+      await prepareCertificates(cluster, options, prompts, { allowExpiredCa: true })
+      requirePeerGuard(cluster)
+    },
   },
-  examples: [
-    'zx runbooks/12-rotate-certificates.ts',
-    'zx runbooks/12-rotate-certificates.ts --ca',
-    'zx runbooks/12-rotate-certificates.ts --finish --clients-updated   # after clients restarted with new files',
-  ],
-  next: ['zx runbooks/status.ts'],
-  before: (cluster, { own }) => {
-    const isAboutCas = kindsAsked(cluster, own.get('ca')).length > 0 || own.has('finish')
-    const isUnderWay = isAboutCas || KINDS.some(kind => isBeingReplaced(cluster, kind))
-    if (!isUnderWay || KINDS.some(kind => hasEnded(cluster, kind, new Date())))
-      cluster.pki = { ...cluster.pki, renewBefore: new Date() }
+  async run => {
+    const { cluster, hosts, options, check, include } = run
+    const requested = requestedCas(cluster, options.own.get('ca'))
+    const expired = CA_KINDS.filter(kind => isCaExpired(cluster, kind, new Date()))
+    const finish = options.own.has('finish')
+    const clientsUpdated = finish && options.own.has('clients-updated')
+    const changesCas = requested.length || finish || CA_KINDS.some(kind => isRotating(cluster, kind))
+    const renewBefore = expired.length || !changesCas ? new Date() : undefined
+
+    await check('Check that no restore is running', unfinishedRestore(await inspect(cluster), run.name))
+    if (finish && !clientsUpdated)
+      await check('Check that clients are ready for --finish', clientsNotUpdated(cluster, requested))
+
+    // 1. Create the new CAs.
+    for (const kind of CA_KINDS) {
+      if (!isManagedCa(cluster, kind) || isRotating(cluster, kind)) continue
+      // While a host still trusts an old CA, this run resumes that rotation.
+      const isResuming = (await hostsWhere(hosts, host => hasOldCa(host, kind))).length > 0
+      if (expired.includes(kind) || (requested.includes(kind) && !isResuming)) await createCa(run, kind)
+    }
+
+    // 2. Make every host trust them. With an expired CA, a rolling restart is impossible.
+    const pending = CA_KINDS.filter(kind => hasNextCa(cluster, kind))
+    if (pending.length && !expired.length) {
+      await include(pki)
+      await check(
+        'Check that every host has loaded the new CAs',
+        hosts.map(host => casNotLoaded(host, 'run the same command again')),
+      )
+    }
+
+    // 3. Reissue the certificates. An expired CA is replaced last, so a resumed run also skips part 2.
+    for (const kind of expired.includes('client') ? pending.toReversed() : pending)
+      await run.changeLocally(`Start signing with the new ${kind} CA`, () => activateNextCa(cluster, kind), {
+        required: true,
+      })
+    await recoverFromExpiredCa(run, renewBefore)
+    await include(pki, { renewBefore })
+
+    // 4. Remove the old CAs: first here, then from the hosts.
+    const unused = await removableCas(run, clientsUpdated)
+    for (const kind of unused)
+      await run.changeLocally(`Remove the old ${kind} CA`, () => removeOldCa(cluster, kind))
+    if (unused.length && !options.dryRun) await include(pki)
+
+    await include(haproxy)
+    await showClientsOfOldCa(run)
   },
-  chain: own => [{ ...own, steps: first }, pki, own, haproxy],
-  steps: ({ cluster, options }) => [
-    step('Give up old authorities that nobody needs', () =>
-      dropOld(cluster, options.own.has('finish') && options.own.has('clients-updated')),
-    ),
-    tell('Show who may still need the old client CA', () => whoNeedsOld(cluster)),
-  ],
-})
+)
+
+/** The CAs that the value of --ca names. @throws Problem exit 2 for an external CA */
+function requestedCas(cluster: ClusterSpec, value: string | undefined): CaKind[] {
+  if (value === undefined) return []
+  const kinds = CA_KINDS.filter(kind => value === '' || value === kind)
+  if (!kinds.length) throw usage(`--ca ${value} is neither client nor peer`, { next: 'see --help' })
+  const external = kinds.filter(kind => isExternalCa(cluster, kind))
+  if (!external.length) return kinds
+  throw usage(`This runbook cannot replace the external ${listed(external)} CA`, {
+    because: 'the inventory names it under pki',
+    next: 'follow docs/certificates.md, “Another CA”',
+  })
+}
+
+function createCa({ cluster, changeLocally }: Run, kind: CaKind) {
+  const how = 'create; members then restart to trust it, and again to stop trusting the old CA'
+  return changeLocally(`Create a new ${kind} CA`, () => addNextCa(cluster, kind), {
+    notes: [{ host: 'here', what: `${kind} CA`, how }],
+    required: isCaExpired(cluster, kind, new Date()),
+  })
+}
+
+/** Whether a CA file has an expired CA, and besides it at most its successor. */
+async function hasExpiredCa(host: Host) {
+  return (await readCaFiles(host)).some(({ found }) => {
+    const valid = found.filter(ca => inspectCertificate(ca)!.notAfter > new Date())
+    return valid.length < found.length && valid.length < 2
+  })
+}
+
+/** Members with an expired CA refuse a restarted peer. So a majority restarts at the same time, then the rest. */
+async function recoverFromExpiredCa(run: Run, renewBefore?: Date) {
+  const { hosts, members, agree, change, ensure } = run
+  await ensure(
+    'Replace the certificates of the expired CA',
+    await hostsWhere(hosts, hasExpiredCa),
+    async host => [
+      ...(await trustedCas(host, { keepOld: true })),
+      ...(await hostCertificates(host, renewBefore)),
+    ],
+    { required: true },
+  )
+
+  const cutOff = await hostsWhere(members, async host => (await hasExpiredCa(host)) && hasNewerCas(host))
+  if (!cutOff.length) return
+  const order = leaderLast(await inspectMembers(cutOff))
+  const majority = order.slice(0, quorum(members.length))
+  await agree(`The cluster is down for some seconds. Restart ${names(majority)} at the same time?`)
+
+  const timeout = RESTART_TIMEOUT
+  for (const group of [majority, order.slice(majority.length)])
+    await change(
+      `Restart ${names(group)}`,
+      await hostsWhere(group, hasNewerCas),
+      member => member.change({ timeout })`
+        restart_unit ${UNIT}
+        wait_ready ${UNIT}`,
+      { timeout, required: true },
+    )
+}
+
+/** The old CAs that no host and no client needs. With `clientsUpdated` it asks about the remaining clients. */
+async function removableCas({ cluster, hosts, agree }: Run, clientsUpdated: boolean) {
+  const installed = (await onAll(hosts, installedCertificates))
+    .flatMap(leaves => Object.values(leaves))
+    .flatMap((pem = '') => readableCertificates(pem).slice(0, 1))
+  const unused = CA_KINDS.filter(kind => {
+    const old = oldCas(cluster, kind)
+    return old.length > 0 && !installed.some(certificate => issuerAmong(certificate, old))
+  })
+
+  const clients = unused.includes('client') ? await clientsOf(cluster, oldCas(cluster, 'client')) : []
+  if (!clients.length) return unused
+  if (!clientsUpdated) return unused.filter(kind => kind !== 'client')
+  await agree(`Without new certificates, ${clientNames(clients)} will lose access. Remove the old client CA?`)
+  return unused
+}
+
+type Client = { name: string; reason: string }
+function clientNames(clients: Client[]) {
+  return listed([...new Set(clients.map(({ name }) => name))])
+}
+
+/** The clients that may use a certificate from these CAs. The certificate of an open connection is not visible. */
+async function clientsOf(cluster: Cluster, cas: X509Certificate[]): Promise<Client[]> {
+  if (!cas.length) return []
+  const issued = validClientCertificates(cluster, cas).map(
+    ({ commonName = 'an unnamed client', path, notAfter }) => {
+      const file = relative(cluster.inventory.directory, join(cluster.pki.directory, path))
+      return { name: commonName, reason: `has ${file}, valid until ${day(notAfter)}` }
+    },
+  )
+
+  const hosts = hostsOf(cluster)
+  const own = (await onAll(hosts, addressesOf)).flat().map(({ address }) => address)
+  const sources = await onAll(hosts, connectedTo)
+  const connected = [...new Set(sources.flat())]
+    .filter(address => !own.includes(address))
+    .map(address => {
+      const targets = hosts.filter((_, at) => sources[at]!.includes(address))
+      return { name: address, reason: `is connected to ${names(targets)}` }
+    })
+  return [...issued, ...connected]
+}
+
+/** Members cannot detect which CA a client has loaded, so the operator must confirm the restarts. */
+async function clientsNotUpdated(cluster: Cluster, requested: CaKind[]) {
+  if (!requested.includes('client') && !isRotating(cluster, 'client')) return
+  const old = oldCas(cluster, 'client')
+  const clients = await clientsOf(cluster, old.length ? old : managedCas(cluster, 'client'))
+  if (!clients.length) return
+  const rotate = `zx runbooks/12-rotate-certificates.ts --ca${requested.includes('peer') ? '' : ' client'}`
+  return refused(`Removing the old client CA may cut off ${clientNames(clients)}`, {
+    because: 'each client needs new files and a restart. kube-apiserver reads its CA file only at startup',
+    next: old.length ? howToUpdateClients(cluster) : `Add the new CA first. Clients keep working:\n${rotate}`,
+  })
+}
+
+async function showClientsOfOldCa({ cluster, report, table }: Run) {
+  const clients = await clientsOf(cluster, oldCas(cluster, 'client'))
+  if (!clients.length) return
+  await report(
+    notice(`The old client CA stays trusted, so no client is cut off. ${howToUpdateClients(cluster)}`),
+  )
+  table({
+    columns: ['client', 'why it may need the old CA'],
+    rows: clients.map(({ name, reason }) => [name, reason]),
+  })
+}
+
+function howToUpdateClients(cluster: ClusterSpec): string {
+  const caFile = relative(cluster.inventory.directory, caPaths(cluster, 'client').certificate)
+  return `Give each client a new certificate and ${caFile}. To issue the certificates:
+zx runbooks/13-client-access.ts
+zx runbooks/16-kubernetes.ts
+Copy the files and restart each client, including kube-apiserver (docs/clients.md). Then:
+zx runbooks/12-rotate-certificates.ts --finish --clients-updated`
+}

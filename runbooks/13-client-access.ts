@@ -1,67 +1,275 @@
+import { join, relative } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import {
-  authenticate,
-  clientsShown,
-  keepsGatewayClients,
-  knowsClients,
-  shutOut,
-  speaker,
-  users,
-} from '../lib/etcd/access.ts'
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { memberGate } from '../lib/etcd/rolling-restart.ts'
-import { issueClients, requireClients, revokeClients } from '../lib/pki/clients.ts'
-import { needsRevoked } from '../lib/pki/revocation.ts'
-import { check, ensure, roll, runbook, step, tell } from '../lib/run/runbook.ts'
+  type Access,
+  clientFolders,
+  clientNames,
+  describeAccess,
+  moveToRevoked,
+  type Permission,
+  permissionsFor,
+  removedClients,
+  revokedClients,
+} from '../lib/clients/access.ts'
+import { ensureClientFolder, prepareClients, providedClientPair } from '../lib/clients/folder.ts'
+import { gatewayIsLockedOut, gatewayWouldBeLockedOut } from '../lib/clients/gateway.ts'
+import {
+  adminUsers,
+  certificatesWithoutUser,
+  isAuthEnabled,
+  readUsersAndRoles,
+} from '../lib/clients/users.ts'
+import { inspect, type Member, membersOf, serving } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { compare, type Resource } from '../lib/core/ensure.ts'
+import { type Host, reachable } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { type Script, sh } from '../lib/core/script.ts'
+import { notice, refused, usage } from '../lib/errors/problem.ts'
+import type { ClusterSpec } from '../lib/inventory/cluster.ts'
+import { revokedFile } from '../lib/inventory/paths.ts'
+import { etcdService } from '../lib/members/etcd-service.ts'
+import { day, inspectCertificate, nameOf } from '../lib/pki/certificate.ts'
+import { ADMIN_USER } from '../lib/pki/profiles.ts'
+import { REVOKED, revokeClients, revokedButInUse, revokedLocally } from '../lib/pki/revocation.ts'
+import { textOf } from '../lib/system/local-files.ts'
+import { listed, names } from '../lib/util/text.ts'
 
-const RIGHTS = 'Let each client at its own keys'
+export default runbook(
+  import.meta,
+  {
+    title: 'Client access',
+    about: `
+Limits each client under access in the inventory to its own key prefixes. A client gets a user without a password, a role,
+and a folder in pki/<cluster>/access. The folder has the certificate, the endpoints and an example. Give it to the client.
 
-export default runbook(import.meta, {
-  title: 'Client access',
-  about: `
-Gives each client that the inventory has under access its own keys, and nobody else's: a user without a password, what it
-may read and write, and a folder in pki/<cluster>/access with its certificate, the endpoints and a command to paste. Hand
-that folder over as it is. Run this again now and then: a certificate with a third of its life left is replaced, and the
-former folder stays beside as <name>.before-<time>.
+Run this regularly. It renews a certificate when a third of its lifetime is left. The previous folder is kept as
+<name>.before-<time>.
 
-Only with authentication on do rights count: without, every client certificate may do everything. It is switched on as
-soon as every certificate that was ever issued here has a user. Until then those that would be cut off are listed, and how
-to name them under access. A kube-apiserver needs all: true, because it compacts, which only root may.
+Permissions apply only when authentication is on. The runbook switches it on once every valid certificate in pki/<cluster>
+has a user. Until then it lists the certificates without a user. kube-apiserver needs all: true, because only root may compact.
 
 Authentication locks out clients of etcd's HTTP gateway, such as Patroni and APISIX. If their keys exist, this runbook
 refuses to switch it on, even with --yes. docs/clients.md shows how to prepare these clients, and how to end a lockout.
 
-Whoever is taken out of the inventory is out at once: members refuse the certificate from then on, the user goes, and all
-connections of clients are closed once, so that open watches end as well. Everybody else connects anew by itself. The
-folder moves to pki/<cluster>/revoked. Any other certificate that you put there, for a key that somebody has seen, is
-refused just the same after the next run, for good; its client gets a new one then, if the inventory still has it.
+To revoke a client, remove it from the inventory. Its folder moves to pki/<cluster>/revoked, members reject its
+certificates, and its user is deleted. All client connections are closed once, to end open watches. Other clients reconnect.
 
-Where only rights change, a watch that is open goes on as before until its client connects anew.`,
-  takes: ['allow-downtime', 'pki-passphrase-fd'],
-  options: { 'clients-updated': 'confirm that Patroni and APISIX are prepared for authentication' },
-  needs: ({ members }) => members,
-  examples: [
-    'zx runbooks/13-client-access.ts --dry-run   # who would get what, and who would lose it',
-    'zx runbooks/13-client-access.ts',
-  ],
-  before: requireClients,
-  steps: ({ cluster, hosts, members, options }) => [
-    check('Check that no restore is under way', [cluster], isWhole),
-    check('Check that members tell clients apart by their certificates', members, knowsClients),
-    check('Check that no host needs a certificate that is revoked', hosts, needsRevoked),
-    step('Take out whom the inventory has no longer', () => revokeClients(cluster)),
-    roll(
-      'Refuse revoked certificates, and end what they have open',
-      members,
-      () => shutOut,
-      memberGate(cluster, options),
+To revoke one certificate, for example after its key leaked, copy it to pki/<cluster>/revoked. A client that is still in the
+inventory gets a new certificate. A revocation is permanent.
+
+A change of permissions does not affect an open watch until its client reconnects.`,
+    examples: [
+      'zx runbooks/13-client-access.ts --dry-run   # show which clients gain or lose access',
+      'zx runbooks/13-client-access.ts',
+    ],
+    takes: ['allow-downtime', 'pki-passphrase-fd'],
+    options: { 'clients-updated': 'confirm that Patroni and APISIX are prepared for authentication' },
+    needs: ({ members }) => members,
+    prepare: async (cluster, options, prompts) => {
+      await prepareClients(cluster, clientNames(cluster), options, prompts)
+      for (const name of clientNames(cluster)) requireCommonName(cluster, name)
+    },
+  },
+  async run => {
+    const { cluster, hosts, members, check, agree, change, changeLocally, ensure, rolling } = run
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check(
+      'Check that members verify client certificates',
+      membersOf(state, members).map(cannotVerifyClients),
+    )
+    await check('Check that no host uses a revoked certificate', reachable(hosts).map(revokedButInUse))
+
+    // Revocations come first, so that no later refusal delays them. The moved folders let a killed run resume.
+    const removed = removedClients(cluster)
+    if (removed.length) {
+      await agree(`The certificates of ${listed(removed)} stop working permanently. Revoke them?`)
+      await changeLocally(`Revoke the certificates of ${listed(removed)}`, () =>
+        moveToRevoked(cluster, removed),
+      )
+    }
+    await rolling('Update the certificate revocation list', members, () => revokeClients, etcdService(run))
+
+    // Users and roles are replicated, so one member is enough.
+    const [member] = serving(await inspect(cluster))
+    await check('Check for clients of the HTTP gateway', member && gatewayLockout(run, member))
+    for (const folder of clientFolders(cluster)) await ensureClientFolder(run, folder)
+    if (!member)
+      throw refused(`No member of ${cluster.name} serves requests, so users and roles cannot be updated`, {
+        state: 'revoked certificates stay revoked, and no permission was changed',
+        next: 'find the cause, then run the same command again:\nzx runbooks/status.ts',
+      })
+    await ensure('Update users and roles', [member], allUsers)
+
+    if (await shouldEnableAuth(member)) {
+      await agree(
+        `Only ${listed([...clientNames(cluster), 'the admin'])} keep access. Certificates that were issued elsewhere under other names stop working. ` +
+          'Clients of the HTTP gateway (Patroni, APISIX, curl) need a password, even with the admin certificate. Switch authentication on?',
+      )
+      // The question may have been open for hours, and --confirm can skip the users.
+      if (!run.options.dryRun)
+        await check('Check that no client is locked out', missingUsers(member), gatewayLockout(run, member))
+      await change('Switch authentication on', [member], () => member.change`etcdctl auth enable`)
+    }
+
+    await showClients(run, member)
+    await showUnmanagedAccess(run, member)
+  },
+)
+
+/** Admins keep full access, even if the inventory lists or drops a client with the same name. */
+async function allUsers(member: Host): Promise<Resource[]> {
+  const admins = await adminUsers(member)
+  const clients = Object.entries(member.cluster.access ?? {})
+  return [
+    ...(clients.length ? admins.map(name => user(name, { all: true, read: [], write: [] })) : []),
+    ...clients.filter(([name]) => !admins.includes(name)).map(([name, access]) => user(name, access)),
+    ...revokedClients(member.cluster)
+      .filter(name => !admins.includes(name))
+      .map(deletedUser),
+  ]
+}
+
+/** A user with one role: root, or a role with the user's name. */
+function user(name: string, access: Access): Resource {
+  return async member => {
+    const { users, roles } = await readUsersAndRoles(member)
+    const role = access.all ? 'root' : name
+    const granted = users.get(name) ?? []
+    const commands: Script[] = []
+    if (!users.has(name)) commands.push(sh`etcdctl user add ${name} --no-password`)
+    if (!access.all) commands.push(...updateRole(role, permissionsFor(access), roles.get(role)))
+    if (!granted.includes(role)) commands.push(sh`etcdctl user grant-role ${name} ${role}`)
+    for (const other of granted)
+      if (other !== role && name !== ADMIN_USER) commands.push(sh`etcdctl user revoke-role ${name} ${other}`)
+    if (!commands.length) return
+    return { resource: `user ${name}`, how: `may ${describeAccess(access)}`, script: sh`${commands}` }
+  }
+}
+
+function updateRole(role: string, wanted: Permission[], current?: Permission[]): Script[] {
+  const commands = current ? [] : [sh`etcdctl role add ${role}`]
+  for (const { type, range } of wanted)
+    if (!current?.some(old => isDeepStrictEqual(old, { type, range })))
+      commands.push(sh`etcdctl role grant-permission ${role} ${type} ${range}`)
+  for (const { range } of current ?? [])
+    if (!wanted.some(kept => isDeepStrictEqual(kept.range, range)))
+      commands.push(sh`etcdctl role revoke-permission ${role} ${range}`)
+  return commands
+}
+
+function deletedUser(name: string): Resource {
+  return async member => {
+    const { users, roles } = await readUsersAndRoles(member)
+    const commands: Script[] = []
+    if (users.has(name)) commands.push(sh`etcdctl user delete ${name}`)
+    if (roles.has(name)) commands.push(sh`etcdctl role delete ${name}`)
+    if (!commands.length) return
+    return { resource: `user ${name}`, how: 'remove', script: sh`${commands}` }
+  }
+}
+
+async function shouldEnableAuth(member: Host): Promise<boolean> {
+  return (
+    clientNames(member.cluster).length > 0 &&
+    !(await isAuthEnabled(member)) &&
+    !(await certificatesWithoutUser(member)).length
+  )
+}
+
+function requireCommonName(cluster: ClusterSpec, client: string): void {
+  const file = providedClientPair(cluster, client)?.file
+  const commonName = file && nameOf(file.certificates[0]!.subject)
+  if (commonName && commonName !== client)
+    throw usage(`${file.shown} has the common name ${commonName}, not ${client}`, {
+      because: 'etcd uses the common name as the user name',
+      next: `reissue the certificate with the common name ${client}, or rename the client to ${commonName} under access`,
+    })
+}
+
+function cannotVerifyClients({ name, tlsPhase, settings, hasUnverifiedChange }: Member) {
+  return (
+    (tlsPhase !== 'tls' || settings?.['client-crl-file'] !== revokedFile || hasUnverifiedChange) &&
+    refused(`${name} does not verify client certificates yet`, {
+      because: 'the member must use only TLS, and read the certificate revocation list',
+      next: 'zx runbooks/all.ts',
+    })
+  )
+}
+
+async function gatewayLockout({ options }: Run, member: Host) {
+  if (options.own.has('clients-updated')) return
+  if (await isAuthEnabled(member)) return gatewayIsLockedOut(member)
+  return (await shouldEnableAuth(member)) && gatewayWouldBeLockedOut(member)
+}
+
+async function missingUsers(member: Host) {
+  const pending = await compare(member, await allUsers(member))
+  if (!pending.length && !(await certificatesWithoutUser(member)).length) return
+  return refused('Authentication stays off: it would lock out clients that have no user yet', {
+    next: 'run the same command again, and do not skip “Update users and roles”',
+  })
+}
+
+async function showClients({ cluster, table, report }: Run, member: Host) {
+  const isEnabled = await isAuthEnabled(member)
+  if (!clientNames(cluster).length) {
+    const effect = isEnabled
+      ? 'only the admin has access. To give every client certificate full access, run this on a member:\netcdctls auth disable'
+      : 'every client certificate has full access'
+    return report(notice(`The inventory lists no clients under access, so ${effect}`))
+  }
+  table({
+    columns: ['client', 'may', 'expires', 'folder'],
+    optional: ['expires'],
+    rows: clientFolders(cluster).map(({ user, path, certificate }) => {
+      const expiry = inspectCertificate(textOf(certificate) ?? '')?.notAfter
+      return [
+        user,
+        describeAccess(cluster.access![user]!),
+        expiry ? day(expiry) : '–',
+        relative(cluster.inventory.directory, path),
+      ]
+    }),
+  })
+
+  const withoutUser = isEnabled ? [] : await certificatesWithoutUser(member)
+  if (!withoutUser[0]) return
+  const pki = relative(cluster.inventory.directory, cluster.pki.directory)
+  table({
+    columns: ['client without a user', 'certificate'],
+    rows: withoutUser.map(({ commonName = '', path }) => [commonName, join(pki, path)]),
+  })
+  await report(
+    notice(
+      'Authentication stays off, because it would lock out these clients. Every client still has full access.',
     ),
-    // After the revocations: a refusal must not delay them.
-    check('Check for clients of the HTTP gateway', [cluster], () =>
-      options.own.has('clients-updated') ? undefined : keepsGatewayClients(cluster),
+    notice(
+      `Move their certificates to ${join(pki, REVOKED)}, or list them under access. Then run this again. For example:\n${withoutUser[0].commonName ?? 'NAME'}: { all: true }`,
     ),
-    step('Give each client a folder with its certificate', () => issueClients(cluster)),
-    step(RIGHTS, () => ensure(RIGHTS, [speaker(cluster)], users).plan(), members),
-    step('Let nobody else in: switch authentication on', () => authenticate(cluster), members),
-    tell('Show who may do what', () => clientsShown(cluster, members), members),
-  ],
-})
+  )
+}
+
+async function showUnmanagedAccess({ cluster, members, report }: Run, member: Host) {
+  const { users } = await readUsersAndRoles(member)
+  const managed = [
+    ...(await adminUsers(member)),
+    ...clientNames(cluster),
+    ...removedClients(cluster),
+    ...revokedClients(cluster),
+  ]
+  const unmanaged = [...users.keys()].filter(name => !managed.includes(name))
+  if (unmanaged.length)
+    await report(
+      notice(
+        `Unmanaged users keep their access: ${listed(unmanaged)}. To delete a user, run this on a member:\netcdctls user delete ${unmanaged[0]}`,
+      ),
+    )
+
+  const skipped = cluster.members.filter(host => !members.includes(host))
+  if (skipped.length && revokedLocally(cluster).length)
+    await report(notice(`${names(skipped)} may accept revoked certificates until a run without --limit`))
+}

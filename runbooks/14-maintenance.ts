@@ -1,41 +1,179 @@
-import { compact, defragment, disarm, hasRoomForCopy, sizes, takesPart } from '../lib/etcd/maintenance.ts'
-import { isWhole } from '../lib/etcd/ownership.ts'
-import { corruptAlarm } from '../lib/etcd/writes.ts'
-import { steered } from '../lib/network/haproxy.ts'
-import { check, runbook, step, tell } from '../lib/run/runbook.ts'
+import { inspect, inspectMember, type Member } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { corruptAlarm, isFull, notServing } from '../lib/cluster/writes.ts'
+import { type Host, hostsWhere, onAll } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
+import { waitFor } from '../lib/core/wait.ts'
+import { failed, refused, stopIf } from '../lib/errors/problem.ts'
+import { dataDirectory } from '../lib/inventory/paths.ts'
+import { endDrains, withoutClients } from '../lib/load-balancer/drain.ts'
+import { isFragmented, lastDefragmentation, recordDefragmentation } from '../lib/members/defragment.ts'
+import { leaderLast, transferLeadership, untilHealthy } from '../lib/members/etcd-service.ts'
+import { notConnected, quorumWouldBeLost } from '../lib/members/restart-checks.ts'
+import { ago, bytes, names } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'Maintenance',
-  about: `
-A database never gets smaller by itself: what was deleted leaves room inside the file, which only defragmenting gives back
-to the disk. A member serves nobody while it does that, so it is one member at a time, the leader last after handing over;
-load balancers send its clients to the others meanwhile. It is done only where it is worth it: close to the quota with a
-fifth of the file free, or where half of it and more than 200 MB are free.
+/** For commands that rewrite a whole database: one minute more than etcdctl's own timeout. */
+const SLOW = { timeout: 16 * 60 }
 
-A cluster that has run full (alarm NOSPACE) takes no writes any more. The same command is the way out: it compacts old
-revisions, defragments, and disarms the alarm once there is room. If all of it is in use, it says what to do.
+export default runbook(
+  import.meta,
+  {
+    title: 'Maintenance',
+    about: `
+Defragments the members. Deleted keys leave free space inside the database file, and only a defragmentation returns it to
+the disk. A member is defragmented if half of its file and more than 200 MB are free. Above 80 % of the quota, a fifth of
+the file is enough.
 
-Nothing happens while a member is down, joining or catching up.`,
-  wholeCluster: true,
-  takes: ['allow-downtime'],
-  examples: [
-    'zx runbooks/14-maintenance.ts',
-    'zx runbooks/14-maintenance.ts --dry-run   # who would be next, and who last',
-  ],
-  next: ['zx runbooks/status.ts'],
-  steps: ({ cluster, members, loadBalancers, options }) => [
-    check('Check that no restore is under way', [cluster], isWhole),
-    check('Check that there is no CORRUPT alarm', [cluster], () =>
-      corruptAlarm(cluster, 'Not starting maintenance'),
-    ),
-    check('Check that every member takes part, and has room for a copy', members, takesPart, hasRoomForCopy),
-    step('Compact old revisions, if the cluster has run full', () => compact(cluster), members),
-    step(
-      'Give free space back, one member at a time',
-      () => defragment(cluster, options, steered(loadBalancers)),
-      members,
-    ),
-    step('Let clients write again, if they could not', () => disarm(cluster), members),
-    tell('Show how large the databases are', () => sizes(members), members),
-  ],
-})
+A member does not answer while it defragments. So it is one member at a time, and load balancers send its clients to the
+other members. The leader transfers leadership and goes last.
+
+A cluster that is over its space quota (alarm NOSPACE) refuses writes. Then this runbook compacts all old revisions,
+defragments, and disarms the alarm. If that frees too little space, it prints what to do.
+
+It changes nothing while a member is down, joining or catching up.`,
+    wholeCluster: true,
+    takes: ['allow-downtime'],
+    examples: [
+      'zx runbooks/14-maintenance.ts',
+      'zx runbooks/14-maintenance.ts --dry-run   # shows the order of the members',
+    ],
+    next: ['zx runbooks/status.ts'],
+  },
+  async run => {
+    const { cluster, members, options, check, change, agree, report } = run
+    const oneMember = members.slice(0, 1)
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that there is no CORRUPT alarm', corruptAlarm(state, 'Not starting maintenance'))
+    await check('Check that every member serves', state.members.map(notServing))
+
+    // Clients may still need old revisions, so they are compacted only in an emergency.
+    const isOverQuota = await isFull(state)
+    const { revision, compacted } = state.members[0]!.status!
+    const mustCompact = isOverQuota && compacted < revision
+
+    const fragmented = leaderLast(
+      mustCompact ? state.members : await hostsWhere(state.members, isWorthDefragmenting),
+    )
+    await check('Check the disk space for a copy of each database', fragmented.map(noSpaceForCopy))
+    const outage = fragmented[0] && neededForQuorum(run, fragmented[0])
+    if (options.dryRun) await report(outage)
+    else await check('Check that quorum holds while a member pauses', outage)
+    const effect = mustCompact ? 'All old revisions are discarded. ' : ''
+    if (fragmented.length) await agree(`${effect}Defragment ${names(fragmented)}, one at a time?`)
+
+    // An interrupted run may have left a member drained.
+    await endDrains(run)
+
+    if (mustCompact)
+      await change(
+        `Compact all revisions before ${revision}`,
+        oneMember,
+        member => member.change(SLOW)`etcdctl --command-timeout=15m compact ${revision} --physical`,
+        SLOW,
+      )
+
+    for (const member of fragmented)
+      await change(`Defragment ${member.name}`, [member], () => defragment(run, member), SLOW)
+
+    if (isOverQuota) {
+      await check('Check that the database fits the quota again', stillFull(run))
+      await change('Disarm the NOSPACE alarm', oneMember, async member => {
+        // This command would also disarm a CORRUPT alarm.
+        await stopIf(corruptAlarm(await inspect(cluster), 'Not disarming the alarm'))
+        await member.change`etcdctl alarm disarm`
+      })
+    }
+
+    await showSizes(run)
+  },
+)
+
+/** Defragments one member while the other members serve its clients. */
+async function defragment(run: Run, host: Host) {
+  const { cluster } = run
+  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host))))
+  const member = await inspectMember(host)
+  const { size, compacted } = member.status!
+
+  await withoutClients(cluster, member, async () => {
+    await transferLeadership(member)
+
+    const startedAt = Date.now()
+    await member.change({ ...SLOW, next: 'zx runbooks/status.ts' })`
+      etcdctl --command-timeout=15m defrag
+      ${untilHealthy(member)}`
+    const busyMs = Date.now() - startedAt
+
+    await stopIf(waitFor(cluster, async () => notConnected(await inspectMember(host))))
+    const freedBytes = size - (await inspectMember(host)).status!.size
+    await member.change`${recordDefragmentation({ freedBytes, busyMs, compacted })}`
+  })
+}
+
+async function isWorthDefragmenting(member: Member) {
+  const status = member.status!
+  if (!(await isFull(member.cluster))) return isFragmented(status)
+  // etcd counts the space that a compaction has freed only at its next write, and a full cluster does not write.
+  const last = await lastDefragmentation(member)
+  return last?.compacted !== status.compacted || status.used < 0.9 * status.size
+}
+
+/** The first checks again, because a question or the previous member can take minutes. */
+function cannotPause(run: Run, member: Member) {
+  return [
+    corruptAlarm(member.cluster, `Not defragmenting ${member.name}`),
+    member.cluster.members.map(notServing),
+    noSpaceForCopy(member),
+    neededForQuorum(run, member),
+  ]
+}
+
+function neededForQuorum({ options }: Run, member: Member) {
+  return quorumWouldBeLost(member, options.allowDowntime, `Not defragmenting ${member.name}`)
+}
+
+/** etcd writes the new database next to the old database. */
+async function noSpaceForCopy(member: Member) {
+  const data = dataDirectory(member.cluster, member)
+  const needed = member.status?.used ?? 0
+  const free = Number((await member.output(sh`df --output=avail -B1 ${data}`))?.split('\n').at(-1))
+  if (free < needed)
+    return refused(
+      `${member.name} has ${bytes(free)} of free disk space, but a copy of its database needs ${bytes(needed)}`,
+      {
+        next: `free some space on this disk:\ndf -h ${data}   # on ${member.name}`,
+      },
+    )
+}
+
+async function stillFull({ cluster }: Run) {
+  const { members } = await inspect(cluster)
+  if (members.some(({ status }) => status && status.size >= 0.9 * status.quota))
+    return failed('The database is still full', {
+      because: 'it takes more than 90 % of the quota',
+      state: 'clients can read and delete keys, but cannot write',
+      next: `delete keys, then run the same command again.
+Or first raise quota-backend-bytes under etcd.config, and apply it:
+zx runbooks/04-cluster.ts`,
+    })
+}
+
+async function showSizes({ cluster, table }: Run) {
+  const rows = await onAll((await inspect(cluster)).members, async member => {
+    const { size = 0, used = 0, quota = 0 } = member.status ?? {}
+    const percent = Math.round((100 * used) / (size || 1))
+    return [member.name, bytes(size), `${percent} %`, bytes(quota), await lastResult(member)]
+  })
+  table({ columns: ['member', 'db', 'in use', 'quota', 'last defragmented'], rows, optional: ['quota'] })
+}
+
+async function lastResult(member: Member) {
+  const last = await lastDefragmentation(member)
+  if (!last) return '–'
+  const freed = last.freedBytes > 0 ? bytes(last.freedBytes) : 'nothing'
+  return `${ago(last.age)}: ${freed} freed, busy for ${(last.busyMs / 1000).toFixed(1)} s`
+}

@@ -1,82 +1,196 @@
 import { relative } from 'node:path'
-import { answerFrom } from '../lib/etcd/member.ts'
-import { phaseFound } from '../lib/etcd/member-files.ts'
-import type { Rule } from '../lib/hosts/actions.ts'
-import { isProvided } from '../lib/pki/authority.ts'
-import {
-  certificateActions,
-  certificateShown,
-  filesFor,
-  instructions,
-  requireCertificate,
-} from '../lib/pki/kube-apiserver.ts'
-import { hasLoadedCas, trustsAnother } from '../lib/pki/trusted-cas.ts'
-import { check, runbook, step, tell } from '../lib/run/runbook.ts'
-import { refused, warning } from '../lib/show/problem.ts'
+import { stringify } from 'yaml'
+import { apiserverFolder, endpointsOf, ensureClientFolder, prepareClients } from '../lib/clients/folder.ts'
+import { queryEndpoint } from '../lib/cluster/endpoint.ts'
+import { inspectMember } from '../lib/cluster/state.ts'
+import { type Host, reachable } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { firstFailure, refused, warning } from '../lib/errors/problem.ts'
+import { day, inspectCertificate } from '../lib/pki/certificate.ts'
+import { APISERVER_USER } from '../lib/pki/profiles.ts'
+import { casNotLoaded, trustsAnotherCa } from '../lib/pki/trusted-cas.ts'
+import { textOf } from '../lib/system/local-files.ts'
+import { quote } from '../lib/util/quote.ts'
+import { linesOf } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'Kubernetes',
-  about: `
-Makes a kube-apiserver a client of this cluster: issues the certificate it shows etcd, and prints what to put where,
-ready to paste. No host is changed, neither of etcd nor of Kubernetes; hosts that are down do not matter.
+/** Paths on a control plane node (Kubernetes docs, "PKI certificates and requirements"). The keys are kubeadm's. */
+const NODE = {
+  caFile: '/etc/kubernetes/pki/etcd/ca.crt',
+  certFile: '/etc/kubernetes/pki/apiserver-etcd-client.crt',
+  keyFile: '/etc/kubernetes/pki/apiserver-etcd-client.key',
+}
 
-The certificate, its key and the CA lie in pki/<cluster>/kubernetes beside the inventory, for you to copy to each
-control plane node. They are replaced together, and only when a third of the certificate's life is left, when the CA or
-what it must say has changed, or when others could read the key; the former folder stays beside as
-kubernetes.before-<time>. So run this again now and then. Where pki.from has certificates made elsewhere, the one called
-kube-apiserver-etcd-client is handed on instead.
+export default runbook(
+  import.meta,
+  {
+    title: 'Kubernetes',
+    about: `
+Issues a client certificate for kube-apiserver, and prints its configuration, ready to paste. This runbook changes no etcd
+host and no Kubernetes node. It also works while hosts are down.
 
-Which endpoints? All members: kube-apiserver goes on with another one by itself, and there is nothing between that could
-fail. Take the load balancers instead where the nodes reach only those, or where members' addresses are to change
-without touching Kubernetes. Both work with the same certificate.
+The certificate, its key and the CA are written to pki/<cluster>/kubernetes, next to the inventory. Copy them to each control
+plane node. With pki.from, the runbook uses your certificate named kube-apiserver-etcd-client.
 
-Any other program that uses etcd needs the same four things, endpoints, CA, certificate and key: they are shown last, as
-etcdctl's options, with paths on this machine to try them from here.`,
-  examples: [
-    'zx runbooks/16-kubernetes.ts',
-    `zx runbooks/16-kubernetes.ts --json | jq -r 'select(.columns[0]? == "KUBEADM") | .rows[][]'`,
-  ],
-  tolerant: true,
-  takes: ['dry-run', 'confirm', 'wait', 'pki-passphrase-fd'],
-  before: requireCertificate,
-  steps: ({ cluster, hosts }) => [
-    {
-      ...check(
-        'Check that the members speak TLS and trust our client CA',
-        hosts,
-        speaksTls,
-        host => trustsAnother(host) ?? hasLoadedCas('zx runbooks/all.ts first')(host),
+Run this regularly. It renews the certificate when a third of its lifetime is left, or when its CA or subject changes. It
+also repairs a key that other users can read. The previous folder is kept as kubernetes.before-<time>.
+
+Use all members as endpoints, because kube-apiserver fails over automatically. Use the load balancers if the nodes cannot
+reach the members, or if member addresses must change without a change in Kubernetes. The certificate works for both.
+
+Other etcd clients also need endpoints, CA, certificate and key. The last table shows them as etcdctl options, with paths on
+this machine.`,
+    examples: [
+      'zx runbooks/16-kubernetes.ts',
+      `zx runbooks/16-kubernetes.ts --json | jq -r 'select(.columns[0]? == "KUBEADM") | .rows[][]'`,
+    ],
+    readOnly: true,
+    takes: ['dry-run', 'confirm', 'wait', 'pki-passphrase-fd'],
+    prepare: (cluster, options, prompts) => prepareClients(cluster, [APISERVER_USER], options, prompts),
+  },
+  async run => {
+    const { cluster, hosts, members, check } = run
+
+    await check(
+      'Check that the members use TLS and trust the client CA',
+      reachable(members).map(usesPlainHttp),
+      reachable(hosts).map(host =>
+        firstFailure(trustsAnotherCa(host), casNotLoaded(host, 'zx runbooks/all.ts')),
       ),
-      // What is written does not depend on who can't be asked.
-      tell: () =>
-        cluster.members
-          .filter(({ lost }) => lost)
-          .map(({ name }) =>
-            warning(
-              `${name} can't be reached, so nobody knows whether it speaks TLS; its endpoint is shown all the same`,
-            ),
-          ),
-    },
-    {
-      ...step(
-        `${isProvided(cluster, 'client') ? 'Put' : 'Issue'} kube-apiserver's certificate into ${relative(cluster.inventory.directory, filesFor(cluster).folder)}`,
-        () => certificateActions(cluster),
-      ),
-      tell: () => certificateShown(cluster),
-    },
-    ...instructions(cluster).map(([title, shown]) => tell(title, () => [shown])),
-  ],
-})
+      cluster.members.map(notChecked),
+    )
+    await ensureClientFolder(run, apiserverFolder(cluster))
 
-/** As it answers now or, where it does not, as it would when started. */
-const speaksTls: Rule = host => {
-  if (host.role !== 'member') return
-  const { scheme } = answerFrom(host)
-  if (scheme ? scheme === 'https' : phaseFound(host) !== 'plain') return
-  return refused(`${host.name} still speaks plain http`, {
-    because:
-      'there a certificate proves nothing, and every Secret of Kubernetes would cross the network in clear',
+    showFiles(run)
+    showConfiguration(run)
+  },
+)
+
+/** Asks the running member. For a stopped member, its settings count. */
+async function usesPlainHttp(member: Host) {
+  const { scheme } = await queryEndpoint(member)
+  if (scheme ? scheme === 'https' : (await inspectMember(member)).tlsPhase !== 'plain') return
+  return refused(`${member.name} still uses plain HTTP`, {
+    because: 'clients are not authenticated, and Kubernetes Secrets would cross the network unencrypted',
     state: 'no certificate was issued',
-    next: 'zx runbooks/05-pki.ts, then zx runbooks/04-cluster.ts, which asks before it moves the cluster to TLS',
+    next: 'move the cluster to TLS:\nzx runbooks/05-pki.ts && zx runbooks/06-tls.ts',
   })
+}
+
+function notChecked({ name, unreachable }: Host) {
+  return (
+    unreachable &&
+    warning(
+      `${name} can't be reached, so its TLS settings are not checked. It is still listed as an endpoint`,
+    )
+  )
+}
+
+function show({ emit, table }: Run, instruction: string, columns: string[], rows: string[][]) {
+  emit({ event: 'note', message: `\n${instruction}:` })
+  table({ columns, rows })
+}
+
+function showFiles(run: Run) {
+  const { ca, certificate, key } = apiserverFolder(run.cluster)
+  const local = (path: string) => relative(run.cluster.inventory.directory, path)
+
+  const issued = inspectCertificate(textOf(certificate) ?? '')
+  if (issued)
+    run.table({
+      columns: ['COMMON NAME', 'ORGANIZATION', 'SERIAL', 'VALID UNTIL'],
+      rows: [[issued.commonName ?? '', issued.organization ?? '–', issued.serial, day(issued.notAfter)]],
+    })
+  show(
+    run,
+    'Copy these files to each control plane node, as root',
+    ['FILE HERE', 'ON EACH CONTROL PLANE NODE', 'MODE'],
+    [
+      [local(ca), NODE.caFile, '0644'],
+      [local(certificate), NODE.certFile, '0644'],
+      [local(key), NODE.keyFile, '0600'],
+    ],
+  )
+  show(
+    run,
+    'Restart kube-apiserver, because it reads the CA only at startup',
+    ['KUBE-APISERVER AS', 'RESTART AFTER COPYING, ONE NODE AT A TIME'],
+    [
+      ['static pod', 'crictl stop $(crictl ps -q --name kube-apiserver)'],
+      ['systemd unit', 'systemctl restart kube-apiserver'],
+    ],
+  )
+}
+
+function showConfiguration(run: Run) {
+  const paste = (instruction: string, heading: string, lines: string[]) =>
+    show(
+      run,
+      instruction,
+      [heading],
+      lines.map(line => [line]),
+    )
+  const { members, loadBalancers } = endpointsOf(run.cluster)
+  const servers = `--etcd-servers=${members.join(',')}`
+  const flags = [
+    `--etcd-cafile=${NODE.caFile}`,
+    `--etcd-certfile=${NODE.certFile}`,
+    `--etcd-keyfile=${NODE.keyFile}`,
+    '--etcd-prefix=/registry',
+  ]
+
+  paste('Give kube-apiserver these flags', 'KUBE-APISERVER', [servers, ...flags])
+  if (loadBalancers.length)
+    paste('To use the load balancers, replace the first flag', 'KUBE-APISERVER BY LOAD BALANCER', [
+      `--etcd-servers=${loadBalancers.join(',')}`,
+    ])
+  show(
+    run,
+    'Set the flags in this place',
+    ['INSTALLATION', 'FLAGS ARE IN', 'THEN'],
+    [
+      ['kubeadm, new', 'the ClusterConfiguration below', 'kubeadm init --config FILE'],
+      [
+        'kubeadm, existing',
+        'the static pod, and the ConfigMap kubeadm-config in kube-system',
+        'kubeadm upgrade keeps them',
+      ],
+      ['static pod', '/etc/kubernetes/manifests/kube-apiserver.yaml, command:', 'the kubelet restarts it'],
+      [
+        'systemd unit',
+        '/etc/systemd/system/kube-apiserver.service, ExecStart=',
+        'systemctl daemon-reload; systemctl restart kube-apiserver',
+      ],
+      ['older packages', '/etc/kubernetes/apiserver', 'systemctl restart kube-apiserver'],
+    ],
+  )
+
+  const kubeadm = {
+    apiVersion: 'kubeadm.k8s.io/v1beta4',
+    kind: 'ClusterConfiguration',
+    etcd: { external: { endpoints: members, ...NODE } },
+  }
+  paste(
+    'With kubeadm, use this configuration (v1beta3 before Kubernetes 1.31)',
+    'KUBEADM',
+    linesOf(stringify(kubeadm, { lineWidth: 0 })),
+  )
+  paste('With older packages, edit /etc/kubernetes/apiserver', 'OLDER PACKAGES', [
+    `KUBE_ETCD_SERVERS="${servers}"`,
+    '# Keep the current flags in KUBE_API_ARGS, and add:',
+    ...linesOf(`KUBE_API_ARGS="${flags.join(' \\\n')}"`),
+  ])
+  paste('For authentication, add this to the inventory and run 13-client-access', 'INVENTORY', [
+    '# kube-apiserver compacts the history, which only root may do.',
+    `access: { ${APISERVER_USER}: { all: true } }`,
+  ])
+
+  const { ca, certificate, key } = apiserverFolder(run.cluster)
+  const options = [
+    `--endpoints=${members.join(',')}`,
+    `--cacert=${ca}`,
+    `--cert=${certificate}`,
+    `--key=${key}`,
+  ]
+  paste('Give other clients these options', 'OTHER CLIENTS', options.map(quote))
 }

@@ -1,120 +1,306 @@
+import { existsSync, mkdirSync, statSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
 import {
-  areAll,
+  adoptionWarnings,
+  differsFromInventory,
+  isAdopted,
+  notAdoptable,
+  nothingToAdopt,
+  tlsUsage,
+} from '../lib/adopt/checks.ts'
+import {
+  certificateFiles,
   clusterAt,
-  copyCertificates,
-  foundTable,
-  othersOf,
-  writeInventory,
-} from '../lib/etcd/describe.ts'
-import { etcdctls } from '../lib/etcd/member-files.ts'
-import { isWholeBut } from '../lib/etcd/ownership.ts'
-import { fitsQuota } from '../lib/etcd/quota.ts'
-import { smokeTest, smokeTestTitle } from '../lib/etcd/start.ts'
-import { isDescribed, isFit, ours, remarks, snapshot, takeOverGate } from '../lib/etcd/take-over.ts'
-import { secondSources } from '../lib/etcd/unit.ts'
-import type { Cluster } from '../lib/inventory/cluster.ts'
-import type { Options } from '../lib/run/options.ts'
+  inventoryEntry,
+  type NamedMember,
+  nameMembers,
+  peersOf,
+  USE_OWN_FOLDER,
+  withEntry,
+} from '../lib/adopt/inventory.ts'
+import { conflictingSettings } from '../lib/cluster/conflicting-settings.ts'
+import { listEntry } from '../lib/cluster/member-list.ts'
+import { quotaTooSmall } from '../lib/cluster/quota.ts'
+import { inspect, inspectMember, inspectMembers, type Member } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { flagsIn, STYLES } from '../lib/config/styles.ts'
+import type { Resource } from '../lib/core/ensure.ts'
+import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
+import type { Service } from '../lib/core/rolling-restart.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
+import { refused } from '../lib/errors/problem.ts'
+import { etcdBinaries } from '../lib/install/release.ts'
 import {
-  type Context,
-  check,
-  ensure,
-  type Runbook,
-  roll,
-  runbook,
-  step,
-  tell,
-  verify,
-} from '../lib/run/runbook.ts'
+  dataDirectory,
+  ETCD_USER,
+  guardFile,
+  restoreMarker,
+  UNIT,
+  walFilesDirectory,
+} from '../lib/inventory/paths.ts'
+import { etcdService } from '../lib/members/etcd-service.ts'
+import { recordBootstrap } from '../lib/members/lost-data.ts'
+import { dataDirectories, etcdctls, etcdUser, settingsAndUnit } from '../lib/members/settings.ts'
+import { smokeTest } from '../lib/members/smoke-test.ts'
+import { unifiedDiff } from '../lib/output/diff.ts'
+import { replaceFile, textOf, writeOnce } from '../lib/system/local-files.ts'
+import { bytes, linesOf, names } from '../lib/util/text.ts'
 import install from './01-install.ts'
 import pki from './05-pki.ts'
 
-const onlyLooks = ({ own }: Options) => own.has('from')
-const isPackaged = ({ install }: Pick<Cluster, 'install'>) => install.from === 'package'
+/** Seconds. Enough for 8 GiB, the largest database that etcd recommends. */
+const SNAPSHOT_TIMEOUT = 600
 
-/** A runbook that helps with it, where that is due. */
-const where = (book: Runbook, isDue: (cluster: Pick<Cluster, 'install' | 'pki'>) => boolean): Runbook => ({
-  ...book,
-  before: (cluster, options, asking) =>
-    onlyLooks(options) || !isDue(cluster) ? undefined : book.before?.(cluster, options, asking),
-  steps: context => (onlyLooks(context.options) || !isDue(context.cluster) ? [] : book.steps(context)),
-})
+export default runbook(
+  import.meta,
+  {
+    title: 'Adopt',
+    about: `
+Adopts a cluster that was set up by hand, by a distribution's package or by Ansible. The cluster keeps its data, members,
+certificates and settings. Clients only notice a rolling restart.
 
-/** Looks at what runs, and writes an inventory. */
-const look = ({ members, others }: Context) => {
-  const all = [...members, ...others]
-  return [
-    tell('Show what runs there', () => [...foundTable(all), ...remarks(all)]),
-    check('Check that it can be taken over', all, isFit),
-    check('Check that every member was found', [all], areAll),
-    step("Copy the members' certificates to this machine", () => copyCertificates(all)),
-    step('Write the inventory', () => writeInventory(all)),
-  ]
+First run it with --from and the address of one member. This changes no host. It finds the other members, reads the running
+processes, and copies the certificates to this machine. Then it adds the cluster to the inventory. Review that entry.
+
+Then run it without --from. Each member stops once, the leader last. Its data directory is renamed on the same disk, and it
+starts with a managed unit and configuration. The member is rolled back unless it keeps its cluster ID and member ID. The old
+unit is kept as etcd.service.before. No old file is deleted.
+
+The version stays the same, and plain http stays plain http. Turn off the tool that set up the cluster before you start.
+
+An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that tool would start it again.`,
+    examples: [
+      'zx runbooks/17-adopt.ts --from 10.0.0.11   # or admin@10.0.0.11; writes hosts.yaml',
+      'zx runbooks/17-adopt.ts --dry-run',
+      'zx runbooks/17-adopt.ts',
+    ],
+    options: { 'from ADDRESS': "write an inventory for this member's cluster, and change no host" },
+    takes: ['allow-downtime', 'pki-passphrase-fd'],
+    wholeCluster: true,
+    next: ({ own, hosts }) =>
+      own.has('from')
+        ? [`less ${hosts}`, 'zx runbooks/17-adopt.ts --dry-run']
+        : ['zx runbooks/status.ts', 'zx runbooks/all.ts --dry-run   # shows what else would change'],
+    clusters: ({ own, hosts }) => (own.has('from') ? [clusterAt(own.get('from')!, hosts)] : undefined),
+    prepare: async (cluster, options, prompts) => {
+      cluster.adopting = true
+      if (options.own.has('from')) return
+      await install.prepare?.(cluster, options, prompts)
+      if (cluster.pki.from) await pki.prepare?.(cluster, options, prompts)
+    },
+  },
+  async run => {
+    const { cluster, members, options, check, ensure, include, report } = run
+    if (options.own.has('from')) return writeInventory(run)
+
+    const state = await inspect(cluster)
+    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that every member can be adopted', state.members.map(notAdoptable))
+    await check('Check that the cluster matches the inventory', differsFromInventory(state))
+    await check('Check for conflicting settings', conflictingSettings(state.members))
+    await check('Check that the database fits the quota', quotaTooSmall(state))
+    await report(adoptionWarnings(state.members))
+    const isResumed = state.members.some(member => member.hasUnverifiedChange)
+
+    // A package replaces the running binary, so it is installed with the restart of each member.
+    if (cluster.install.from !== 'package') await include(install)
+    // After a kill, 05 would restart the half-adopted member and discard its rollback files.
+    if (cluster.pki.from && !isResumed) await include(pki)
+
+    await saveSnapshot(run)
+    await adoptMembers(run)
+    await ensure('Install the etcdctls wrapper', members, async host => [etcdctls(await inspectMember(host))])
+    await smokeTest(run)
+
+    if (cluster.install.from === 'package') await include(install)
+  },
+)
+
+/** Saves one snapshot before the first member changes, unless there is one from the last 24 hours. */
+async function saveSnapshot({ cluster, change }: Run) {
+  const { members } = await inspect(cluster)
+  const { directory } = cluster.backup
+  const path = `${directory}/${cluster.name}-before-17-adopt.db`
+  const yesterday = Date.now() / 1000 - 86_400
+  const saved = await hostsWhere(
+    members,
+    async member => ((await member.file(path))?.modified ?? 0) > yesterday,
+  )
+  if (saved.length || members.some(isAdopted)) return
+
+  const follower = members.find(({ status }) => status?.isLeader === false) ?? members[0]!
+  const timeout = SNAPSHOT_TIMEOUT + 60
+  const save = async (member: Member) => {
+    recordBootstrap(cluster)
+    await member.change({ timeout })`
+      make_directory ${directory} 700 root root
+      require_snapshot_space ${directory} ${member.status?.size ?? 0}
+      ${member.etcdctl} --command-timeout=${SNAPSHOT_TIMEOUT}s snapshot save ${path}`
+  }
+  const notes = [{ host: follower.name, what: `file ${path}`, how: 'create' }]
+  await change('Save a snapshot', [follower], save, { timeout, notes, required: true })
 }
 
-/** Whether the way is free. */
-const first = ({ cluster, members, options }: Context) =>
-  onlyLooks(options)
-    ? []
-    : [
-        check('Check that no restore is under way', [cluster], isWholeBut('17-adopt')),
-        { ...check('Check that every member can be taken over', members, isFit), first: true },
-        check('Check that they are the cluster that the inventory describes', [cluster], isDescribed),
-        check('Check that nothing else tells etcd anything', [members], secondSources),
-        check('Check that the database fits the quota', [cluster], fitsQuota),
-        tell('Say what is odd, or will be different', () => remarks(members), members),
+async function adoptMembers(run: Run) {
+  const { cluster, members, rolling, agree } = run
+  const etcd = etcdService(run, state => [differsFromInventory(state), quotaTooSmall(state)])
+  const before = await inspect(cluster)
+  const idChecks = new Map(before.members.map(member => [member.name, requireSameIds(member)]))
+
+  const service: Service = {
+    ...etcd,
+    verb: 'Adopt',
+    files: [...etcd.files, guardFile],
+    // Moving the data stops etcd, so it must never happen without the restart.
+    isRunning: async () => true,
+    confirm: hosts => agree(`Each member restarts once. Adopt ${names(hosts)}, one at a time?`),
+    restart: async host => sh`
+      ${await etcd.restart(host)}
+      ${idChecks.get(host.name)!}
+      remove_file ${restoreMarker(cluster, host)}`,
+  }
+  await rolling('Adopt the members, one at a time', members, managedMember, service, { required: true })
+}
+
+function requireSameIds(member: Member) {
+  const ids = [member.cluster.lists[0]?.id, member.status?.id ?? listEntry(member)?.id]
+  if (ids.includes(undefined)) return []
+  return sh`require_ids ${ids.map(hex => String(BigInt(`0x${hex}`)))} ${member.etcdctl}`
+}
+
+/** Everything that a member gets with its one restart. Replaced files are kept as `.before`. */
+async function managedMember(host: Host): Promise<Resource[]> {
+  const member = await inspectMember(host)
+  if (isAdopted(member)) return []
+  const { cluster } = member
+  const phase = cluster.pki.from ? 'tls' : 'plain'
+  const resources = [
+    etcdUser(member),
+    // Packages are slow to install, so the old etcd still runs meanwhile.
+    ...(cluster.install.from === 'package' ? etcdBinaries(member) : []),
+    () => moveData(member),
+    ...dataDirectories(member),
+    ...settingsAndUnit(member, phase),
+  ]
+
+  // The old and new files have different formats. So the only diff compares the settings as flags.
+  const { path, render } = STYLES[cluster.etcd.style]
+  const wanted = flagsIn({ [path]: render({ cluster, member, phase }) })
+  const diff = unifiedDiff(asLines(member.unmanaged?.settings), asLines(wanted))
+  return resources.map(resource => async () => {
+    const change = await resource(member)
+    return (
+      change && {
+        ...change,
+        unmanaged: undefined,
+        diff: change.resource === `file ${path}` ? diff : undefined,
+      }
+    )
+  })
+}
+
+function asLines(flags = {}) {
+  return Object.entries(flags)
+    .map(([key, value]) => `${key}=${value}\n`)
+    .sort()
+    .join('')
+}
+
+/** The marker file blocks all other runbooks until the member is verified. After a kill, it also has the old paths. */
+async function moveData(member: Member) {
+  const { cluster, unmanaged } = member
+  const target = dataDirectory(cluster, member)
+  const moves = unmanaged
+    ? [`${unmanaged.data}/member`, `${target}/member`]
+    : linesOf(member.restoreMarker).slice(1)
+  if (unmanaged?.wal) moves.push(unmanaged.wal, walFilesDirectory(cluster, member))
+  if (!moves[0]) throw await nothingToAdopt(member)
+  return {
+    resource: `data ${dirname(moves[0])}`,
+    how: `-> ${target}`,
+    script: sh`stop_and_move_data ${restoreMarker(cluster, member)} ${UNIT} ${ETCD_USER} ${moves}`,
+    restarts: true,
+  }
+}
+
+/** The run with --from. */
+async function writeInventory(run: Run) {
+  const { cluster, connect, check, changeLocally, table, report } = run
+  const hosts = [...run.members]
+  for (const peer of peersOf(await inspectMember(hosts[0]!))) hosts.push(await connect(peer))
+  const inspected = await inspectMembers(reachable(hosts))
+  const members = nameMembers(inspected)
+
+  if (members.length) table(overview(members))
+  await report(adoptionWarnings(inspected))
+  await check('Check that every member can be adopted', inspected.map(notAdoptable))
+  const unreachable = hosts.find(host => host.unreachable)?.unreachable
+  await check('Check that every member was found', unreachable ?? missingMembers(inspected))
+  if (!members.length) return
+
+  const { name, yaml, pkiFolder } = inventoryEntry(members)
+  if (pkiFolder) await copyCertificates(run, members, pkiFolder)
+
+  const { file } = cluster.inventory
+  const updated = () => withEntry(file, name, yaml, textOf(file))
+  if (updated() === textOf(file)) return
+  await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, () => {
+    mkdirSync(dirname(file), { recursive: true })
+    replaceFile(file, updated(), existsSync(file) ? statSync(file).mode & 0o777 : 0o644)
+  })
+}
+
+async function copyCertificates({ cluster, changeLocally }: Run, members: NamedMember[], pkiFolder: string) {
+  const folder = join(cluster.inventory.directory, pkiFolder)
+  const files = certificateFiles(members)
+  const ca = files[0]!
+  const copiedCa = textOf(join(folder, ca.name))?.trim()
+  if (copiedCa !== undefined && copiedCa !== (await ca.host.text(ca.path))?.trim())
+    throw refused(`${pkiFolder} has certificates of another CA`, { next: USE_OWN_FOLDER })
+
+  const missing = files.filter(({ name }) => !existsSync(join(folder, name)))
+  if (!missing.length) return
+  await changeLocally(`Copy certificates and keys to ${pkiFolder}`, async () => {
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    for (const { host, path, name } of missing) {
+      const { stdout } = await host.$`cat ${path}`
+      writeOnce(join(folder, name), `${stdout.trimEnd()}\n`, 0o600)
+    }
+  })
+}
+
+function overview(members: NamedMember[]) {
+  return {
+    columns: ['member', 'address', 'etcd', 'role', 'db', 'data', 'settings', 'protocol'],
+    optional: ['db', 'settings'],
+    rows: members.map(({ name, host, etcd, version, size, isLeader }) => {
+      const protocol = { tls: 'TLS', partial: 'partly TLS', plain: 'plain http' }[tlsUsage(etcd)]
+      return [
+        name,
+        host.address,
+        version,
+        isLeader ? 'leader' : 'follower',
+        bytes(size),
+        etcd.data,
+        etcd.source,
+        protocol,
       ]
+    }),
+  }
+}
 
-export default runbook(import.meta, {
-  title: 'Adopt',
-  about: `
-Takes over a cluster that somebody else has set up: by hand, by a distribution's package, by Ansible. Its data, its
-members, its certificates and its settings stay; clients notice nothing but a restart of one member after another.
-
-With --from and the address of one member it only looks. What runs there counts, not what files say: it follows the
-member list to the other hosts, shows what it found and what is odd about it, copies the certificates to this machine, and
-writes an inventory that describes the cluster, or adds it to the one there is. Read that.
-
-Without --from it takes the cluster over. Each member stops once, followers first, the leader last after handing over. Its
-data is renamed to where the inventory says, on the same disk, and it starts again from a unit and a configuration of these
-runbooks. It must be the same member of the same cluster as before, or what was there comes back. The old unit stays
-beside, as etcd.service.before; no file of the old set-up is deleted.
-
-Nothing else changes: no new certificates, no newer version, plain http stays plain http. Those are runs of their own
-afterwards. Whoever set the cluster up before must not run again: switch that off first.
-
-What kubeadm, k3s, Docker or a snap runs can't be taken over, as these would start it again. Then it says what to do.`,
-  wholeCluster: true,
-  takes: ['allow-downtime', 'pki-passphrase-fd'],
-  options: { 'from ADDRESS': 'only look at the cluster that this member is of, and write an inventory' },
-  examples: [
-    'zx runbooks/17-adopt.ts --from 10.0.0.11   # or admin@10.0.0.11; writes hosts.yaml',
-    'zx runbooks/17-adopt.ts --dry-run',
-    'zx runbooks/17-adopt.ts',
-  ],
-  next: options =>
-    onlyLooks(options)
-      ? [`less ${options.hosts}`, 'zx runbooks/17-adopt.ts --dry-run']
-      : ['zx runbooks/status.ts', 'zx runbooks/all.ts --dry-run   # what else these runbooks would do'],
-  clusters: ({ own, hosts }) => (own.has('from') ? [clusterAt(own.get('from')!, hosts)] : undefined),
-  others: cluster => (cluster.adopting && !cluster.etcd.version ? othersOf(cluster) : []),
-  before: cluster => {
-    cluster.adopting = true
-  },
-  chain: own => [
-    { ...own, steps: first },
-    where(install, cluster => !isPackaged(cluster)),
-    where(pki, ({ pki }) => pki.from !== undefined),
-    own,
-    where(install, isPackaged),
-  ],
-  steps: context => {
-    const { cluster, members, options } = context
-    if (onlyLooks(options)) return look(context)
-    return [
-      step('Save a snapshot first', () => snapshot(members), members),
-      roll('Take the members over, one at a time', members, ours, takeOverGate(cluster, options)),
-      ensure('Install etcdctls, etcdctl with endpoints and certificate', members, host => [etcdctls(host)]),
-      verify(smokeTestTitle(members), () => smokeTest(cluster), members),
-    ]
-  },
-})
+function missingMembers(found: Member[]) {
+  const missing = found[0]?.status?.list?.members.filter(
+    ({ id }) => !found.some(({ status }) => status?.id === id),
+  )
+  if (!missing?.length) return
+  return refused(`Not every member was found: ${missing.map(({ name, id }) => name || id).join(', ')}`, {
+    output: missing
+      .map(({ id, peerUrls, clientUrls }) => [id, ...peerUrls, ...clientUrls].join(' '))
+      .join('\n'),
+    because: 'the member is not at its advertised address, or it has never started',
+    next: 'start it, or correct its advertise-client-urls, then run the same command again',
+  })
+}

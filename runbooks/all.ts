@@ -1,40 +1,66 @@
-import { acceptsWrites } from '../lib/etcd/writes.ts'
-import { showMembers } from '../lib/health/status.ts'
-import { check, runbook } from '../lib/run/runbook.ts'
+import { prefetch } from '../lib/cluster/prefetch.ts'
+import { inspect } from '../lib/cluster/state.ts'
+import { refusesWrites } from '../lib/cluster/writes.ts'
+import { type Cluster, onAll } from '../lib/core/host.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { advertisedAddresses } from '../lib/pki/host-certificates.ts'
+import { memberTable } from '../lib/status/rows.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir from './03-datadir.ts'
-import cluster from './04-cluster.ts'
+import startCluster from './04-cluster.ts'
 import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 
-export const all = runbook(import.meta, {
-  title: 'Everything, in order',
-  about: `
-From machines that ssh reaches to a cluster that is secure, balanced and backed up: 00, 01, 02, 03, 05, 04, 06, 07 and
-08 over one connection per machine. On what is there already it changes nothing. On a running cluster without TLS it
-asks before it migrates it. It exits with code 1 if the cluster does not accept writes at the end.`,
-  wholeCluster: true,
-  takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
-  options: { 'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name' },
-  closing: showMembers,
-  next: ['zx runbooks/status.ts', 'etcdctl member list   # on a member', 'docs/onboarding.md'],
-  examples: ['zx runbooks/all.ts', 'zx runbooks/all.ts --dry-run', 'zx runbooks/all.ts --cluster all --yes'],
-  // Certificates come before the first start, so that no plaintext port ever opens.
-  chain: own => [
-    preflight,
-    install,
-    unit,
-    datadir,
-    pki,
-    cluster,
-    tls,
-    haproxy,
-    backup,
-    { ...own, title: 'Health' },
-  ],
-  steps: ({ cluster }) => [check('Check that the cluster accepts writes', [cluster], acceptsWrites)],
-})
+export default runbook(
+  import.meta,
+  {
+    title: 'All',
+    about: `
+Turns machines that ssh reaches into a cluster with TLS, load balancers and backups. It runs 00, 01, 02, 03, 05, 04, 06, 07
+and 08, with one ssh connection for each machine. 05 runs before 04, so the first start already uses TLS.
+
+Run it again after each change of the inventory. It changes only what differs. It asks before it restarts members, and
+before it migrates a running cluster to TLS. It exits with code 1 if the cluster does not accept writes at the end.`,
+    examples: [
+      'zx runbooks/all.ts',
+      'zx runbooks/all.ts --dry-run',
+      'zx runbooks/all.ts --cluster all --yes',
+    ],
+    options: {
+      'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name',
+    },
+    takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
+    wholeCluster: true,
+    includes: [preflight, install, unit, datadir, pki, startCluster, tls, haproxy, backup],
+    next: ['zx runbooks/status.ts', 'etcdctl member list   # on a member', 'docs/onboarding.md'],
+  },
+  async ({ cluster, include, check, summary }) => {
+    await prefetch(cluster)
+
+    await include(preflight)
+    await include(install)
+    await include(unit)
+    await include(datadir)
+    // Certificates come before the first start, so no plaintext port ever opens.
+    await include(pki)
+    const oldAddresses = await addressesInUse(cluster)
+    await include(startCluster)
+    // The certificates of a moved member needed its old address until now.
+    const addresses = await addressesInUse(cluster)
+    if (oldAddresses.some(address => !addresses.includes(address))) await include(pki)
+    await include(tls)
+    await include(haproxy)
+    await include(backup)
+
+    await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
+    await summary(() => memberTable(cluster))
+  },
+)
+
+async function addressesInUse({ members }: Cluster) {
+  return (await onAll(members, advertisedAddresses)).flat()
+}

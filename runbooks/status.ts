@@ -1,30 +1,31 @@
-import { statusStep, watch } from '../lib/health/status.ts'
-import { hostsOf, limitHosts } from '../lib/inventory/cluster.ts'
-import type { Outcome, RunInput } from '../lib/run/one-cluster.ts'
-import { runbook } from '../lib/run/runbook.ts'
-import { usage } from '../lib/show/problem.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { failed, unreachable, usage } from '../lib/errors/problem.ts'
+import { type Status, statusTable } from '../lib/output/status-table.ts'
+import { readStatus } from '../lib/status/status.ts'
+import { count } from '../lib/util/text.ts'
 
-export default runbook(import.meta, {
-  title: 'Status',
-  about: `
-Looks at every member and load balancer from its own host and shows what is there: who leads, how large the database
-is, how long certificates last, whom HAProxy sends clients to, how old the last good backup is. Each member is asked
-over its own client port, with its certificates, and must answer a read through quorum. The role of one that runs
-but can't be asked, such as after a mix-up of certificates, is "unknown"; below the table stands who refuses whom.
+export default runbook(
+  import.meta,
+  {
+    title: 'Status',
+    about: `
+Shows each member's role, database size, certificate expiry, HAProxy state and last good backup. Each member is queried on
+its own host, on its client port, and must answer a linearizable read. A member that runs but cannot be queried has the
+role "unknown". The usual cause is a wrong certificate.
 
-What is not as it should be is a sentence of its own with what to do about it: ✗ needs somebody now, ! can wait for the
-morning. Among it is what the CIS Kubernetes Benchmark asks of etcd: who may read and write its files on each host, and
-that no port takes clients or peers without a certificate. It changes nothing, takes no lock, and works when members or hosts are down; then it says so.
+Each finding is printed below the table, with the next command. ✗ is urgent, and ! can wait until the morning. The findings
+include the etcd items of the CIS Kubernetes Benchmark: file permissions, and ports that require no certificate.
 
-It exits 0 when the cluster is healthy, 1 when it is degraded (any ✗), 3 when no member answers.
+It changes nothing, takes no lock, and also works when members or hosts are down. The exit code is 0 if the cluster is
+healthy, 1 if it is degraded (any ✗), and 3 if no member answers.
 
-With --watch it looks again every 5 seconds over the same connections, until ^C: on a terminal in place, otherwise with
-a block each time something has changed. A host that goes away is shown as such, and connected to again once it is
-back. The exit code is that of the last look.
+--watch refreshes the status every 5 seconds until Ctrl-C. Without a terminal, it prints a new block after each change. It
+reconnects to hosts that come back. The last status decides the exit code.
 
-The same by hand, on any member: the wrapper, or plain HTTP with the admin certificate. The v3 API answers POST
-requests under /v3/. The v2 API (/v2/members) is not there: etcd 3.4 and 3.5 have it only with enable-v2, which these
-runbooks refuse, and 3.6 has it no more.
+To check by hand, use etcdctls or curl on any member. The v3 API answers POST requests under /v3/. The v2 API (/v2/members)
+is off. These runbooks refuse enable-v2 in etcd 3.4 and 3.5, and etcd 3.6 has removed it.
 
   etcdctls endpoint health --cluster -w table
   etcdctls member list -w table
@@ -33,26 +34,62 @@ runbooks refuse, and 3.6 has it no more.
   curl "$@" https://etcd1:2379/health
   curl "$@" https://etcd1:2379/version
   curl "$@" https://etcd1:2379/v3/cluster/member/list -d '{}'`,
-  examples: [
-    'zx runbooks/status.ts',
-    'zx runbooks/status.ts --json | jq \'select(.event == "status")\'',
-    'zx runbooks/status.ts --cluster all',
-    'zx runbooks/status.ts --watch',
-  ],
-  options: { watch: 'look again every 5 s until ^C, and show what changes' },
-  tolerant: true,
-  before: (_, { own, cluster = '' }) => {
-    if (own.has('watch') && /^all$|[,/]/.test(cluster))
-      throw usage('--watch looks at one cluster at a time', { next: 'name it: --cluster NAME' })
+    examples: [
+      'zx runbooks/status.ts',
+      'zx runbooks/status.ts --json | jq \'select(.event == "status")\'',
+      'zx runbooks/status.ts --cluster all',
+      'zx runbooks/status.ts --watch',
+    ],
+    options: { watch: 'refresh the status every 5 s until Ctrl-C' },
+    readOnly: true,
+    watches: options => options.own.has('watch'),
+    prepare: (_, { own, cluster = '' }) => {
+      if (own.has('watch') && /^all$|[,/]/.test(cluster))
+        throw usage('--watch shows one cluster at a time', { next: 'name it: --cluster NAME' })
+    },
   },
-  instead: input => (input.options.own.has('watch') ? watching(input) : undefined),
-  steps: ({ cluster, hosts }) => [statusStep(cluster, hosts)],
-})
+  async run => {
+    const { cluster, options } = run
 
-const watching = async ({ cluster, options, emit, interrupts, connection }: RunInput): Promise<Outcome> => {
-  // There is nothing to finish first: a look is given up at any time.
-  interrupts.dispose()
-  const shown = options.limit.length ? limitHosts(cluster, options.limit) : hostsOf(cluster)
-  const names = shown.map(({ name }) => name)
-  return { changed: 0, failed: 0, ok: 0, ...(await watch(cluster, names, emit, connection)) }
+    const status = options.own.has('watch') ? await watch(run) : await showOnce(run)
+    if (!status) return
+
+    const state = status.summary
+    const urgent = status.findings.filter(({ level }) => level === 'fail').length
+    if (status.health === 'down') throw unreachable(`No member of ${cluster.name} answers`, { state })
+    if (urgent) throw failed(`${cluster.name} is degraded: ${count(urgent, 'urgent problem')}`, { state })
+  },
+)
+
+async function showOnce({ cluster, hosts, table, emit }: Run): Promise<Status> {
+  const status = await readStatus(cluster, hosts)
+  table(statusTable(status))
+  emit({ event: 'status', ...status })
+  return status
+}
+
+/** Returns the last status that was shown before Ctrl-C. */
+async function watch({ cluster, hosts, emit, reconnect, ctrlC }: Run): Promise<Status | undefined> {
+  let last: Status | undefined
+  while (!ctrlC?.aborted) {
+    await reconnect()
+    const status = await readStatus(cluster, hosts)
+    // Ctrl-C closes the connections, so this status would show every host as unreachable.
+    if (ctrlC?.aborted) break
+    emit({ event: 'status', ...status, watched: { changed: !last || hasChanged(last, status) } })
+    last = status
+    await sleep(5000, undefined, { signal: ctrlC }).catch(() => {})
+  }
+  return last
+}
+
+/** Ignores sizes, ages and raft indexes, which change all the time. */
+export const hasChanged = (before: Status, after: Status): boolean => {
+  const essentials = ({ summary, members, findings }: Status) =>
+    JSON.stringify([
+      summary,
+      members.map(({ id, role, version, backends }) => [id, role, version, backends]),
+      findings.map(({ host, kind }) => [host, kind]),
+    ])
+  return essentials(before) !== essentials(after)
 }

@@ -1,4 +1,4 @@
-import { Problem } from '../lib/show/problem.ts'
+import { Problem } from '../lib/errors/problem.ts'
 
 /** Ends the process for a question for help or a wrong word, before anything is run; else gives what was asked for. */
 export const asked = <T>(help: string, read: () => T): Exclude<T, 'help'> => {

@@ -1,7 +1,7 @@
 import { stringify } from 'yaml'
 import type { Key, Keys, Section } from '../lib/inventory/kinds.ts'
 import { inventory } from '../lib/inventory/schema.ts'
-import { wrap } from '../lib/show/text.ts'
+import { wrap } from '../lib/util/text.ts'
 
 const HEAD = `# yaml-language-server: $schema=docs/hosts.schema.json
 #

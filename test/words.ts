@@ -1,5 +1,5 @@
-import { didYouMean } from '../lib/show/did-you-mean.ts'
-import { usage } from '../lib/show/problem.ts'
+import { didYouMean } from '../lib/errors/did-you-mean.ts'
+import { usage } from '../lib/errors/problem.ts'
 
 /** What `npm test -- --help` shows. */
 export const HELP = `npm test                             types, lint, unit tests, a sample of the reliability suite, then the end-to-end

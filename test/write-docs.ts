@@ -8,6 +8,5 @@ import { currentPage } from './scenarios/page.ts'
 writeFileSync(`${ROOT}hosts.example.yaml`, example())
 writeFileSync(`${ROOT}docs/hosts.schema.json`, jsonSchema())
 mkdirSync(PAGES, { recursive: true })
-// Their sample cluster is the one of hosts.example.yaml.
 for (const [file, text] of await collectPages()) writeFileSync(new URL(file, PAGES), text)
 writeFileSync(`${ROOT}docs/scenarios.md`, currentPage())

@@ -1,67 +1,73 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { answerFrom, etcdctl, leader, listed, serving, status } from '../etcd/member.ts'
-import { type Told, table } from '../hosts/actions.ts'
-import { attempt, type Host, type LiveCluster } from '../hosts/host.ts'
-import { commandLine } from '../show/commands.ts'
-import { notice, type Problem, refused, warning } from '../show/problem.ts'
-import { count } from '../show/text.ts'
-import { backupLook, goodBackups, type Manifest, parseManifest } from './snapshot.ts'
+import { queryEndpoint } from '../cluster/endpoint.ts'
+import { type ClusterState, inspect, inspectMember, leader, serving } from '../cluster/state.ts'
+import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
+import type { Run } from '../core/run.ts'
+import { sh } from '../core/script.ts'
+import { notice, refused, warning } from '../errors/problem.ts'
+import { attempt } from '../util/functions.ts'
+import { count } from '../util/text.ts'
+import { backupsOn, type Manifest, newestFirst, parseManifest } from './manifest.ts'
 
 // Lists the backups of a cluster, picks the latest, and compares backups with the running cluster.
 
 export const RESTORE = 'zx runbooks/09-restore.ts --snapshot'
 
-export type Backup = { host: Host; manifest: Manifest }
+export type Backup = { member: Host; manifest: Manifest }
 
-/** Read once per run, so a timer cannot change the choice after the operator confirmed it. */
-export const memberBackups = (cluster: LiveCluster): Backup[] =>
-  cluster.members.flatMap(host =>
-    goodBackups(host.once(backupLook(cluster)) ?? '').map(manifest => ({ host, manifest })),
-  )
+/** The good backups on all reachable members. */
+export const memberBackups = async ({ members }: Cluster, read = backupsOn): Promise<Backup[]> => {
+  const backupsOf = async (member: Host) => (await read(member)).map(manifest => ({ member, manifest }))
+  return (await onAll(reachable(members), backupsOf)).flat()
+}
 
 /** Backups in backup.fetchTo on this machine. */
-export const localBackups = ({ name, backup: { fetchTo } }: LiveCluster): Manifest[] =>
+export const localBackups = ({ name, backup: { fetchTo } }: Cluster): Manifest[] =>
   (attempt(() => readdirSync(fetchTo)) ?? [])
     .filter(file => file.endsWith('.json'))
     .flatMap(file => attempt(() => parseManifest(readFileSync(join(fetchTo, file), 'utf8'))) ?? [])
     .filter(({ cluster, file }) => cluster === name && existsSync(join(fetchTo, file)))
 
 /** Also works for a member without a leader. 0 if the member does not answer. */
-export const revisionOf = (host: Host): number =>
-  status(host)?.revision ?? Number(answerFrom(host).status?.revision ?? 0)
+export const revisionOf = async (host: Host): Promise<number> =>
+  (await inspectMember(host)).status?.revision ?? Number((await queryEndpoint(host)).status?.revision ?? 0)
 
 export type Content = { revision?: number; keys?: number }
 
-/** The response counts all keys despite the limit. A serializable read needs no quorum. */
-const COUNT_KEYS = ['get', '', '--prefix', '--keys-only', '--limit=1', '--consistency=s', '-w', 'json']
-
-export const currentContent = (cluster: LiveCluster): Content => {
-  const host = leader(cluster) ?? cluster.members.toSorted((a, b) => revisionOf(b) - revisionOf(a))[0]!
-  const revision = revisionOf(host)
+/** What the leader holds, or else the member with the highest revision. Empty if no member answers. */
+export const currentContent = async (cluster: Cluster): Promise<Content> => {
+  const leading = leader(await inspect(cluster))
+  const hosts = leading ? [leading] : reachable(cluster.members)
+  const revisions = await onAll(hosts, revisionOf)
+  const revision = Math.max(0, ...revisions)
   if (!revision) return {}
-  const response = host.once(commandLine(etcdctl(host, ...COUNT_KEYS))) ?? ''
-  return { revision, keys: attempt(() => JSON.parse(response).count ?? 0) }
+  // The response counts all keys despite the limit. A serializable read needs no quorum.
+  const countKeys = sh`etcdctl get '' --prefix --keys-only --limit=1 --consistency=s -w json`
+  const response = await hosts[revisions.indexOf(revision)]!.output(countKeys)
+  return { revision, keys: attempt(() => JSON.parse(response ?? '').count ?? 0) }
 }
 
-const newestFirst = (a: Manifest, b: Manifest) => Date.parse(b.at) - Date.parse(a.at)
 const highestFirst = (a: Manifest, b: Manifest) => b.revision - a.revision || newestFirst(a, b)
 
 /**
  * The highest revision of the current cluster. Time cannot decide, because a partitioned member keeps saving old data.
  * Without a backup of the running cluster, the current cluster is the one whose backups started last.
  */
-export const pickLatest = (cluster: LiveCluster, backups: Backup[]): Backup | undefined => {
+export const pickLatest = ({ lists }: ClusterState, backups: Backup[]): Backup | undefined => {
   const oldestFirst = backups.toSorted((a, b) => newestFirst(b.manifest, a.manifest))
   const ids = [...new Set(oldestFirst.map(({ manifest }) => manifest.clusterId))]
-  const id = ids.findLast(id => listed(cluster).some(running => running.id === id)) ?? ids.at(-1)
+  const id = ids.findLast(id => lists.some(running => running.id === id)) ?? ids.at(-1)
   return backups
     .filter(({ manifest }) => manifest.clusterId === id)
     .toSorted((a, b) => highestFirst(a.manifest, b.manifest))[0]
 }
 
-export const utcMinute = (date: Date): string => `${date.toISOString().slice(0, 16).replace('T', ' ')} UTC`
+/** `2026-11-21 10:00 UTC` */
+export const utcMinute = (time: Date | string): string =>
+  `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`
 
+/** `revision 7, 3 keys` */
 export const describeContent = ({ revision, keys }: Content): string =>
   `revision ${revision ?? 'unknown'}, ${keys === undefined ? 'number of keys unknown' : count(keys, 'key')}`
 
@@ -77,18 +83,20 @@ export const difference = (snapshot: Content, now: Content): string => {
 }
 
 /** Refuses `latest` when another backup is probably the right one. Only the operator can decide that. */
-export const doubtAboutLatest = (cluster: LiveCluster, latest: Manifest): Problem | undefined => {
+export const doubtAboutLatest = async (cluster: Cluster, latest: Manifest) => {
   const refuse = (message: string, other: Manifest) =>
     refused(message, {
       because: `${latest.file} has ${describeContent(latest)}. ${other.file} has ${describeContent(other)}`,
-      state: 'nothing was changed',
       next: `Compare the backups, then restore one by its name:\n${RESTORE} list\n${RESTORE} ${other.file}`,
     })
   const local = localBackups(cluster)
-  const all = [...memberBackups(cluster).map(({ manifest }) => manifest), ...local].toSorted(highestFirst)
+  const all = [...(await memberBackups(cluster)).map(({ manifest }) => manifest), ...local].toSorted(
+    highestFirst,
+  )
   const { keys = Number.POSITIVE_INFINITY, revision, clusterId } = latest
   // If the restore would change nothing, one missing key is suspicious. Otherwise half of the keys are.
-  const changesNothing = serving(cluster).length > 0 && currentContent(cluster).revision === revision
+  const changesNothing =
+    serving(await inspect(cluster)).length > 0 && (await currentContent(cluster)).revision === revision
   const fuller = all.find(
     other =>
       (other.clusterId === clusterId ? other.revision < revision : keys === 0) &&
@@ -101,36 +109,34 @@ export const doubtAboutLatest = (cluster: LiveCluster, latest: Manifest): Proble
   return higher && refuse('This machine has a backup with a higher revision than the members have', higher)
 }
 
-/** All backups on the members and on this machine, the newest first. */
-export const backupList = (cluster: LiveCluster, latest?: Manifest): Told[] => {
+/** Shows all backups on the members and on this machine, the newest first. */
+export const listBackups = async ({ cluster, report, table }: Run, latest?: Backup): Promise<void> => {
   const copies = [
-    ...memberBackups(cluster).map(({ host, manifest }) => ({ place: host.name, manifest })),
+    ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
     ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
   ]
   const unreachable = cluster.members
-    .filter(({ lost }) => lost)
+    .filter(member => member.unreachable)
     .map(({ name }) => warning(`${name} is unreachable, so its backups are not listed`))
   if (!copies.length)
-    return [warning(`No backup was found on the members or in ${cluster.backup.fetchTo}`), ...unreachable]
-  const now = currentContent(cluster)
+    return report(warning(`No backup was found on the members or in ${cluster.backup.fetchTo}`), unreachable)
+  const now = await currentContent(cluster)
   const rows = [...new Map(copies.map(({ manifest }) => [manifest.file, manifest])).values()]
     .toSorted(newestFirst)
     .map(backup => [
       backup.file,
-      utcMinute(new Date(backup.at)),
+      utcMinute(backup.at),
       String(backup.revision),
       String(backup.keys ?? 'unknown'),
       copies.flatMap(({ place, manifest }) => (manifest.file === backup.file ? place : [])).join(', '),
       backup.clusterId,
       difference(backup, now),
     ])
-  return [
+  await report(
     notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
-    ...(latest ? [notice(`latest is ${latest.file}`)] : []),
-    table(['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW'], rows, [
-      'CLUSTER ID',
-      'SAVED',
-    ]),
-    ...unreachable,
-  ]
+    latest && notice(`latest is ${latest.manifest.file}`),
+  )
+  const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
+  table({ columns, rows, optional: ['CLUSTER ID', 'SAVED'] })
+  await report(unreachable)
 }

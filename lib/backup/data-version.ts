@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs'
-import { attempt } from '../hosts/host.ts'
+import { attempt } from '../util/functions.ts'
 
 // A snapshot is a bbolt file (layout: bbolt's page.go and meta.go). A text search would also match freed pages and values.
 

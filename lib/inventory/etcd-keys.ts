@@ -1,11 +1,12 @@
-import { nearest } from '../show/did-you-mean.ts'
-import type { Cluster } from './cluster.ts'
+import { nearest } from '../errors/did-you-mean.ts'
+import { memoize } from '../util/functions.ts'
+import type { ClusterSpec } from './cluster.ts'
 import { compareVersions, minor, supports } from './releases.ts'
 
 /**
- * The keys of etcd's configuration file, by the first release of each minor that reads them: an earlier patch ignores them
- * silently. From the `json:` tags of its embed/config.go at v3.4.45, v3.5.33, v3.6.14 and v3.7.1; of those below a section
- * only the ones that are free to set.
+ * The keys of etcd's configuration file, by the first release of each minor version that reads them. Earlier releases
+ * ignore them silently. Nested keys are listed only if the inventory may set them.
+ * Source: the `json:` tags of embed/config.go at v3.4.45, v3.5.33, v3.6.14 and v3.7.1.
  */
 const KEYS = {
   '3.4': `debug experimental-backend-bbolt-freelist-type log-output log-package-levels`,
@@ -49,7 +50,7 @@ const KEYS = {
     watch-progress-notify-interval peer-transport-security.skip-client-san-verification`,
 }
 
-/** What etcd reads as a flag or variable alone and ignores in its file. */
+/** Settings that etcd reads only as a flag or variable, and ignores in its file. */
 const FLAG_ONLY = {
   '3.4 3.5': `experimental-peer-skip-client-san-verification client-transport-security.allowed-hostname
     peer-transport-security.allowed-cn peer-transport-security.allowed-hostname`,
@@ -57,7 +58,7 @@ const FLAG_ONLY = {
   '3.5 3.6 3.7': 'raft-read-timeout raft-write-timeout',
 }
 
-/** Keys that became a gate in 3.6, from server/features/etcd_features.go at v3.6.14; they are gone in 3.7. */
+/** Keys that became feature gates in 3.6, and are removed in 3.7 (server/features/etcd_features.go at v3.6.14). */
 const GATES: Record<string, string> = {
   'experimental-compact-hash-check-enabled': 'CompactHashCheck',
   'experimental-initial-corrupt-check': 'InitialCorruptCheck',
@@ -67,7 +68,7 @@ const GATES: Record<string, string> = {
   'experimental-txn-mode-write-with-shared-buffer': 'TxnModeWriteWithSharedBuffer',
 }
 
-/** Flags of keys below a section, from server/etcdmain/config.go and embed/config.go; one without a text has none. */
+/** The flag for each nested key, or '' if there is no flag (server/etcdmain/config.go, embed/config.go). */
 export const SECTION_FLAGS: Record<string, Record<string, string>> = {
   'client-transport-security': {
     'cert-file': 'cert-file',
@@ -93,8 +94,8 @@ export const SECTION_FLAGS: Record<string, Record<string, string>> = {
   'socket-options': { 'reuse-port': 'socket-reuse-port', 'reuse-address': 'socket-reuse-address' },
 }
 
-/** Keys of etcd's file that the runbooks write themselves, by the sentence that says where to turn instead. */
-const OWNED = {
+/** Keys that `etcd.config` must not set, by their error message. */
+const RESERVED = {
   "is the member's name in the inventory: leave it out": 'name',
   'follows from `etcd.dataBase`: set that instead': 'data-dir',
   'follows from `etcd.walBase`: set that instead': 'wal-dir',
@@ -127,14 +128,14 @@ const OWNED = {
 }
 
 type Settings = Record<string, unknown>
-/** What decides which keys etcd reads, and how. */
-type Reader = Pick<Cluster['etcd'], 'version' | 'style'>
+/** These two settings decide which keys etcd reads. */
+type Reader = Pick<ClusterSpec['etcd'], 'version' | 'style'>
 
-const words = (text: string) => text.split(/\s+/)
-/** What a table has a key under. */
-const under = (table: Record<string, string>, key: string): string[] =>
+const words = memoize(text => text.split(/\s+/))
+/** The headings under which a table lists a key. */
+const headingsOf = (table: Record<string, string>, key: string): string[] =>
   Object.entries(table).flatMap(([heading, keys]) => (words(keys).includes(key) ? heading : []))
-const releasesOf = (table: Record<string, string>, key: string) => under(table, key).flatMap(words)
+const releasesOf = (table: Record<string, string>, key: string) => headingsOf(table, key).flatMap(words)
 
 /** The first release of this version's minor that reads a key. */
 const firstWith = (key: string, version: string): string | undefined =>
@@ -143,26 +144,26 @@ const firstWith = (key: string, version: string): string | undefined =>
 const isInFile = (key: string, version: string): boolean =>
   compareVersions(version, firstWith(key, version) ?? '9.9.9') >= 0
 
-/** Every key of a version's configuration file that stands in no section, those that the runbooks write included. */
+/** All top-level keys of a version's configuration file, including the managed keys. */
 export const keysOf = (version: string): string[] =>
   Object.values(KEYS)
     .flatMap(words)
     .filter(key => !key.includes('.') && isInFile(key, version))
 
-/** Whether a key holds whole nanoseconds in the file, and text such as `90s` as flag or variable; two hold milliseconds. */
+/** Whether a key is in nanoseconds in the file, but like `90s` as a flag. The two exceptions are in milliseconds. */
 export const isDuration = (key: string): boolean =>
   /-(duration|interval|time|timeout)$/.test(key) && !/^(heartbeat-interval|election-timeout)$/.test(key)
 
-/** What 3.6 gave another name has one name without these. */
-const plain = (key: string) => key.replace('experimental-', '').replace('catch-up', 'catchup')
+/** The name that a key has from etcd 3.6 on. */
+const currentName = (key: string) => key.replace('experimental-', '').replace('catch-up', 'catchup')
 
-/** What is wrong with a key, as the end of a sentence that begins with it. */
+/** Returns an error that continues the key's name. */
 const keyProblem = (key: string, { version, style }: Reader, section?: string): string | undefined => {
-  const [owned] = under(OWNED, key)
-  if (owned) return owned
+  const [reserved] = headingsOf(RESERVED, key)
+  if (reserved) return reserved
   const release = minor(version)
   const flags = section && SECTION_FLAGS[section]
-  // A dot that somebody typed leads into no section.
+  // etcd does not read a dotted key as a nested key.
   const path = section ? `${section}.${key}` : key.replaceAll('.', ' ')
   const first = firstWith(path, version)
   if (isInFile(path, version))
@@ -175,36 +176,36 @@ const keyProblem = (key: string, { version, style }: Reader, section?: string): 
       : undefined
   if (first) return `is not read by etcd ${version} yet, only from ${first} on: leave it out or upgrade`
   const keys = flags ? Object.keys(flags) : keysOf(version)
-  const renamed = keys.find(other => other !== key && plain(other) === plain(key))
+  const renamed = keys.find(other => other !== key && currentName(other) === currentName(key))
   if (renamed) return `is called \`${renamed}\` in etcd ${release}: write that instead`
   if (Object.hasOwn(GATES, key) && supports(version, 'featureGates'))
     return `is the gate ${GATES[key]} of \`feature-gates\` in etcd ${release}: set it there instead`
   const minors = releasesOf(KEYS, path).map(minor)
   if (minors.length) return `does not exist in etcd ${release}, only in ${minors.join(' and ')}: leave it out`
   // It may be written as a flag or variable.
-  const meant = nearest(key.replace(/^(--|ETCD_)/i, '').replaceAll('_', '-'), keys)
-  return `is no key of etcd ${release}${meant ? `: did you mean \`${meant}\`?` : ', which would ignore it'}`
+  const suggestion = nearest(key.replace(/^(--|ETCD_)/i, '').replaceAll('_', '-'), keys)
+  return `is not a key of etcd ${release}${suggestion ? `: did you mean \`${suggestion}\`?` : ', which would ignore it'}`
 }
 
-/** Values that etcd would read as something else without a word. Any other wrong value it refuses itself. */
+/** Finds values that etcd would silently misread. etcd rejects other invalid values at startup. */
 const valueProblem = (key: string, value: unknown, { version, style }: Reader): string | undefined => {
   if (value === null) return 'has no value: give one or leave the key out'
   if (style === 'file') return undefined
-  const called = style === 'env' ? 'a variable' : 'a flag'
+  const form = style === 'env' ? 'a variable' : 'a flag'
   const items = Array.isArray(value) ? value : [value]
   if (!items.length || items.includes(''))
-    return `is empty, which etcd takes for none as ${called}: leave the key out`
-  if (items.some(item => item instanceof Object)) return `holds a map or list, which ${called} can't carry`
+    return `is empty, which etcd takes for none as ${form}: leave the key out`
+  if (items.some(item => item instanceof Object)) return `holds a map or list, which ${form} can't carry`
   if (items.some(item => /\p{Cc}/u.test(item)))
-    return `has a line end or control character, which ${called} can't carry: set \`etcd.style\` to file`
+    return `has a line end or control character, which ${form} can't carry: set \`etcd.style\` to file`
   if (Array.isArray(value) && items.some(item => String(item).includes(',')))
-    return `has a comma inside an item, where ${called} would split it: set \`etcd.style\` to file`
+    return `has a comma inside an item, where ${form} would split it: set \`etcd.style\` to file`
   return items.length > 1 && key.startsWith('allowed-') && !supports(version, 'allowedCnList')
-    ? `takes one item as ${called} in this release of etcd`
+    ? `takes one item as ${form} in this release of etcd`
     : undefined
 }
 
-/** etcd would read 1h as 3600000000000 revisions, and 1h is the retention where the inventory has none. */
+/** The default retention is 1h, which etcd would read as 3600000000000 revisions. */
 const compactionProblem = (config: Settings): string | undefined => {
   const retention = config['auto-compaction-retention']
   return config['auto-compaction-mode'] === 'revision' &&
@@ -213,17 +214,20 @@ const compactionProblem = (config: Settings): string | undefined => {
     : undefined
 }
 
-/** What can't stand in `etcd.config`, and why: what etcd would silently ignore, or take for something else. */
-export const configProblems = ({ config, ...reader }: Cluster['etcd']): { key: string; problem: string }[] =>
+/** The entries of `etcd.config` that are managed, or that etcd would silently ignore or misread. */
+export const configProblems = ({
+  config,
+  ...reader
+}: ClusterSpec['etcd']): { key: string; problem: string }[] =>
   Object.entries(config).flatMap(([key, value]) => {
-    const say = (problem: string | undefined, path = key) => (problem ? [{ key: path, problem }] : [])
-    const wrong = keyProblem(key, reader)
-    if (wrong) return say(wrong)
+    const report = (problem: string | undefined, path = key) => (problem ? [{ key: path, problem }] : [])
+    const error = keyProblem(key, reader)
+    if (error) return report(error)
     if (key === 'auto-compaction-mode')
-      return say(valueProblem(key, value, reader) ?? compactionProblem(config))
-    if (!Object.hasOwn(SECTION_FLAGS, key)) return say(valueProblem(key, value, reader))
-    if (!(value instanceof Object) || Array.isArray(value)) return say('needs keys below it')
+      return report(valueProblem(key, value, reader) ?? compactionProblem(config))
+    if (!Object.hasOwn(SECTION_FLAGS, key)) return report(valueProblem(key, value, reader))
+    if (!(value instanceof Object) || Array.isArray(value)) return report('needs keys below it')
     return Object.entries(value).flatMap(([name, inner]) =>
-      say(keyProblem(name, reader, key) ?? valueProblem(name, inner, reader), `${key}.${name}`),
+      report(keyProblem(name, reader, key) ?? valueProblem(name, inner, reader), `${key}.${name}`),
     )
   })

@@ -1,28 +1,28 @@
 import { readFileSync, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { isAlias, isMap, isNode, isScalar, isSeq, parseDocument, type ScalarTag, type Tags } from 'yaml'
-import { usage } from '../show/problem.ts'
-import { type Cluster, clusterOf } from './cluster.ts'
+import { usage } from '../errors/problem.ts'
+import { type ClusterSpec, clusterOf } from './cluster.ts'
 import { checkConsistency } from './consistency.ts'
 import {
-  complain,
-  nameOf,
+  addError,
   type Path,
+  pathKey,
   position,
+  quoted,
   rangeOf,
-  refuseIfWrong,
   type Source,
-  shown,
-} from './mistakes.ts'
+  throwIfInvalid,
+} from './errors.ts'
 import { inventory } from './schema.ts'
 
-// Only whole decimal numbers are numbers; 0600, 3.10 and 1e3 stay the texts they were written as.
+// Only decimal integers are numbers. 0600, 3.10 and 1e3 stay strings.
 const wholeNumber: ScalarTag = {
   tag: 'tag:yaml.org,2002:int',
   default: true,
   test: /^-?(0|[1-9]\d*)$/,
   resolve: (text, onError) => {
-    if (!Number.isSafeInteger(Number(text))) onError(`${shown(text)} is too large a number`)
+    if (!Number.isSafeInteger(Number(text))) onError(`${quoted(text)} is too large a number`)
     return Number(text)
   },
 }
@@ -34,7 +34,7 @@ const customTags = (tags: Tags): Tags => [
 // The parser recurses, and V8 aborts the whole process when it runs out of stack inside a regular expression.
 const TOO_DEEP = /^(?: {200}|[ \t]*(?:[-?:][ \t]+){50})|(?:[[{][^[\]{}]*){50}[[{]/m
 
-const UNWANTED: [RegExp, string][] = [
+const FORBIDDEN: [RegExp, string][] = [
   [/\uFFFD/, 'this is not UTF-8; save the file as UTF-8'],
   [/[\0-\x08\x0b\x0c\x0e-\x1f\x7f]/, 'here is a control character; remove it'],
   [/^%YAML (?!1\.2\s)/m, 'the inventory is YAML 1.2; remove the %YAML line'],
@@ -45,7 +45,7 @@ const UNWANTED: [RegExp, string][] = [
   [TOO_DEEP, 'this is nested more than 50 levels deep, which no inventory needs; remove it'],
 ]
 
-const PLAINER: Record<string, string> = {
+const YAML_ERRORS: Record<string, string> = {
   TAB_AS_INDENT: 'a tab is used as indentation, which YAML does not allow; use spaces',
   BLOCK_AS_IMPLICIT_KEY: 'a second `key:` on this line; start a new line, or put the text in quotes',
   MULTIPLE_ANCHORS: 'anchors are not allowed in an inventory; write the value out',
@@ -53,42 +53,42 @@ const PLAINER: Record<string, string> = {
   MULTIPLE_DOCS: 'a second YAML document starts here; one file is one inventory',
 }
 
-/** Notes where everything below a node stands, and what is valid YAML but has no place in an inventory. */
-const lookThrough = (source: Source, node: unknown, path: Path = []): void => {
-  const { text, places, mistakes } = source
-  const say = (node: unknown, message: string) => void mistakes.push({ range: rangeOf(node), message })
+/** Records the position of each key and value. Rejects anchors, aliases, tags and duplicate keys. */
+const indexNodes = (source: Source, node: unknown, path: Path = []): void => {
+  const { text, places, errors } = source
+  const reject = (node: unknown, message: string) => void errors.push({ range: rangeOf(node), message })
   if (!isNode(node)) return
-  if (isAlias(node)) say(node, PLAINER.BAD_ALIAS!)
-  else if (node.anchor) say(node, PLAINER.MULTIPLE_ANCHORS!)
+  if (isAlias(node)) reject(node, YAML_ERRORS.BAD_ALIAS!)
+  else if (node.anchor) reject(node, YAML_ERRORS.MULTIPLE_ANCHORS!)
   const tag = node.tag?.replace('tag:yaml.org,2002:', '!!')
-  if (tag) say(node, `the tag ${shown(tag)} is not allowed in an inventory; remove it`)
+  if (tag) reject(node, `the tag ${quoted(tag)} is not allowed in an inventory; remove it`)
 
-  const note = (own: Path, key: unknown, value: unknown) => {
-    const isWord = isScalar(value) && value.value !== null
-    places.set(nameOf(own), { key: rangeOf(key), value: rangeOf(isWord ? value : key) })
-    lookThrough(source, value, own)
+  const record = (own: Path, key: unknown, value: unknown) => {
+    const hasValue = isScalar(value) && value.value !== null
+    places.set(pathKey(own), { key: rangeOf(key), value: rangeOf(hasValue ? value : key) })
+    indexNodes(source, value, own)
   }
-  if (isSeq(node)) for (const [at, item] of node.items.entries()) note([...path, at], item, item)
+  if (isSeq(node)) for (const [at, item] of node.items.entries()) record([...path, at], item, item)
   if (!isMap(node)) return
   for (const { key, value } of node.items) {
     const own = [...path, String(key)]
-    const first = places.get(nameOf(own))
-    lookThrough(source, key)
-    if (!isScalar(key) || key.value === null) say(key, 'a key must be one word; write `name: value`')
+    const first = places.get(pathKey(own))
+    indexNodes(source, key)
+    if (!isScalar(key) || key.value === null) reject(key, 'a key must be one word; write `name: value`')
     else if (first) {
       const [line] = position(text, first.key[0])
-      say(key, `${shown(key.value)} stands here twice (first in line ${line}); remove one of them`)
-    } else note(own, key, value)
+      reject(key, `${quoted(key.value)} stands here twice (first in line ${line}); remove one of them`)
+    } else record(own, key, value)
   }
 }
 
-/** What stands in an inventory, as YAML 1.2. */
+/** Parses YAML 1.2. */
 const parse = (source: Source): unknown => {
-  const { text, mistakes } = source
-  for (const [pattern, message] of UNWANTED) {
+  const { text, errors } = source
+  for (const [pattern, message] of FORBIDDEN) {
     const found = pattern.exec(text)
-    if (found) mistakes.push({ range: [found.index, found.index + found[0].length], message })
-    refuseIfWrong(source)
+    if (found) errors.push({ range: [found.index, found.index + found[0].length], message })
+    throwIfInvalid(source)
   }
   const document = parseDocument(text, {
     customTags,
@@ -97,44 +97,44 @@ const parse = (source: Source): unknown => {
     logLevel: 'error',
   })
   const [error] = document.errors
-  // What follows the first error is mostly its echo.
+  // Later errors usually follow from the first error.
   if (error) {
-    const message = error.code === 'TAG_RESOLVE_FAILED' ? error.message : PLAINER[error.code]
-    const said = error.message.replace(/^./, first => first.toLowerCase())
-    mistakes.push({ range: error.pos, message: message ?? `this is not YAML: ${said}` })
-  } else lookThrough(source, document.contents)
-  refuseIfWrong(source)
+    const message = error.code === 'TAG_RESOLVE_FAILED' ? error.message : YAML_ERRORS[error.code]
+    const original = error.message.replace(/^./, first => first.toLowerCase())
+    errors.push({ range: error.pos, message: message ?? `this is not YAML: ${original}` })
+  } else indexNodes(source, document.contents)
+  throwIfInvalid(source)
   return document.toJS()
 }
 
-/** Every cluster of an inventory's text, as if it stood in that file. */
-export const read = (text: string, file: string): Cluster[] => {
+/** Like `load`, for a text. `file` is used for messages and relative paths. */
+export const read = (text: string, file: string): ClusterSpec[] => {
   const path = resolve(file)
   const directory = dirname(path)
-  const near = relative(process.cwd(), path)
-  const name = near.startsWith('../../') || near.length > path.length ? path : near
-  const source: Source = { name, directory, text, places: new Map(), mistakes: [] }
+  const relativePath = relative(process.cwd(), path)
+  const name = relativePath.startsWith('../../') || relativePath.length > path.length ? path : relativePath
+  const source: Source = { name, directory, text, places: new Map(), errors: [] }
   const input = inventory.read(parse(source), { source, path: [] })
-  refuseIfWrong(source)
+  throwIfInvalid(source)
   const all = Object.entries(input.clusters).map(([name, cluster]) =>
     clusterOf(name, cluster, { file: path, directory }),
   )
   if (!all.length)
-    complain({ source, path: [] }, 'there are no clusters; start from a copy of hosts.example.yaml')
+    addError({ source, path: [] }, 'there are no clusters; start from a copy of hosts.example.yaml')
   checkConsistency(all, source)
-  refuseIfWrong(source)
+  throwIfInvalid(source)
   return all
 }
 
-const MOST_BYTES = 1_000_000
+const MAX_BYTES = 1_000_000
 
-const textOf = (file: string): string => {
+const readText = (file: string): string => {
   try {
     const status = statSync(file)
     if (status.isDirectory()) throw usage(`${file} is a directory; name the file: --hosts ${file}/hosts.yaml`)
     if (!status.isFile()) throw usage(`${file} is not a regular file; save the inventory and name that`)
-    if (status.size > MOST_BYTES)
-      throw usage(`${file} has ${status.size} bytes, more than an inventory may have (${MOST_BYTES})`)
+    if (status.size > MAX_BYTES)
+      throw usage(`${file} has ${status.size} bytes, more than an inventory may have (${MAX_BYTES})`)
     return new TextDecoder().decode(readFileSync(file))
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
@@ -148,12 +148,11 @@ const textOf = (file: string): string => {
 }
 
 /**
- * Loads and checks an inventory: every cluster in the order of the file. Throws a usage error with every mistake, its line
- * and column, and a cure. Contacts no host.
+ * Reads and validates an inventory. Returns its clusters in the order of the file.
+ * @throws Problem exit 2 with the line and column of each error
  */
-export const load = (file: string): Cluster[] => {
-  const clusters = read(textOf(file), file)
-  // Who may write the file can run commands on the hosts.
+export const load = (file: string): ClusterSpec[] => {
+  const clusters = read(readText(file), file)
   if (statSync(file).mode & 0o022)
     for (const { warnings } of clusters)
       warnings.unshift(

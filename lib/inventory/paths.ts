@@ -1,9 +1,9 @@
-import type { Cluster, Host } from './cluster.ts'
+import type { ClusterSpec, HostSpec } from './cluster.ts'
 
-/** Where things live on the hosts; the one place that knows. All absolute, all owned by these runbooks. */
+// The absolute paths and the unit names that the runbooks manage on hosts.
 
-/** Whether one directory is another or lies in it. */
-export const within = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`)
+/** Whether `inner` is `outer`, or is below it. */
+export const isInDirectory = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`)
 
 export const ETCD_USER = 'etcd'
 export const UNIT = 'etcd.service'
@@ -13,16 +13,16 @@ export const configFile = `${etcdDirectory}/etcd.yaml`
 export const environmentFile = '/etc/default/etcd'
 export const profileFile = '/etc/profile.d/etcd.sh'
 
-/** Root of certificates; CA files lie in it, key pairs in one directory each (a symlink that flips as one). */
+/** Has the CA files, and one symlinked directory for each key pair, so a pair is replaced atomically. */
 export const sslDirectory = `${etcdDirectory}/ssl`
 export const clientCaFile = `${sslDirectory}/client-ca.crt`
 export const peerCaFile = `${sslDirectory}/peer-ca.crt`
-/** Certificates that let nobody in any more. etcd reads it at each handshake, and without it refuses everybody. */
+/** The certificate revocation list. etcd reads it at each handshake, and rejects all clients if it is missing. */
 export const revokedFile = `${sslDirectory}/revoked.crl`
 /** Serial numbers of the certificates of all members, past and present. */
 export const certificateRecord = `${sslDirectory}/member-serials`
-/** What etcd and its unit read when it starts, and never again; pairs it reads at each handshake. */
-export const rolledFiles: readonly string[] = [
+/** Files that are read only when etcd starts. Key pairs are read at each handshake. */
+export const startupFiles: readonly string[] = [
   clientCaFile,
   peerCaFile,
   configFile,
@@ -37,71 +37,73 @@ export const pair = (name: 'server' | 'peer' | 'client') => ({
   key: `${sslDirectory}/${name}/tls.key`,
 })
 
-/** On a load balancer: what HAProxy needs for its health checks (CA, and certificate with key in one file). */
+/** The files for HAProxy's health checks. `check` has both the certificate and the key. */
 export const balancerSsl = {
   directory: '/etc/haproxy/etcd',
   ca: '/etc/haproxy/etcd/client-ca.crt',
   pairDirectory: '/etc/haproxy/etcd/check',
   check: '/etc/haproxy/etcd/check/tls.pem',
 }
+export const haproxyUnit = 'haproxy.service'
+export const haproxyDropIn = `/etc/systemd/system/${haproxyUnit}.d/etcd-runbooks.conf`
 export const haproxyConfig = '/etc/haproxy/haproxy.cfg'
 export const haproxySocket = '/run/haproxy/admin.sock'
+export const keepalivedUnit = 'keepalived.service'
+export const keepalivedDropIn = `/etc/systemd/system/${keepalivedUnit}.d/etcd-runbooks.conf`
 export const keepalivedConfig = '/etc/keepalived/keepalived.conf'
-/** Where SELinux lets keepalived run scripts, on systems that have it (keepalived_selinux(8)). */
-export const aliveScript = '/usr/libexec/keepalived/etcd-balancer'
+/** SELinux lets keepalived run scripts only from this directory (keepalived_selinux(8)). */
+export const keepalivedCheckScript = '/usr/libexec/keepalived/etcd-balancer'
 
-export const releaseDirectory = (cluster: Cluster, version = cluster.etcd.version) =>
+export const releaseDirectory = (cluster: ClusterSpec, version = cluster.etcd.version) =>
   `${cluster.install.directory}/${version}`
 type Program = 'etcd' | 'etcdctl' | 'etcdutl'
-/** Where the distribution's packages have a program, whatever its version. */
+/** The path of a binary from the distribution's packages. */
 export const program = (name: Program) => `/usr/bin/${name}`
-/** Absolute path of a binary of the chosen version, the one the unit and our scripts call. */
-export const binary = (cluster: Cluster, name: Program) =>
+/** The path of a binary of the inventory's etcd version. */
+export const binary = (cluster: ClusterSpec, name: Program) =>
   cluster.install.from === 'package' ? program(name) : `${releaseDirectory(cluster)}/${name}`
-/** What the packages brought, by size, time and sha256; releases have theirs in their own directory. */
-export const manifestFile = (cluster: Cluster) => `${cluster.install.directory}/packages.manifest`
-/** Keeps the unit of the distribution's package from starting, now and at any boot, until ours is in its place. */
+/** Size, time and sha256 of the packaged binaries. A release has its manifest in its own directory. */
+export const manifestFile = (cluster: ClusterSpec) => `${cluster.install.directory}/packages.manifest`
+/** A drop-in that blocks the package's unit until the managed unit is installed. */
 export const guardDirectory = `${unitFile}.d`
 export const guardFile = `${guardDirectory}/etcd-runbooks.conf`
 
-export const dataDirectory = (cluster: Cluster, member: Host) =>
+export const dataDirectory = (cluster: ClusterSpec, member: HostSpec) =>
   `${cluster.etcd.dataBase}/${member.name}.etcd`
-export const walDirectory = (cluster: Cluster, member: Host) =>
+export const walDirectory = (cluster: ClusterSpec, member: HostSpec) =>
   cluster.etcd.walBase && `${cluster.etcd.walBase}/${member.name}.wal`
-/**
- * Where etcd keeps the write-ahead log itself. It makes the directory as `wal.tmp` beside the final place and renames it, and
- * may write nowhere else, so one apart is below the member's own directory, too.
- */
-export const logDirectory = (cluster: Cluster, member: Host) => {
+/** The directory with the WAL files. etcd creates it as `wal.tmp` and renames it, so its parent must be writable. */
+export const walFilesDirectory = (cluster: ClusterSpec, member: HostSpec) => {
   const wal = walDirectory(cluster, member)
   return wal ? `${wal}/wal` : `${dataDirectory(cluster, member)}/member/wal`
 }
-/** Lies beside a data directory from before its first start until the cluster has formed. */
-export const bootstrapMarker = (cluster: Cluster, member: Host) =>
+/** Exists from before a member's first start until the cluster has formed. */
+export const bootstrapMarker = (cluster: ClusterSpec, member: HostSpec) =>
   `${dataDirectory(cluster, member)}.bootstrapping`
-/**
- * Lies beside a data directory while 09-restore exchanges it, from before the member stops until the restored one has
- * proven itself; afterwards it is kept as `.restored`.
- */
-export const restoreMark = (cluster: Cluster, member: Host) => `${dataDirectory(cluster, member)}.restoring`
-export const restoredMark = (cluster: Cluster, member: Host) => `${dataDirectory(cluster, member)}.restored`
-/** Beside the data, so that what is restored there needs only a rename. */
-export const restoreStaging = (cluster: Cluster, member: Host) => `${dataDirectory(cluster, member)}.restore`
+/** Exists from before a restore stops the member until the member is verified. Then it becomes `.restored`. */
+export const restoreMarker = (cluster: ClusterSpec, member: HostSpec) =>
+  `${dataDirectory(cluster, member)}.restoring`
+export const restoredMarker = (cluster: ClusterSpec, member: HostSpec) =>
+  `${dataDirectory(cluster, member)}.restored`
+/** On the same file system as the data, so restored data needs only a rename. */
+export const restoreStaging = (cluster: ClusterSpec, member: HostSpec) =>
+  `${dataDirectory(cluster, member)}.restore`
 
-export const wrapperFile = (cluster: Cluster) => `${cluster.install.bin}/etcdctls`
-export const backupScript = (cluster: Cluster) => `${cluster.install.directory}/libexec/etcd-backup`
-export const backupDirectory = (cluster: Cluster) => `${cluster.backup.directory}/${cluster.name}`
+export const wrapperFile = (cluster: ClusterSpec) => `${cluster.install.bin}/etcdctls`
+export const backupScript = (cluster: ClusterSpec) => `${cluster.install.directory}/libexec/etcd-backup`
+export const backupDirectory = (cluster: ClusterSpec) => `${cluster.backup.directory}/${cluster.name}`
 export const backupService = 'etcd-backup.service'
 export const backupTimer = 'etcd-backup.timer'
 
-/** Wanted rules, one file for each tool; what the host needs to bring them in force by itself. */
+/** Has the rules for each firewall tool, so the host can load them at boot. */
 export const firewallDirectory = '/etc/etcd-runbooks'
 export const firewallRules = {
   nftables: `${firewallDirectory}/firewall.nft`,
   ufw: `${firewallDirectory}/firewall.ufw`,
 }
-export const firewallProgram = (cluster: Cluster) => `${cluster.install.directory}/libexec/etcd-firewall`
+export const firewallProgram = (cluster: ClusterSpec) => `${cluster.install.directory}/libexec/etcd-firewall`
 export const firewallUnit = 'etcd-firewall.service'
+export const firewallUnitFile = `/etc/systemd/system/${firewallUnit}`
 
-/** systemd makes this link anew at every start of etcd, its own ones too: its time is when the process began. */
+/** systemd recreates this link at every start of etcd, so its mtime is the start time. */
 export const startedLink = `/run/systemd/units/invocation:${UNIT}`

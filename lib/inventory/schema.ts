@@ -6,15 +6,26 @@ import {
   dnsName,
   ipAddress,
   LOGIN,
-  lastingDirectory,
   localPath,
   nameRule,
   network,
+  persistentDirectory,
   prefixRule,
   urlRule,
   userRule,
 } from './formats.ts'
-import { choice, integer, list, named, passedOn, type Rule, section, short, text, yesOrNo } from './kinds.ts'
+import {
+  anyMap,
+  boolean,
+  choice,
+  integer,
+  list,
+  mapOf,
+  type Rule,
+  section,
+  shorthand,
+  text,
+} from './kinds.ts'
 import { DEFAULT_VERSION } from './releases.ts'
 
 // Every key of hosts.yaml. To add one, write it here, then: npm run docs
@@ -27,7 +38,7 @@ const domain = text('a domain such as example.com', dnsName())
 const networkInterface = text('an interface name such as eth1', /^[A-Za-z0-9][A-Za-z0-9_.:-]{0,14}$/)
 const url = text('a URL such as https://mirror.example.com/etcd', urlRule)
 
-// The forms of ProxyJump in ssh_config(5); each part is held to what is safe as one word for ssh.
+// ProxyJump from ssh_config(5), limited to characters that are safe in an ssh argument.
 const jumpRule: Rule = value =>
   value.split(',').every(hop => {
     const [, user, host = ''] = /^(?:([^@]*)@)?(\[[^\]]*\]|[^:]*)(?::\d{1,5})?$/.exec(hop) ?? []
@@ -106,7 +117,7 @@ const host = section({
     example: { user: 'admin', port: 2222 },
   },
 })
-const hosts = named('host', nameRule, short('address', host))
+const hosts = mapOf('host', nameRule, shorthand('address', host))
 
 const virtualAddress = section({
   address: {
@@ -141,9 +152,9 @@ const sum = {
   kind: text('a sha256 sum, which has 64 hexadecimal digits', /^[0-9A-Fa-f]{64}$/),
 }
 const sums = section({ amd64: sum, arm64: sum, ppc64le: sum, s390x: sum })
-/** One sum alone stands for every architecture: a wrong archive fails against it anyway. */
+/** A single checksum applies to every architecture. A wrong archive still fails the check. */
 const sha256: typeof sums = {
-  ...short('amd64', sums),
+  ...shorthand('amd64', sums),
   read: (value, place) => {
     if (typeof value !== 'string') return sums.read(value, place)
     const all = sum.kind.read(value, place)
@@ -186,7 +197,7 @@ const etcd = section({
   discoverySrvName: {
     about:
       'For srv: tells the clusters of one domain apart, etcd’s discovery-srv-name: blue stands for _etcd-server-ssl-blue._tcp. Default: none.',
-    // With `_etcd-server-ssl-` before it, a label of DNS holds no more (RFC 1035 section 2.3.4).
+    // A DNS label has at most 63 characters, including `_etcd-server-ssl-` (RFC 1035 section 2.3.4).
     kind: text(
       'a word of up to 46 letters, digits and inner hyphens',
       /^[A-Za-z0-9]([A-Za-z0-9-]{0,44}[A-Za-z0-9])?$/,
@@ -226,13 +237,13 @@ const etcd = section({
   },
   dataBase: {
     about: 'A member’s data lies in <dataBase>/<name>.etcd. Nothing here ever empties it.',
-    kind: lastingDirectory,
+    kind: persistentDirectory,
     default: '/var/lib/etcd',
   },
   walBase: {
     about:
       'Puts the write-ahead log on another disk, in <walBase>/<name>.wal. Default: it lies with the data.',
-    kind: lastingDirectory,
+    kind: persistentDirectory,
     example: '/var/lib/etcd-wal',
   },
   token: {
@@ -244,7 +255,7 @@ const etcd = section({
   config: {
     about:
       'Any other key of etcd’s own configuration file, under etcd’s name, such as `quota-backend-bytes: 8589934592`, written like that whatever the style; checked against the keys of the chosen version. A change is rolled out one member at a time.',
-    kind: passedOn,
+    kind: anyMap,
     default: {},
   },
 })
@@ -343,13 +354,13 @@ const pki = section({
   trustStore: {
     about:
       'Whether the client CA goes into the hosts’ own trust store, so that curl and others there accept the members without being told the CA. Taken out again when false.',
-    kind: yesOrNo,
+    kind: boolean,
     default: false,
   },
   guardPeers: {
     about:
       'Whether members refuse a client that poses as one of them, where one CA has issued the certificates of both. false lets them be as they were in a cluster that 17-adopt has taken over.',
-    kind: yesOrNo,
+    kind: boolean,
     default: true,
   },
   organization: {
@@ -385,7 +396,7 @@ const haproxy = section({
 const backup = section({
   directory: {
     about: 'Snapshots lie in <directory>/<cluster> on each member, readable by root alone.',
-    kind: lastingDirectory,
+    kind: persistentDirectory,
     default: '/var/backups/etcd',
   },
   schedule: {
@@ -442,7 +453,7 @@ const access = section({
   read: { about: 'Keys that it may only read.', kind: keys, default: [] },
   all: {
     about: 'Whether it may do everything, as a kube-apiserver must: it compacts, which only root may.',
-    kind: yesOrNo,
+    kind: boolean,
     default: false,
   },
 })
@@ -481,7 +492,7 @@ const cluster = section({
   virtualAddress: {
     about:
       'IP address that clients reach the load balancers by: keepalived keeps it on one of them that works, certificates cover it. The address alone will do. `interface` is where it goes (default: the one whose network has it, else the one with the balancer’s own address); `prefix` is the length of its network, only needed where the balancers have no address in it; `routerId` is VRRP’s virtual_router_id (default: the last byte of the address). Default: none.',
-    kind: short('address', virtualAddress),
+    kind: shorthand('address', virtualAddress),
     example: { address: '10.0.0.20', prefix: 24, interface: 'eth0', routerId: 20 },
   },
   ssh: {
@@ -502,13 +513,13 @@ const cluster = section({
   firewall: {
     about:
       'Whether the hosts’ firewalls let only those in who need etcd: `firewall: nftables`, or a map with more to say. A change wants the cluster’s name typed, or --confirm-cluster.',
-    kind: short('tool', firewall),
+    kind: shorthand('tool', firewall),
     default: {},
   },
   access: {
     about:
       'Clients by name, and the keys that each may read and write, as how they begin; or a map: `write`, `read`, `all`. 13-client-access gives each a certificate, and takes it away again once the name is gone from here. Default: every client certificate may do everything.',
-    kind: named('client', userRule, short('write', access)),
+    kind: mapOf('client', userRule, shorthand('write', access)),
     example: {
       'team-a': '/team-a/',
       reports: { read: ['/team-a/', '/team-b/'] },
@@ -528,7 +539,7 @@ const cluster = section({
   },
   hostsFile: {
     about: 'Whether 00-preflight keeps the hosts’ names and addresses in a block in /etc/hosts.',
-    kind: yesOrNo,
+    kind: boolean,
     default: true,
   },
   domain: {
@@ -543,11 +554,11 @@ export const inventory = section({
   clusters: {
     about:
       'The clusters, each under a name of your choice: --cluster NAME picks one, --cluster all takes every one.',
-    kind: named('cluster', nameRule, cluster),
+    kind: mapOf('cluster', nameRule, cluster),
     default: {},
     example: { demo: cluster },
   },
 })
 
-/** A cluster as the file says it, with the defaults that depend on nothing else. */
+/** A cluster as written in the file, with only the constant defaults. */
 export type ClusterInput = ReturnType<typeof cluster.read>

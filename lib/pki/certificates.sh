@@ -2,54 +2,54 @@
 # shellcheck disable=SC2154 # $place and $name come from split
 # Certificates on a host.
 
-# Where a machine's family keeps CAs of the administrator's, a file each.
-trust_store() {
+# Sets $anchors, the directory for local CAs on Debian or RHEL, and the $extension of its files.
+find_trust_store() {
   if command -v update-ca-certificates >/dev/null; then
-    anchors=/usr/local/share/ca-certificates ending=crt
+    anchors=/usr/local/share/ca-certificates extension=crt
   elif command -v update-ca-trust >/dev/null; then
-    anchors=/etc/pki/ca-trust/source/anchors ending=pem
+    anchors=/etc/pki/ca-trust/source/anchors extension=pem
   else
     return 1
   fi
 }
 
-# Lies there until the store was made from what is in it; so a run that was killed before leaves it.
-UNMADE=/var/lib/etcd-runbooks/trust-store
+# Exists until the trust store is rebuilt, so a killed run resumes.
+TRUST_STORE_MARKER=/var/lib/etcd-runbooks/trust-store
 
-# Our CAs in it. Only names with one digit are ours: another cluster's may begin alike.
-trusted_authorities() { # NAME
-  trust_store || {
+# Prints the CAs of one cluster. It matches only one digit, because another cluster's name may have the same prefix.
+read_trust_store() { # NAME
+  find_trust_store || {
     echo none
     return
   }
-  for anchor in "$anchors/$1"-[0-9]."$ending"; do [ ! -f "$anchor" ] || cat "$anchor"; done
-  [ ! -e "$UNMADE" ] || echo unfinished
+  for anchor in "$anchors/$1"-[0-9]."$extension"; do [ ! -f "$anchor" ] || cat "$anchor"; done
+  [ ! -e "$TRUST_STORE_MARKER" ] || echo unfinished
 }
 
-trust_authorities() { # NAME CERTIFICATE...: each as NAME-1, NAME-2 …; none takes all of that name out
+update_trust_store() { # NAME CERTIFICATE...: replaces the CAs NAME-1, NAME-2 …
   trusted=$1
   shift
-  trust_store || die 'there is neither update-ca-certificates nor update-ca-trust here'
-  mkdir -p "$anchors" "${UNMADE%/*}"
-  : >"$UNMADE"
-  flush_name "$UNMADE"
-  rm -f "$anchors/$trusted"-[0-9]."$ending"
+  find_trust_store || die 'neither update-ca-certificates nor update-ca-trust is installed'
+  mkdir -p "$anchors" "${TRUST_STORE_MARKER%/*}"
+  : >"$TRUST_STORE_MARKER"
+  flush_name "$TRUST_STORE_MARKER"
+  rm -f "$anchors/$trusted"-[0-9]."$extension"
   number=0
   for certificate in "$@"; do
     number=$((number + 1))
-    put_file "$anchors/$trusted-$number.$ending" 0644 root root "$(sha256sum <"$SESSION/$certificate" | cut -c1-64)" "$certificate"
+    put_file "$anchors/$trusted-$number.$extension" 0644 root root "$(sha256sum <"$SESSION/$certificate" | cut -c1-64)" "$certificate"
   done
-  case $ending in
-    crt) update-ca-certificates --fresh ;; # without it, links to what was taken out stay
+  case $extension in
+    crt) update-ca-certificates --fresh ;; # --fresh deletes the links to removed CAs
     *) update-ca-trust ;;
   esac >"$SESSION/out" 2>&1 || {
     tail -n 5 "$SESSION/out" >&2
-    die 'the trust store could not be made anew'
+    die 'the trust store could not be rebuilt'
   }
-  rm "$UNMADE"
+  rm "$TRUST_STORE_MARKER"
 }
 
-put_pair() { # DIRECTORY SERIAL MODE OWNER GROUP FORM CERTIFICATE KEY: a certificate and its key flip together
+put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches both files with one rename
   split "$1"
   versions=$place/.$name
   made=$versions-$2
@@ -70,4 +70,13 @@ put_pair() { # DIRECTORY SERIAL MODE OWNER GROUP FORM CERTIFICATE KEY: a certifi
       *) rm -rf "$old" ;;
     esac
   done
+}
+
+close_connections() { # MARKER PORT: writes `restart` to the marker file if the kernel cannot close them
+  connected "$2" >"$SESSION/before"
+  ss -K -Htn state established "( sport = :$2 )" >/dev/null 2>&1 || :
+  result=closed
+  ! connected "$2" | grep -qxFf "$SESSION/before" || result=restart
+  mkdir -p "${1%/*}"
+  printf '%s\n' "$result" >"$1"
 }

@@ -1,19 +1,19 @@
 import { createHash, createPrivateKey, generateKeyPair, type KeyObject } from 'node:crypto'
 import { promisify } from 'node:util'
-import type { Cluster, KeyAlgorithm } from '../inventory/cluster.ts'
-import { usage } from '../show/problem.ts'
-import { fromDescriptor, type Secret, secretsIn } from '../show/secret.ts'
-import { requirePrivate, unreadable } from './local-files.ts'
+import { usage } from '../errors/problem.ts'
+import type { ClusterSpec, KeyAlgorithm } from '../inventory/cluster.ts'
+import { requirePrivate, unreadable } from '../system/local-files.ts'
+import { fromDescriptor, type Secret, secretsIn } from '../util/secret.ts'
 
-// A private key is node's KeyObject wherever it can be: that prints nothing of itself, in no log and no JSON.
+// Private keys are KeyObjects, which reveal nothing in logs or JSON.
 
-/** A certificate, as PEM with its chain behind it, and its private key. */
+/** A certificate with its chain as PEM, and its private key. */
 export type KeyPair = { certificate: string; key: KeyObject }
 
 const generate = promisify(generateKeyPair)
 const CURVES: Record<string, string> = { 'ecdsa-p256': 'prime256v1', 'ecdsa-p384': 'secp384r1' }
 
-/** A new private key; made off the main thread, because RSA with 4096 bits takes seconds. */
+/** Generates a private key off the main thread, because RSA with 4096 bits takes seconds. */
 export const newKey = async (algorithm: KeyAlgorithm): Promise<KeyObject> => {
   const namedCurve = CURVES[algorithm]
   const { privateKey } = namedCurve
@@ -22,36 +22,34 @@ export const newKey = async (algorithm: KeyAlgorithm): Promise<KeyObject> => {
   return privateKey
 }
 
-/** The text of a private key, without any lock: only for a host, or for a file that nobody else can read. */
+/** A private key as unencrypted PEM. Only for an upload or a private file. */
 export const revealKey = (key: KeyObject): Buffer => Buffer.from(key.export({ type: 'pkcs8', format: 'pem' }))
 
-/** A key's kind in the inventory's words, or in node's own (`ec secp521r1`) for what we never make. */
+/** The inventory's name for a key's algorithm, or else Node's name, such as `ec secp521r1`. */
 export const algorithmOf = (key: KeyObject): string => {
   const { namedCurve, modulusLength } = key.asymmetricKeyDetails ?? {}
   if (key.asymmetricKeyType === 'rsa') return `rsa-${modulusLength}`
-  const ours = Object.keys(CURVES).find(name => CURVES[name] === namedCurve)
-  return ours ?? [key.asymmetricKeyType, namedCurve].filter(Boolean).join(' ')
+  const known = Object.keys(CURVES).find(name => CURVES[name] === namedCurve)
+  return known ?? [key.asymmetricKeyType, namedCurve].filter(Boolean).join(' ')
 }
 
-/** What certificates call a key: 160 bits of SHA-256 over the public one (RFC 7093 section 2). */
+/** The first 160 bits of the SHA-256 of a public key (RFC 7093 section 2). */
 export const keyIdentifier = (key: KeyObject): Buffer =>
   createHash('sha256')
     .update(key.export({ type: 'spki', format: 'der' }))
     .digest()
     .subarray(0, 20)
 
-/** A key file as it lies on the operator's machine; `shown` is its path as people see it. */
+/** A key file on the operator's machine. `shown` is its path in messages. */
 export type KeyFile = { path: string; shown: string; text: Secret }
 
-/** What of the command line matters here: a descriptor with passphrases. */
-export type Options = { pkiPassphraseFd?: number }
-/** Asks the operator; `insteadOf` is how to answer without a terminal. */
-export type Asker = { secret: (question: string, insteadOf: string) => Promise<Secret> }
+export type PassphraseOptions = { pkiPassphraseFd?: number }
+export type PassphrasePrompt = { secret: (question: string, insteadOf: string) => Promise<Secret> }
 
-/** Keys by their text, also by that of locked ones: in memory alone, for as long as the process lives. */
+/** Parsed and unlocked keys, by the text of their file. */
 const opened = new Map<string, KeyObject>()
 
-/** The key of a PEM text in PKCS#8, PKCS#1 or SEC 1. @throws node's error if it is none, or locked and not opened yet */
+/** Parses a PEM key in PKCS#8, PKCS#1 or SEC 1 form. @throws Error if it is invalid or still locked */
 export const openKey = (text: Secret, passphrase?: Secret): KeyObject => {
   const pem = text.reveal().toString('latin1')
   const key = opened.get(pem) ?? createPrivateKey({ key: pem, passphrase: passphrase?.reveal() })
@@ -59,10 +57,10 @@ export const openKey = (text: Secret, passphrase?: Secret): KeyObject => {
   return key
 }
 
-/** Whether a key wants a passphrase; both forms of such keys say so in their first lines. */
+/** Whether a key needs a passphrase. */
 export const isLocked = (text: Secret): boolean => text.reveal().includes('ENCRYPTED')
 
-/** @throws usage when there is none in a file, or none that was opened yet */
+/** Like `openKey`, for a file. @throws Problem exit 2 */
 export const keyIn = ({ path, shown, text }: KeyFile): KeyObject => {
   try {
     return openKey(text)
@@ -71,15 +69,15 @@ export const keyIn = ({ path, shown, text }: KeyFile): KeyObject => {
       ? usage(`${shown} is locked with a passphrase`, {
           next: 'give its passphrase: --pki-passphrase-fd N, or pki.passphraseFile in the inventory',
         })
-      : usage(`${shown} holds no private key that can be read`, {
+      : usage(`${shown} contains no readable private key`, {
           because: 'a key in PKCS#8, PKCS#1 or SEC 1 form is needed, as PEM',
-          next: `openssl pkey -in ${path} -noout   # says what is wrong with it`,
+          next: `openssl pkey -in ${path} -noout   # prints the error`,
         })
   }
 }
 
-/** Node's code for why a key does not open; undefined once it has. */
-const resists = (text: Secret, passphrase?: Secret): string | undefined => {
+/** Tries to open a key. Returns Node's error code, or undefined on success. */
+const openError = (text: Secret, passphrase?: Secret): string | undefined => {
   try {
     openKey(text, passphrase)
     return undefined
@@ -90,42 +88,42 @@ const resists = (text: Secret, passphrase?: Secret): string | undefined => {
 
 const TRIES = 3
 
-/**
- * Unlocks keys with the passphrases that were given beforehand, else by asking for each that is left; one passphrase
- * often opens several. @throws usage for a key that stays locked
- */
+/** Unlocks keys with the given passphrases, or else asks for them. @throws Problem exit 2 if a key stays locked */
 export const unlock = async (
   files: KeyFile[],
-  cluster: Cluster,
-  options: Options,
-  { secret }: Asker,
+  cluster: ClusterSpec,
+  options: PassphraseOptions,
+  { secret }: PassphrasePrompt,
 ): Promise<void> => {
-  const locked = files.filter(({ text }) => isLocked(text) && resists(text))
+  const locked = files.filter(({ text }) => isLocked(text) && openError(text))
   if (!locked.length) return
   const given = givenPassphrases(cluster, options)
   const passphrases = given ?? []
   for (const { path, shown, text } of locked) {
-    // Node wants the passphrase of whole keys only.
-    if (resists(text) === 'ERR_OSSL_UNSUPPORTED')
+    // For a complete key, Node reports a missing passphrase instead.
+    if (openError(text) === 'ERR_OSSL_UNSUPPORTED')
       throw usage(`${shown} is damaged: part of the key is missing`, {
         because: 'no passphrase opens it any more',
-        next: 'copy it again from where it was made, or from your backup of it',
+        next: 'copy it again from its source, or from a backup',
       })
-    for (let tries = 0; passphrases.every(passphrase => resists(text, passphrase)); tries++) {
+    for (let tries = 0; passphrases.every(passphrase => openError(text, passphrase)); tries++) {
       if (given || tries === TRIES)
-        throw usage(`${shown} is locked, and ${given ? 'no passphrase given' : 'what was typed'} opens it`, {
-          because: 'hosts need the key without its lock; it is opened in memory alone and sent over ssh',
+        throw usage(`${shown} is locked, and the passphrase is wrong`, {
+          because: 'hosts need the unencrypted key. It is decrypted only in memory, and sent over ssh',
           next: `try the passphrase: openssl pkey -in ${path} -noout`,
         })
-      const again = tries ? 'That does not open it. ' : ''
+      const again = tries ? 'Wrong passphrase. ' : ''
       const insteadOf = 'use --pki-passphrase-fd N, or pki.passphraseFile in the inventory'
       passphrases.unshift(await secret(`${again}Passphrase of ${shown}: `, insteadOf))
     }
   }
 }
 
-/** Passphrases that were given beforehand, one a line; undefined: ask. */
-const givenPassphrases = ({ pki }: Cluster, { pkiPassphraseFd }: Options): Secret[] | undefined => {
+/** The passphrases from --pki-passphrase-fd or pki.passphraseFile, one on each line. */
+const givenPassphrases = (
+  { pki }: ClusterSpec,
+  { pkiPassphraseFd }: PassphraseOptions,
+): Secret[] | undefined => {
   const path = pki.passphraseFile
   if (pkiPassphraseFd !== undefined) return fromDescriptor('pki-passphrase-fd', pkiPassphraseFd)
   if (path === undefined) return undefined
@@ -135,7 +133,7 @@ const givenPassphrases = ({ pki }: Cluster, { pkiPassphraseFd }: Options): Secre
   } catch (error) {
     throw unreadable(error, path, {
       because: 'pki.passphraseFile in the inventory names it',
-      next: 'correct the path, or leave the key out to be asked',
+      next: 'correct the path, or remove pki.passphraseFile to type the passphrase',
     })
   }
 }

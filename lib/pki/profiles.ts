@@ -1,36 +1,36 @@
 import type { KeyObject } from 'node:crypto'
 import { isIP } from 'node:net'
-import { type Cluster, type Host as Target, targetOf } from '../inventory/cluster.ts'
-import { type AuthorityKind, isProvided } from './authority.ts'
+import { type ClusterSpec, type HostSpec, srvTarget } from '../inventory/cluster.ts'
+import { type CaKind, isProvided } from './ca.ts'
 import { type CertificateSpec, type Purpose, type San, sansOf } from './certificate.ts'
 import { keyIdentifier } from './keys.ts'
 
-/** Common names, which etcd takes for the user when authentication is on (etcd docs, "Role-based access control"). */
+/** With authentication on, the common name is the etcd user (etcd docs, "Role-based access control"). */
 export const ADMIN_USER = 'root'
 export const HAPROXY_USER = 'haproxy-check'
-/** As kubeadm calls the certificate it makes for the same purpose. */
+/** The name that kubeadm uses. */
 export const APISERVER_USER = 'kube-apiserver-etcd-client'
 
 const BOTH: Purpose[] = ['serverAuth', 'clientAuth']
 
-// X.520 allows 64 characters; the end is what tells two apart, so the cluster's name gives way.
+// X.520 allows 64 characters. The suffix distinguishes certificates, so the name is cut.
 const named = (name: string, rest: string) => `${name.slice(0, 63 - rest.length)} ${rest}`
 
-/** Every name under which a machine may be called: as listed, as it calls itself, and both within the domain. */
-export const namesOf = (cluster: Cluster, { name, address, hostname, addresses }: Target): string[] => {
+/** All names and addresses of a host, with and without the domain. */
+export const namesOf = (cluster: ClusterSpec, { name, address, hostname, addresses }: HostSpec): string[] => {
   const own = hostname ? [name, hostname] : [name]
   const domains = [cluster.domain, cluster.etcd.discoveryDomain].flatMap(domain => domain ?? [])
   return [...own, address, ...addresses, ...domains.flatMap(domain => own.map(one => `${one}.${domain}`))]
 }
 
-/** Members, like `etcdctl --discovery-srv`, check the domain itself, too (etcd docs, "Clustering: DNS discovery"). */
-const discoveredAs = (cluster: Cluster, member: Target): string[] => {
+/** DNS discovery also verifies the domain itself (etcd docs, "Clustering: DNS discovery"). */
+const discoveredAs = (cluster: ClusterSpec, member: HostSpec): string[] => {
   const { discoveryDomain } = cluster.etcd
-  return discoveryDomain ? [discoveryDomain, targetOf(cluster, member, 'server')] : []
+  return discoveryDomain ? [discoveryDomain, srvTarget(cluster, member, 'server')] : []
 }
 
 const leaf = (
-  { pki }: Cluster,
+  { pki }: ClusterSpec,
   commonName: string,
   purposes: Purpose[],
   names: (string | undefined)[],
@@ -43,20 +43,17 @@ const leaf = (
   days: pki.leafDays,
 })
 
-/**
- * An own authority. It signs leaves and, when it is replaced, its successor. The name carries the beginning of its key's
- * identifier, so that two authorities of one cluster, or of two clusters that are both called `demo`, are told apart.
- */
-export const authoritySpec = (cluster: Cluster, kind: AuthorityKind, key: KeyObject): CertificateSpec => {
+/** A CA. Its name contains a part of its key identifier, so two CAs never have the same name. */
+export const caSpec = (cluster: ClusterSpec, kind: CaKind, key: KeyObject): CertificateSpec => {
   const name = named(cluster.name, `etcd ${kind} CA ${keyIdentifier(key).toString('hex').slice(0, 8)}`)
   return { ...leaf(cluster, name, [], []), days: cluster.pki.caDays, isAuthority: true }
 }
 
 /**
- * What a member shows its clients. Both purposes, because etcd's own gateway dials with it; the blank in its
- * common name keeps it from being any user's. Covers the balancers too: they pass TLS through untouched.
+ * A server certificate. It covers the load balancers, which pass TLS through.
+ * etcd's gateway also presents it as a client. The space in its common name prevents a match with a user.
  */
-export const serverSpec = (cluster: Cluster, member: Target, also: string[] = []): CertificateSpec =>
+export const serverSpec = (cluster: ClusterSpec, member: HostSpec, also: string[] = []): CertificateSpec =>
   leaf(cluster, named(member.name, 'server'), BOTH, [
     ...[member, ...cluster.loadBalancers].flatMap(host => namesOf(cluster, host)),
     ...[member.peerAddress, 'localhost', '127.0.0.1', '::1'],
@@ -64,14 +61,11 @@ export const serverSpec = (cluster: Cluster, member: Target, also: string[] = []
     ...also,
   ])
 
-/** The one common name of all members of a cluster, fit for etcd's `allowed-cn` where an authority is shared. */
-export const peerCommonName = (cluster: Cluster): string => named(cluster.name, 'etcd peer')
+/** The common name of all peer certificates of a cluster, for etcd's `allowed-cn`. */
+export const peerCommonName = (cluster: ClusterSpec): string => named(cluster.name, 'etcd peer')
 
-/**
- * What members show each other. `sources` are the addresses from which this member really dials the others:
- * the receiving member refuses a certificate that lacks them (etcd docs, "Transport security model").
- */
-export const peerSpec = (cluster: Cluster, member: Target, sources: string[]): CertificateSpec =>
+/** A peer certificate. Peers verify the source address, so it covers `sources` (etcd docs, "Transport security model"). */
+export const peerSpec = (cluster: ClusterSpec, member: HostSpec, sources: string[]): CertificateSpec =>
   leaf(cluster, peerCommonName(cluster), BOTH, [
     ...namesOf(cluster, member),
     member.peerAddress,
@@ -79,23 +73,23 @@ export const peerSpec = (cluster: Cluster, member: Target, sources: string[]): C
     ...discoveredAs(cluster, member),
   ])
 
-/** A client: its common name is its etcd user. It has no alternative names, so it works from any address. */
-export const clientSpec = (cluster: Cluster, user: string): CertificateSpec =>
+/** A client certificate for an etcd user. It works from any address. */
+export const clientSpec = (cluster: ClusterSpec, user: string): CertificateSpec =>
   leaf(cluster, user, ['clientAuth'], [])
 
 export type Use = 'server' | 'peer' | 'admin' | 'check' | 'client'
 
-/** A certificate that has to be made elsewhere, and what it must be. */
+/** The requirements for a certificate in `pki.from`. */
 export type Need = {
   use: Use
-  member?: Target
+  member?: HostSpec
   /** `the server certificate of etcd1` */
   what: string
-  /** Who is shown it. */
+  /** Why it is needed. */
   because: string
   /** The CA that must have issued it. */
-  kind: AuthorityKind
-  /** What its file may be called, without ending, best first. */
+  kind: CaKind
+  /** Accepted file names without extension, best first. */
   names: string[]
   purposes: Purpose[]
   /** All of these must be covered. */
@@ -104,27 +98,27 @@ export type Need = {
   oneOf: San[]
 }
 
-/** What a file for one host may be called; the longer say more, as directories may serve several clusters. */
-const fileNames = ({ domain }: Cluster, { name, hostname, address }: Target): string[] => {
+/** Full names come first, because one directory may serve several clusters. */
+const fileNames = ({ domain }: ClusterSpec, { name, hostname, address }: HostSpec): string[] => {
   const names = hostname ? [name, hostname] : [name]
   return [...(domain ? names.map(one => `${one}.${domain}`) : []), ...names, address]
 }
 
-/** Every certificate of the kinds that are made elsewhere, for the members and load balancers of a cluster. */
-export const needsOf = (cluster: Cluster): Need[] =>
+/** The certificates that `pki.from` must have for the members and load balancers. */
+export const needsOf = (cluster: ClusterSpec): Need[] =>
   [
     ...cluster.members.flatMap(member => memberNeeds(cluster, member)),
     admin,
     ...(cluster.loadBalancers.length ? [check] : []),
   ].filter(({ kind }) => isProvided(cluster, kind))
 
-const memberNeeds = (cluster: Cluster, member: Target): Need[] => {
+const memberNeeds = (cluster: ClusterSpec, member: HostSpec): Need[] => {
   const own = fileNames(cluster, member)
   const common = (use: 'server' | 'peer') => ({
     use,
     member,
     what: `the ${use} certificate of ${member.name}`,
-    // The last are for one certificate of all members.
+    // The last names are for one certificate that all members share.
     names: [
       ...own.flatMap(name => [`${name}-${use}`, `${use}-${name}`]),
       ...own,
@@ -132,25 +126,25 @@ const memberNeeds = (cluster: Cluster, member: Target): Need[] => {
     ],
     purposes: BOTH,
   })
-  // It is dialled by clients, on its own host, and through the load balancers, which pass TLS on.
-  const dialled = [member, ...cluster.loadBalancers].flatMap(({ address, addresses }) => [
+  // Clients connect directly, or through the load balancers.
+  const endpoints = [member, ...cluster.loadBalancers].flatMap(({ address, addresses }) => [
     address,
     ...addresses,
   ])
   return [
     {
       ...common('server'),
-      because: 'the member shows it to its clients',
+      because: 'the member presents it to its clients',
       kind: 'client',
-      sans: sansOf([...dialled, cluster.virtualAddress?.address, cluster.etcd.discoveryDomain]),
-      // Backups ask this host's own member, without leaving it.
+      sans: sansOf([...endpoints, cluster.virtualAddress?.address, cluster.etcd.discoveryDomain]),
+      // Backups connect to the local member.
       oneOf: isIP(member.address) ? [] : sansOf(['127.0.0.1', 'localhost']),
     },
     {
       ...common('peer'),
-      because: 'the member shows it to the other members',
+      because: 'the member presents it to the other members',
       kind: 'peer',
-      // The addresses it dials from are known only once its host was asked.
+      // The source addresses are checked later, on the host.
       sans: sansOf([member.peerAddress, ...discoveredAs(cluster, member)]),
       oneOf: [],
     },
@@ -164,22 +158,22 @@ const clientNeed = (use: Use, what: string, because: string, ...names: string[])
 const admin = clientNeed(
   'admin',
   'the admin’s client certificate',
-  'etcdctl, backups and these runbooks show it to members (common name root, once authentication is on)',
+  'etcdctl, backups and these runbooks present it to members (common name root, once authentication is on)',
   ...['admin', 'etcd-admin', 'root', 'client'],
 )
 const check = clientNeed(
   'check',
   'the client certificate of HAProxy’s health checks',
-  'load balancers show it to members; its common name should be nobody’s, such as haproxy-check',
+  'load balancers present it to members. Use a common name that is not an etcd user, such as haproxy-check',
   ...['haproxy-check', 'haproxy', 'check', 'healthcheck'],
 )
-/** Only 16-kubernetes needs it. */
-export const apiserver = clientNeed(
+/** For 16-kubernetes. */
+export const APISERVER_NEED = clientNeed(
   'client',
   'kube-apiserver’s client certificate',
-  'kube-apiserver shows it to the members',
+  'kube-apiserver presents it to the members',
   ...['kube-apiserver-etcd-client', 'apiserver-etcd-client', 'kube-apiserver'],
 )
-/** Only 13-client-access needs them. */
-export const clientOf = (name: string): Need =>
+/** For 13-client-access. */
+export const needOfClient = (name: string): Need =>
   clientNeed('client', `the client certificate of ${name}`, 'the inventory has it under access', name)

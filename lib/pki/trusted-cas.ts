@@ -1,233 +1,139 @@
-import { X509Certificate } from 'node:crypto'
-import { isUnproven, type Resource, type Rule } from '../hosts/actions.ts'
-import { directory, file, whole } from '../hosts/files.ts'
-import type { Host } from '../hosts/host.ts'
-import type { Cluster } from '../inventory/cluster.ts'
+import type { Resource } from '../core/ensure.ts'
+import { gather } from '../core/facts.ts'
+import type { Host } from '../core/host.ts'
+import { hasUnverifiedChange } from '../core/rolling-restart.ts'
+import { sh, upload } from '../core/script.ts'
+import { type Problem, refused } from '../errors/problem.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
-import { supports } from '../inventory/releases.ts'
-import { commandLine } from '../show/commands.ts'
-import { refused, usage } from '../show/problem.ts'
-import { type AuthorityKind, authorityFiles, isProvided, KINDS, trustBundle } from './authority.ts'
-import {
-  certificatesIn,
-  covers,
-  inspectCertificate,
-  nameOf,
-  pemOf,
-  readableIn,
-  splitPem,
-} from './certificate.ts'
-import { peerCommonName, type Use } from './profiles.ts'
-import { type Found, type Provided, providedOf } from './provided.ts'
+import { directory, file, whole } from '../system/files.ts'
+import { type CaKind, caPaths, isProvided, trustBundle } from './ca.ts'
+import { pemOf, readableCertificates, splitPem } from './certificate.ts'
+import { readProvided } from './provided.ts'
 
-const { balancerSsl, clientCaFile, configFile, environmentFile, peerCaFile, startedLink, UNIT, unitFile } =
-  paths
+/** The CAs that hosts should trust, as PEM. Reads no private key. */
+export const wantedCas = (cluster: ClusterSpec, kind: CaKind): string =>
+  isProvided(cluster, kind)
+    ? pemOf(readProvided(cluster)?.authorities[kind]?.certificates ?? [])
+    : trustBundle(caPaths(cluster, kind))
 
-/** What a cluster's members shall trust for clients or peers, as PEM, without a look at any private key. */
-export const trustOf = (cluster: Cluster, kind: AuthorityKind): string => {
-  if (!isProvided(cluster, kind)) return trustBundle(authorityFiles(cluster, kind))
-  const file = providedOf(cluster)?.authorities[kind]
-  return file ? pemOf(file.certificates) : ''
-}
-
-/** The files on a host that say whom it trusts. Balancers have nothing to do with peers. */
-export const casOn = ({ role }: Host): [kind: AuthorityKind, path: string][] =>
+/** The paths of a host's CA files. A load balancer has no peer CA. */
+export const caFilesOn = ({ role }: Host): [kind: CaKind, path: string][] =>
   role === 'member'
     ? [
-        ['client', clientCaFile],
-        ['peer', peerCaFile],
+        ['client', paths.clientCaFile],
+        ['peer', paths.peerCaFile],
       ]
-    : [['client', balancerSsl.ca]]
+    : [['client', paths.balancerSsl.ca]]
 
-/** For each of them: the CAs in it, and those that the inventory has. */
-const trustedOn = (host: Host) =>
-  casOn(host).map(([kind, path]) => {
-    const text = host.text(path) ?? ''
-    const read = (pem: string) => readableIn(pem).map(String)
-    return { kind, path, text, theirs: read(text), ours: read(trustOf(host.cluster, kind)) }
-  })
+/** Compares each CA file of a host with the inventory. The lists contain PEM texts. Empty for an unreachable host. */
+export const readCaFiles = (host: Host) =>
+  Promise.all(
+    (host.unreachable ? [] : caFilesOn(host)).map(async ([kind, path]) => {
+      const found = readableCertificates((await host.text(path)) ?? '').map(String)
+      const wanted = readableCertificates(wantedCas(host.cluster, kind)).map(String)
+      const missing = wanted.filter(ca => !found.includes(ca))
+      return { kind, path, found, wanted, missing, old: found.filter(ca => !wanted.includes(ca)) }
+    }),
+  )
 
-/** Of which kinds a host trusts a CA that the inventory has no longer. */
-export const oldCas = (host: Host): AuthorityKind[] =>
-  trustedOn(host).flatMap(({ kind, ours, theirs }) => (theirs.some(one => !ours.includes(one)) ? kind : []))
-export const hasOldCa = (host: Host): boolean => oldCas(host).length > 0
+/** Whether a host trusts a CA that the inventory no longer has. Without `kind`, both kinds count. */
+export const hasOldCa = async (host: Host, kind?: CaKind): Promise<boolean> =>
+  (await readCaFiles(host)).some(one => one.old.length > 0 && (!kind || one.kind === kind))
 
-/** The CAs that the inventory has and, with `keep`, also those that a host trusts already. */
-export const trustedCas = (host: Host, { keep }: { keep: boolean }): Resource[] => [
+/** The CA files of a host. With `keepOld`, CAs are only added. */
+export const trustedCas = async (host: Host, { keepOld }: { keepOld: boolean }): Promise<Resource[]> => [
   ...(host.role === 'member'
     ? [directory(paths.etcdDirectory), directory(paths.sslDirectory)]
-    : [directory('/etc/haproxy'), directory(balancerSsl.directory)]),
-  ...trustedOn(host).map(({ path, text, ours, theirs }) => {
-    const due = [...new Set([...ours, ...(keep ? theirs : [])])]
-    // Whatever their order: once a file was written anew, nobody has read it.
-    const isSame = due.length === theirs.length && due.every(one => theirs.includes(one))
-    return file(path, isSame && theirs.join('') === text ? text : due.join(''), {
-      marker: 'BEGIN CERTIFICATE',
-      effective: whole,
-    })
+    : [directory('/etc/haproxy'), directory(paths.balancerSsl.directory)]),
+  ...(await readCaFiles(host)).map(({ path, found, wanted, missing, old }) => {
+    // A different order alone must not cause a restart.
+    const isCurrent = !missing.length && (keepOld || !old.length)
+    const cas = new Set(isCurrent ? found : [...wanted, ...(keepOld ? old : [])])
+    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', effective: whole })
   }),
 ]
 
-/** Its CAs changed after etcd was started. A time yet to come is of a clock that was set back, and tells nothing. */
-const hasNewerCas = (host: Host): boolean => {
-  const started = host.file(startedLink)?.modified
-  const now = (Date.now() + (host.clock?.offsetMs ?? 0)) / 1000
-  const settings = [configFile, environmentFile, unitFile].map(path => host.text(path) ?? '').join()
-  const isNewer = (path: string) => {
-    const changed = host.file(path)?.modified ?? 0
-    return started !== undefined && changed > started && changed <= now && settings.includes(path)
-  }
-  return [clientCaFile, peerCaFile].map(isNewer).includes(true)
-}
-
-/** A running member has read the CAs that lie there, whoever put them there: it reads them when it starts. */
-export const hasReadCas: Resource = host => {
-  if (!hasNewerCas(host) || host.unit(UNIT).ActiveState !== 'active') return
-  return { resource: 'service', how: 'restart: it has not read its CAs yet', commands: [], restarts: true }
-}
-
-/** A CA that a host trusts has ended, and there is none beside it but, maybe, the one that takes its place. */
-export const hasEndedCa = (host: Host): boolean =>
-  trustedOn(host).some(({ theirs }) => {
-    const valid = theirs.filter(one => inspectCertificate(one)!.notAfter > new Date())
-    return valid.length < theirs.length && valid.length < 2
+/** Whether a CA file that etcd uses has changed since etcd started. */
+export const hasNewerCas = async (host: Host): Promise<boolean> => {
+  const caFiles = [paths.clientCaFile, paths.peerCaFile]
+  const { started, files, settings } = await gather({
+    started: host.file(paths.startedLink),
+    files: Promise.all(caFiles.map(host.file)),
+    settings: Promise.all([paths.configFile, paths.environmentFile, paths.unitFile].map(host.text)),
   })
+  const newer = caFiles
+    .flatMap((path, at) => (settings.join().includes(path) && files[at]) || [])
+    .filter(({ modified }) => started && modified > started.modified)
+  if (!newer.length) return false
+  // A time in the future means that the clock was set back. No restart would fix that.
+  const now = (Date.now() + (await host.clock()).offsetMs) / 1000
+  return newer.some(({ modified }) => modified <= now)
+}
 
-/** Such a member lets nobody new in, neither clients nor members, until it has read the new one. */
-export const isCutOff = (host: Host): boolean => hasEndedCa(host) && hasNewerCas(host)
+/** A running member has loaded its CA files. etcd reads them only at startup. */
+export const loadedCas: Resource = async host => {
+  if (!(await hasNewerCas(host)) || (await host.unit(paths.UNIT)).ActiveState !== 'active') return
+  return { resource: 'service', how: 'restart: it has not loaded its CAs yet', restarts: true }
+}
 
-/** For hosts that a run brings no CAs: they have loaded all of them, before any certificate is issued. */
-export const hasLoadedCas =
-  (next: string): Rule =>
-  host => {
-    // One that trusts none yet is new.
-    const lacks = trustedOn(host).some(
-      ({ ours, theirs }) => theirs.length > 0 && ours.some(one => !theirs.includes(one)),
-    )
-    if (!lacks && !(host.role === 'member' && (isUnproven(host, UNIT) || hasReadCas(host)))) return
-    return refused(`${host.name} has not loaded every CA that the inventory has`, {
-      because: 'it would refuse the certificates of a new one',
-      state: 'no certificate was changed',
-      next,
-    })
-  }
+/** Whether a member may still run with other CAs than its files contain. */
+export const mayRunWithOldCas = async (host: Host): Promise<boolean> =>
+  (await Promise.all([hasUnverifiedChange(host, paths.UNIT), loadedCas(host)])).some(Boolean)
 
-/**
- * A host trusts an authority other than the one in the operator's folder: that folder is on another operator's machine
- * then, and a new one must not be made.
- */
-export const trustsAnother: Rule = host => {
+/** A host would refuse certificates from a new CA. New and unreachable hosts pass. `next` is the advice. */
+export const casNotLoaded = async (host: Host, next?: string): Promise<Problem | undefined> => {
+  if (host.unreachable) return
+  const lacksCa = (await readCaFiles(host)).some(({ found, missing }) => found.length && missing.length)
+  if (!lacksCa && !(host.role === 'member' && (await mayRunWithOldCas(host)))) return
+  return refused(`${host.name} has not loaded every CA that the inventory has`, {
+    because: 'it would refuse certificates from a new CA',
+    state: 'no certificate was changed',
+    next,
+  })
+}
+
+/** A host trusts none of the inventory's CAs. Usually the real PKI directory is on another operator's machine. */
+export const trustsAnotherCa = async (host: Host): Promise<Problem | undefined> => {
   const { cluster } = host
-  const other = trustedOn(host).find(
-    ({ ours, theirs }) => theirs.length > 0 && !theirs.some(one => ours.includes(one)),
+  const unknown = (await readCaFiles(host)).find(
+    ({ found, old }) => old.length && old.length === found.length,
   )
-  if (!other) return
-  const { kind, path, ours } = other
-  const { given, certificate } = authorityFiles(cluster, kind)
-  const from = providedOf(cluster)?.authorities[kind]?.shown ?? (given ? certificate : undefined)
-  const folder = cluster.pki.directory
+  if (!unknown) return
+  const { kind, path, wanted } = unknown
+  const { given, certificate } = caPaths(cluster, kind)
+  const external = readProvided(cluster)?.authorities[kind]?.shown ?? (given ? certificate : undefined)
+  const { directory } = cluster.pki
   return refused(
-    ours.length
-      ? `${host.name} trusts another ${kind} CA than ${from ?? `the one in ${folder}`}`
-      : `${host.name} already trusts a ${kind} CA, but ${folder} has none`,
+    wanted.length
+      ? `${host.name} trusts another ${kind} CA than ${external ?? `the CA in ${directory}`}`
+      : `${host.name} already trusts a ${kind} CA, but ${directory} has none`,
     {
-      because: 'certificates of another CA are refused by whoever trusts the old one alone',
+      because: 'members and clients would refuse certificates from another CA',
       state: 'no certificate was changed',
-      next: from
-        ? `give the CA that it trusts; or, to replace that one, have every client trust both, append ${path} of ${host.name} to ${from}, and run this again (docs/certificates.md, “Another CA”)`
-        : `copy the folder from where this cluster was set up, as it is, to ${folder}`,
+      next: external
+        ? `use the CA that ${host.name} trusts. To replace that CA, first make every client trust both. Then append ${path} of ${host.name} to ${external}, and run this again (docs/certificates.md, “Another CA”)`
+        : `copy the directory from the machine that set up this cluster to ${directory}`,
     },
   )
 }
 
-/** Keys of `peer-transport-security` that narrow down whom members take for a member. */
-type PeerGuard = { 'allowed-cn'?: string[]; 'allowed-hostname'?: string[] }
-
-/**
- * What keeps clients from posing as members where one CA vouches for both (etcd docs, "Transport security model",
- * peer-cert-allowed-cn); nothing where peers have a CA of their own, or the inventory says it itself.
- */
-export const peerGuard = (cluster: Cluster): PeerGuard => {
-  if (saysItself(cluster) || !sharesAuthority(cluster)) return {}
-  return isProvided(cluster, 'peer')
-    ? guardFor(providedOf(cluster)!)
-    : { 'allowed-cn': [peerCommonName(cluster)] }
-}
-
-/** @throws usage where one CA vouches for both and nothing could tell them apart, or this etcd could not be told */
-export const requireGuard = (cluster: Cluster): void => {
-  if (!sharesAuthority(cluster)) return
-  const { style, version } = cluster.etcd
-  const name = nameOf(new X509Certificate(trustOf(cluster, 'peer')).subject)
-  const because = `${name} vouches for clients and for peers, so every client could join as a member`
-  if (style === 'file' && !supports(version, 'allowedCnList'))
-    throw usage(`etcd ${version} can't keep clients from posing as members when told by a file`, {
-      because: `${because}; it reads peer-cert-allowed-cn from flags and the environment alone`,
-      next: 'give peers a CA of their own (pki.peerCa), or set etcd.style: flags, or use a newer etcd (3.5.15 or later)',
-    })
-  if (!saysItself(cluster) && !Object.keys(peerGuard(cluster)).length)
-    throw usage('Nothing tells the peer certificates from those of clients', {
-      because,
-      next: 'have the peer certificates of all members issued with one common name, or one DNS name, that no client’s certificate has; or give peers a CA of their own (peer-ca.pem)',
-    })
-}
-
-const saysItself = ({ etcd }: Cluster): boolean => {
-  const section = Object(etcd.config['peer-transport-security'])
-  return 'allowed-cn' in section || 'allowed-hostname' in section
-}
-
-/** Whether a client's certificate would do for a member, because one CA vouches for both. */
-const sharesAuthority = (cluster: Cluster): boolean => {
-  const { from, clientCa, peerCa, guardPeers } = cluster.pki
-  if (guardPeers === false || (!from && !clientCa && !peerCa)) return false
-  const [clients, peers] = KINDS.map(kind => certificatesIn(trustOf(cluster, kind)))
-  return clients!.some(one => peers!.some(other => other.publicKey.equals(one.publicKey)))
-}
-
-/** A name that all peers' certificates have and no client's: their common name, else a DNS name they all cover. */
-const guardFor = ({ pairs, files }: Provided): PeerGuard => {
-  const filesFor = (...uses: Use[]) =>
-    pairs.flatMap(({ need, file }) => (uses.includes(need.use) ? file : []))
-  const leaves = (of: Found[]) => of.flatMap(({ certificates: [leaf] }) => leaf ?? [])
-  const peers = leaves(filesFor('peer'))
-  // A server certificate lies on members alone; everybody else's must not pass for one.
-  const members = filesFor('peer', 'server')
-  const others = leaves(files.filter(file => !members.includes(file))).filter(leaf => !leaf.ca)
-  const isTheirs = (fits: (leaf: X509Certificate) => boolean) => peers.every(fits) && !others.some(fits)
-
-  const commonName = (leaf: X509Certificate) => inspectCertificate(String(leaf))?.commonName
-  const [first] = peers
-  const name = first && commonName(first)
-  // As a flag it is a list with commas.
-  if (name && !name.includes(',') && isTheirs(leaf => commonName(leaf) === name))
-    return { 'allowed-cn': [name] }
-  // The first that fits, in the certificate's own order: another one would restart every member.
-  const host = [...(first?.subjectAltName ?? '').matchAll(/DNS:([^,\s"]+)/g)]
-    .map(([, host = '']) => host)
-    .filter(host => !host.includes('*') && host !== 'localhost')
-    .find(host => isTheirs(leaf => covers(leaf, `DNS:${host}`)))
-  return host ? { 'allowed-hostname': [host] } : {}
-}
-
-/**
- * The client CA in the host's own trust store, which curl and most programs look into: update-ca-certificates(8) on the
- * Debian family, update-ca-trust(8) on RHEL's. Where the inventory does not want it there, it is taken out.
- */
-export const systemTrust: Resource = ({ name: host, cluster, output }) => {
-  const name = `etcd-runbooks-${cluster.name}`
-  const said = output(commandLine(['trusted_authorities', name])) ?? ''
-  const [wanted, found] = [splitPem(cluster.pki.trustStore ? trustOf(cluster, 'client') : ''), splitPem(said)]
-  if (String(found) === String(wanted) && !/^unfinished$/m.test(said)) return
-  if (/^none$/m.test(said))
-    throw refused(`${host} has no trust store of its own`, {
-      because: 'neither update-ca-certificates nor update-ca-trust is there (pki.trustStore)',
-      state: 'its certificates were left as they are',
+/** The client CA is in the system trust store if `pki.trustStore` is set, and is removed from it otherwise. */
+export const systemTrust: Resource = async host => {
+  const name = `etcd-runbooks-${host.cluster.name}`
+  const output = (await host.output(sh`read_trust_store ${name}`)) ?? ''
+  const found = splitPem(output)
+  const wanted = host.cluster.pki.trustStore ? splitPem(wantedCas(host.cluster, 'client')) : []
+  if (String(found) === String(wanted) && !/^unfinished$/m.test(output)) return
+  if (/^none$/m.test(output))
+    throw refused(`${host.name} has no system trust store`, {
+      because: 'pki.trustStore needs update-ca-certificates or update-ca-trust',
+      state: 'no certificate was changed on it',
       next: 'install the package ca-certificates there, or set pki.trustStore: false',
     })
   return {
     resource: `trust store ${name}`,
-    how: wanted.length ? (found.length ? 'update' : 'add') : 'take out',
-    commands: [{ call: ['trust_authorities', name], inputs: wanted.map(one => `${one}\n`) }],
+    how: wanted.length ? (found.length ? 'update' : 'add') : 'remove',
+    script: sh`update_trust_store ${name} ${wanted.map(ca => upload(`${ca}\n`))}`,
   }
 }

@@ -1,6 +1,5 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
 import {
-  bare,
   type CertificateSpec,
   certificatesIn,
   covers,
@@ -11,21 +10,21 @@ import {
   nameOf,
   PURPOSES,
   type Purpose,
-  readableIn,
+  readableCertificates,
+  sanValue,
 } from './certificate.ts'
 import { algorithmOf } from './keys.ts'
 
-/** Something wrong with a certificate; becomes a Problem once it is said of which. */
+/** A defect of a certificate. */
 export type Fault = {
-  /** The end of a sentence that begins with the certificate: `ended on 2026-09-01`. */
+  /** Completes a sentence that starts with the certificate: `expired on 2026-09-01`. */
   what: string
   because: string
   next: string
 }
 
-/** What a certificate is measured against. */
 type Expectation = {
-  /** Whom those trust who are shown it. */
+  /** The trusted CAs. */
   authorities: X509Certificate[]
   key?: KeyObject
   purposes: Purpose[]
@@ -33,119 +32,113 @@ type Expectation = {
   now: Date
 }
 
-/** Everything that is wrong with a certificate that has its intermediates behind it. */
-export const faultsOf = ([leaf, ...behind]: X509Certificate[], expected: Expectation): Fault[] => {
+/** All defects of a certificate. The list starts with the certificate, followed by its intermediates. */
+export const faultsOf = ([leaf, ...chain]: X509Certificate[], expected: Expectation): Fault[] => {
   const { authorities, key, purposes, sans = [], now } = expected
-  const next = 'copy it anew from where it was made'
-  if (!leaf) return [{ what: 'cannot be read', because: 'it is no certificate in PEM form', next }]
+  const next = 'copy it again from its source'
+  if (!leaf) return [{ what: 'cannot be read', because: 'it is not a PEM certificate', next }]
   const isOfKey = (one: X509Certificate) => !key || one.checkPrivateKey(key)
-  // Of a chain that begins with another certificate, nothing else can be said that helps.
-  if (!isOfKey(leaf) && behind.some(isOfKey))
+  // Further checks would examine the wrong certificate.
+  if (!isOfKey(leaf) && chain.some(isOfKey))
     return [
       {
         what: 'has its chain in the wrong order: the certificate of its key is not the first',
-        because: 'a member takes the first one for its own and does not start',
-        next: 'put it first and behind each the one that has signed it: cat leaf.pem intermediate.pem',
+        because: 'etcd uses the first certificate, and would not start',
+        next: 'put it first, followed by its issuers in order: cat leaf.pem intermediate.pem',
       },
     ]
   return [
-    ...chainFaults(leaf, behind, authorities.filter(isAuthority), now),
+    ...chainFaults(leaf, chain, authorities.filter(isAuthority), now),
     dateFault(leaf, now),
-    ...contentFaults(leaf, behind),
+    ...contentFaults(leaf, chain),
     !isOfKey(leaf) && {
       what: 'does not belong to its private key',
-      because: 'no member starts with two halves of different pairs',
-      next: 'put the certificate and the key of one pair side by side',
+      because: 'etcd does not start if certificate and key do not match',
+      next: 'use the key that the certificate was issued for',
     },
     purposeFault(leaf, purposes),
     nameFault(leaf, sans),
   ].filter(fault => !!fault)
 }
 
-/** Whether a certificate's own dates hold now; `which` begins the sentence: nothing for the leaf itself. */
+/** `which` starts the sentence if the certificate is an issuer. */
 const dateFault = (certificate: X509Certificate, now: Date, which = ''): Fault | undefined => {
   if (new Date(certificate.validFrom) > now)
     return {
       what: `${which}is not valid before ${day(certificate.validFrom)}`,
-      because: 'nobody accepts it yet',
-      next: 'if that day has come, this machine’s clock is wrong (date -u); else have it issued anew',
+      because: 'members and clients refuse it until then',
+      next: 'check the clock of this machine (date -u). If the clock is right, reissue the certificate',
     }
   if (new Date(certificate.validTo) > now) return
   return {
-    what: `${which}ended on ${day(certificate.validTo)}`,
-    because: 'nobody accepts it any more',
-    next: 'have it renewed, put the new one in its place, and run this again',
+    what: `${which}expired on ${day(certificate.validTo)}`,
+    because: 'members and clients refuse it',
+    next: 'renew it, replace the file, and run this again',
   }
 }
 
 const unordered: Fault = {
   what: 'has its chain in the wrong order',
-  because:
-    'TLS wants a certificate first and behind each the one that has signed it (RFC 5246, section 7.4.2)',
+  because: 'TLS needs the certificate first, followed by its issuers in order (RFC 5246, section 7.4.2)',
   next: 'put them in that order: cat leaf.pem intermediate.pem',
 }
 
-/** A mere leaf must not vouch for others. */
 const isAuthority = ({ ca }: X509Certificate): boolean => ca
 
-/** What keeps a CA from vouching for others. */
-export const authorityFault = (one: X509Certificate, now: Date): Fault | undefined =>
+/** Why a certificate cannot act as a CA at `now`. */
+export const caFault = (one: X509Certificate, now: Date): Fault | undefined =>
   one.ca
     ? dateFault(one, now)
     : {
-        what: `is given as a CA, but ${nameOf(one.subject)} in it is none (it lacks CA:TRUE, or keyCertSign in its key usage)`,
-        because: 'nobody accepts what it has signed',
-        next: 'give the certificate of the CA that has issued the others',
+        what: `contains ${nameOf(one.subject)}, which is not a CA (it lacks CA:TRUE, or keyCertSign in its key usage)`,
+        because: 'members and clients refuse the certificates that it signs',
+        next: 'use the certificate of the issuing CA',
       }
 
-/** Walks from a leaf over the certificates behind it up to a trusted one (RFC 5280 section 6.1). */
+/** Follows the chain from a leaf to a trusted CA (RFC 5280 section 6.1). */
 const chainFaults = (
   leaf: X509Certificate,
-  behind: X509Certificate[],
+  chain: X509Certificate[],
   trusted: X509Certificate[],
   now: Date,
 ): (Fault | undefined)[] => {
   const faults: (Fault | undefined)[] = []
   let current = leaf
-  for (const next of [...behind, undefined]) {
+  for (const next of [...chain, undefined]) {
     const anchor = issuerAmong(current, trusted)
-    const issuer = anchor ?? issuerAmong(current, behind.filter(isAuthority))
+    const issuer = anchor ?? issuerAmong(current, chain.filter(isAuthority))
     if (!issuer) break
     if (!anchor && issuer !== next && !faults.includes(unordered)) faults.push(unordered)
     faults.push(dateFault(issuer, now, `was issued by ${nameOf(issuer.subject)}, which `))
     if (anchor) return faults
     current = issuer
   }
-  return [...faults, orphaned(current, trusted)]
+  return [...faults, untrustedFault(current, trusted)]
 }
 
-/** Why nobody trusted has signed it. */
-const orphaned = (current: X509Certificate, trusted: X509Certificate[]): Fault => {
+const untrustedFault = (current: X509Certificate, trusted: X509Certificate[]): Fault => {
   const issuer = nameOf(current.issuer)
   if (issuerAmong(current, [current]))
     return {
-      what: 'has signed itself, so no CA vouches for it',
-      because: 'whoever trusts the CA that was given refuses it',
-      next: 'have it issued by that CA',
+      what: 'is self-signed',
+      because: 'members and clients trust only the configured CA',
+      next: 'get a certificate from that CA',
     }
   if (trusted.some(one => one.subject === current.issuer))
     return {
-      what: `says it was issued by ${issuer}, but another key than that CA’s has signed it`,
-      because: 'there are two CAs of one name, and the one given is not the one it is from',
-      next: 'give the certificate of the CA that has issued it',
+      what: `names ${issuer} as its issuer, but was signed with another key`,
+      because: 'two CAs have the same name',
+      next: 'use the certificate of the issuing CA',
     }
   const given = trusted.map(one => nameOf(one.subject)).join(', ')
   return {
-    what: `was issued by ${issuer}, not by the CA that was given (${given})`,
-    because: 'whoever trusts that CA alone refuses it',
-    next: `if ${issuer} is below that CA, append its certificate (cat leaf.pem intermediate.pem); if it is another CA, give that one’s certificate`,
+    what: `was issued by ${issuer}, not by the configured CA (${given})`,
+    because: 'members and clients trust only the configured CA',
+    next: `if ${issuer} is an intermediate CA, append its certificate (cat leaf.pem intermediate.pem). Otherwise configure it as the CA`,
   }
 }
 
-/**
- * Signatures by broken hashes, as a certificate has their names in DER right behind its serial number (RFC 8017, RFC
- * 5758): Go and OpenSSL refuse them, and node:crypto does not tell.
- */
+/** Signature algorithms that Go refuses, as DER (RFC 8017, RFC 5758). node:crypto does not expose the algorithm. */
 const BROKEN = {
   '06092a864886f70d010104': 'MD5',
   '06092a864886f70d010105': 'SHA-1',
@@ -159,46 +152,42 @@ const isWeak = (key: KeyObject): boolean =>
     ? key.asymmetricKeyDetails!.modulusLength! < 2048
     : !STRONG.includes(algorithmOf(key))
 
-/** What is wrong with a leaf whoever is shown it. */
-const contentFaults = (leaf: X509Certificate, behind: X509Certificate[]): (Fault | false | undefined)[] => {
+const contentFaults = (leaf: X509Certificate, chain: X509Certificate[]): (Fault | false | undefined)[] => {
   const broken = Object.entries(BROKEN).find(([id]) =>
-    [leaf, ...behind].some(({ raw }) => raw.subarray(0, 64).includes(id, 0, 'hex')),
+    [leaf, ...chain].some(({ raw }) => raw.subarray(0, 64).includes(id, 0, 'hex')),
   )
   return [
     leaf.ca && {
-      what: 'is an authority (CA:TRUE), not a leaf',
-      because: 'whoever has its key could make certificates for anybody',
-      next: 'have it issued anew with CA:FALSE',
+      what: 'is a CA (CA:TRUE), not a leaf',
+      because: 'its key could sign certificates for any name',
+      next: 'reissue it with CA:FALSE',
     },
     isWeak(leaf.publicKey) && {
       what: `has a key that is too weak: ${algorithmOf(leaf.publicKey)}`,
-      because: 'it can be broken, or TLS does not take it at all',
-      next: 'have it issued anew with RSA 2048 or more, or ECDSA P-256',
+      because: 'the key is insecure, or TLS does not support it',
+      next: 'reissue it with RSA 2048 or more, or ECDSA P-256',
     },
     broken && {
       what: `is signed with ${broken[1]}`,
       because: 'such signatures can be forged, and etcd refuses them',
-      next: 'have it issued anew with SHA-256',
+      next: 'reissue it with SHA-256',
     },
   ]
 }
 
-/** Which of its uses the extended key usage forbids; none does if there is none (RFC 5280 section 4.2.1.12). */
+/** A certificate without an extended key usage is valid for all purposes (RFC 5280 section 4.2.1.12). */
 const purposeFault = (leaf: X509Certificate, purposes: Purpose[]): Fault | undefined => {
   const ANY = '2.5.29.37.0'
   const usages: string[] = leaf.keyUsage ?? [ANY]
   const lacking = purposes.filter(purpose => !usages.includes(PURPOSES[purpose]) && !usages.includes(ANY))
   if (!lacking.length) return
-  const refusal = lacking.includes('serverAuth')
-    ? 'whoever connects would refuse it'
-    : 'it is shown to servers as well, and they would refuse it'
   const words = purposes.map(one => `"${one.replace('Auth', ' auth')}"`).join(', ')
   return {
     what: `lacks ${lacking.join(' and ')} in its extended key usage`,
     because: purposes.includes('serverAuth')
-      ? `members are servers and clients at once, etcd’s own gateway too: ${refusal}`
+      ? 'a member presents it both as a server and as a client'
       : 'members accept only clients with that usage',
-    next: `have it issued anew with ${purposes.join(' and ')} (cfssl: usages ${words}; mkcert: -client)`,
+    next: `reissue it with ${purposes.join(' and ')} (cfssl: usages ${words}; mkcert: -client)`,
   }
 }
 
@@ -206,18 +195,17 @@ const nameFault = (leaf: X509Certificate, sans: string[]): Fault | undefined => 
   const missing = sans.filter(san => !covers(leaf, san))
   if (!missing.length) return
   return {
-    what: `does not cover ${missing.map(bare).join(', ')}`,
-    because: 'whoever connects there, or sees it come from there, refuses it; common names do not count',
-    next: `have it issued anew with all of these as subject alternative names: ${sans.map(bare).join(' ')}`,
+    what: `does not cover ${missing.map(sanValue).join(', ')}`,
+    because: 'clients and peers verify these names. The common name does not count',
+    next: `reissue it with all of these as subject alternative names: ${sans.map(sanValue).join(' ')}`,
   }
 }
 
 const list = (words: readonly string[]) => words.join(', ') || 'none'
 
 /**
- * Why a leaf that was issued here has to be issued anew, as the end of a sentence about it; undefined while it may stay.
- * It depends on what a certificate says, never on how that is encoded. A third of its life must be left, so that two
- * failed runs still leave time to mend things.
+ * Why an issued certificate must be reissued, such as `it expired on …`. Undefined if it can stay.
+ * Renewal starts when a third of the lifetime is left, which leaves time for failed runs.
  */
 export const whyReissue = (
   spec: CertificateSpec,
@@ -226,7 +214,11 @@ export const whyReissue = (
   now: Date,
 ): string | undefined => {
   if (!installed?.trim()) return 'there is none yet'
-  const [fault] = faultsOf(readableIn(installed), { ...spec, authorities: certificatesIn(authority), now })
+  const [fault] = faultsOf(readableCertificates(installed), {
+    ...spec,
+    authorities: certificatesIn(authority),
+    now,
+  })
   if (fault) return `it ${fault.what}`
   const facts = inspectCertificate(installed)!
   const other = [
@@ -241,5 +233,7 @@ export const whyReissue = (
   if (superfluous.length) return `it still covers ${list(superfluous)}`
   const life = facts.notAfter.getTime() - facts.notBefore.getTime()
   const left = facts.notAfter.getTime() - now.getTime()
-  return left < life / 3 ? `less than a third of its life is left (${daysLeft(facts, now)} days)` : undefined
+  return left < life / 3
+    ? `less than a third of its lifetime is left (${daysLeft(facts, now)} days)`
+    : undefined
 }

@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { $, chalk } from 'zx'
-import { wordsAfter } from '../../lib/run/runbook.ts'
+import { wordsAfter } from '../../lib/cli/argv.ts'
 import { asked } from '../asked.ts'
 import { takeDown } from '../reliability/lab.ts'
 import { commitTried, whenEnded } from '../tried.ts'

@@ -5,7 +5,7 @@ import { delayed } from './proxy.ts'
 import type { Setting } from './setting.ts'
 
 /** Hosts that are farther away: an ssh configuration for them, and an environment in which `ssh` uses it. */
-export type Distance = { sshConfig: string; env: NodeJS.ProcessEnv; close: () => Promise<void> }
+type Distance = { sshConfig: string; env: NodeJS.ProcessEnv; close: () => Promise<void> }
 
 /** The same hosts behind proxies that delay, by `roundTrip` ms; addresses of etcd and HAProxy stay as they are. */
 export const atDistance = async (setting: Setting, roundTrip: number): Promise<Distance> => {

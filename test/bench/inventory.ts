@@ -6,7 +6,7 @@ import { labPaths } from '../lab/paths.ts'
 import type { TestLab } from '../reliability/lab.ts'
 
 /** What of a lab's inventory is changed for a measurement; the rest of the document is as the lab wrote it. */
-export type ClusterText = {
+type ClusterText = {
   members: Record<string, string | Record<string, unknown>>
   loadBalancers?: Record<string, string | Record<string, unknown>>
   ssh: Record<string, unknown>

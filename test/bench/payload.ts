@@ -1,6 +1,6 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { hasStartGuard } from '../../lib/etcd/unit.ts'
+import { hasStartGuard } from '../../lib/config/unit.ts'
 import { network } from '../lab/addresses.ts'
 import { existing } from '../lab/state.ts'
 import { changedOn } from '../reliability/boundaries/disk.ts'

@@ -4,7 +4,7 @@ import { ROOT } from '../lab/paths.ts'
 import type { Command } from './measure.ts'
 
 /** The most memory that a program and all it started had at once, and how many they were then. */
-export type Peak = { mb: number; processes: number }
+type Peak = { mb: number; processes: number }
 
 /** Time between two looks, ms: short against the life of an ssh. */
 const EVERY = 50

@@ -1,7 +1,7 @@
 import { createServer, Socket } from 'node:net'
 
 /** A way to a port that takes longer. */
-export type Delayed = { port: number; close: () => Promise<void> }
+type Delayed = { port: number; close: () => Promise<void> }
 
 /** Passes on what one side says, each piece `delay` ms later, and nothing before the other side is `there`. */
 const carry = (from: Socket, to: Socket, delay: number, there: Promise<void>): void => {

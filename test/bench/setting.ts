@@ -1,5 +1,5 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
-import { type Cluster, selectClusters } from '../../lib/inventory/cluster.ts'
+import { type ClusterSpec, selectClusters } from '../../lib/inventory/cluster.ts'
 import { load } from '../../lib/inventory/load.ts'
 import { mirrorUrl } from '../lab/inventory.ts'
 import { keyFiles } from '../lab/keys.ts'
@@ -20,7 +20,7 @@ export type Place = {
 
 /** What everybody who sets up the cluster of a lab is told. */
 export type Setting = Place & {
-  cluster: Cluster
+  cluster: ClusterSpec
   /** Files to copy, by host: files/HOST/PATH. */
   files: string
 }

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { hasStartGuard } from '../../lib/etcd/unit.ts'
+import { hasStartGuard } from '../../lib/config/unit.ts'
 import { diskOf } from '../lab/disk.ts'
 import { existing } from '../lab/state.ts'
 import { describe, difference, type Entry } from '../reliability/boundaries/describe.ts'

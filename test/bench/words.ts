@@ -1,5 +1,5 @@
-import { didYouMean } from '../../lib/show/did-you-mean.ts'
-import { usage } from '../../lib/show/problem.ts'
+import { didYouMean } from '../../lib/errors/did-you-mean.ts'
+import { usage } from '../../lib/errors/problem.ts'
 
 /** What is measured, in this order; a part has labs and rounds of its own. */
 export const PARTS = ['startup', 'noop', 'fresh', 'rolls', 'rtt', 'scale'] as const

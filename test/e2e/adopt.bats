@@ -56,7 +56,7 @@ taken_over() {
   if [ "${REFUSED-}" ]; then
     sed -i 's/^      config:$/&\n        election-timeout: 120/' "$INVENTORY"
     run -1 runbook 17-adopt --yes
-    [[ $output == *'election-timeout[120ms]'*'what was there before is back on'*'restarted and healthy'* ]]
+    [[ $output == *'election-timeout[120ms]'*'is rolled back and healthy'* ]]
     [ "$(ids "${CTL[@]}")" = "$before" ]
     sed -i '/election-timeout: 120/d' "$INVENTORY"
   fi

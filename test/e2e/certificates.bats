@@ -55,16 +55,16 @@ health_of() {
 @test "B3: each way certificates can be wrong has its own sentence, before any host is contacted" {
   cd "$BATS_TEST_TMPDIR"
   (spoil && cp etcd1-key.pem etcd2-key.pem)
-  refused '/etcd2.pem does not belong to its private key' 'of one pair side by side'
+  refused '/etcd2.pem does not belong to its private key' 'use the key that the certificate was issued for'
   (spoil && by_cfssl etcd2 'etcd members' member "etcd2,$(address lb1)")
-  refused "/etcd2.pem does not cover $(address etcd2)" 'have it issued anew with all of these'
+  refused "/etcd2.pem does not cover $(address etcd2)" 'reissue it with all of these'
   (spoil && by_cfssl etcd2 'etcd members' server "$(names etcd2)")
   refused '/etcd2.pem lacks clientAuth in its extended key usage' 'cfssl: usages "server auth", "client auth"'
   (spoil && rm haproxy-check.pem)
   refused ' has no file for the client certificate of HAProxy' 'put haproxy-check.pem and haproxy-check-key.pem there'
   (spoil && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout admin-key.pem -out admin.pem \
     -subj /CN=root -days 3 -addext basicConstraints=critical,CA:FALSE -addext extendedKeyUsage=clientAuth)
-  refused '/admin.pem has signed itself, so no CA vouches for it' 'have it issued by that CA'
+  refused '/admin.pem is self-signed' 'get a certificate from that CA'
   (spoil && openssl x509 -in etcd3.pem -outform DER -out etcd3.pem)
   refused '/etcd3.pem is not PEM but binary' 'openssl x509 -inform DER'
 }
@@ -74,7 +74,7 @@ health_of() {
   (spoil && by_cfssl etcd1 one member "etcd1,$(address etcd1),$(address lb1),127.0.0.1")
   pki "from: $PWD/spoilt"
   run -2 runbook all --yes
-  [[ $output == *'Nothing tells the peer certificates from those of clients'*'one common name, or one DNS name'* ]]
+  [[ $output == *'etcd cannot distinguish the peer certificates from client certificates'*'one common name, or one DNS name'* ]]
 }
 
 @test "B3: a cluster by cfssl speaks TLS from end to end; a second run changes nothing" {
@@ -126,7 +126,7 @@ health_of() {
   run -2 runbook 05-pki </dev/null
   [[ $output == *'etcd2-key.pem'*'there is no terminal to ask on'*'--pki-passphrase-fd'* ]]
   run -2 runbook 05-pki --pki-passphrase-fd 4 4<<<wrong
-  [[ $output == *'etcd2-key.pem is locked, and no passphrase given opens it'* ]]
+  [[ $output == *'etcd2-key.pem is locked, and the passphrase is wrong'* ]]
   runbook 05-pki --pki-passphrase-fd 4 4<<<'a b'
   on etcd2 grep -q -- '-BEGIN PRIVATE KEY-' /etc/etcd/ssl/server/tls.key
   all_serve

@@ -22,8 +22,7 @@ footprint() {
     on "$host" sh -c '
       systemctl show etcd haproxy etcd-backup.timer -p Id,MainPID,NRestarts,ActiveEnterTimestampMonotonic
       find /etc /opt /var/backups -printf "%p %y %i %m %u:%g %s %T@ %l\n" | sort
-      find /etc/etcd /etc/haproxy /etc/systemd /etc/profile.d /etc/hosts /opt/etcd -type f -exec sha256sum {} +
-      stat -c "%n %Y" /run/etcd-runbooks/holder'
+      find /etc/etcd /etc/haproxy /etc/systemd /etc/profile.d /etc/hosts /opt/etcd -type f -exec sha256sum {} + | sort'
   done
 }
 

@@ -49,7 +49,7 @@ back_in_quorum() {
   discovering 'discovery: srv' 'discoveryDomain: etcd.test' 'discoverySrvName: blue'
   dns_up
   run -5 runbook all --yes
-  [[ $output == *'DNS does not show the members of e2e-discovery to each other'* ]]
+  [[ $output == *'The DNS records do not match the members of e2e-discovery'* ]]
   [[ $output == *'lookup _etcd-server-ssl-blue._tcp.etcd.test on '*': no such host'*'nothing was started'* ]]
   [ "$(grep -c ' IN SRV  0 0 2380 etcd[123]\.etcd\.test\.$' <<<"$output")" = 3 ]
   [ "$(grep -c ' IN SRV  0 0 2379 etcd[123]\.etcd\.test\.$' <<<"$output")" = 3 ]
@@ -95,7 +95,7 @@ back_in_quorum() {
   discovering 'discovery: token' "discoveryUrl: http://$(host_address $SERVICE):8087"
   runbook 03-datadir
   run -10 runbook 04-cluster --dry-run
-  [[ $output == *'Make a discovery token for 3 members'* ]]
+  [[ $output == *'Create a discovery token for 3 members'* ]]
   runbook 04-cluster
   all_serve
   forgotten
@@ -133,7 +133,7 @@ back_in_quorum() {
   on etcd3 systemctl stop etcd
   fault heal etcd3
   run -0 runbook 04-cluster --wait 1m
-  [[ $output == *'Make a discovery token for the first start'* ]]
+  [[ $output == *'Discard the used discovery token'*'Create a discovery token'* ]]
   all_serve
   [ "$(tokens)" = $((before + 2)) ]
 }

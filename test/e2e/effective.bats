@@ -19,10 +19,10 @@ teardown_file() {
   setting 'style: flags'
   runbook 01-install
   run -0 runbook 02-unit
-  [[ $output == *'the flags in its unit depend on the certificates; 04-cluster writes it'* ]]
+  [[ $output == *'the flags depend on the certificates, so 04-cluster writes the unit'* ]]
   run ! on etcd1 test -e /etc/systemd/system/etcd.service
   run -5 runbook 04-cluster
-  [[ $output == *'etcd1 has no certificates yet'*'zx runbooks/05-pki.ts '*' first'* ]]
+  [[ $output == *'etcd1 has no certificates yet'*'zx runbooks/05-pki.ts '*'first'* ]]
   runbook all --yes
   on etcd1 systemctl is-enabled etcd
   on etcd1 grep -x -- '  --name=etcd1 \\' /etc/systemd/system/etcd.service

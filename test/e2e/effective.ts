@@ -3,14 +3,14 @@ import { createReadStream } from 'node:fs'
 import fc from 'fast-check'
 import minimist from 'minimist'
 import { $ } from 'zx'
-import type { Phase } from '../../lib/etcd/config.ts'
-import { SOURCES } from '../../lib/etcd/member-files.ts'
-import { type Cluster, type EtcdStyle, hostsOf } from '../../lib/inventory/cluster.ts'
+import type { TlsPhase } from '../../lib/config/etcd-yaml.ts'
+import { STYLES } from '../../lib/config/styles.ts'
+import { type ClusterSpec, type EtcdStyle, hostsOf } from '../../lib/inventory/cluster.ts'
 import { load } from '../../lib/inventory/load.ts'
 import { binary, bootstrapMarker, dataDirectory, releaseDirectory } from '../../lib/inventory/paths.ts'
-import { quote } from '../../lib/show/commands.ts'
+import { quote } from '../../lib/util/quote.ts'
 import { release } from '../lab/releases.ts'
-import { anySettings } from '../unit/etcd/any-settings.ts'
+import { anySettings } from '../unit/config/any-settings.ts'
 
 // `effective.ts --hosts FILE --ssh CONFIG --etcd VERSION --runs N`: on the host of the inventory's only member, which
 // the chain has prepared, random settings are written in each style, etcd is started by the very unit, and what it
@@ -19,27 +19,27 @@ import { anySettings } from '../unit/etcd/any-settings.ts'
 const options = minimist(process.argv.slice(2), { string: ['hosts', 'ssh', 'etcd', 'runs', 'seed'] })
 const [inventory] = load(options.hosts)
 assert.ok(inventory && hostsOf(inventory).length === 1)
-const [member] = inventory.members as [Cluster['members'][number]]
+const [member] = inventory.members as [ClusterSpec['members'][number]]
 const version: string = options.etcd
-const STYLES: EtcdStyle[] = ['file', 'env', 'flags']
+const STYLE_NAMES: EtcdStyle[] = ['file', 'env', 'flags']
 
 $.verbose = false
 const remote = (script: string) => $`ssh -F ${options.ssh} ${member.name} ${`exec sh -euc ${quote(script)}`}`
 
-const clusterOf = (style: EtcdStyle, config: Record<string, unknown>): Cluster => ({
+const clusterOf = (style: EtcdStyle, config: Record<string, unknown>): ClusterSpec => ({
   ...inventory,
   etcd: { ...inventory.etcd, version, style, config },
 })
 
 /** Writes, starts, listens and clears away; the data is an empty one's, made for this start alone. */
-const start = (style: EtcdStyle, config: Record<string, unknown>, phase: Phase): string => {
+const start = (style: EtcdStyle, config: Record<string, unknown>, phase: TlsPhase): string => {
   const cluster = clusterOf(style, config)
-  const unit = SOURCES.flags.render({ cluster, member, phase })
+  const unit = STYLES.flags.render({ cluster, member, phase })
   const data = quote(`${dataDirectory(cluster, member)}/member`)
   return `
 rm -f /etc/etcd/etcd.yaml /etc/default/etcd
 printf %s ${quote(unit)} >/etc/systemd/system/etcd.service
-printf %s ${quote(SOURCES[style].render({ cluster, member, phase }))} >${SOURCES[style].path}
+printf %s ${quote(STYLES[style].render({ cluster, member, phase }))} >${STYLES[style].path}
 touch ${quote(bootstrapMarker(cluster, member))}
 systemctl daemon-reload
 echo '== ${style}'
@@ -69,8 +69,8 @@ const etcd = binary(clusterOf('file', {}), 'etcd')
 assert.ok((await remote(`${etcd} --version`)).stdout.includes(version))
 
 await fc.assert(
-  fc.asyncProperty(anySettings(version), fc.constantFrom<Phase>('plain', 'tls'), async (config, phase) => {
-    const { stdout } = await remote(STYLES.map(style => start(style, config, phase)).join(''))
+  fc.asyncProperty(anySettings(version), fc.constantFrom<TlsPhase>('plain', 'tls'), async (config, phase) => {
+    const { stdout } = await remote(STYLE_NAMES.map(style => start(style, config, phase)).join(''))
     const [file, env, flags] = stdout
       .split(/^== .*$/m)
       .slice(1)

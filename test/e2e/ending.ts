@@ -1,10 +1,10 @@
 import { createPublicKey } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { load } from '../../lib/inventory/load.ts'
-import { KINDS } from '../../lib/pki/authority.ts'
-import { occasion, signCertificate } from '../../lib/pki/issue.ts'
+import { CA_KINDS } from '../../lib/pki/ca.ts'
+import { serialAndDates, signCertificate } from '../../lib/pki/issue.ts'
 import { newKey, revealKey } from '../../lib/pki/keys.ts'
-import { authoritySpec } from '../../lib/pki/profiles.ts'
+import { caSpec } from '../../lib/pki/profiles.ts'
 
 // ending.ts INVENTORY SECONDS: gives a new cluster authorities that end so soon, and with them all that they issue.
 
@@ -12,14 +12,14 @@ const [inventory = '', seconds = ''] = process.argv.slice(2)
 const [cluster] = load(inventory)
 const now = new Date()
 mkdirSync(cluster!.pki.directory, { recursive: true, mode: 0o700 })
-for (const kind of KINDS) {
+for (const kind of CA_KINDS) {
   const key = await newKey('ecdsa-p256')
   const publicKey = createPublicKey(key)
   const certificate = signCertificate(
-    authoritySpec(cluster!, kind, publicKey),
+    caSpec(cluster!, kind, publicKey),
     publicKey,
     { key },
-    { ...occasion(1, now), notAfter: new Date(now.getTime() + Number(seconds) * 1000) },
+    { ...serialAndDates(1, now), notAfter: new Date(now.getTime() + Number(seconds) * 1000) },
   )
   writeFileSync(`${cluster!.pki.directory}/${kind}-ca.key`, revealKey(key), { mode: 0o600 })
   writeFileSync(`${cluster!.pki.directory}/${kind}-ca.crt`, certificate)

@@ -92,7 +92,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   on etcd2 nft add table inet mine
   on etcd2 nft flush chain inet etcd_runbooks input
   run -10 runbook 00-preflight --dry-run
-  [[ $output == *'load the rules again: the rules in nftables are not those of the file'* ]]
+  [[ $output == *'load the rules again: the rules in nftables differ from the file'* ]]
   wall 00-preflight
   [ "$(rules etcd2)" = "$before" ]
   on etcd2 nft list table inet mine
@@ -105,7 +105,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   guard nftables
   unconfirmed etcd1 false
   run -1 wall 00-preflight
-  [[ $output == *'etcd1 did not accept the change'*'what was there before is back on etcd1'* ]]
+  [[ $output == *'etcd1 did not accept the change'*'etcd1 is rolled back'* ]]
   [ "$(rules etcd1)" = "$before" ]
   settled
 }
@@ -119,7 +119,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   on etcd3 ip address add "$stranger/24" dev eth0
   on etcd3 ip route replace "$net" dev eth0 src "$stranger"
   run -1 wall 00-preflight --limit etcd1
-  [[ $output == *'etcd3 gets no new connection to etcd1 for peers'* ]]
+  [[ $output == *'etcd3 cannot connect to etcd1 for peers'* ]]
   [ "$(rules etcd1)" = "$before" ]
   on etcd3 ip route replace "$net" dev eth0 src "$(address etcd3)"
   on etcd3 ip address del "$stranger/24" dev eth0
@@ -137,7 +137,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   eventually 40 rules_are etcd1 "$before"
   settled
   confirmable
-  on etcd1 journalctl -u etcd-firewall-back | grep 'was not confirmed'
+  on etcd1 journalctl -u etcd-firewall-rollback | grep 'was not verified'
   wall 00-preflight
   [[ $(rules etcd1) == *198.51.100.0/24* ]]
   unchanged 00-preflight

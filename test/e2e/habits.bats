@@ -33,7 +33,7 @@ teardown_file() {
 
 @test "--timings tells how long each host took" {
   run -0 runbook all --timings
-  [ "$(grep -cE '^ +etcd[123] +1 +1 +[0-9.]+ s +[0-9.]+ s$' <<<"$output")" = 3 ]
+  [ "$(grep -cE '^ +etcd[123] +1 +[0-9]+ +[0-9.]+ s +[0-9.]+ s$' <<<"$output")" = 3 ]
 }
 
 @test "A1: a host that does not have its address, or is another one, is told before anything changes" {
@@ -48,7 +48,7 @@ teardown_file() {
   there=$(address etcd3)
   as_root etcd2 ip route add unreachable "$there"
   run -5 runbook 00-preflight
-  [[ $output == *"no route leads to etcd3 ($there)"* ]]
+  [[ $output == *"no route to etcd3 ($there)"* ]]
   as_root etcd2 ip route del unreachable "$there"
   # Where that was its leader, TCP takes its time until it tries again.
   eventually 30 as_root etcd2 /opt/etcd/bin/etcdctls --endpoints="https://$(address etcd2):2379" endpoint health

@@ -51,11 +51,11 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
     "$BATS_TEST_TMPDIR/seen" <"$BATS_TEST_TMPDIR/answers" >/dev/null 2>&1 3>&- &
   terminal=$!
   exec 7>"$BATS_TEST_TMPDIR/answers"
-  for step in 'Mark the members' 'Write etcd.yaml'; do
+  for step in 'Write the bootstrap marker' 'Write the settings'; do
     eventually 60 asked "$step.*continue, skip or quit"
     echo c >&7
   done
-  eventually 60 asked 'Start the members together.*continue, skip or quit'
+  eventually 60 asked 'Start etcd.*continue, skip or quit'
   kill -KILL "$(pgrep -P "$terminal")"
   exec 7>&-
   wait "$terminal" || :
@@ -75,7 +75,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   for _ in "${rounds[@]}"; do
     empty_again
     begin 04-cluster
-    eventually 60 happened '"step-start".*Start the members together'
+    eventually 60 happened '"step-start".*Start etcd'
     sometime 3
     kill_run
     runbook 04-cluster
@@ -115,7 +115,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   setting 'config: { cipher-suites: [TLS_OF_TOMORROW] }'
   run -1 runbook 04-cluster --yes
   [[ $output == *'unexpected TLS cipher suite "TLS_OF_TOMORROW"'* ]]
-  [[ $output =~ what\ was\ there\ before\ is\ back\ on\ etcd.,\ restarted\ and\ healthy ]]
+  [[ $output =~ etcd.\ is\ rolled\ back\ and\ healthy ]]
   all_serve
   settled
   each sh -c '! grep TLS_OF_TOMORROW /etc/etcd/etcd.yaml'
@@ -166,7 +166,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   frozen=$RUN
   begin 04-cluster --yes --wait 5m
   run -4 runbook 04-cluster --yes
-  [[ $output == *"$(id -un)@$(hostname) is running 04-cluster on e2e-interrupted since "*', step '?' of '?'. Wait with --wait 5m, or try later.'* ]]
+  [[ $output == *"$(id -un)@$(hostname) is running 04-cluster on e2e-interrupted since "*', at “Update the settings of running members”. Wait with --wait 5m, or try later.'* ]]
   ended 0
   happened 'waiting for it to end'
   applied 'snapshot-count: 50005'

@@ -59,7 +59,7 @@ compacts() {
 @test "C5: without a client CA it is refused before any host is contacted" {
   sed 's,keys/,/none/,' "$INVENTORY" >"$BATS_TEST_TMPDIR/hosts.yaml"
   INVENTORY=$BATS_TEST_TMPDIR/hosts.yaml run -2 runbook 16-kubernetes
-  [[ $output == *'has no client CA'*'05-pki.ts'*' makes one'* ]]
+  [[ $output == *'has no client CA'*'05-pki.ts'* ]]
 }
 
 @test "C5: the certificate lies beside the inventory, for nobody else to read; a rerun changes nothing" {

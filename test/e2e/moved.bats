@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A whole cluster whose network was numbered anew.
+# All members get new addresses.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0

@@ -48,7 +48,7 @@ starts() { each sh -c 'journalctl -q -o cat UNIT=etcd.service | grep -c "^Starte
   wanted 3.5.16
   run -0 runbook all --yes
   [ "$(grep -cE '^ +etcd[123] .* 3\.5\.16 +(leader|follower) ' <<<"$output")" = 3 ]
-  [[ $output == *'restored in a trial'* ]]
+  [[ $output == *'test-restored'* ]]
   [ "$(running)" = '/usr/bin/etcd etcd Version: 3.5.16' ]
   unchanged all
 }
@@ -66,7 +66,7 @@ starts() { each sh -c 'journalctl -q -o cat UNIT=etcd.service | grep -c "^Starte
   wanted 3.5.17
   before=$(starts)
   run -0 runbook 01-install
-  [[ $output == *'etcd2: etcd runs from that package; 04-cluster brings it in, one member at a time'* ]]
+  [[ $output == *'etcd2: etcd is running. 04-cluster changes its packages, one member at a time'* ]]
   [ "$(starts)" = "$before" ]
   runbook 04-cluster --yes
   all_serve
@@ -79,7 +79,7 @@ starts() { each sh -c 'journalctl -q -o cat UNIT=etcd.service | grep -c "^Starte
   offer 3.5.18 '#!/bin/sh\n[ "$1" = --version ] || exit 1\necho etcd Version: 3.5.18\n'
   wanted 3.5.18
   run -1 runbook 04-cluster --yes
-  [[ $output == *'did not accept the change'*'is back on '*'restarted and healthy'* ]]
+  [[ $output == *'did not accept the change'*'is rolled back and healthy'* ]]
   all_serve
   [ "$(running)" = '/usr/bin/etcd etcd Version: 3.5.17' ]
   [ "$(each dpkg-query -W -f '${Version}\n' etcd-server | sort | uniq -c | xargs)" = '2 3.5.17-1 1 3.5.18-1' ]

@@ -108,7 +108,7 @@ no_stray() {
   [ "$(pids)" = "$before" ]
   on etcd3 sh -c 'cp /usr/bin/etcdctl /usr/bin/etcd.new && mv /usr/bin/etcd.new /usr/bin/etcd'
   run -0 runbook 01-install
-  [[ $output == *'etcd3: etcd runs from that package; 04-cluster brings it in, one member at a time'* ]]
+  [[ $output == *'etcd3: etcd is running. 04-cluster changes its packages, one member at a time'* ]]
   runbook all --yes
   [ "$(pids | grep -v etcd3)" = "$(grep -v etcd3 <<<"$before")" ]
   [ "$(on etcd3 /usr/bin/etcd --version | head -n 1)" = 'etcd Version: 3.4.23' ]

@@ -51,7 +51,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   inventory '    loadBalancers: *members'
   uncontacted 'hosts.yaml:5:20: aliases are not allowed in an inventory; write the value out' 04-cluster
   inventory '    etcd:' '      config: { snapshot-cuont: 5 }'
-  uncontacted 'hosts.yaml:6:17: etcd.config: `snapshot-cuont` is no key of etcd 3.6: did you mean `snapshot-count`?' all
+  uncontacted 'hosts.yaml:6:17: etcd.config: `snapshot-cuont` is not a key of etcd 3.6: did you mean `snapshot-count`?' all
   rm hosts.yaml
   run -2 watched 04-cluster
   [[ ${lines[0]} == 'hosts.yaml does not exist'*'start from a copy: cp hosts.example.yaml hosts.yaml, or name another with --hosts FILE' ]]
@@ -141,7 +141,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
 
 @test 'a new cluster is not begun by some of its members' {
   run -5 runbook 04-cluster --limit etcd1,etcd2
-  [[ $output == *'A new cluster is made by all of its members at once; etcd3 would be missing'* ]]
+  [[ $output == *'A new cluster needs all of its members, but etcd3 would be missing'* ]]
   each sh -c '! ls -A /var/lib/etcd/*.etcd | grep .'
   run ! on etcd1 test -e /etc/etcd/etcd.yaml
   run ! on etcd1 systemctl is-active etcd
@@ -173,7 +173,7 @@ END
   runbook 04-cluster
   each grep -q '^listen-client-urls: https:[^ ]*$' /etc/etcd/etcd.yaml
   run -2 runbook 09-restore --snapshot old-etcd.db --confirm-cluster "$LAB"
-  [[ $output == *'no manifest beside it'*'--foreign'* ]]
+  [[ $output == *'has no manifest'*'--foreign'* ]]
   runbook 09-restore --snapshot old-etcd.db --foreign --confirm-cluster "$LAB"
   all_serve
   [ "$(ctl etcd3 get --prefix '' | xargs)" = '/theirs precious' ]
@@ -185,7 +185,7 @@ END
   alter '/^    install:$/i\    pki: { directory: elsewhere }'
   for book in 05-pki all; do
     run -5 runbook "$book" --yes
-    [[ $output == *'copy the folder from where this cluster was set up'* ]]
+    [[ $output == *'copy the directory from the machine that set up this cluster'* ]]
   done
   [ ! -e "$ROOT/test/lab/elsewhere/e2e-refusals/client-ca.key" ]
   [ "$(serials)" = "$before" ]
@@ -215,7 +215,7 @@ END
   on etcd3 mv /var/lib/etcd/etcd3.etcd /var/lib/etcd/kept
   on etcd3 install -d -o etcd -g etcd -m 700 /var/lib/etcd/etcd3.etcd
   run -5 runbook 04-cluster --yes
-  [[ $output == *'etcd3 has no data, but the cluster already lives on etcd1, etcd2'* ]]
+  [[ $output == *'etcd3 has no data, but the cluster already exists on etcd1, etcd2'* ]]
   run ! on etcd3 systemctl is-active etcd
   on etcd3 sh -c 'rmdir /var/lib/etcd/etcd3.etcd && mv /var/lib/etcd/kept /var/lib/etcd/etcd3.etcd'
   runbook 04-cluster --yes

@@ -37,7 +37,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
 @test "E4: a machine that is off is left out only by name, and the others are restored without it" {
   ctl etcd1 put /since yes
   run -5 restore --snapshot "$SNAPSHOT" --without etcd2
-  [[ $output == *'etcd2 is within reach'* ]]
+  [[ $output == *'etcd2 is reachable'* ]]
   fault kill etcd3
   run -3 restore --snapshot "$SNAPSHOT"
   [[ $output == *'--without etcd3'* ]]
@@ -63,7 +63,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
 }
 
 @test "E4: 11 brings it back empty, also when it is killed on the way; its old data is kept" {
-  mapfile -t stages < <(kill_at 'Make sure' 'Add etcd3' 'Start etcd3')
+  mapfile -t stages < <(kill_at 'Stop etcd on etcd3' 'Add etcd3' 'Start etcd3')
   for stage in "${stages[@]}"; do
     echo "killed at $stage"
     begin 11-members --yes --wait 2m
@@ -81,7 +81,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
 
 @test "E4: while a majority lives, or could, a survivor's data is not taken for the cluster's" {
   run -5 restore --from-survivor
-  [[ $output == *'the cluster has its quorum'* ]]
+  [[ $output == *'The cluster still has quorum'* ]]
   ctl etcd2 put /last yes
   fault kill etcd3
   on etcd2 systemctl stop etcd

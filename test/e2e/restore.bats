@@ -58,9 +58,9 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   run -2 runbook 09-restore --snapshot "$SNAPSHOT" --confirm-cluster demo
   [[ $output == *'names another cluster'* ]]
   run -2 runbook 09-restore
-  [[ $output == *'Nothing says what to restore'* ]]
+  [[ $output == *'No snapshot was named'* ]]
   run -10 runbook 09-restore --snapshot "$SNAPSHOT" --dry-run
-  [[ $output == *'Stop etcd1, etcd2, etcd3'* ]]
+  [[ $output == *'Stop the followers'*'Stop the leader'* ]]
   [ "$(pids)" = "$processes" ]
   [ "$(data)" = "$directories" ]
 
@@ -85,7 +85,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   done
   cp "$SNAPSHOT" "$bad.db"
   run -2 restore --snapshot "$bad.db"
-  [[ $output == *'no manifest beside it'*'--foreign'* ]]
+  [[ $output == *'has no manifest'*'--foreign'* ]]
   sed 's/"cluster":"e2e-restore"/"cluster":"prod"/' "${SNAPSHOT%db}json" >"$bad.json"
   run -2 restore --snapshot "$bad.db"
   [[ $output == *'is a snapshot of the cluster prod, not of e2e-restore'* ]]
@@ -122,7 +122,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
 
 # bats test_tags=thorough
 @test "E4: killed at any stage, the same command finishes it; nothing else may, and no reboot starts a half" {
-  mapfile -t stages < <(kill_at 'Copy the' 'Restore it' Stop Keep Start 'Let a reboot')
+  mapfile -t stages < <(kill_at 'Copy the' 'Restore the' Disable Stop Rename Start Enable)
   for stage in "${stages[@]}"; do
     ctl etcd1 put /since yes
     reached=$(revision)
@@ -134,11 +134,11 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
     echo "killed at $stage"
     if marked; then
       run -5 runbook 04-cluster --yes --wait 2m
-      [[ $output == *'09-restore has not come to its end on '*'zx runbooks/09-restore.ts '* ]]
+      [[ $output == *'09-restore is not finished on '*'zx runbooks/09-restore.ts '* ]]
       run runbook status
       [[ $output == *'zx runbooks/09-restore.ts'* ]]
     fi
-    if [ "$stage" = Keep ]; then
+    if [ "$stage" = Rename ]; then
       fault restart etcd2
       eventually 30 on etcd2 systemctl is-system-running --wait || :
       run ! on etcd2 systemctl is-active etcd

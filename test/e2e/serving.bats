@@ -87,7 +87,7 @@ overwrite() {
   run -1 runbook status
   [[ $output == *'zx runbooks/14-maintenance.ts'* ]]
   run -0 runbook 14-maintenance --yes
-  [[ $output == *'less, busy for'* ]]
+  [[ $output == *'B freed, busy for'* ]]
   [ "$(etcdctls etcd1 put /again yes)" = OK ]
   unchanged 14-maintenance
 
@@ -156,7 +156,7 @@ renewed() { [ "$(workers | wc -l)" = 1 ] && ! grep -qxf <(workers) <<<"$1"; }
   runbook 05-pki --yes
   run -1 runbook 07-haproxy --yes
   on lb1 systemctl stop taken
-  [[ $output == *'what was there before is back on lb1, restarted and healthy'* ]]
+  [[ $output == *'lb1 is rolled back and healthy'* ]]
   [ "$(on lb1 cat /etc/haproxy/haproxy.cfg)" = "$packaged" ]
   run -0 runbook all --yes
   [ "$(etcdctls etcd1 --endpoints=https://lb1:2379 put /packaged yes)" = OK ]
@@ -242,7 +242,7 @@ done'
   on etcd1 cp -aL /etc/etcd/ssl /root/old
   given new new
   run -5 runbook all --yes
-  [[ $(tr -s '\n ' ' ' <<<"$output") == *'have every client trust both, append /etc/etcd/ssl/client-ca.crt of etcd1 to'* ]]
+  [[ $(tr -s '\n ' ' ' <<<"$output") == *'make every client trust both. Then append /etc/etcd/ssl/client-ca.crt of etcd1 to'* ]]
 
   given both old
   start_writing

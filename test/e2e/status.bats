@@ -43,7 +43,7 @@ rest() {
 @test "B4: a member that is stopped or frozen is told from its host, and the others stay healthy" {
   on etcd2 systemctl stop etcd
   run -1 runbook status
-  [[ $output == *'✗ etcd2 does not answer: '*'2 of 3 members serve; one more failure stops writes'*'(exit 1)' ]]
+  [[ $output == *'✗ etcd2 does not answer: '*'2 of 3 members serve. One more failure stops writes'*'(exit 1)' ]]
   [[ $(row etcd2) == *'"role":"down"'* && $(row etcd1) == *'"healthy":true'* ]]
   on etcd2 systemctl start etcd
   on etcd3 systemctl kill -s STOP etcd
@@ -59,9 +59,9 @@ rest() {
   run -1 runbook status
   on etcd1 cp /root/client-ca.crt /etc/etcd/ssl
   on etcd2 sh -c 'chown etcd: /var/lib/etcd/*.etcd/member/snap/db && systemctl restart etcd'
-  [[ $output == *'✗ etcd1 runs, but status refuses its certificate: certificate signed by unknown authority'* ]]
-  [[ $output == *'✗ etcd2 does not answer; its etcd ends again and again: failed to open database: '*': permission denied'* ]]
-  [[ $output == *'2 of 3 members serve; one more failure stops writes'* ]]
+  [[ $output == *'✗ etcd1 runs, but etcdctl rejects its certificate: certificate signed by unknown authority'* ]]
+  [[ $output == *'✗ etcd2 does not answer: etcd keeps crashing: failed to open database: '*': permission denied'* ]]
+  [[ $output == *'2 of 3 members serve. One more failure stops writes'* ]]
 }
 
 @test "B4: a host that is off is a finding like any other, and its member is told as the others know it" {

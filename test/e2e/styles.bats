@@ -94,7 +94,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
 @test 'a variable of somebody’s in a drop-in is exit 5, named with its file' {
   on etcd2 sh -c 'mkdir -p /etc/systemd/system/etcd.service.d && printf "[Service]\nEnvironment=ETCD_SNAPSHOT_COUNT=7\n" >/etc/systemd/system/etcd.service.d/mine.conf'
   run -5 runbook 04-cluster
-  [[ $output == *'etcd2 has a second source of settings: /etc/systemd/system/etcd.service.d/mine.conf'* ]]
+  [[ $output == *'etcd2 has conflicting settings in /etc/systemd/system/etcd.service.d/mine.conf'* ]]
   [[ $output == *'Environment=ETCD_SNAPSHOT_COUNT=7'* ]]
   on etcd2 rm -r /etc/systemd/system/etcd.service.d
 }
@@ -145,7 +145,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   in_style env 'cors: "https://example.com"'
   before=$(pids)
   run -1 runbook 04-cluster --yes
-  [[ $output == *'what was there before is back on etcd'*', restarted and healthy'* ]]
+  [[ $output == *'etcd'?' is rolled back and healthy'* ]]
   [ "$(comm -12 <(echo "$before") <(pids) | wc -l)" = 2 ]
   only_flags
   all_serve

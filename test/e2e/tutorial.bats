@@ -40,8 +40,8 @@ setup() {
 
 @test '04 does not start without certificates unless told to, and says which way there is' {
   run -5 runbook 04-cluster
-  [[ $output == *'etcd1 has no certificates yet, and etcd does not start without TLS unless told to'* ]]
-  [[ $output == *"zx runbooks/05-pki.ts --hosts $INVENTORY first"*"04-cluster.ts --hosts $INVENTORY --plaintext"* ]]
+  [[ $output == *'etcd1 has no certificates yet'* ]]
+  [[ $output == *"zx runbooks/05-pki.ts --hosts $INVENTORY"*"first"*"04-cluster.ts --hosts $INVENTORY --plaintext"* ]]
   run ! on etcd1 test -e /etc/etcd/etcd.yaml
 }
 
@@ -69,16 +69,15 @@ setup() {
 
 @test 'C5: nothing is issued for Kubernetes while the cluster speaks plain http' {
   run -5 runbook 16-kubernetes
-  [[ $output == *'still speaks plain http'*'04-cluster.ts'* ]]
+  [[ $output == *'still uses plain HTTP'*'06-tls.ts'* ]]
   [ ! -e "$ROOT/test/lab/pki/$LAB/kubernetes" ]
 }
 
 @test '06 --dry-run predicts every restart, in order, and touches nothing' {
   before=$(pids)
   run -10 runbook 06-tls --dry-run
-  [ "$(grep -c 'load the certificates, answer clients in http and https' <<<"$output")" = 3 ]
-  [ "$(grep -c 'announce https to its peers, then speak it' <<<"$output")" = 3 ]
-  [ "$(grep -c 'stop answering plain http' <<<"$output")" = 3 ]
+  [[ $output == *'both http and https'*'Switch the peer URLs to https'*'Stop serving plain http'* ]]
+  [ "$(grep -cE 'order: etcd[123], etcd[123], etcd[123];' <<<"$output")" = 3 ]
   [ "$(pids)" = "$before" ]
 }
 

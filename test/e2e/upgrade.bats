@@ -74,7 +74,7 @@ upgraded() {
   unchanged all
   wanted 3.4.23
   run -5 runbook 10-upgrade --back --yes
-  [[ $output == *'no way from etcd 3.5.16 back'* ]]
+  [[ $output == *'etcd 3.5.16 cannot be downgraded'* ]]
 }
 
 @test "F7: 3.5 becomes 3.6, also where members were once replaced on an old 3.5" {
@@ -86,7 +86,7 @@ upgraded() {
   done
   wanted "$NEWEST"
   run -5 runbook 10-upgrade --yes
-  [[ $output == *"can't be sure to read what 3.5.16"* ]]
+  [[ $output == *'etcd 3.5.16 is too old'* ]]
   wanted 3.5.30
   runbook all --yes
   wanted "$NEWEST"

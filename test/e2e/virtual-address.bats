@@ -43,7 +43,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   gateway=${VIRTUAL%.*}.1
   virtual "$gateway"
   run -5 runbook 07-haproxy --yes
-  [[ $output == *"$gateway belongs to another machine already"*'nothing was changed'* ]]
+  [[ $output == *"$gateway already belongs to another machine"*'nothing was changed'* ]]
 }
 
 @test "C3: the chain gives the virtual address to one load balancer, and clients reach the cluster there" {
@@ -84,7 +84,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   eventually 30 holds "$(other "$holder")"
   [ "$(client put /moved yes)" = OK ]
   run -1 runbook status
-  [[ $output == *"HAProxy on $holder does not run"* ]]
+  [[ $output == *"HAProxy on $holder is not running"* ]]
   runbook 07-haproxy
   holds "$(other "$holder")"
   runbook status
@@ -131,12 +131,12 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   eventually 30 has "$standby"
   run -1 runbook status
   on "$holder" systemctl kill -s CONT keepalived
-  [[ $output == *"lb1 and lb2 hold $VIRTUAL at once"*'IP protocol 112'* ]]
+  [[ $output == *"lb1 and lb2 hold $VIRTUAL at the same time"*'IP protocol 112'* ]]
   eventually 30 one_holds
   standby=$(other "$(holders)")
   on "$standby" systemctl stop keepalived
   run -1 runbook status
-  [[ $output == *"keepalived on $standby does not run"* ]]
+  [[ $output == *"keepalived on $standby is not running"* ]]
   runbook 07-haproxy
   runbook status
 }
@@ -146,7 +146,7 @@ one_holds() { [[ $(holders) == lb[12] ]]; }
 @test "C3: without the key in the inventory the address and keepalived go, once that is agreed to" {
   alter
   run -2 runbook 07-haproxy </dev/null
-  [[ $output == *"clients at $VIRTUAL will reach nobody"* ]]
+  [[ $output == *"Clients at $VIRTUAL will get no answer"* ]]
   runbook 07-haproxy --yes
   [ -z "$(holders)" ]
   for balancer in lb1 lb2; do

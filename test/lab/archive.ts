@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { $ } from 'zx'
-import { failed } from '../../lib/show/problem.ts'
+import { failed } from '../../lib/errors/problem.ts'
 import { findArchive, sourceLine } from './sources.ts'
 
 /**

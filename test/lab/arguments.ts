@@ -1,11 +1,11 @@
 import { parseArgs } from 'node:util'
-import { didYouMean } from '../../lib/show/did-you-mean.ts'
-import { usage } from '../../lib/show/problem.ts'
+import { didYouMean } from '../../lib/errors/did-you-mean.ts'
+import { usage } from '../../lib/errors/problem.ts'
 import { MOST_HOSTS } from './addresses.ts'
 import { DEFAULT_LAB } from './paths.ts'
 import { IMAGES, type Settings } from './settings.ts'
 
-export const VERBS = [
+const VERBS = [
   'up',
   'status',
   'ssh',
@@ -20,7 +20,7 @@ export const VERBS = [
   'rollback',
   'down',
 ] as const
-export type Verb = (typeof VERBS)[number]
+type Verb = (typeof VERBS)[number]
 
 export type Arguments = {
   verb: Verb | 'help'

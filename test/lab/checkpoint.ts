@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { cp, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
-import { usage } from '../../lib/show/problem.ts'
+import { usage } from '../../lib/errors/problem.ts'
 import { diskOf, removeDisk } from './disk.ts'
 import { powerOff } from './faults.ts'
 import { labPaths } from './paths.ts'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rename, truncate, writeFile } from 'node:fs/promises'
 import { $ } from 'zx'
-import { failed } from '../../lib/show/problem.ts'
+import { failed } from '../../lib/errors/problem.ts'
 import { LABS, labPaths } from './paths.ts'
 import type { Lab } from './state.ts'
 

@@ -8,7 +8,7 @@ import { keyFiles } from './keys.ts'
 import type { Lab, LabHost } from './state.ts'
 
 /** What the machine calls itself. */
-export const hostnameOf = ({ settings }: Lab, { name, number }: LabHost): string =>
+const hostnameOf = ({ settings }: Lab, { name, number }: LabHost): string =>
   settings.hostnames === 'other' ? `vm-${number}` : name
 
 /** Gives a new host its identity: names, keys, login user, where its packages come from. Done once for a disk. */

@@ -1,6 +1,6 @@
 import { $, ProcessOutput } from 'zx'
-import { wordsAfter } from '../../lib/run/runbook.ts'
-import { Problem } from '../../lib/show/problem.ts'
+import { wordsAfter } from '../../lib/cli/argv.ts'
+import { Problem } from '../../lib/errors/problem.ts'
 import { type Arguments, parse } from './arguments.ts'
 import { checkpoint, rollback } from './checkpoint.ts'
 import { down } from './down.ts'

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { commandLine } from '../../lib/show/commands.ts'
-import { failed } from '../../lib/show/problem.ts'
+import { failed } from '../../lib/errors/problem.ts'
+import { commandLine } from '../../lib/util/quote.ts'
 import { keyFiles } from './keys.ts'
 import { firstProcess } from './machine.ts'
 import type { Lab, LabHost } from './state.ts'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { $ } from 'zx'
-import { failed, usage } from '../../lib/show/problem.ts'
+import { failed, usage } from '../../lib/errors/problem.ts'
 import { diskOf } from './disk.ts'
 import { powerOff } from './faults.ts'
 import { firstProcess } from './machine.ts'

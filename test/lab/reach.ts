@@ -1,6 +1,6 @@
 import { connect } from 'node:net'
 import { $ } from 'zx'
-import { failed } from '../../lib/show/problem.ts'
+import { failed } from '../../lib/errors/problem.ts'
 import { ends } from './addresses.ts'
 import { diskOf } from './disk.ts'
 import { keyFiles } from './keys.ts'

@@ -1,4 +1,4 @@
-import { usage } from '../../lib/show/problem.ts'
+import { usage } from '../../lib/errors/problem.ts'
 
 /** Debian releases that hosts can run, with a cached image for each. */
 export const IMAGES = ['bookworm', 'trixie'] as const

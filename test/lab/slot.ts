@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { usage } from '../../lib/show/problem.ts'
+import { usage } from '../../lib/errors/problem.ts'
 
 const SLOTS = 250
 

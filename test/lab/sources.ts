@@ -1,5 +1,5 @@
 /** Where packages come from: one archive and how it is trusted. */
-export type Archive = { uri: string; signedBy?: string; trusted: boolean }
+type Archive = { uri: string; signedBy?: string; trusted: boolean }
 
 /** One entry of apt's sources, of either format (man 5 sources.list). */
 type Entry = Archive & { suites: string[]; components: string[] }

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
-import { usage } from '../../lib/show/problem.ts'
+import { usage } from '../../lib/errors/problem.ts'
 import { balancerNumber, memberNumber } from './addresses.ts'
 import { withLock } from './lock.ts'
 import { DEFAULT_LAB, LABS, labPaths } from './paths.ts'

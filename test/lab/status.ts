@@ -1,4 +1,4 @@
-import { table } from '../../lib/show/table.ts'
+import { table } from '../../lib/output/table.ts'
 import { ends } from './addresses.ts'
 import { runningHost } from './machine.ts'
 import { systemState } from './reach.ts'

@@ -45,7 +45,7 @@ export const up = (name: string, given: Partial<Settings>): Promise<void> =>
     else already('The inventory is written')
     const flag = name === 'lab' ? '' : `--name ${name} `
     console.log(
-      `\nReady in ${seconds(started)}: ${file}\nNext: bin/zx runbooks/all.ts --hosts ${file} · npm run lab -- ssh ${flag}etcd1 · npm run lab -- down ${flag}`.trimEnd(),
+      `\nReady in ${seconds(started)}: ${file}\nNext: bin/zx runbooks/all.ts --hosts ${file}\n      npm run lab -- ssh ${flag}etcd1\n      npm run lab -- down ${flag}`.trimEnd(),
     )
   })
 

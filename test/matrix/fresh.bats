@@ -44,7 +44,7 @@ teardown_file() { lab_down; }
   each sh -c '! test -e /etc/etcd/etcd.yaml && grep -e --name= /etc/systemd/system/etcd.service'
 }
 
-@test "backup: by the timer's service and by --now, each restored on trial" {
+@test "backup: by the timer's service and by --now, each test-restored" {
   on etcd2 systemctl start etcd-backup.service
   [[ $(on etcd2 sh -c 'cat /var/backups/etcd/*/*-etcd2-*.json') == *'"member":"etcd2"'*'"restored":true'* ]]
   run -0 runbook 08-backup --now

@@ -34,9 +34,9 @@ told_apart() {
   in_style file
   run runbook all --yes
   if [ "$status" = 2 ]; then
-    [[ $output == *"can't keep clients from posing as members when told by a file"* ]]
+    [[ $output == *"cannot read peer-cert-allowed-cn from a configuration file"* ]]
     [ "$(printf '%s\n' 3.5.15 "$MATRIX_VERSION" | sort -V | head -n 1)" = "$MATRIX_VERSION" ]
-    told 'one CA, file' "refused: $(sed -n "s/^ *\(etcd .* can't keep clients\)/\1/p" <<<"$output" | head -n 1)"
+    told 'one CA, file' "refused: $(sed -n "s/^ *\(etcd .* cannot read peer-cert\)/\1/p" <<<"$output" | head -n 1)"
     return
   fi
   [ "$status" = 0 ]

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { commandLine } from '../../lib/show/commands.ts'
+import { commandLine } from '../../lib/util/quote.ts'
 import { heal, partition, partitionPeers, powerCycle, powerOff, powerOn } from '../lab/faults.ts'
 import { keyFiles } from '../lab/keys.ts'
 import { labPaths, ROOT } from '../lab/paths.ts'
@@ -60,7 +60,7 @@ const lab = (...words: string[]) =>
   program(`${ROOT}bin/zx`, [`${ROOT}test/lab/lab.ts`, ...words], { timeout: 600_000 })
 
 /** The lab of that name as it is now. */
-export const labOf = (name: string): TestLab => {
+const labOf = (name: string): TestLab => {
   const fault = (act: (typeof FAULTS)['off']) => async (host: string) => {
     const now = existing(name)
     await act(now, hostOf(now, host))

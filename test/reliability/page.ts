@@ -45,7 +45,7 @@ const allOf = (values: (string | number | undefined)[]): string =>
   [...new Set(values.filter(value => value !== undefined && value !== ''))].join(', ')
 
 /** The tables of what was tried last. Pure. */
-export const tablesOf = (cases: Kept[]): string => {
+const tablesOf = (cases: Kept[]): string => {
   const parts = (Object.keys(PARTS) as PartName[]).map(part => {
     const of = cases.filter(each => each.part === part)
     return of.length ? `### ${PARTS[part]}\n\n${isSummed(part) ? summary(of) : each(of)}\n` : ''

@@ -77,7 +77,7 @@ export const sumOf = (all: Seen[]): Seen => ({
 })
 
 /** Sums over cases; some may still be to be tried. */
-export type Total = { tried: number; ok: number; of: number; seen: Seen }
+type Total = { tried: number; ok: number; of: number; seen: Seen }
 
 /** The total of some cases. Pure. */
 export const totalOf = (cases: Kept[]): Total => ({

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
-import type { Event, Stamped } from '../../lib/show/events.ts'
+import type { Event, Stamped } from '../../lib/output/events.ts'
 import { ROOT } from '../lab/paths.ts'
 
 /** A run that has come to its end; `exit` is null when a signal ended it. */

@@ -32,7 +32,7 @@ const tried = async ({ run }: Case): Promise<Outcome> => {
 }
 
 /** One run of the suite: what it was asked for, at which commit, and all cases so far. */
-export type Round = {
+type Round = {
   options: Options
   commit: string
   /** Cases that need no trying, as a run before has. */

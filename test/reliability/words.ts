@@ -1,4 +1,4 @@
-import { usage } from '../../lib/show/problem.ts'
+import { usage } from '../../lib/errors/problem.ts'
 import type { Options } from './part.ts'
 
 /** What `npm run reliability -- --help` shows. */

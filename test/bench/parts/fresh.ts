@@ -61,7 +61,7 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
       name: WARM,
       measure: async () => {
         await empty()
-        // Where ours puts the sockets of connections that stay open (lib/hosts/ssh.ts); those of before lead to hosts that are gone.
+        // Where ours puts the sockets of connections that stay open (lib/ssh/arguments.ts); those of before lead to hosts that are gone.
         const env = { XDG_RUNTIME_DIR: masterDirectory() }
         await timed({ ...connecting(warm), env })
         const sample = await timed({ ...chain(warm), env })

@@ -41,7 +41,7 @@ const measured = async (bench: Bench, lab: TestLab, other: TestLab): Promise<Par
   const warm = await derived(lab, setting.scratch, ({ ssh }) => {
     ssh.persist = 600
   })
-  // Where ours puts the sockets of connections that stay open (lib/hosts/ssh.ts).
+  // Where ours puts the sockets of connections that stay open (lib/ssh/arguments.ts).
   const runtime = { XDG_RUNTIME_DIR: masterDirectory() }
 
   const zeroChanges = (said: string) => !/changed=[1-9]/.test(said)

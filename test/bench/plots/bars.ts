@@ -1,7 +1,7 @@
 import { frame, spoken, WIDTH, words } from './frame.ts'
 
 /** One bar: ms; the darker part of it is `part` of that. */
-export type Bar = { name: string; ms: number; ours?: boolean }
+type Bar = { name: string; ms: number; ours?: boolean }
 
 const ROW = 28
 const LEFT = 250

@@ -16,7 +16,7 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 }`
 
 /** Text as XML has it. Pure. */
-export const escaped = (text: string): string => text.replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
+const escaped = (text: string): string => text.replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
 
 /** Some words at a place; `anchor` as in SVG. Pure. */
 export const words = (x: number, y: number, text: string, look = '', anchor = 'start'): string =>

@@ -22,7 +22,7 @@ export const boundaryKeys = (row: Row): string[] =>
 export const boundaryCases = (reference: Reference, suite: Pick<Suite, 'seed'>): Case[] => {
   const { lab, row, events, expected, prepare } = reference
   const boundaries = boundariesOf(events)
-  const of = (target: Target): Boundary[] => boundaries.filter(({ here }) => target !== 'host' || !here)
+  const of = (target: Target): Boundary[] => boundaries.filter(({ isLocal }) => target !== 'host' || !isLocal)
   return targets.flatMap(target =>
     of(target).map(boundary => ({
       part: 'boundaries' as const,

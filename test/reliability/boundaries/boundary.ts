@@ -1,69 +1,74 @@
-import type { Event } from '../../../lib/show/events.ts'
+import type { Event } from '../../../lib/output/events.ts'
 
 /**
- * A moment right before or right after something is changed: the `k`-th of its phase in a step. Hosts that are changed
- * at the same time end in any order, and the leader comes last wherever it is; counted this way, a boundary is the same
- * one each time. None is left out, not even where the begins of several hosts follow each other at once: each host
- * gets its script by itself, and a kill can come between any two.
+ * The moment right before or right after a change. Step numbers and the order of hosts differ from run to run, so a
+ * boundary is the `k`-th begin or end within a runbook. Each host counts, because a kill can come between any two.
  */
 export type Boundary = {
-  /** `04/03`: the runbook's number and the step's. */
-  step: string
+  /** `04` */
+  runbook: string
+  /** The change is on the operator's machine. These changes are counted separately. */
+  isLocal: boolean
   phase: 'begin' | 'end'
   /** From 1. */
   k: number
   title: string
-  /** On the operator's own machine, not on a host. */
-  here: boolean
 }
 
-type Place = Pick<Boundary, 'step' | 'phase' | 'k'>
+/** `04 begin 2`, `05 local end 1` */
+export const nameOf = ({ runbook, isLocal, phase, k }: Omit<Boundary, 'title'>): string =>
+  `${runbook} ${isLocal ? 'local ' : ''}${phase} ${k}`
 
-export const isAt = (a: Place, b: Place): boolean => a.step === b.step && a.phase === b.phase && a.k === b.k
+const withoutDigits = (title: string) => title.replace(/\d/g, '')
 
-/** `04/03 begin 2` */
-export const nameOf = ({ step, phase, k }: Place): string => `${step} ${phase} ${k}`
+/** A check starts like a local change, so only the title distinguishes them. */
+export const isAt = (a: Boundary, b: Boundary): boolean =>
+  nameOf(a) === nameOf(b) && (!a.isLocal || withoutDigits(a.title) === withoutDigits(b.title))
 
-/** An event that is at a boundary, and the host it is about; none for what is written on the operator's machine. */
-export type Reached = { boundary: Boundary; host?: string }
+type Reached = { boundary: Boundary; host?: string }
 
-const digits = (n: number): string => String(n).padStart(2, '0')
-
-/** Says of each event of a run, given one after another, which boundary it is, if it is one. */
+/** Returns a function that takes the events of one run in order, and returns the boundary at each event. */
 export const boundaryReader = (): ((event: Event) => Reached | undefined) => {
-  let current = ''
-  let here = false
   const counts = new Map<string, number>()
-  const reached = (phase: Boundary['phase'], title: string, host?: string): Reached => {
-    const k = (counts.get(`${current} ${phase}`) ?? 0) + 1
-    counts.set(`${current} ${phase}`, k)
-    return { boundary: { step: current, phase, k, title, here: host === undefined }, host }
-  }
+  let runbook = ''
+  let local: Boundary | undefined
+  const next = (kind: string) => (counts.get(`${runbook} ${kind}`) ?? 0) + 1
+
   return event => {
-    if (event.event === 'mutation') return reached(event.phase, event.step, event.host)
     if (event.event === 'step-start') {
-      current = `${event.runbook.slice(0, 2)}/${digits(event.n)}`
-      here = event.hosts.length === 0
-      // Only its end will tell whether it changes anything.
-      if (here) return reached('begin', event.title)
+      runbook = event.runbook.slice(0, 2)
+      local = event.hosts.length
+        ? undefined
+        : { runbook, isLocal: true, phase: 'begin', k: next('local'), title: event.title }
+      return local && { boundary: local }
     }
-    if (event.event === 'step-end' && here && event.status === 'changed') return reached('end', event.title)
-    return undefined
+    if (event.event === 'step-end' && event.status === 'changed' && local) {
+      counts.set(`${runbook} local`, local.k)
+      return { boundary: { ...local, phase: 'end' } }
+    }
+    if (event.event !== 'mutation') return undefined
+    const { phase, step: title, host } = event
+    const k = next(phase)
+    counts.set(`${runbook} ${phase}`, k)
+    return { boundary: { runbook, isLocal: false, phase, k, title }, host }
   }
 }
 
-/** All boundaries of a run that came to its end. Pure. */
+/** All boundaries of a finished run. Checks and steps that changed nothing have no boundary. */
 export const boundariesOf = (events: readonly Event[]): Boundary[] => {
   const read = boundaryReader()
   const all = events.flatMap(event => read(event)?.boundary ?? [])
-  return all.filter(({ step }) => all.some(other => other.step === step && other.phase === 'end'))
+  return all.filter(({ isLocal, phase }, at) => !isLocal || phase === 'end' || all[at + 1]?.phase === 'end')
 }
 
-/** What boundaries may be called: enough to tell whether a word could mean any of them before they are known. */
-export const NAMES: readonly string[] = [...Array(17).keys()].flatMap(book =>
-  [...Array(12).keys()].flatMap(n =>
+const RUNBOOKS = Array.from({ length: 18 }, (_, number) => String(number).padStart(2, '0'))
+const MAX_CHANGES = 60
+
+/** All possible names. They show whether --only or --shard needs a lab, before a run reveals the real boundaries. */
+export const NAMES: readonly string[] = RUNBOOKS.flatMap(runbook =>
+  [false, true].flatMap(isLocal =>
     (['begin', 'end'] as const).flatMap(phase =>
-      [1, 2, 3, 4, 5, 6].map(k => nameOf({ step: `${digits(book)}/${digits(n + 1)}`, phase, k })),
+      Array.from({ length: MAX_CHANGES }, (_, at) => nameOf({ runbook, isLocal, phase, k: at + 1 })),
     ),
   ),
 )

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
-import { attempt } from '../../../lib/hosts/host.ts'
 import { certificatesIn, inspectCertificate, splitPem } from '../../../lib/pki/certificate.ts'
-import { serialsIn } from '../../../lib/pki/revocation.ts'
+import { decodeCrl } from '../../../lib/pki/crl.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 
 /** One thing on a host's disk. */
 export type Entry = {
@@ -28,7 +28,7 @@ const unserialled = (text: string): string =>
   text
     .replace(/(^|\/)(\.(?:server|peer|client|check))-[0-9a-f]+/g, '$1$2-SERIAL')
     .replace(/(etcd (?:client|peer) CA) [0-9a-f]{8}/g, '$1 NUMBER')
-    .replace(/(certificate and CA of sha256) [0-9a-f]{64}/g, '$1 SUM')
+    .replace(/(health checks have the sha256) [0-9a-f]{64}/g, '$1 SUM')
     .replace(/("(?:again|sha256)":)"[^"]*"/g, '$1SNAPSHOT')
     .replace(/("(?:bump|revision)":)\d+/g, '$1REVISIONS')
     .replace(/\d{8}T\d{6}Z/g, 'TIME')
@@ -47,7 +47,7 @@ const certificate = (pem: string): string => {
 const SERIAL_LISTS = /^\/etc\/etcd\/ssl\/(?:member-serials|revoked\.crl)$/
 const serialsOf = (path: string, content: Buffer): string =>
   path.endsWith('.crl')
-    ? (attempt(() => (serialsIn(content).length ? 'some revoked' : 'none revoked')) ?? 'unreadable')
+    ? (attempt(() => (decodeCrl(content).length ? 'some revoked' : 'none revoked')) ?? 'unreadable')
     : `serials of ${[...new Set(String(content).match(/^[^#\s]+/gm))].join()}`
 
 const contentOf = (content: Buffer, masked: readonly string[]): string => {

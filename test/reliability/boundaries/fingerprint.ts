@@ -6,6 +6,7 @@ import { changedOn } from './disk.ts'
 
 // What a disk does not tell: how the units are, what waits for a restart, and, on a member, whom it knows and serves.
 const STATE = `
+while [ "$(systemctl is-active etcd-backup.service)" = activating ]; do sleep 0.5; done
 systemctl show etcd.service etcd-backup.timer etcd-backup.service haproxy.service \\
   -p Id,LoadState,ActiveState,Result,UnitFileState | paste -sd ' ' | sed 's/  /\\n/g'
 systemctl list-units --failed --plain --no-legend | sed 's/^/failed: /'
@@ -20,7 +21,7 @@ for pending in /run/etcd-runbooks/pending/*; do [ ! -e "$pending" ] || echo "pen
 /** How the services of a host are, looked at past ssh; on a member, whom it knows and whether all serve. */
 export const stateOf = async (lab: Lab, host: LabHost): Promise<string[]> => {
   const [file, ...words] = await entering(lab, host, ['sh', '-c', STATE])
-  return (await program(file!, words, { timeout: 30_000 })).trim().split('\n')
+  return (await program(file!, words, { timeout: 90_000 })).trim().split('\n')
 }
 
 /** What a cluster is like: lines about each host, the same wherever the same was done. */
@@ -32,7 +33,9 @@ export const fingerprintOf = async (lab: TestLab, masked: readonly string[]): Pr
   const lines = await Promise.all(
     now.hosts.map(async host => {
       const { name } = host
-      const [entries, state] = await Promise.all([changedOn(lab.name, name), stateOf(now, host)])
+      // The state comes first, because it waits for a backup that the hourly timer has started.
+      const state = await stateOf(now, host)
+      const entries = await changedOn(lab.name, name)
       return [...entries.map(entry => describe(entry, masked)), ...state].map(line => `${name} ${line}`)
     }),
   )

@@ -1,4 +1,4 @@
-import type { Stamped } from '../../../lib/show/events.ts'
+import type { Stamped } from '../../../lib/output/events.ts'
 
 /** When a run is killed: `delay` ms after its `nth` change of a host began, counted from 1. */
 export type Moment = { nth: number; delay: number }

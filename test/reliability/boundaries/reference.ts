@@ -1,4 +1,4 @@
-import type { Stamped } from '../../../lib/show/events.ts'
+import type { Stamped } from '../../../lib/output/events.ts'
 import type { TestLab } from '../lab.ts'
 import { mustRest } from './converge.ts'
 import { type Fingerprint, fingerprintOf } from './fingerprint.ts'

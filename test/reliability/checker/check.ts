@@ -27,7 +27,7 @@ const byKey = (writes: Write[]): Map<string, Write[]> => {
 }
 
 /** By which means something was found to be wrong. */
-export type Layer = 'set' | 'revisions' | 'search'
+type Layer = 'set' | 'revisions' | 'search'
 
 /**
  * What must not have been in a history, by who found it, each in words; and how many acknowledged writes are lost. The

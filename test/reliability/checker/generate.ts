@@ -3,7 +3,7 @@ import { type History, hotKey, type Operation, uniqueKey } from './history.ts'
 import { storeFrom } from './store.ts'
 
 /** How the clients of a made-up history are. */
-export type Shape = { clients?: number; operations?: number; keys?: number; unknown?: number }
+type Shape = { clients?: number; operations?: number; keys?: number; unknown?: number }
 
 type Planned = { at: number; applied: boolean; operation: Operation }
 

@@ -3,7 +3,7 @@ import { type Fault, replay, type Step, stepsOf } from './replay.ts'
 import type { Store } from './store.ts'
 
 /** A fault as a store could have it, and how to put one into a history at a place that `random` chooses. */
-export type Plant = {
+type Plant = {
   title: string
   /** Undefined when the history has no place for it. Pure. */
   into: (history: History, random: () => number) => History | undefined

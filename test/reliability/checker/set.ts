@@ -2,7 +2,7 @@ import { type Era, eraOf } from './eras.ts'
 import { type FinalRead, type History, isUnique, type Operation } from './history.ts'
 
 /** Acknowledged writes that are not there in the end on some member, each in words, and how many. */
-export type Lost = { lost: number; violations: string[] }
+type Lost = { lost: number; violations: string[] }
 
 /**
  * The set test: every acknowledged write of a unique key is on every member in the end, once, as it was acknowledged;

@@ -1,6 +1,6 @@
 import { chmodSync, copyFileSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { ensureAuthority } from '../../../lib/pki/authority.ts'
+import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
 import { withLines } from '../../unit/inventory/helper.ts'
 import { cluster } from '../../unit/pki/fixtures.ts'
 import {
@@ -97,7 +97,7 @@ export const authorities: Entry[] = [
       },
     },
     'pki/demo/client-ca.key is missing',
-    'copy it from the machine or the backup where this cluster was set up; never make a new one beside the old',
+    'copy it from a backup, or from the machine that set up this cluster. Do not create a new CA',
   ),
   own(
     '86',
@@ -105,14 +105,14 @@ export const authorities: Entry[] = [
     'refuse',
     shop => copyFileSync(shop.at('client-key.pem'), shop.at('peer-key.pem')),
     'certs/peer.pem does not belong to the key',
-    'put the two files of one authority together',
+    'use the certificate and the key of the same CA',
   ),
   own(
     '87',
     'A wrong passphrase',
     'refuse',
     lock,
-    'certs/client-key.pem is locked, and no passphrase given opens it',
+    'certs/client-key.pem is locked, and the passphrase is wrong',
     'try the passphrase: openssl pkey -in',
   ),
   own(
@@ -131,7 +131,7 @@ export const authorities: Entry[] = [
     'A key that is none',
     'refuse',
     shop => shop.write('client-key.pem', 'nothing\n'),
-    'certs/client-key.pem holds no private key',
+    'certs/client-key.pem contains no readable private key',
   ),
   own(
     '87d',
@@ -153,10 +153,10 @@ export const authorities: Entry[] = [
       book: '05-pki',
       arrange: async folder => {
         const longAgo = new Date('2010-01-01T00:00:00Z')
-        for (const kind of ['client', 'peer'] as const) await ensureAuthority(cluster(folder), kind, longAgo)
+        for (const kind of ['client', 'peer'] as const) await ensureCa(cluster(folder), kind, longAgo)
       },
     },
-    'pki/demo/client-ca.crt ended on 2019-12-',
+    'pki/demo/client-ca.crt expired on 2019-12-',
     'zx runbooks/12-rotate-certificates.ts',
   ),
   own(
@@ -164,7 +164,7 @@ export const authorities: Entry[] = [
     'A CA that is none',
     'refuse',
     shop => shop.make('peer', { extensions: [NO_CA] }),
-    'certs/peer.pem is given as a CA, but peer in it is none (it lacks CA:TRUE',
+    'certs/peer.pem contains peer, which is not a CA (it lacks CA:TRUE',
   ),
   own(
     '89b',

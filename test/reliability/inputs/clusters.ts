@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import { commandLine } from '../../../lib/show/commands.ts'
+import { commandLine } from '../../../lib/util/quote.ts'
 import { program } from '../lab.ts'
 import { eventually, type Stage, shell } from '../nemeses/stage.ts'
 import { runToEnd } from '../run.ts'
@@ -61,7 +61,7 @@ export const clusters: Entry[] = [
     'refuse',
     text(/^ {2}rel-inputs:/m, '  other:'),
     'etcd1 was set up as a member of rel-inputs, not of other',
-    'correct the name in the inventory',
+    'correct the cluster name',
     'etcd.token: rel-inputs',
   ),
   onCluster(
@@ -117,7 +117,7 @@ export const clusters: Entry[] = [
       },
     },
     'etcd3 is not a member of the cluster that the inventory describes',
-    'puts its data aside, and lets it join empty',
+    'renames its data directory, and adds it as an empty member',
   ),
   onCluster(
     '82c',
@@ -133,7 +133,7 @@ export const clusters: Entry[] = [
       undo: stage =>
         shell(stage, 'etcd2', 'rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload'),
     },
-    'etcd2: etcd may have no more than 1024 files open',
+    'etcd2: etcd can open only 1024 files',
     'systemctl cat etcd.service   # on etcd2',
   ),
   onCluster(
@@ -150,7 +150,7 @@ export const clusters: Entry[] = [
       undo: stage =>
         shell(stage, 'etcd2', 'rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload'),
     },
-    'etcd2 has a second source of settings: /etc/systemd/system/etcd.service.d/start.conf',
+    'etcd2 has conflicting settings in /etc/systemd/system/etcd.service.d/start.conf',
   ),
   onCluster(
     '84',
@@ -175,7 +175,7 @@ export const clusters: Entry[] = [
       arrange: ({ inventory }) =>
         inventory(found => found.replace(/^ {4}install:\n/m, '    pki: { directory: elsewhere }\n$&')),
     },
-    'copy the folder from where this cluster was set up',
+    'copy the directory from the machine that set up this cluster',
   ),
   onCluster(
     '93',

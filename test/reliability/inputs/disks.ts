@@ -1,4 +1,4 @@
-import { foundWith, mounts, ROOM, rooms } from '../../unit/health/machines.ts'
+import { foundWith, mounts, ROOM, rooms } from '../../unit/preflight/machines.ts'
 import { type Judged, judged } from './entry.ts'
 
 /** A host with these rooms, lines of df, and mounts besides its own. */
@@ -37,7 +37,7 @@ export const disks: Judged[] = [
     'No room for data',
     'refuse',
     () => foundWith(etcd2(['48828 1000000 900000 /'])),
-    "etcd2: 50 MB free for etcd's data",
+    'etcd2: 50 MB free for the data',
     'df -h /   # on etcd2',
   ),
   judged(
@@ -45,7 +45,7 @@ export const disks: Judged[] = [
     'No inodes for data',
     'refuse',
     () => foundWith(etcd2(['78377132 100000 12 /'])),
-    "etcd2: 12 inodes free for etcd's data",
+    'etcd2: 12 inodes free for the data',
     'df -i',
   ),
   judged(

@@ -1,4 +1,4 @@
-import type { Finding } from '../../../lib/health/preflight.ts'
+import type { Finding } from '../../../lib/preflight/findings.ts'
 import type { Stage } from '../nemeses/stage.ts'
 import type { Running } from '../run.ts'
 
@@ -17,7 +17,7 @@ type Common = {
 
 /** A run of a runbook: its flags, and what is in its environment beside this process's own. */
 type Given = {
-  /** Default: on this machine `all`, or `all --list` where it is not refused; on hosts `00-preflight`, for a cluster `all`. */
+  /** Default: on this machine `all`, on hosts `00-preflight`, for a cluster `all`. */
   book?: string
   flags?: string[]
   env?: Record<string, string>
@@ -25,7 +25,7 @@ type Given = {
   exit?: number
 }
 
-/** Tried on this machine alone: not one ssh may be started. */
+/** Needs no host. A refused input must not start ssh, and any other input must get as far as ssh. */
 export type Local = Common &
   Given & {
     kind: 'local'
@@ -51,7 +51,7 @@ export type OnHosts = Common &
   }
 
 /** What no host of a lab can have: what a look at such a host prints, given to the judge of preflight. */
-export type Judged = Common & { kind: 'judged'; findings: () => Finding[] }
+export type Judged = Common & { kind: 'judged'; findings: () => Promise<Finding[]> }
 
 export type Entry = Local | OnHosts | Judged
 

@@ -1,4 +1,4 @@
-import { cluster, foundWith, system } from '../../unit/health/machines.ts'
+import { cluster, foundWith, system } from '../../unit/preflight/machines.ts'
 import { type Judged, judged } from './entry.ts'
 
 const named = cluster().members.map((member, at) =>
@@ -20,7 +20,7 @@ export const environment: Judged[] = [
         },
       }),
     'etcd2: it is the same machine as etcd1',
-    'give etcd2 a machine of its own',
+    'give etcd2 its own machine',
   ),
   judged(
     '33',
@@ -52,7 +52,7 @@ export const environment: Judged[] = [
     'refuse',
     () => foundWith({ etcd2: { texts: { '/proc/1/comm': 'openrc-init\n' } } }),
     'etcd2: process 1 is openrc-init, not systemd',
-    'that systemd has booted',
+    'that boots with systemd',
   ),
   judged(
     '62',
@@ -86,7 +86,7 @@ export const environment: Judged[] = [
       foundWith({
         etcd2: { texts: system('alpine') },
       }),
-    'etcd2: alpine is not of the Debian or RHEL family',
+    'etcd2: alpine is not in the Debian or RHEL family',
   ),
   judged(
     '65',
@@ -127,8 +127,8 @@ export const environment: Judged[] = [
     '78',
     'A firewall between two members',
     'refuse',
-    () => foundWith({ etcd1: { prints: { '/dev/tcp': '10.0.0.12 2380' } } }),
-    'etcd1: nothing comes back from etcd2, port 2380',
+    () => foundWith({ etcd1: { prints: { filtered_ports: '10.0.0.12/2380' } } }),
+    'etcd1: no answer from etcd2, port 2380',
     'nft list ruleset   # on etcd2',
   ),
   judged(
@@ -136,7 +136,7 @@ export const environment: Judged[] = [
     'A clock that is behind',
     'refuse',
     () => foundWith({ etcd2: { clock: { offsetMs: -600_000, uncertaintyMs: 2 } } }),
-    'etcd2: its clock differs by -10 min from the one here',
+    'etcd2: its clock differs by -10 min from this machine',
     'timedatectl set-ntp true',
   ),
   judged(
@@ -159,7 +159,7 @@ export const environment: Judged[] = [
     'A host that calls itself localhost',
     'inform',
     () => foundWith({ etcd2: { texts: { '/proc/sys/kernel/hostname': 'localhost' } } }),
-    'etcd2: it calls itself localhost',
+    'etcd2: its host name is localhost',
   ),
   judged(
     '82',
@@ -173,6 +173,6 @@ export const environment: Judged[] = [
     'A reboot is due',
     'inform',
     () => foundWith({ etcd2: { files: { '/run/reboot-required': true } } }),
-    'etcd2: a reboot is due',
+    'etcd2: a reboot is pending',
   ),
 ]

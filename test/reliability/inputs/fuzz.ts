@@ -26,7 +26,7 @@ const bytesLoad = (seed: number, numRuns: number): void => {
 
 /** Inventories nobody would write: each loads or is refused with file and line, and none ends in a stack trace. */
 export const inventoryCases = ({ quick, seed }: Size): Case[] => {
-  const [structured, raw] = quick ? [400, 100] : [10_000, 2000]
+  const [structured, raw] = quick ? [3000, 300] : [10_000, 2000]
   const fuzzed = (id: string, what: string, numRuns: number, run: (numRuns: number) => void): Case => ({
     part: 'inputs',
     id: `fuzz · ${id}`,

@@ -1,4 +1,4 @@
-import { merged, refusal } from '../../../lib/health/preflight.ts'
+import { merged, refusal } from '../../../lib/preflight/findings.ts'
 import type { Outcome } from '../part.ts'
 import { exitOf, type Judged } from './entry.ts'
 
@@ -6,8 +6,8 @@ import { exitOf, type Judged } from './entry.ts'
 const LEVELS = { refuse: 'fail', warn: 'warn', inform: 'info', accept: undefined } as const
 
 /** Gives machines to the judges of preflight. @throws Error with what they found instead */
-export const tryJudged = (entry: Judged): Omit<Outcome, 'ok'> => {
-  const found = entry.findings()
+export const tryJudged = async (entry: Judged): Promise<Omit<Outcome, 'ok'>> => {
+  const found = await entry.findings()
   const words = found.map(finding => {
     const [{ sentence, next }] = merged([finding]) as [{ sentence: string; next: string }]
     return `${finding.problem.level}: ${sentence}. ${next}`

@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os'
-import { limiter } from '../../../lib/hosts/shell.ts'
+import { limiter } from '../../../lib/util/functions.ts'
 import type { Lane } from '../part.ts'
 import { sample } from '../random.ts'
 import { keyOf } from '../results.ts'

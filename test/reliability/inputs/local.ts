@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
+import { EXIT } from '../../../lib/errors/exit-codes.ts'
 import type { Outcome } from '../part.ts'
 import { runToEnd } from '../run.ts'
 import { exitOf, type Local } from './entry.ts'
@@ -23,17 +24,19 @@ export const tryLocal = async (entry: Local): Promise<Omit<Outcome, 'ok'>> => {
     if (entry.inventory !== undefined)
       writeFileSync(join(folder, 'hosts.yaml'), entry.inventory, { mode: 0o600 })
     await entry.arrange?.(folder)
-    const flags = entry.flags ?? (entry.verdict === 'refuse' ? [] : ['--list'])
-    const ended = await runToEnd(entry.book ?? 'all', 'hosts.yaml', flags, {
+    const ended = await runToEnd(entry.book ?? 'all', 'hosts.yaml', entry.flags, {
       cwd: folder,
       env: { ...entry.env, PATH: `${path}${delimiter}${process.env['PATH']}` },
     })
     const words = wordsOf(ended)
     const says = exitOf(entry) === 2 ? [...entry.says, 'o host was contacted'] : entry.says
-    const complaints = complaintsAbout({ exit: ended.exit, words }, { exit: exitOf(entry), says })
-    if (existsSync(mark)) complaints.push('a host was contacted')
+    // A valid input gets as far as the fake ssh, which fails.
+    const connects = exitOf(entry) === 0
+    const exit = connects ? EXIT.unreachable : exitOf(entry)
+    const complaints = complaintsAbout({ exit: ended.exit, words }, { exit, says })
+    if (existsSync(mark) !== connects) complaints.push(`${connects ? 'no' : 'a'} host was contacted`)
     if (complaints.length) throw new Error(`${complaints.join('; ')}. It said:\n${words.slice(0, 2000)}`)
-    return { exit: ended.exit ?? undefined, said: sentenceOf(words, entry.says) }
+    return { exit: exitOf(entry), said: entry.says.length ? sentenceOf(words, entry.says) : undefined }
   } finally {
     rmSync(folder, { recursive: true })
   }

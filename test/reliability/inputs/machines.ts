@@ -47,7 +47,7 @@ export const machines: Entry[] = [
     'A host that calls itself otherwise',
     'inform',
     by('hostname db-17', `hostname ${HOST}`),
-    'it calls itself db-17',
+    'its host name is db-17',
   ),
   machine(
     '65h',
@@ -73,7 +73,7 @@ export const machines: Entry[] = [
       arrange: ({ network }) => network(HOST, 'iptables', '-I', ...FILTER),
       undo: ({ network }) => network(HOST, 'iptables', '-D', ...FILTER),
     },
-    'nothing comes back from etcd2, port 2380',
+    'no answer from etcd2, port 2380',
     'nft list ruleset   # on etcd2',
     NOTHING,
   ),
@@ -82,7 +82,7 @@ export const machines: Entry[] = [
     'A clock that is an hour ahead',
     'refuse',
     by(LATER, 'rm /usr/local/bin/date'),
-    'etcd2: its clock differs by +1.0 h from the one here',
+    'etcd2: its clock differs by +1.0 h from this machine',
     'timedatectl set-ntp true',
     NOTHING,
   ),
@@ -119,7 +119,7 @@ export const machines: Entry[] = [
       // What was granted less can't be raised from here.
       undo: ({ lab }) => lab.faults.cycle(HOST),
     },
-    'etcd2: etcd may have no more than 1024 files open',
+    'etcd2: etcd can open only 1024 files',
     'grep files /proc/1/limits   # on etcd2',
   ),
   machine(
@@ -127,7 +127,7 @@ export const machines: Entry[] = [
     'A reboot is due',
     'inform',
     by('touch /run/reboot-required', 'rm /run/reboot-required'),
-    'a reboot is due',
+    'a reboot is pending',
   ),
 ]
 

@@ -60,7 +60,7 @@ export const operations: Entry[] = [
     '97h',
     'A key that etcd does not know',
     ['etcd: { config: { snapshot-cuont: 5 } }'],
-    'hosts.yaml:7:23: etcd.config: `snapshot-cuont` is no key of etcd 3.6: did you mean `snapshot-count`?',
+    'hosts.yaml:7:23: etcd.config: `snapshot-cuont` is not a key of etcd 3.6: did you mean `snapshot-count`?',
   ),
   asked(
     '97i',
@@ -89,7 +89,7 @@ export const operations: Entry[] = [
     'A host that there is not',
     '04-cluster',
     ['--limit', 'etcd4'],
-    '--limit `etcd4` is no host of cluster demo',
+    '--limit `etcd4` is not a host of cluster demo',
   ),
   asked(
     '97m',

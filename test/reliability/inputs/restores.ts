@@ -63,15 +63,15 @@ export const restores: Entry[] = [
     'A snapshot that was cut short',
     snapshot.subarray(0, 10_000),
     {},
-    'is not a whole snapshot',
-    'a database with its checksum is not 10000 bytes long',
+    'is not a valid snapshot',
+    '10000 bytes is not a valid size',
   ),
   restore(
     '95b',
     'A snapshot with one bit changed',
     flipped,
     {},
-    'is not a whole snapshot',
+    'is not a valid snapshot',
     'its checksum does not match: it was changed after it was saved',
   ),
   restore(
@@ -79,14 +79,14 @@ export const restores: Entry[] = [
     'A snapshot without its checksum',
     database,
     {},
-    'it has no checksum at its end: it is a copy of a database file, or was cut off there',
+    'it has no checksum at its end. It is a copy of a database file, or it is truncated',
   ),
   restore(
     '95d',
     'A compressed snapshot',
     gzipSync(snapshot),
     {},
-    'it was compressed with gzip; unpack it first: gzip -d demo-etcd1',
+    'it is compressed with gzip. Unpack it first: gzip -d demo-etcd1',
   ),
   restore(
     '95e',
@@ -101,7 +101,7 @@ export const restores: Entry[] = [
     'A snapshot that nothing is known of',
     snapshot,
     undefined,
-    'has no manifest beside it, so nothing says of which cluster it is',
+    'has no manifest, so its cluster is unknown',
     '--foreign',
   ),
   restore(
@@ -109,7 +109,7 @@ export const restores: Entry[] = [
     'A snapshot beside the manifest of another',
     snapshot,
     { sha256: 'a'.repeat(64) },
-    'beside it says sha256 aaaa',
+    '.json expects aaaa',
   ),
   local(
     '95i',
@@ -122,9 +122,9 @@ export const restores: Entry[] = [
       arrange: folder => mkdirSync(join(folder, 'dir')),
     },
     'dir is not a file',
-    '--snapshot latest',
+    '--snapshot list',
   ),
-  restore('95j', 'An empty snapshot', Buffer.alloc(0), {}, 'is not a whole snapshot'),
+  restore('95j', 'An empty snapshot', Buffer.alloc(0), {}, 'is not a valid snapshot'),
   asked(
     '95k',
     'A snapshot that is not there',
@@ -160,6 +160,6 @@ export const restores: Entry[] = [
     'A restore from two places at once',
     '09-restore',
     ['--snapshot', 'latest', '--from-survivor'],
-    '--snapshot and --from-survivor are different things to do',
+    '--snapshot cannot be combined with --from-survivor',
   ),
 ]

@@ -49,7 +49,7 @@ export const strangers: Entry[] = [
     'A disk without room for programs',
     'refuse',
     mounted('-t tmpfs -o size=20m tmpfs', '/opt'),
-    "free for etcd's programs",
+    'free for the binaries',
     'df -h /opt   # on etcd2',
     NOTHING,
   ),
@@ -58,7 +58,7 @@ export const strangers: Entry[] = [
     'A disk without room for one more file',
     'refuse',
     mounted('-t tmpfs -o nr_inodes=100 tmpfs', '/opt'),
-    "inodes free for etcd's programs",
+    'inodes free for the binaries',
     'df -i /opt   # on etcd2',
   ),
   machine(
@@ -131,8 +131,8 @@ export const strangers: Entry[] = [
     'The etcd.service of a package that does not run',
     'warn',
     unit(':'),
-    'etcd2: there is an etcd.service that these runbooks did not write',
-    'will give way to ours',
+    'etcd2: there is an unmanaged etcd.service',
+    'the managed unit will replace it',
   ),
   machine(
     '72k',

@@ -4,13 +4,13 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
-import { type Answer, answerReader } from '../../../lib/hosts/answers.ts'
-import { commandLine } from '../../../lib/show/commands.ts'
+import { type Result, resultReader } from '../../../lib/ssh/protocol.ts'
+import { commandLine } from '../../../lib/util/quote.ts'
 import type { Case } from '../part.ts'
 
 const NONCE = 'c0ffee'
 const AT_ONCE = 250
-const PROGRAM = new URL('../../../lib/hosts/shell.sh', import.meta.url)
+const PROGRAM = new URL('../../../lib/ssh/session.sh', import.meta.url)
 
 const SHELLS = [['dash'], ['bash', '--posix'], ['bash'], ['busybox', 'sh']]
 
@@ -18,8 +18,8 @@ const SHELLS = [['dash'], ['bash', '--posix'], ['bash'], ['busybox', 'sh']]
 const session = ([program = '', ...options]: string[], folder: string) => {
   const text = readFileSync(PROGRAM, 'utf8').replaceAll('/run/etcd-runbooks', folder)
   const child = spawn(program, [...options, '-c', `NONCE=${NONCE}\nBEAT=12\n${text}`])
-  const waiting: ((answer: Answer) => void)[] = []
-  const read = answerReader(NONCE)
+  const waiting: ((answer: Result) => void)[] = []
+  const read = resultReader(NONCE)
   child.stdout.on('data', (chunk: Buffer) => {
     for (const item of read(chunk)) if ('code' in item) waiting.shift()?.(item)
   })
@@ -27,8 +27,8 @@ const session = ([program = '', ...options]: string[], folder: string) => {
   const closed = once(child, 'close')
   return {
     /** Runs a script with a payload in the session's folder, as `fleet` does. */
-    run: (script: string, payload: Buffer): Promise<Answer> => {
-      const answer = new Promise<Answer>((resolve, reject) => {
+    run: (script: string, payload: Buffer): Promise<Result> => {
+      const answer = new Promise<Result>((resolve, reject) => {
         waiting.push(resolve)
         void closed.then(() => reject(new Error('the shell has ended')))
       })

@@ -1,5 +1,5 @@
-import { foundWith } from '../../unit/health/machines.ts'
 import { withLines, withMembers } from '../../unit/inventory/helper.ts'
+import { foundWith } from '../../unit/preflight/machines.ts'
 import { type Entry, judged, local } from './entry.ts'
 
 const numbered = (count: number) => Array.from({ length: count }, (_, n) => `etcd${n + 1}: 10.0.0.${n + 1}`)
@@ -198,7 +198,7 @@ export const topology: Entry[] = [
     'A machine with another host name',
     'inform',
     () => foundWith({ etcd1: { texts: { '/proc/sys/kernel/hostname': 'db-17' } } }),
-    'etcd1: it calls itself db-17',
+    'etcd1: its host name is db-17',
     'set hostname of etcd1',
   ),
 ]

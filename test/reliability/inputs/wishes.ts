@@ -32,8 +32,8 @@ export const wishes: Entry[] = [
     'A restore without a member that answers',
     'refuse',
     asked('09-restore', ...RESTORE, '--without', 'etcd3'),
-    'etcd3 is within reach, so it must be restored, too',
-    'leave out --without etcd3',
+    'etcd3 is reachable, so it must be restored too',
+    'remove etcd3 from --without',
   ),
   onCluster(
     '96g',
@@ -45,7 +45,7 @@ export const wishes: Entry[] = [
         shell(stage, 'etcd2', 'mount --bind /var/lib/etcd/etcd2.etcd /var/lib/etcd/etcd2.etcd'),
       undo: stage => shell(stage, 'etcd2', 'umount -l /var/lib/etcd/etcd2.etcd'),
     },
-    "The data directory of etcd2 is a mount point, which can't be renamed",
+    'The data directory of etcd2 is a mount point, so it cannot be renamed',
     'mount the disk one directory higher',
   ),
   onCluster(
@@ -53,8 +53,8 @@ export const wishes: Entry[] = [
     'A restore from the survivor of a cluster that lives',
     'refuse',
     asked('09-restore', '--from-survivor', '--confirm-cluster', 'rel-inputs'),
-    'the cluster has its quorum',
-    'shows what is wrong',
+    'The cluster still has quorum',
+    'zx runbooks/status.ts',
   ),
   onCluster(
     '97o',
@@ -75,8 +75,8 @@ export const wishes: Entry[] = [
     'A load balancer before there is a cluster',
     'refuse',
     asked('07-haproxy', '--yes'),
-    'lb1 has no certificate to check the members with',
-    ', then this again',
+    'lb1 has no certificate for health checks',
+    'then run this command again',
   ),
   machine('97s', 'Backups before there is a cluster', 'refuse', asked('08-backup', '--yes'), 'zx runbooks/'),
   onCluster(
@@ -84,7 +84,7 @@ export const wishes: Entry[] = [
     'Plain http for a cluster that speaks TLS',
     'refuse',
     asked('04-cluster', '--plaintext', '--yes'),
-    '--plaintext would take that back',
+    '--plaintext cannot turn it off',
   ),
   onCluster(
     '97u',
@@ -94,7 +94,7 @@ export const wishes: Entry[] = [
       arrange: async stage => {
         stage.change()
         const since = new Date().toISOString()
-        const record = `ann@ops-2 is running 04-cluster on rel-inputs since ${since}, step 4 of 5`
+        const record = `ann@ops-2 is running 04-cluster on rel-inputs since ${since}`
         await shell(
           stage,
           'etcd1',
@@ -136,7 +136,7 @@ export const wishes: Entry[] = [
       book: '08-backup',
       exit: 1,
     },
-    'does not understand `whenever it suits`',
+    'does not accept `whenever it suits`',
     'man systemd.time',
   ),
   onCluster(

@@ -8,7 +8,7 @@ export type KeyValue = {
   mod_revision?: string
   version?: string
 }
-export type Header = { header: { revision?: string } }
+type Header = { header: { revision?: string } }
 export type RangeAnswer = Header & { kvs?: KeyValue[]; more?: boolean }
 export type TxnAnswer = Header & { succeeded?: boolean; responses?: { response_range?: RangeAnswer }[] }
 

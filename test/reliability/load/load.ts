@@ -25,7 +25,7 @@ export type LoadOptions = Omit<Where, 'inventory'> & {
 }
 
 /** Clients at work. */
-export type Load = {
+type Load = {
   /** So far. */
   acknowledged: () => number
   /**

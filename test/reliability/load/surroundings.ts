@@ -1,8 +1,8 @@
 import { statSync } from 'node:fs'
-import { type Cluster, selectClusters } from '../../../lib/inventory/cluster.ts'
+import { type ClusterSpec, selectClusters } from '../../../lib/inventory/cluster.ts'
 import type { Scheme } from '../../../lib/inventory/formats.ts'
 import { load } from '../../../lib/inventory/load.ts'
-import { authorityFiles } from '../../../lib/pki/authority.ts'
+import { caPaths } from '../../../lib/pki/ca.ts'
 import { type Call, gateway, type Identity } from './gateway.ts'
 import { identityFor } from './identity.ts'
 
@@ -35,7 +35,7 @@ export type Where = {
 
 const changedAt = (path: string): number => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
 
-const placesOf = ({ members, loadBalancers, etcd, haproxy }: Cluster) => ({
+const placesOf = ({ members, loadBalancers, etcd, haproxy }: ClusterSpec) => ({
   members: members.map(({ name, address }) => ({ name, host: address, port: etcd.clientPort })),
   balancers: loadBalancers.map(({ name, address }) => ({ name, host: address, port: haproxy.port })),
 })
@@ -51,7 +51,7 @@ export const surroundingsOf = async (where: Where): Promise<Surroundings> => {
   let looking: Promise<void> | undefined
   const read = async () => {
     const cluster = selectClusters(load(where.inventory), where.cluster)[0]!
-    const { certificate, key } = authorityFiles(cluster, 'client')
+    const { certificate, key } = caPaths(cluster, 'client')
     files = [where.inventory, certificate, key]
     const now = files.map(changedAt).join()
     const identity = where.identity ?? (await identityFor(cluster))

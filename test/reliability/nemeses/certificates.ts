@@ -91,7 +91,7 @@ export const certificates: Nemesis[] = [
     },
     heal: stage => withAuthority(stage, 'as it was'),
     exits: [2],
-    says: [/client-ca\.crt ended on/],
+    says: [/client-ca\.crt expired on/],
     gapMs: 10_000,
   },
   {

@@ -73,7 +73,7 @@ export const crashes: Nemesis[] = [
     },
     heal: ({ lab }) => lab.faults.boot(other),
     exits: [1, 3],
-    says: [/linked to etcd\d|connection to etcd\d was lost/],
+    says: [/cannot connect to each other|connection to etcd\d was lost/],
     check: async (_, ended) => {
       if (!readable(ended).includes(other)) throw new Error(`${other} is not named: ${readable(ended)}`)
       return undefined

@@ -122,7 +122,7 @@ const DOWNLOADS: [
     'its programs are of an old version',
     () => archiveOf(saying('3.5.0')),
     true,
-    /says 'etcd Version: 3\.5\.0', expected/,
+    /prints 'etcd Version: 3\.5\.0', expected/,
   ],
 ]
 

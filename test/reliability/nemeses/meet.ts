@@ -1,4 +1,4 @@
-import type { Event } from '../../../lib/show/events.ts'
+import type { Event } from '../../../lib/output/events.ts'
 import { startLoad } from '../load/load.ts'
 import { mustHold } from '../load/verdict.ts'
 import type { Case, Outcome } from '../part.ts'

@@ -63,7 +63,7 @@ export const memory: Nemesis[] = [
     exits: [0, 1],
     says: [/etcd\d/],
     check: async (_, ended) => {
-      if (!/systemd had to start etcd on etcd\d again/.test(readable(ended)))
+      if (!/systemd has restarted etcd on etcd\d/.test(readable(ended)))
         throw new Error(`nothing was said of the restart: ${readable(ended)}`)
       return undefined
     },

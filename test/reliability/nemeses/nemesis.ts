@@ -1,4 +1,4 @@
-import type { Event } from '../../../lib/show/events.ts'
+import type { Event } from '../../../lib/output/events.ts'
 import type { LoadOptions } from '../load/load.ts'
 import type { Ended, Running } from '../run.ts'
 import type { Stage } from './stage.ts'

@@ -1,34 +1,34 @@
 import { createPublicKey } from 'node:crypto'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
-import type { Cluster } from '../../../lib/inventory/cluster.ts'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { load } from '../../../lib/inventory/load.ts'
 import { balancerSsl, clientCaFile, pair } from '../../../lib/inventory/paths.ts'
-import { type AuthorityKind, authorityFiles, loadAuthority } from '../../../lib/pki/authority.ts'
+import { type CaKind, caPaths, loadCa } from '../../../lib/pki/ca.ts'
 import type { CertificateSpec } from '../../../lib/pki/certificate.ts'
-import { occasion, signCertificate } from '../../../lib/pki/issue.ts'
+import { serialAndDates, signCertificate } from '../../../lib/pki/issue.ts'
 import { newKey, revealKey } from '../../../lib/pki/keys.ts'
-import { ADMIN_USER, authoritySpec, clientSpec, peerSpec, serverSpec } from '../../../lib/pki/profiles.ts'
+import { ADMIN_USER, caSpec, clientSpec, peerSpec, serverSpec } from '../../../lib/pki/profiles.ts'
 import type { Stage } from './stage.ts'
 
 const DAY = 86_400_000
 
 /** Which pair of a member; `client` is the admin's. */
-export type Which = 'server' | 'peer' | 'client'
+type Which = 'server' | 'peer' | 'client'
 
-const clusterOf = (stage: Stage): Cluster => load(stage.lab.inventory)[0]!
+const clusterOf = (stage: Stage): ClusterSpec => load(stage.lab.inventory)[0]!
 
-const specOf = (cluster: Cluster, member: string, which: Which): CertificateSpec => {
+const specOf = (cluster: ClusterSpec, member: string, which: Which): CertificateSpec => {
   const host = cluster.members.find(({ name }) => name === member)!
   if (which === 'server') return serverSpec(cluster, host)
   return which === 'peer' ? peerSpec(cluster, host, []) : clientSpec(cluster, ADMIN_USER)
 }
 
 /** A pair as 05-pki would have issued it so long ago that it ended yesterday. PEM. */
-const ended = async (cluster: Cluster, member: string, which: Which) => {
+const ended = async (cluster: ClusterSpec, member: string, which: Which) => {
   const spec = specOf(cluster, member, which)
-  const authority = loadAuthority(authorityFiles(cluster, which === 'peer' ? 'peer' : 'client'), new Date())
+  const authority = loadCa(caPaths(cluster, which === 'peer' ? 'peer' : 'client'), new Date())
   const key = await newKey(spec.algorithm)
-  const when = occasion(spec.days, new Date(Date.now() - (spec.days + 1) * DAY))
+  const when = serialAndDates(spec.days, new Date(Date.now() - (spec.days + 1) * DAY))
   const certificate = signCertificate(spec, createPublicKey(key), authority, when)
   return { certificate, key: revealKey(key).toString() }
 }
@@ -57,23 +57,23 @@ export const swapKey = async (stage: Stage, member: string, which: Which): Promi
 }
 
 /** The certificate of an authority that nobody here knows. PEM. */
-export const strangersAuthority = async (stage: Stage, kind: AuthorityKind): Promise<string> => {
+export const strangersAuthority = async (stage: Stage, kind: CaKind): Promise<string> => {
   const key = await newKey('ecdsa-p256')
-  const spec = authoritySpec(clusterOf(stage), kind, createPublicKey(key))
-  return signCertificate(spec, createPublicKey(key), { key }, occasion(spec.days, new Date()))
+  const spec = caSpec(clusterOf(stage), kind, createPublicKey(key))
+  return signCertificate(spec, createPublicKey(key), { key }, serialAndDates(spec.days, new Date()))
 }
 
 /** Lets the client CA have ended yesterday, with the same key and name, here and wherever it is trusted; or puts it back. */
 export const withAuthority = async (stage: Stage, how: 'ended' | 'as it was'): Promise<void> => {
   const cluster = clusterOf(stage)
-  const files = authorityFiles(cluster, 'client')
+  const files = caPaths(cluster, 'client')
   const kept = `${files.certificate}.kept`
   if (how === 'as it was') renameSync(kept, files.certificate)
   else {
-    const { key } = loadAuthority(files, new Date())
+    const { key } = loadCa(files, new Date())
     renameSync(files.certificate, kept)
-    const spec = authoritySpec(cluster, 'client', createPublicKey(key))
-    const when = occasion(spec.days, new Date(Date.now() - (spec.days + 1) * DAY))
+    const spec = caSpec(cluster, 'client', createPublicKey(key))
+    const when = serialAndDates(spec.days, new Date(Date.now() - (spec.days + 1) * DAY))
     writeFileSync(files.certificate, signCertificate(spec, createPublicKey(key), { key }, when))
   }
   const text = readFileSync(files.certificate, 'utf8')

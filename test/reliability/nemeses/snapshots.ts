@@ -48,7 +48,7 @@ const SNAPSHOTS: [id: string, title: string, bad: (good: Buffer) => Buffer, says
     'N33 · truncated',
     'half of it is missing',
     good => good.subarray(0, good.length / 2),
-    /cut short|not a snapshot|size/i,
+    /truncated|not a snapshot|size/i,
   ],
   [
     'N33 · copied',

@@ -1,5 +1,5 @@
 import { compareVersions } from '../../../lib/inventory/releases.ts'
-import type { Event } from '../../../lib/show/events.ts'
+import type { Event } from '../../../lib/output/events.ts'
 import { type Release, releasesAtHand } from '../../lab/releases.ts'
 import { archiveOf, NEXT, publish, saying, withdraw } from './downloads.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
@@ -79,7 +79,7 @@ export const upgrades: Nemesis[] = [
     check: asBefore,
     heal: async stage => withdraw(stage),
     exits: [1],
-    says: [/this etcd does not start/, /what was there before is back on etcd\d, restarted and healthy/],
+    says: [/this etcd does not start/, /etcd\d is rolled back and healthy/],
     gapMs: 10_000,
   },
   {

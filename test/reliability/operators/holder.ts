@@ -1,4 +1,4 @@
-import { HEARTBEAT } from '../../../lib/hosts/ssh.ts'
+import { HEARTBEAT } from '../../../lib/ssh/arguments.ts'
 import type { TestLab } from '../lab.ts'
 import type { Outcome } from '../part.ts'
 import { type Running, saidBy } from '../run.ts'
@@ -7,7 +7,7 @@ import { type Operator, withOperators } from './operator.ts'
 import { cameTrue, footprint, keeping, logging, onEach, same, type Wish } from './wish.ts'
 
 /** What makes a run that holds the lock go silent; gives back what wakes it again. */
-export type Silence = (lab: TestLab, running: Running) => Promise<() => Promise<void>>
+type Silence = (lab: TestLab, running: Running) => Promise<() => Promise<void>>
 
 const stopping =
   (pidsOf: (running: Running) => number[]): Silence =>

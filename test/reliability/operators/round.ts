@@ -1,4 +1,4 @@
-import type { Stamped } from '../../../lib/show/events.ts'
+import type { Stamped } from '../../../lib/output/events.ts'
 import { type Ended, saidBy } from '../run.ts'
 
 /** One of two runs that started together, and who ran it. */

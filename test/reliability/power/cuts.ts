@@ -1,4 +1,4 @@
-import type { Stamped } from '../../../lib/show/events.ts'
+import type { Stamped } from '../../../lib/output/events.ts'
 import { diskOf } from '../../lab/disk.ts'
 import { copyDisk } from '../../lab/power.ts'
 import { existing, hostOf } from '../../lab/state.ts'

@@ -1,7 +1,7 @@
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto'
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { attempt } from '../../../lib/hosts/host.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 
 /** What a path is: `link:TARGET`, or `file:SHA256`; a path that is not there has none. */
 export type Tree = Map<string, string>

@@ -10,7 +10,7 @@ import type { Known } from './judge.ts'
 const MOST_ROUNDS = 25
 
 /** A run during which the power of single hosts is cut, on copies of their disks. */
-export type Group = {
+type Group = {
   name: string
   title: string
   count: number

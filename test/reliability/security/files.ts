@@ -21,7 +21,7 @@ const attributes = (path: string): Stats | undefined => {
 }
 
 /** Whether everybody on that machine may read it, going by its own mode alone. */
-export const isOpen = ({ mode }: Stats): boolean => (mode & 0o004) !== 0
+const isOpen = ({ mode }: Stats): boolean => (mode & 0o004) !== 0
 
 /** Files of some size below a directory, not beyond links nor on other file systems than its own. */
 export const filesBelow = function* (

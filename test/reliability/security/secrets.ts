@@ -28,7 +28,7 @@ const text = (path: string): string => {
 }
 
 /** Every secret there is by now: those that were given, and each private key that a run has made. */
-export const needlesOf = (setting: Setting): Needle[] => {
+const needlesOf = (setting: Setting): Needle[] => {
   const { lab, folder, passphrase, sudoPassword, authorityKeys } = setting
   const given = { passphrase, 'sudo password': sudoPassword }
   const keys = [

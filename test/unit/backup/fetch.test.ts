@@ -1,42 +1,34 @@
 import assert from 'node:assert/strict'
-import { createHash, randomBytes } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { randomBytes } from 'node:crypto'
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
-import { fetchBackup } from '../../../lib/backup/save.ts'
-import { CHUNK, type Manifest, parseManifest } from '../../../lib/backup/snapshot.ts'
-import type { Host } from '../../../lib/hosts/host.ts'
+import { test } from 'node:test'
+import { fetchBackup } from '../../../lib/backup/fetch.ts'
+import { type Manifest, parseManifest } from '../../../lib/backup/manifest.ts'
+import { CHUNK } from '../../../lib/backup/snapshot.ts'
+import { cluster } from '../cluster-spec.ts'
+import { fakeCluster } from '../fake-hosts.ts'
+import { call, sandbox } from '../sandbox.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+import { manifestAt } from './fixture.ts'
 
-const root = mkdtempSync(join(tmpdir(), 'fetch-'))
-after(() => rmSync(root, { recursive: true }))
+const root = temporaryFolder()
 
 const bytes = randomBytes(2 * CHUNK + 544)
-const FILE = 'demo-etcd1-20261121T062529Z.db'
-const manifest: Manifest = {
-  format: 1,
-  file: FILE,
-  at: '2026-11-21T06:25:29Z',
-  cluster: 'demo',
-  clusterId: 'cdf818194e3a8c32',
-  member: 'etcd1',
-  version: '3.5.33',
-  revision: 4,
-  hash: 'bc50e397',
-  size: bytes.length,
-  sha256: createHash('sha256').update(bytes).digest('hex'),
-  restored: true,
-}
-/** Fetches what a host has, as `dd` would give it out. */
-const fetch = (fetchTo: string, of: Manifest, all: Buffer, asked: number[] = []) =>
-  fetchBackup({ cluster: { name: 'demo', backup: { directory: '/backups', fetchTo } } } as Host, of, {
-    read: async (_, script) => {
-      const index = Number(/ skip=(\d+) /.exec(script)?.[1])
-      asked.push(index)
-      return all.subarray(index * CHUNK, (index + 1) * CHUNK).toString('base64')
-    },
-    say: () => {},
+const manifest = manifestAt('06:25', {}, bytes)
+const FILE = manifest.file
+
+/** Fetches from a host that has this content. */
+const fetch = async (fetchTo: string, of: Manifest, content: Buffer, asked: number[] = []) => {
+  const spec = cluster()
+  spec.backup.fetchTo = fetchTo
+  const { members } = await fakeCluster(spec, () => script => {
+    const index = Number(script.split(' ').at(-1))
+    asked.push(index)
+    return content.subarray(index * CHUNK, (index + 1) * CHUNK).toString('base64')
   })
+  return fetchBackup(members[0]!, of, () => {})
+}
 const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 
 test('a snapshot of several chunks arrives whole, with its manifest, for its owner alone', async () => {
@@ -49,7 +41,7 @@ test('a snapshot of several chunks arrives whole, with its manifest, for its own
   assert.deepEqual(readdirSync(directory).sort(), [FILE, FILE.replace(/db$/, 'json')])
 })
 
-test('one that is cut short or differs by a byte leaves nothing behind', async () => {
+test('a truncated or changed copy leaves nothing behind', async () => {
   const flipped = Buffer.from(bytes)
   flipped[CHUNK + 7]! ^= 1
   for (const [name, sent] of [
@@ -57,22 +49,29 @@ test('one that is cut short or differs by a byte leaves nothing behind', async (
     ['flipped', flipped],
   ] as const) {
     const directory = join(root, name)
-    await assert.rejects(fetch(directory, manifest, sent), /did not arrive whole/)
+    await assert.rejects(fetch(directory, manifest, sent), /is damaged/)
     assert.deepEqual(readdirSync(directory), [])
   }
 })
 
-test('what a killed run left half fetched is begun anew', async () => {
-  const directory = mkdtempSync(join(root, 'half-'))
+test('the partial copy of a killed run is replaced', async () => {
+  const directory = temporaryFolder()
   writeFileSync(join(directory, `${FILE}.part`), 'half')
   const path = await fetch(directory, manifest, bytes)
   assert.ok(readFileSync(path).equals(bytes))
   assert.ok(!readdirSync(directory).includes(`${FILE}.part`))
 })
 
-test('one that does not fit is refused before anything is sent', async () => {
+test('a snapshot that does not fit is refused before anything is sent', async () => {
   const big = { ...manifest, size: Number.MAX_SAFE_INTEGER }
   const sent: number[] = []
   await assert.rejects(fetch(join(root, 'full'), big, bytes, sent), /has no room/)
   assert.deepEqual(sent, [])
+})
+
+test('print_chunk reports a missing file', async t => {
+  const { run, at } = sandbox(t)
+  const { code, stderr } = await run([call(['print_chunk', at('gone.db'), '8', '0'])])
+  assert.equal(code, 1)
+  assert.match(stderr, /gone\.db no longer exists/)
 })

@@ -1,14 +1,35 @@
 import { spawnSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { renderProgram } from '../../../lib/backup/schedule.ts'
-import type { Cluster } from '../../../lib/inventory/cluster.ts'
-import { cluster, member } from '../etcd/fixture.ts'
+import type { Manifest } from '../../../lib/backup/manifest.ts'
+import { renderProgram } from '../../../lib/backup/service.ts'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
+import { sha256 } from '../../../lib/system/files.ts'
+import { cluster, member } from '../cluster-spec.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 
-const root = mkdtempSync(join(tmpdir(), 'etcd-backup-'))
-// Several files of tests share it, also in one process.
-process.on('exit', () => rmSync(root, { recursive: true, force: true }))
+/** The manifest of a snapshot with this content, saved at a time such as `06:30`. */
+export const manifestAt = (
+  time: string,
+  rest: Partial<Manifest> = {},
+  content: Buffer = Buffer.from('keys'),
+): Manifest => ({
+  format: 1,
+  file: `demo-etcd1-20261121T${time.replace(':', '')}00Z.db`,
+  at: `2026-11-21T${time}:00Z`,
+  cluster: 'demo',
+  clusterId: 'cdf818194e3a8c32',
+  member: 'etcd1',
+  version: '3.5.33',
+  revision: 1_000_000_401,
+  hash: 'bc50e397',
+  size: content.length,
+  sha256: sha256(content),
+  restored: true,
+  ...rest,
+})
+
+const root = temporaryFolder()
 
 export const SHELLS = [['dash'], ['busybox', 'sh'], ['bash', '--posix']].filter(
   ([program, ...words]) => spawnSync(program!, [...words, '-c', ':']).status === 0,
@@ -46,7 +67,10 @@ esac
 `
 
 /** A member's host in a folder: the rendered program, its snapshots' directory, and programs in the place of etcd's. */
-export const host = (backup: Partial<Cluster['backup']> = {}, change: (of: Cluster) => void = () => {}) => {
+export const host = (
+  backup: Partial<ClusterSpec['backup']> = {},
+  change: (of: ClusterSpec) => void = () => {},
+) => {
   const place = mkdtempSync(join(root, 'host-'))
   const of = cluster({}, [member('etcd1', '127.0.0.1')])
   of.install.directory = join(place, 'opt')

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { moments } from '../moments.ts'
+import { moments } from '../kill.ts'
 import { host } from './fixture.ts'
 
 const CHANGING = ['mkdir', 'rm', 'mv', 'sync', 'sha256sum', 'sort', 'timeout']

@@ -1,25 +1,15 @@
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
-import { goodBackups, type Manifest, parseManifest } from '../../../lib/backup/snapshot.ts'
+import { goodBackups, listManifests, parseManifest } from '../../../lib/backup/manifest.ts'
+import { cluster } from '../cluster-spec.ts'
+import { host, manifestAt } from './fixture.ts'
 
-const manifest = (stamp: string, change: Partial<Record<keyof Manifest, unknown>> = {}) =>
-  JSON.stringify({
-    format: 1,
-    file: `demo-etcd1-${stamp}.db`,
-    at: stamp.replace(/(....)(..)(..)T(..)(..)(..)Z/, '$1-$2-$3T$4:$5:$6Z'),
-    cluster: 'demo',
-    clusterId: 'cdf818194e3a8c32',
-    member: 'etcd1',
-    version: '3.5.33',
-    revision: 1_000_000_401,
-    hash: 'bc50e397',
-    size: 4128,
-    sha256: 'a'.repeat(64),
-    restored: true,
-    ...change,
-  })
-const EARLY = '20261121T062529Z'
-const LATE = '20261121T072529Z'
+const manifest = (time: string, change = {}) => JSON.stringify(manifestAt(time, change))
+const EARLY = '06:25'
+const LATE = '07:25'
 
 test('a manifest is read with ids as texts, since they exceed what a number holds', () => {
   const found = parseManifest(manifest(EARLY))
@@ -27,7 +17,7 @@ test('a manifest is read with ids as texts, since they exceed what a number hold
   assert.equal(found?.revision, 1_000_000_401)
 })
 
-test('whatever is not wholly a manifest is none', () => {
+test('an invalid manifest is ignored', () => {
   const good = manifest(EARLY)
   for (const text of ['', 'null', '[]', '{}', good.slice(0, -2), '7', '"x"'])
     assert.equal(parseManifest(text), undefined)
@@ -44,11 +34,21 @@ test('whatever is not wholly a manifest is none', () => {
     assert.equal(parseManifest(manifest(EARLY, change)), undefined, JSON.stringify(change))
 })
 
-test('the newest of the good backups comes first, and what is no manifest or was not restored on trial is none', () => {
+test('good backups are the test-restored ones, the newest first', () => {
   assert.deepEqual(goodBackups(''), [])
   const lines = [manifest(EARLY), '{"format":1,"cut', manifest(LATE), manifest(LATE, { restored: false }), '']
-  assert.deepEqual(
-    goodBackups(lines.join('\n')).map(({ file }) => file),
-    [`demo-etcd1-${LATE}.db`, `demo-etcd1-${EARLY}.db`],
-  )
+  assert.deepEqual(goodBackups(lines.join('\n')), [manifestAt(LATE), manifestAt(EARLY)])
+})
+
+test('a manifest is listed only if its snapshot exists', () => {
+  const { place, directory } = host()
+  const list = (folder: string) => {
+    const spec = cluster()
+    spec.backup.directory = join(place, folder)
+    return execFileSync('sh', ['-c', listManifests(spec)], { encoding: 'utf8' })
+  }
+  assert.deepEqual([list('missing'), list('backups')], ['', ''])
+  for (const file of ['a 1.json', 'a 1.db', 'b.json', 'c.json', 'c.db'])
+    writeFileSync(join(directory, file), `${file}\n`)
+  assert.equal(list('backups'), 'a 1.json\nc.json\n')
 })

@@ -13,9 +13,9 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { renderProgram } from '../../../lib/backup/schedule.ts'
-import { parseManifest } from '../../../lib/backup/snapshot.ts'
-import { cluster } from '../etcd/fixture.ts'
+import { parseManifest } from '../../../lib/backup/manifest.ts'
+import { renderProgram } from '../../../lib/backup/service.ts'
+import { cluster } from '../cluster-spec.ts'
 import { openssl } from '../pki/workshop.ts'
 import { host, SHELLS } from './fixture.ts'
 
@@ -38,7 +38,7 @@ test('shellcheck finds nothing in the rendered program', {
 })
 
 for (const shell of SHELLS)
-  test(`in ${shell.join(' ')}, a snapshot is saved, proven, described and readable by its owner alone`, () => {
+  test(`in ${shell.join(' ')}, a snapshot is saved, verified, described and readable by its owner alone`, () => {
     const { run, files, directory, bin, has } = host()
     const result = run([], shell)
     assert.equal(result.status, 0, result.stderr)
@@ -50,7 +50,7 @@ for (const shell of SHELLS)
     }
     const manifest = manifestIn(directory, files())
     assert.ok(manifest, result.stdout)
-    assert.match(result.stdout, /^saved .*: revision 4, 4128 bytes, restored on trial; 1 kept\n$/)
+    assert.match(result.stdout, /^saved .*: revision 4, 4128 bytes, test-restored; 1 kept\n$/)
     assert.ok(has(manifest.file))
     const { file, at, sha256, ...rest } = manifest
     assert.equal(file, `demo-etcd1-${at.replace(/[-:]/g, '')}.db`)
@@ -77,13 +77,13 @@ for (const shell of SHELLS)
 
 const refusals: [string, string, number, RegExp][] = [
   ['a flipped byte', 'flips', 5, /its checksum does not match/],
-  ['a snapshot cut short', 'cuts', 5, /not 4096 bytes long/],
+  ['a snapshot cut short', 'cuts', 5, /4096 bytes is not a valid size/],
   ['one that cannot be restored', 'unrestorable', 5, /invalid freelist page[\s\S]*could not be restored/],
   ['a member that is down', 'down', 3, /deadline exceeded\n[\s\S]*does not answer at 127\.0\.0\.1:2379/],
   ['a save that fails', 'refuses', 3, /no space left[\s\S]*nothing was saved/],
 ]
 for (const [what, name, code, words] of refusals)
-  test(`${what} is found out, leaves nothing behind and costs no older backup`, () => {
+  test(`${what} is detected, leaves nothing behind and costs no older backup`, () => {
     const { run, files, mode: behave, seed } = host({ keepHourly: 1, keepDaily: 1 })
     for (const stamp of ['20200101T000000Z', '20200101T000001Z', '20200301T000000Z', '20200401T000000Z'])
       seed(stamp)
@@ -101,7 +101,7 @@ test('too little space is refused before anything is saved', () => {
   tool('df', 'echo Avail; echo 100000000')
   const result = run()
   assert.equal(result.status, 4)
-  assert.match(result.stderr, /has 95 MiB free and 128 MiB are needed.*make room/s)
+  assert.match(result.stderr, /has 95 MiB free and 128 MiB are needed.*Free some space/s)
   assert.deepEqual(files(), [])
 })
 
@@ -148,7 +148,7 @@ etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certi
   )
 })
 
-test('two never run at once', async () => {
+test('two backups never run at the same time', async () => {
   const { run, directory, files } = host()
   const holder = spawn('flock', [join(directory, '.lock'), 'sh', '-c', 'echo held; read -r _'])
   await once(holder.stdout, 'data')
@@ -211,7 +211,7 @@ test('wrong use and a host that is not set up are told apart from failures', () 
   spawnSync('rm', ['-r', directory])
   const result = run()
   assert.equal(result.status, 2)
-  assert.match(result.stderr, /can't be entered; run this as root, after runbook 08/)
+  assert.match(result.stderr, /cannot enter .* Run this as root, after runbook 08/)
 })
 
 test('etcd 3.4 restores with etcdctl, which has no etcdutl beside it', () => {

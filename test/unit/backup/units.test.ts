@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
-import { renderService, renderTimer } from '../../../lib/backup/schedule.ts'
-import { cluster } from '../etcd/fixture.ts'
+import { test } from 'node:test'
+import { renderService, renderTimer } from '../../../lib/backup/service.ts'
+import { cluster } from '../cluster-spec.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'etcd-backup-units-'))
-after(() => rmSync(directory, { recursive: true }))
+const directory = temporaryFolder()
 const analyze = (...words: string[]) =>
   spawnSync('systemd-analyze', words, { encoding: 'utf8', cwd: directory })
 const skip = analyze('--version').error ? 'systemd-analyze is not installed' : false

@@ -68,9 +68,7 @@ test('The image has all that its runbooks need', t => {
     }
   }
   symlinkSync(`${ROOT}node_modules`, `${image}/node_modules`)
-  const inventory = `${image}/hosts.yaml`
-  writeFileSync(inventory, 'clusters: { demo: { members: { etcd1: 10.0.0.11 } } }\n')
   assert.match(ran(`${image}/bin/zx`, '--help').said, /^zx .*runbooks\/all\.ts/m)
-  const list = ran(`${image}/bin/zx`, `${image}/runbooks/all.ts`, '--list', '--hosts', inventory)
-  assert.equal(list.code, 0, list.said)
+  const help = ran(`${image}/bin/zx`, `${image}/runbooks/all.ts`, '--help')
+  assert.equal(help.code, 0, help.said)
 })

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import type { Runbook } from '../../../lib/run/runbook.ts'
 import { markdownTable } from '../../markdown.ts'
-import { collectPages, PAGES, pages, prose } from '../../runbook-pages.ts'
-import { loaded } from '../inventory/helper.ts'
+import { collectPages, PAGES, prose } from '../../runbook-pages.ts'
 
 const STALE = 'run: npm run docs'
 
@@ -21,38 +19,13 @@ test('Every runbook has a page, and no page is left of one that is gone', () => 
   assert.deepEqual(readdirSync(PAGES).sort(), scripts.sort())
 })
 
-const [sample] = loaded('clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')
-const book = (number: string, title: string, extra: Partial<Runbook> = {}): Runbook => ({
-  number,
-  title,
-  name: `${number}-${title.toLowerCase()}`,
-  about: `What ${title} is for.`,
-  examples: [],
-  steps: ({ members }) => [{ title: `Look at ${members[0]!.name}`, on: members, plan: () => [] }],
-  ...extra,
-})
-
-test('A page has the sentences of the steps, numbered, and links to its neighbours', () => {
-  const page = pages([book('01', 'One'), book('02', 'Two'), book('03', 'Three')], sample!).get('02-two.md')!
-  assert.match(page, /^# 02 Two\n/)
-  assert.match(page, /^1\. Look at etcd1$/m)
-  assert.match(page, /Before: \[01 One\]\(01-one\.md\) · Next: \[03 Three\]\(03-three\.md\)/)
-})
-
-test('An option with a value is in the table with its form, and so are the steps there are only with it', () => {
-  const extra: Partial<Runbook> = {
-    options: { 'from HOST': 'where from' },
-    steps: ({ options }) => (options.own.has('from') ? [{ title: 'Fetch', on: [], plan: () => [] }] : []),
-  }
-  const page = pages([book('01', 'One', extra)], sample!).get('01-one.md')!
-  assert.match(page, /^\| `--from HOST` \| where from \|$/m)
-  assert.match(page, /With `--from HOST` there are these steps, too:\n\n1\. Fetch$/m)
-})
-
-test('Flags get a table only where there are any', () => {
-  const with1 = pages([book('01', 'One', { options: { now: 'at once' } })], sample!).get('01-one.md')!
-  assert.match(with1, /^\| `--now` \| at once \|$/m)
-  assert.doesNotMatch(pages([book('01', 'One')], sample!).get('01-one.md')!, /\|/)
+test('A page lists the steps of local functions, of lib and of included runbooks, and links to its neighbours', () => {
+  const page = (name: string) => readFileSync(new URL(`${name}.md`, PAGES), 'utf8')
+  assert.match(
+    page('04-cluster'),
+    /`--plaintext`.*\n1\. Check that no restore.*\. Start etcd\n.*Next: \[05 /s,
+  )
+  assert.match(page('all'), /Run \[05-pki\].*\n6\. Run \[04-cluster\]/)
 })
 
 test('A placeholder is shown as code, with the path around it and without the full stop behind it', () => {

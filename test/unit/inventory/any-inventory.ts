@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
-import { Problem } from '../../../lib/show/problem.ts'
+import { Problem } from '../../../lib/errors/problem.ts'
 import { example } from '../../inventory-docs.ts'
 import { loaded } from './helper.ts'
 

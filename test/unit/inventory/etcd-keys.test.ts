@@ -38,8 +38,8 @@ test('unknown keys are answered with the nearest one, in whatever spelling they 
     'heartbeat_interval',
     'ETCD_HEARTBEAT_INTERVAL',
   ])
-    assert.equal(said({ [key]: 1 }), `${key} is no key of etcd 3.5: did you mean \`heartbeat-interval\`?`)
-  assert.match(said({ 'made-up-by-nobody-at-all': 1 }), /is no key of etcd 3\.5, which would ignore it/)
+    assert.equal(said({ [key]: 1 }), `${key} is not a key of etcd 3.5: did you mean \`heartbeat-interval\`?`)
+  assert.match(said({ 'made-up-by-nobody-at-all': 1 }), /is not a key of etcd 3\.5, which would ignore it/)
   assert.match(
     said({ 'peer-transport-security': { 'cert-fil': 'x' } }),
     /^peer-transport-security\.cert-fil .*`cert-file`/,
@@ -81,7 +81,7 @@ test('what a style can’t say is refused with the one that can', () => {
   assert.match(said(skip), /only as a flag or variable: set `etcd\.style`/)
   for (const style of ['env', 'flags'] as const) assert.equal(said(skip, '3.5.33', style), '')
   assert.equal(said(skip, '3.6.14'), '')
-  assert.match(said({ 'raft-read-timeout': 1 }, '3.4.23', 'flags'), /is no key of etcd 3\.4/)
+  assert.match(said({ 'raft-read-timeout': 1 }, '3.4.23', 'flags'), /is not a key of etcd 3\.4/)
   const peers = { 'peer-transport-security': { 'allowed-cn': ['a'] } }
   assert.match(said(peers, '3.4.23'), /allowed-cn is not read in a file by etcd 3\.4, only as a flag/)
   assert.equal(said(peers, '3.5.16'), '')

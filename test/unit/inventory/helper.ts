@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import type { Cluster } from '../../../lib/inventory/cluster.ts'
+import { Problem } from '../../../lib/errors/problem.ts'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { read } from '../../../lib/inventory/load.ts'
-import { Problem } from '../../../lib/show/problem.ts'
 
 /** Loads a text as if it were ./hosts.yaml. */
-export const loaded = (text: string): Cluster[] => read(text, 'hosts.yaml')
+export const loaded = (text: string): ClusterSpec[] => read(text, 'hosts.yaml')
 
 /** The whole complaint about a text, or about whatever throws; fails unless it is a usage error. */
 export const complaint = (what: string | (() => unknown)): string => {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { homedir, tmpdir } from 'node:os'
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { load } from '../../../lib/inventory/load.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 import { complaint, complaints, loaded, withLines } from './helper.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'inventory-'))
-after(() => rmSync(folder, { recursive: true }))
+const folder = temporaryFolder()
 
 const saved = (name: string, content: string | Buffer, mode = 0o600) => {
   const file = join(folder, name)

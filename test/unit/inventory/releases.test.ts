@@ -1,15 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import {
-  checkVersion,
-  compareVersions,
-  expectedSha256,
-  minor,
-  SHA256SUMS,
-  supports,
-} from '../../../lib/inventory/releases.ts'
-import type { Problem } from '../../../lib/show/problem.ts'
+import type { Problem } from '../../../lib/errors/problem.ts'
+import { expectedSha256, SHA256SUMS } from '../../../lib/install/checksums.ts'
+import { checkVersion, compareVersions, minor, supports } from '../../../lib/inventory/releases.ts'
 import { loaded, withLines } from './helper.ts'
 
 test('the newest patches of supported minors with fixes are installed without a word', () => {

@@ -32,13 +32,13 @@ test('Limited hosts come in inventory order, each once, whatever their role', ()
 test('A mistyped host gets the nearest right name', () =>
   assert.equal(
     complaint(() => limitHosts(one[0]!, ['ectd2'])),
-    '--limit `ectd2` is no host of cluster demo; did you mean `etcd2`?',
+    '--limit `ectd2` is not a host of cluster demo; did you mean `etcd2`?',
   ))
 
 test('A host like none gets the list', () =>
   assert.equal(
     complaint(() => limitHosts(one[0]!, ['zebra-stripes'])),
-    '--limit `zebra-stripes` is no host of cluster demo; it has: etcd1, etcd2, etcd3, lb1',
+    '--limit `zebra-stripes` is not a host of cluster demo; it has: etcd1, etcd2, etcd3, lb1',
   ))
 
 const many = loaded(

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { load } from '../../../lib/inventory/load.ts'
@@ -8,20 +7,17 @@ import { inventoryText } from '../../lab/inventory.ts'
 import { knownAs } from '../../lab/keys.ts'
 import { DEFAULTS, type Settings } from '../../lab/settings.ts'
 import { withHosts } from '../../lab/state.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 
 const release = { version: '3.5.30', architecture: 'amd64', file: '/x', sha256: 'a'.repeat(64) }
 
 const loaded = (name: string, changed: Partial<Settings>) => {
   const settings = { ...DEFAULTS, ...changed }
   const text = inventoryText({ name, slot: 7, settings, hosts: withHosts([], settings) }, release)
-  const directory = mkdtempSync(join(tmpdir(), 'lab-inventory-'))
-  try {
-    const file = join(directory, 'hosts.yaml')
-    writeFileSync(file, text)
-    return load(file)
-  } finally {
-    rmSync(directory, { recursive: true })
-  }
+  const directory = temporaryFolder()
+  const file = join(directory, 'hosts.yaml')
+  writeFileSync(file, text)
+  return load(file)
 }
 
 test('the default lab’s inventory loads as the cluster demo', () => {

@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict'
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { running, startDetached, stopNow } from '../../lab/process.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'lab-process-'))
-after(() => rmSync(directory, { recursive: true }))
+const directory = temporaryFolder()
 const record = join(directory, 'process.json')
 
 test('a recorded process is known until it is stopped', async () => {

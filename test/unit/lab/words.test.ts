@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Problem } from '../../../lib/show/problem.ts'
+import { Problem } from '../../../lib/errors/problem.ts'
 import { partOf } from '../../words.ts'
 
 const FILES = ['chain.bats', 'serving.bats']

@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { temporaryFolder } from '../temporary-folder.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'launcher-'))
+const folder = temporaryFolder()
 for (const name of ['lib', 'tmp']) mkdirSync(join(folder, name))
-after(() => rmSync(folder, { recursive: true }))
 const place = (name: string, text: string) => writeFileSync(join(folder, name), text)
 const zx = fileURLToPath(new URL('../../../bin/zx', import.meta.url))
 const run = (...words: string[]) =>

@@ -4,12 +4,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { Problem } from '../../../lib/errors/problem.ts'
 import type { KeyAlgorithm } from '../../../lib/inventory/cluster.ts'
 import { daysLeft, inspectCertificate, san, sansOf, splitPem } from '../../../lib/pki/certificate.ts'
-import { issue, occasion, signCertificate } from '../../../lib/pki/issue.ts'
+import { issue, serialAndDates, signCertificate } from '../../../lib/pki/issue.ts'
 import { algorithmOf, newKey } from '../../../lib/pki/keys.ts'
-import { Problem } from '../../../lib/show/problem.ts'
-import { authority, DAY, inFolder, later, NOW, spec } from './fixtures.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+import { authority, DAY, later, NOW, spec } from './fixtures.ts'
 import { openssl } from './workshop.ts'
 
 const AT = ['-x509_strict', '-attime', String(NOW.getTime() / 1000)]
@@ -17,81 +18,77 @@ const kinds: KeyAlgorithm[] = ['ecdsa-p256', 'ecdsa-p384', 'rsa-2048']
 
 for (const ofAuthority of kinds)
   for (const ofLeaf of kinds)
-    test(`openssl and node accept a ${ofLeaf} leaf from a ${ofAuthority} authority`, () =>
-      inFolder(async folder => {
-        const ca = await authority(ofAuthority)
-        const leaf = await issue(spec({ algorithm: ofLeaf }), ca, NOW)
-        const [caFile, leafFile] = [join(folder, 'ca'), join(folder, 'leaf')]
-        writeFileSync(caFile, ca.certificate)
-        writeFileSync(leafFile, leaf.certificate)
-        for (const purpose of ['sslserver', 'sslclient'])
-          assert.match(openssl('verify', ...AT, '-purpose', purpose, '-CAfile', caFile, leafFile), /: OK/)
-        const [x, issuer] = [new X509Certificate(leaf.certificate), new X509Certificate(ca.certificate)]
-        assert.ok(x.checkIssued(issuer) && x.verify(issuer.publicKey) && issuer.verify(issuer.publicKey))
-        assert.ok(x.checkPrivateKey(leaf.key))
-        assert.equal(algorithmOf(x.publicKey), ofLeaf)
-        assert.deepEqual(
-          [x.checkIP('::1'), x.checkHost('etcd1'), x.checkIP('10.0.0.12')],
-          ['::1', 'etcd1', undefined],
-        )
-      }))
+    test(`openssl and node accept a ${ofLeaf} leaf from a ${ofAuthority} CA`, async () => {
+      const folder = temporaryFolder()
+      const ca = await authority(ofAuthority)
+      const leaf = await issue(spec({ algorithm: ofLeaf }), ca, NOW)
+      const [caFile, leafFile] = [join(folder, 'ca'), join(folder, 'leaf')]
+      writeFileSync(caFile, ca.certificate)
+      writeFileSync(leafFile, leaf.certificate)
+      for (const purpose of ['sslserver', 'sslclient'])
+        assert.match(openssl('verify', ...AT, '-purpose', purpose, '-CAfile', caFile, leafFile), /: OK/)
+      const [x, issuer] = [new X509Certificate(leaf.certificate), new X509Certificate(ca.certificate)]
+      assert.ok(x.checkIssued(issuer) && x.verify(issuer.publicKey) && issuer.verify(issuer.publicKey))
+      assert.ok(x.checkPrivateKey(leaf.key))
+      assert.equal(algorithmOf(x.publicKey), ofLeaf)
+      assert.deepEqual(
+        [x.checkIP('::1'), x.checkHost('etcd1'), x.checkIP('10.0.0.12')],
+        ['::1', 'etcd1', undefined],
+      )
+    })
 
-test('a client certificate is not good for a server, nor one for servers for a client', () =>
-  inFolder(async folder => {
-    const ca = await authority()
-    const [caFile, leafFile] = [join(folder, 'ca'), join(folder, 'leaf')]
-    writeFileSync(caFile, ca.certificate)
-    for (const [own, other, purpose] of [
-      ['sslclient', 'sslserver', 'clientAuth'],
-      ['sslserver', 'sslclient', 'serverAuth'],
-    ] as const) {
-      writeFileSync(leafFile, (await issue(spec({ purposes: [purpose] }), ca, NOW)).certificate)
-      const verify = (as: string) => openssl('verify', ...AT, '-purpose', as, '-CAfile', caFile, leafFile)
-      assert.match(verify(own), /: OK/)
-      assert.throws(() => verify(other), /purpose/)
-    }
-  }))
+test('a client certificate is not good for a server, nor one for servers for a client', async () => {
+  const folder = temporaryFolder()
+  const ca = await authority()
+  const [caFile, leafFile] = [join(folder, 'ca'), join(folder, 'leaf')]
+  writeFileSync(caFile, ca.certificate)
+  for (const [own, other, purpose] of [
+    ['sslclient', 'sslserver', 'clientAuth'],
+    ['sslserver', 'sslclient', 'serverAuth'],
+  ] as const) {
+    writeFileSync(leafFile, (await issue(spec({ purposes: [purpose] }), ca, NOW)).certificate)
+    const verify = (as: string) => openssl('verify', ...AT, '-purpose', as, '-CAfile', caFile, leafFile)
+    assert.match(verify(own), /: OK/)
+    assert.throws(() => verify(other), /purpose/)
+  }
+})
 
-test('openssl reads back every extension of a leaf and of its authority', () =>
-  inFolder(async folder => {
-    const ca = await authority()
-    const leaf = await issue(spec({ algorithm: 'rsa-2048', organization: 'Köln, Inc.' }), ca, NOW)
-    const [ofLeaf, ofAuthority] = [leaf, ca].map(({ certificate }) => {
-      const file = join(folder, 'pem')
-      writeFileSync(file, certificate)
-      const words = ['-noout', '-text', '-nameopt', 'utf8,sep_comma_plus_space']
-      return openssl('x509', '-in', file, ...words).replace(/\s+/g, ' ')
-    }) as [string, string]
-    for (const part of [
-      'Version: 3 (0x2)',
-      'Subject: O=Köln, Inc., CN=etcd1 server',
-      'Not Before: Sep 1 11:55:00 2026 GMT Not After : Sep 1 12:00:00 2027 GMT',
-      'X509v3 Basic Constraints: critical CA:FALSE',
-      'X509v3 Key Usage: critical Digital Signature, Key Encipherment',
-      'X509v3 Extended Key Usage: TLS Web Server Authentication, TLS Web Client Authentication',
-      'DNS:etcd1, DNS:localhost, IP Address:10.0.0.11, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1',
-    ])
-      assert.ok(ofLeaf.includes(part), `${part}\nis not in\n${ofLeaf}`)
-    for (const part of ['critical CA:TRUE, pathlen:1', 'Key Usage: critical Certificate Sign, CRL Sign'])
-      assert.ok(ofAuthority.includes(part), part)
-    const identifier = /Subject Key Identifier: ([0-9A-F:]+)/.exec(ofAuthority)?.[1]
-    assert.ok(identifier && ofLeaf.includes(`Authority Key Identifier: ${identifier}`))
-  }))
+test('openssl reads back every extension of a leaf and of its CA', async () => {
+  const folder = temporaryFolder()
+  const ca = await authority()
+  const leaf = await issue(spec({ algorithm: 'rsa-2048', organization: 'Köln, Inc.' }), ca, NOW)
+  const [ofLeaf, ofAuthority] = [leaf, ca].map(({ certificate }) => {
+    const file = join(folder, 'pem')
+    writeFileSync(file, certificate)
+    const words = ['-noout', '-text', '-nameopt', 'utf8,sep_comma_plus_space']
+    return openssl('x509', '-in', file, ...words).replace(/\s+/g, ' ')
+  }) as [string, string]
+  for (const part of [
+    'Version: 3 (0x2)',
+    'Subject: O=Köln, Inc., CN=etcd1 server',
+    'Not Before: Sep 1 11:55:00 2026 GMT Not After : Sep 1 12:00:00 2027 GMT',
+    'X509v3 Basic Constraints: critical CA:FALSE',
+    'X509v3 Key Usage: critical Digital Signature, Key Encipherment',
+    'X509v3 Extended Key Usage: TLS Web Server Authentication, TLS Web Client Authentication',
+    'DNS:etcd1, DNS:localhost, IP Address:10.0.0.11, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1',
+  ])
+    assert.ok(ofLeaf.includes(part), `${part}\nis not in\n${ofLeaf}`)
+  for (const part of ['critical CA:TRUE, pathlen:1', 'Key Usage: critical Certificate Sign, CRL Sign'])
+    assert.ok(ofAuthority.includes(part), part)
+  const identifier = /Subject Key Identifier: ([0-9A-F:]+)/.exec(ofAuthority)?.[1]
+  assert.ok(identifier && ofLeaf.includes(`Authority Key Identifier: ${identifier}`))
+})
 
-test('a subject and key identifier that openssl has made are taken over byte by byte', () =>
-  inFolder(async folder => {
-    const [key, crt, leaf] = ['key', 'crt', 'leaf'].map(name => join(folder, name)) as [
-      string,
-      string,
-      string,
-    ]
-    const subject = ['-utf8', '-subj', '/C=DE/O=Bücher \\/ Söhne/CN=Root 1']
-    openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', crt, ...subject)
-    const issuer = { key: createPrivateKey(readFileSync(key)), certificate: readFileSync(crt, 'utf8') }
-    const own = createPublicKey(await newKey('ecdsa-p256'))
-    writeFileSync(leaf, signCertificate(spec(), own, issuer, occasion(9, new Date())))
-    assert.match(openssl('verify', '-CAfile', crt, leaf), /: OK/)
-  }))
+test('a subject and key identifier that openssl has made are taken over byte by byte', async () => {
+  const folder = temporaryFolder()
+  const [key, crt, leaf] = ['key', 'crt', 'leaf'].map(name => join(folder, name)) as [string, string, string]
+  const subject = ['-utf8', '-subj', '/C=DE/O=Bücher \\/ Söhne/CN=Root 1']
+  openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', crt, ...subject)
+  const issuer = { key: createPrivateKey(readFileSync(key)), certificate: readFileSync(crt, 'utf8') }
+  const own = createPublicKey(await newKey('ecdsa-p256'))
+  writeFileSync(leaf, signCertificate(spec(), own, issuer, serialAndDates(9, new Date())))
+  assert.match(openssl('verify', '-CAfile', crt, leaf), /: OK/)
+})
 
 test('what is signed is encoded byte by byte as by all releases before', () => {
   const base64 = (hex: string) => Buffer.from(hex.padStart(64, '0'), 'hex').toString('base64url')
@@ -112,12 +109,12 @@ test('what is signed is encoded byte by byte as by all releases before', () => {
 })
 
 test('serial numbers are positive, 16 bytes long and differ', () => {
-  const serials = Array.from({ length: 200 }, () => occasion(1, NOW).serial.toString('hex'))
+  const serials = Array.from({ length: 200 }, () => serialAndDates(1, NOW).serial.toString('hex'))
   for (const serial of serials) assert.match(serial, /^[4-7][0-9a-f]{31}$/)
   assert.equal(new Set(serials).size, 200)
 })
 
-test('a leaf never outlives its authority', async () => {
+test('a leaf never outlives its CA', async () => {
   const ca = await authority()
   const { certificate } = await issue(spec(), ca, later(3600))
   assert.equal(new X509Certificate(certificate).validTo, new X509Certificate(ca.certificate).validTo)
@@ -125,13 +122,13 @@ test('a leaf never outlives its authority', async () => {
 
 test('dates from 2050 on are written in the other type and read back alike', async () => {
   const key = await newKey('ecdsa-p256')
-  const when = { ...occasion(1, NOW), notAfter: new Date('2051-02-03T04:05:06Z') }
+  const when = { ...serialAndDates(1, NOW), notAfter: new Date('2051-02-03T04:05:06Z') }
   const pem = signCertificate(spec(), createPublicKey(key), { key }, when)
   assert.equal(new Date(new X509Certificate(pem).validTo).getTime(), when.notAfter.getTime())
 })
 
 test('a certificate begins five minutes ago, for clocks that lag', () => {
-  const { notBefore, notAfter } = occasion(2, NOW)
+  const { notBefore, notAfter } = serialAndDates(2, NOW)
   assert.equal(NOW.getTime() - notBefore.getTime(), 300_000)
   assert.equal(notAfter.getTime() - NOW.getTime(), 2 * DAY)
 })

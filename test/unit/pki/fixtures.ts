@@ -1,29 +1,27 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { File, Host, LiveCluster } from '../../../lib/hosts/host.ts'
-import type { Cluster, KeyAlgorithm, Host as Target } from '../../../lib/inventory/cluster.ts'
-import { ensureAuthority } from '../../../lib/pki/authority.ts'
+import type { Change } from '../../../lib/core/ensure.ts'
+import type { Host } from '../../../lib/core/host.ts'
+import { render, sh } from '../../../lib/core/script.ts'
+import type { ClusterSpec, HostSpec, KeyAlgorithm } from '../../../lib/inventory/cluster.ts'
+import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
 import type { CertificateSpec } from '../../../lib/pki/certificate.ts'
+import { member } from '../cluster-spec.ts'
+import { fakeCluster } from '../fake-hosts.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 
-/** The moment all tests of certificates live in, unless a handshake needs the real one. */
+/** The current time in tests without a real handshake. */
 export const NOW = new Date('2026-09-01T12:00:00Z')
 export const DAY = 86_400_000
 export const later = (days: number) => new Date(NOW.getTime() + days * DAY)
 
-export const host = (name: string, address: string, more: Partial<Target> = {}): Target => ({
-  name,
-  role: 'member',
-  machine: address,
-  address,
-  peerAddress: address,
-  addresses: [],
-  ssh: { host: address },
-  ...more,
-})
+/** Fails if the code asks for a passphrase. */
+export const NO_PROMPTS = { secret: () => Promise.reject(new Error('asked')) }
 
-/** A cluster with only what the certificates read filled with care. */
-export const cluster = (directory: string, pki: Partial<Cluster['pki']> = {}): Cluster =>
+export const host = (name: string, address: string, more: Partial<HostSpec> = {}): HostSpec =>
+  member(name, address, { machine: address, ...more })
+
+/** A cluster with only the settings that certificates depend on. */
+export const cluster = (directory: string, pki: Partial<ClusterSpec['pki']> = {}): ClusterSpec =>
   ({
     name: 'demo',
     members: [host('etcd1', '10.0.0.11'), host('etcd2', '10.0.0.12'), host('etcd3', '10.0.0.13')],
@@ -38,7 +36,7 @@ export const cluster = (directory: string, pki: Partial<Cluster['pki']> = {}): C
       ...pki,
     },
     inventory: { file: join(directory, 'hosts.yaml'), directory },
-  }) as unknown as Cluster
+  }) as unknown as ClusterSpec
 
 export const spec = (more: Partial<CertificateSpec> = {}): CertificateSpec => ({
   commonName: 'etcd1 server',
@@ -49,41 +47,19 @@ export const spec = (more: Partial<CertificateSpec> = {}): CertificateSpec => ({
   ...more,
 })
 
-/** Runs with a folder of its own that is gone afterwards. */
-export const inFolder = async <T>(work: (folder: string) => Promise<T> | T): Promise<T> => {
-  const folder = mkdtempSync(join(tmpdir(), 'pki-'))
-  try {
-    return await work(folder)
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
-  }
-}
-
-/** An authority in memory, for tests that do not care about its folder. */
+/** A CA that exists only in memory. */
 export const authority = (
   algorithm: KeyAlgorithm = 'ecdsa-p256',
   now = NOW,
   kind: 'client' | 'peer' = 'client',
-) => inFolder(async folder => ensureAuthority(cluster(folder, { algorithm }), kind, now))
+) => ensureCa(cluster(temporaryFolder(), { algorithm }), kind, now)
 
-type Answers = {
-  /** By path; what is a text has a mode, an owner and a hash as well. */
-  texts?: Record<string, string>
-  files?: Record<string, Partial<File>>
-  output?: string
+/** The texts that a change would upload. */
+export const uploadsOf = (change: Change | undefined) =>
+  Promise.all([...render(change?.script ?? sh``).uploads.values()].map(({ read }) => read()))
+
+/** The first member of a cluster. It answers queries such as `text /etc/hosts`, found by their prefix. */
+export const memberWith = async (spec: ClusterSpec, answers: Record<string, unknown> = {}): Promise<Host> => {
+  const answer = (query: string) => Object.entries(answers).find(([prefix]) => query.startsWith(prefix))?.[1]
+  return (await fakeCluster(spec, () => answer)).members[0]!
 }
-
-/** A host that answers like this; whatever it is not told is missing. */
-export const live = (
-  cluster: Cluster,
-  target: Target,
-  { texts = {}, files = {}, output }: Answers,
-): Host => ({
-  ...target,
-  cluster: cluster as LiveCluster,
-  text: path => texts[path],
-  file: path => files[path] as File | undefined,
-  unit: () => ({}),
-  output: () => output,
-  once: () => output,
-})

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Change } from '../../../lib/hosts/actions.ts'
-import { keyPair } from '../../../lib/pki/installed.ts'
+import { render } from '../../../lib/core/script.ts'
+import { keyPair } from '../../../lib/pki/host-certificates.ts'
 import { newKey } from '../../../lib/pki/keys.ts'
-import { cluster, live } from './fixtures.ts'
+import { cluster, memberWith, uploadsOf } from './fixtures.ts'
 
 const DIRECTORY = '/etc/etcd/ssl/server'
 const demo = cluster('/tmp')
@@ -13,7 +13,7 @@ const pair = (joined = false) =>
     DIRECTORY,
     {
       why: installed =>
-        installed?.includes('good') ? undefined : installed ? 'it ends in 9 days' : 'there is none',
+        installed?.includes('good') ? undefined : installed ? 'it expires in 9 days' : 'there is none',
       make: async () => {
         issued++
         return { certificate: `certificate ${issued}\n`, key: await newKey('ecdsa-p256') }
@@ -22,56 +22,45 @@ const pair = (joined = false) =>
     { joined, group: 'etcd', mode: '0640' },
   )
 
-const SUMS = { certificate: 'c'.repeat(64), key: 'd'.repeat(64) }
-const installed = (certificate: string, { keySum = SUMS.key, mode = '0640', key = 'tls.key' } = {}) =>
-  live(demo, demo.members[0]!, {
-    texts: {
-      [`${DIRECTORY}/tls.crt`]: certificate,
-      [`${DIRECTORY}/.sums`]: `${SUMS.certificate}  tls.crt\n${SUMS.key}  ${key}\n`,
-    },
-    files: {
-      [`${DIRECTORY}/tls.crt`]: { sha256: SUMS.certificate },
-      [`${DIRECTORY}/${key}`]: { sha256: keySum, mode, owner: 'root', group: 'etcd' },
-    },
+const installed = (certificate: string, { sha256 = 'b', mode = '0640', key = 'tls.key' } = {}) =>
+  memberWith(demo, {
+    [`text ${DIRECTORY}/tls.crt`]: certificate,
+    [`text ${DIRECTORY}/.sums`]: `a  tls.crt\nb  ${key}\n`,
+    [`file ${DIRECTORY}/tls.crt`]: { sha256: 'a' },
+    [`file ${DIRECTORY}/${key}`]: { sha256, mode, owner: 'root', group: 'etcd' },
   })
-const calls = (change: Change | undefined) => change?.commands.map(({ call }) => call.join(' ')) ?? []
 
-test('a pair that is missing is issued, and only when it is carried out', async () => {
-  const before = issued
-  const change = pair()(live(demo, demo.members[0]!, {}))
-  assert.equal(change?.how, 'create')
-  assert.match(calls(change)[0] ?? '', /^put_pair \/etc\/etcd\/ssl\/server [0-9a-f]{8} 0640 root etcd split$/)
-  assert.equal(issued, before, 'a plan issues nothing')
-  const inputs = change.commands[0]!.inputs as (() => Promise<Buffer>)[]
-  const [certificate, key] = await Promise.all(inputs.map(input => input()))
-  assert.equal(issued, before + 1, 'both halves come from one issue')
-  assert.match(`${certificate}${key}`, /^certificate \d+\n-----BEGIN PRIVATE KEY-----/)
+test('a missing pair is issued once, and only when it is uploaded', async () => {
+  const change = await pair()(await memberWith(demo))
+  assert.deepEqual([change?.how, issued], ['create', 0])
+  assert.match(render(change!.script!).text, /^put_pair \S+\/server [0-9a-f]{8} 0640 root etcd split /)
+  assert.match((await uploadsOf(change)).join(''), /^certificate 1\n-----BEGIN PRIVATE KEY-----/)
+  assert.equal(issued, 1)
 })
 
-test('a pair is reissued for the reason that is given, and left alone without one', () => {
-  assert.equal(pair()(installed('old'))?.how, 'replace: it ends in 9 days')
-  assert.equal(pair()(installed('good')), undefined)
+test('a pair is replaced if its source gives a reason, or if its files were modified', async () => {
+  for (const [joined, host, how] of [
+    [false, installed('good'), undefined],
+    [false, installed('old'), 'replace: it expires in 9 days'],
+    [false, installed('good', { sha256: 'c' }), 'replace: its files were modified'],
+    [true, installed('good'), 'replace: its files were modified'],
+    [true, installed('good', { key: 'tls.pem' }), undefined],
+  ] as const)
+    assert.equal((await pair(joined)(await host))?.how, how)
 })
 
-test('a pair whose files were altered, or whose key is gone, is reissued', () => {
-  assert.match(pair()(installed('good', { keySum: 'e'.repeat(64) }))?.how ?? '', /not what was installed/)
-  assert.match(pair(true)(installed('good'))?.how ?? '', /not what was installed/)
-  assert.equal(pair(true)(installed('good', { key: 'tls.pem' })), undefined)
-})
-
-test('a key of other attributes is only given the right ones', () => {
-  const change = pair()(installed('good', { mode: '0644' }))
+test('a wrong mode is corrected without a new key', async () => {
+  const change = await pair()(await installed('good', { mode: '0644' }))
   assert.equal(change?.how, 'key mode 0644 -> 0640')
-  assert.deepEqual(calls(change), [`set_attributes ${DIRECTORY}/tls.key 0640 root etcd`])
+  assert.equal(render(change.script!).text, `set_attributes ${DIRECTORY}/tls.key 0640 root etcd`)
 })
 
-test('a plan reads the certificate and never the key', () => {
-  const asked: string[] = []
-  const host = installed('good')
-  const text = (path: string) => {
-    asked.push(path)
-    return host.text(path)
-  }
-  pair()({ ...host, text })
-  assert.deepEqual(asked, [`${DIRECTORY}/tls.crt`, `${DIRECTORY}/.sums`])
+test('the key is never read from the host', async t => {
+  const host = await installed('good')
+  const { mock } = t.mock.method(host, 'text')
+  await pair()(host)
+  assert.deepEqual(
+    mock.calls.flatMap(call => call.arguments),
+    [`${DIRECTORY}/tls.crt`, `${DIRECTORY}/.sums`],
+  )
 })

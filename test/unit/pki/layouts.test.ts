@@ -3,22 +3,31 @@ import { renameSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import { prepareCertificates } from '../../../lib/pki/prepare.ts'
 import { pairFor } from '../../../lib/pki/provided.ts'
-import { BOTH, CLIENT, complete, covering, elsewhere, NO_CA, openssl, type Workshop } from './workshop.ts'
+import { NO_PROMPTS } from './fixtures.ts'
+import {
+  BOTH,
+  CLIENT,
+  complete,
+  covering,
+  externalCertificates,
+  NO_CA,
+  openssl,
+  type Workshop,
+} from './workshop.ts'
 
-const nobody = { secret: () => Promise.reject(new Error('asked')) }
 const uses = [['server', 0], ['peer', 2], ['admin'], ['check']] as const
 
 /** The files that are taken for some uses, or the complaint. */
-const taken = (arrange: (shop: Workshop) => void) =>
-  elsewhere(async (shop, demo) => {
-    arrange(shop)
-    const cluster = demo()
-    await prepareCertificates(cluster, {}, nobody)
-    return uses.map(([use, member]) => {
-      const { file, key } = pairFor(cluster, use, member === undefined ? undefined : cluster.members[member])!
-      return [file.name, key?.name].join(' ')
-    })
+const taken = async (arrange: (shop: Workshop) => void) => {
+  const { shop, demo } = externalCertificates()
+  arrange(shop)
+  const cluster = demo()
+  await prepareCertificates(cluster, {}, NO_PROMPTS)
+  return uses.map(([use, member]) => {
+    const { file, key } = pairFor(cluster, use, member === undefined ? undefined : cluster.members[member])!
+    return [file.name, key?.name].join(' ')
   })
+}
 
 const clients = (shop: Workshop) => {
   for (const name of ['admin', 'haproxy-check']) shop.make(name, { by: 'ca', extensions: [NO_CA, CLIENT] })

@@ -3,7 +3,7 @@ import { createPublicKey } from 'node:crypto'
 import { test } from 'node:test'
 import { sansOf } from '../../../lib/pki/certificate.ts'
 import { newKey } from '../../../lib/pki/keys.ts'
-import { authoritySpec, clientSpec, HAPROXY_USER, peerSpec, serverSpec } from '../../../lib/pki/profiles.ts'
+import { caSpec, clientSpec, HAPROXY_USER, peerSpec, serverSpec } from '../../../lib/pki/profiles.ts'
 import { cluster, host } from './fixtures.ts'
 
 const demo = cluster('/tmp')
@@ -57,15 +57,15 @@ test('no server or peer certificate can pass for a user, whatever its member is 
   }
 })
 
-test('authorities are told apart by kind and key, and no common name exceeds 64 characters', async () => {
+test('CAs are told apart by kind and key, and no common name exceeds 64 characters', async () => {
   const [one, other] = [await newKey('ecdsa-p256'), await newKey('ecdsa-p256')].map(createPublicKey)
   const long = { ...demo, name: 'n'.repeat(80) }
   const names = [
-    authoritySpec(long, 'client', one!).commonName,
-    authoritySpec(long, 'client', other!).commonName,
-    authoritySpec(long, 'peer', one!).commonName,
+    caSpec(long, 'client', one!).commonName,
+    caSpec(long, 'client', other!).commonName,
+    caSpec(long, 'peer', one!).commonName,
   ]
   assert.equal(new Set(names).size, 3)
   for (const name of names) assert.equal(name.length, 64)
-  assert.equal(authoritySpec(demo, 'peer', one!).days, 3650)
+  assert.equal(caSpec(demo, 'peer', one!).days, 3650)
 })

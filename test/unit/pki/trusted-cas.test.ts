@@ -2,91 +2,79 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { Host } from '../../../lib/hosts/host.ts'
-import { clientCaFile, configFile, peerCaFile, startedLink } from '../../../lib/inventory/paths.ts'
-import { hasLoadedCas, hasReadCas, systemTrust, trustedCas } from '../../../lib/pki/trusted-cas.ts'
-import { authority, cluster, inFolder, live } from './fixtures.ts'
+import type { Host } from '../../../lib/core/host.ts'
+import { clientCaFile, configFile, startedLink } from '../../../lib/inventory/paths.ts'
+import { casNotLoaded, loadedCas, systemTrust, trustedCas } from '../../../lib/pki/trusted-cas.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+import { authority, cluster, memberWith, uploadsOf } from './fixtures.ts'
 
 const OLD = (await authority()).certificate
 const NEW = (await authority()).certificate
-const demo = cluster('/tmp')
 
-/** A member that trusts these client CAs where the inventory has others. */
-const trusting = <T>(wanted: string, found: string, work: (host: Host) => T): Promise<T> =>
-  inFolder(folder => {
-    const given = { certificate: join(folder, 'ca.crt'), key: join(folder, 'ca.key') }
-    writeFileSync(given.certificate, wanted)
-    const own = cluster(folder, { clientCa: given, peerCa: given })
-    const texts = { [clientCaFile]: found, [peerCaFile]: found }
-    return work(live(own, own.members[0]!, { texts }))
-  })
+/** A member with these answers, whose inventory has the `wanted` client CAs. */
+const wanting = async <T>(
+  wanted: string,
+  answers: Record<string, unknown>,
+  work: (host: Host) => Promise<T>,
+) => {
+  const folder = temporaryFolder()
+  const clientCa = { certificate: join(folder, 'ca.crt'), key: join(folder, 'ca.key') }
+  writeFileSync(clientCa.certificate, wanted)
+  return work(await memberWith(cluster(folder, { clientCa, trustStore: wanted !== '' }), answers))
+}
+const CA_TEXT = `text ${clientCaFile}`
 
-test('what a host trusts already stays until it is asked to go, and a file that says the same is left as it is', async () => {
-  const text = (wanted: string, found: string, keep: boolean) =>
-    trusting(wanted, found, host => {
-      const [change] = trustedCas(host, { keep }).flatMap(resource => {
-        const change = resource(host)
-        return change?.resource === `file ${clientCaFile}` ? change : []
-      })
-      return change?.commands[0]?.inputs?.[0] ?? change
+test('an old CA stays until it is removed explicitly, and the order does not matter', async () => {
+  for (const [wanted, found, keepOld, expected] of [
+    [NEW, OLD, true, NEW + OLD],
+    [NEW, NEW + OLD, false, NEW],
+    [NEW + OLD, OLD + NEW, false, OLD + NEW],
+    [OLD, '', true, OLD],
+    [OLD, `${OLD}-----BEGIN CERTIFICATE-----\nhalf`, false, OLD],
+  ] as const)
+    await wanting(wanted, { [CA_TEXT]: found }, async host => {
+      const clientCa = (await trustedCas(host, { keepOld })).at(-2)!
+      assert.deepEqual(await uploadsOf(await clientCa(host)), [expected])
     })
-  assert.equal(await text(NEW, OLD, true), NEW + OLD)
-  assert.equal(await text(NEW, NEW + OLD, false), NEW)
-  assert.equal(await text(OLD, '', true), OLD)
-  assert.equal(await text(OLD, `${OLD}-----BEGIN CERTIFICATE-----\nhalf`, false), OLD)
 })
 
-test('no certificate is issued while somebody whom the run leaves out has not loaded the CAs', async () => {
-  const said = (found: string, kept = false) =>
-    trusting(OLD + NEW, found, host => {
-      const file = () => (kept ? { type: 'directory' } : undefined) as ReturnType<Host['file']>
-      return [hasLoadedCas('next')({ ...host, file }) ?? []].flat().map(({ message }) => message)
-    })
-  const refusal = ['etcd1 has not loaded every CA that the inventory has']
-  assert.deepEqual(await said(NEW + OLD), [])
-  assert.deepEqual(await said(''), [], 'which is new')
-  assert.deepEqual(await said(OLD), refusal)
-  assert.deepEqual(await said(OLD + NEW, true), refusal, 'a roll was cut off there')
+test('a host that lacks a CA, or has an unverified restart, has not loaded the CAs', async () => {
+  const isRefused = async (found: string, more = {}) =>
+    Boolean(await wanting(OLD + NEW, { [CA_TEXT]: found, ...more }, casNotLoaded))
+  assert.equal(await isRefused(NEW + OLD), false)
+  assert.equal(await isRefused(''), false, 'a new host')
+  assert.equal(await isRefused(OLD), true)
+  assert.equal(await isRefused(OLD + NEW, { 'file /var/lib/etcd-runbooks/kept': {} }), true)
 })
 
-test('a member that was started before its CAs changed has not read them, whoever changed them', () => {
-  const restarts = (started: number, changed: number, ActiveState = 'active', settings = clientCaFile) => {
-    const host = live(demo, demo.members[0]!, {
-      texts: { [configFile]: settings },
-      files: { [startedLink]: { modified: started }, [clientCaFile]: { modified: changed } },
+test('a member that started before its CA files changed must restart', async () => {
+  const restarts = async (changed: number, ActiveState = 'active', settings = clientCaFile) => {
+    const host = await memberWith(cluster('/tmp'), {
+      [`text ${configFile}`]: settings,
+      [`file ${startedLink}`]: { modified: 100 },
+      [`file ${clientCaFile}`]: { modified: changed },
+      unit: { ActiveState },
     })
-    return hasReadCas({ ...host, unit: () => ({ ActiveState }) })?.restarts ?? false
+    return (await loadedCas(host))?.restarts ?? false
   }
-  const now = Date.now() / 1000
-  assert.equal(restarts(100, 101), true)
-  assert.equal(restarts(101, 101), false)
-  assert.equal(restarts(100, 101, 'inactive'), false)
-  assert.equal(restarts(100, 101, 'active', 'plain http'), false)
-  assert.equal(restarts(100, now + 3600), false, 'by a clock that was set back')
+  assert.equal(await restarts(101), true)
+  assert.equal(await restarts(100), false)
+  assert.equal(await restarts(101, 'inactive'), false)
+  assert.equal(await restarts(101, 'active', 'plain http'), false)
+  assert.equal(await restarts(Date.now() / 1000 + 3600), false, 'the clock was set back')
 })
 
-/** What is done where a host's store says this, and the inventory wants the CA in it or not. */
-const due = (said: string, trustStore = true) =>
-  inFolder(folder => {
-    const given = { certificate: join(folder, 'ca.crt'), key: join(folder, 'ca.key') }
-    writeFileSync(given.certificate, OLD)
-    const demo = cluster(folder, { clientCa: given, trustStore })
-    const change = systemTrust(live(demo, demo.members[0]!, { output: said }))
-    return change && [change.how, ...(change.commands[0]?.inputs ?? [])]
-  })
-
-test('a CA that is not in the store is added, and one that is not wanted any more taken out', async () => {
-  assert.deepEqual(await due(''), ['add', OLD])
-  assert.equal(await due(OLD), undefined)
-  assert.deepEqual(await due(OLD, false), ['take out'])
-  assert.equal(await due('', false), undefined)
-})
-
-test('the store is made anew where a killed run has not made it from what is there', async () => {
-  assert.deepEqual(await due(`${OLD}unfinished\n`), ['update', OLD])
-})
-
-test('a host without a store of its own is refused only where one is wanted', async () => {
-  await assert.rejects(async () => await due('none\n'), /no trust store/)
-  assert.equal(await due('none\n', false), undefined)
+test('the system trust store follows pki.trustStore, also after a killed run', async () => {
+  for (const [wanted, output, expected] of [
+    [OLD, '', ['add', OLD]],
+    [OLD, OLD, undefined],
+    [OLD, `${OLD}unfinished\n`, ['update', OLD]],
+    ['', OLD, ['remove']],
+    ['', '', undefined],
+    ['', 'none', undefined],
+  ] as const) {
+    const change = await wanting(wanted, { output }, systemTrust)
+    assert.deepEqual(change && [change.how, ...(await uploadsOf(change))], expected)
+  }
+  await assert.rejects(wanting(OLD, { output: 'none' }, systemTrust), /no system trust store/)
 })

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { createPublicKey } from 'node:crypto'
 import { test } from 'node:test'
-import { type CertificateSpec, certificatesIn, readableIn } from '../../../lib/pki/certificate.ts'
-import { issue, occasion, signCertificate } from '../../../lib/pki/issue.ts'
+import { type CertificateSpec, certificatesIn, readableCertificates } from '../../../lib/pki/certificate.ts'
+import { issue, serialAndDates, signCertificate } from '../../../lib/pki/issue.ts'
 import { newKey } from '../../../lib/pki/keys.ts'
 import { faultsOf, whyReissue } from '../../../lib/pki/validity.ts'
 import { authority, later, NOW, spec } from './fixtures.ts'
@@ -14,7 +14,7 @@ const issued = leaf.certificate
 
 const base = { authorities: certificatesIn(ca.certificate), key: leaf.key, ...spec(), now: NOW }
 const wrong = (more: Partial<typeof base> = {}, pem = issued) =>
-  faultsOf(readableIn(pem), { ...base, ...more }).map(({ what }) => what)
+  faultsOf(readableCertificates(pem), { ...base, ...more }).map(({ what }) => what)
 
 test('nothing is wrong with what has just been issued', () => assert.deepEqual(wrong(), []))
 
@@ -22,14 +22,14 @@ test('all that is wrong is said at once', () => {
   assert.deepEqual(
     wrong({ authorities: certificatesIn(other.certificate), sans: ['IP:10.0.0.12', 'IP:0:0::1'] }),
     [
-      `was issued by ${ca.facts.commonName}, not by the CA that was given (${other.facts.commonName})`,
+      `was issued by ${ca.facts.commonName}, not by the configured CA (${other.facts.commonName})`,
       'does not cover 10.0.0.12',
     ],
   )
 })
 
-test('dates of the certificate and of its authority are checked', () => {
-  assert.deepEqual(wrong({ now: later(366) }), ['ended on 2027-09-01'])
+test('dates of the certificate and of its CA are checked', () => {
+  assert.deepEqual(wrong({ now: later(366) }), ['expired on 2027-09-01'])
   assert.deepEqual(wrong({ now: later(-1) }), [
     `was issued by ${ca.facts.commonName}, which is not valid before 2026-09-01`,
     'is not valid before 2026-09-01',
@@ -43,9 +43,9 @@ test('what is no certificate is said, without an exception', () => {
 
 test('what a mere leaf has signed is refused, also with that leaf behind it', async () => {
   const key = await newKey('ecdsa-p256')
-  const forged = signCertificate(spec(), createPublicKey(key), leaf, occasion(9, NOW))
+  const forged = signCertificate(spec(), createPublicKey(key), leaf, serialAndDates(9, NOW))
   for (const pem of [forged, forged + issued])
-    assert.match(wrong({ key }, pem).join(), /^was issued by etcd1 server, not by the CA that was given/)
+    assert.match(wrong({ key }, pem).join(), /^was issued by etcd1 server, not by the configured CA/)
 })
 
 const why = (more: Partial<CertificateSpec> = {}, now = NOW, pem: string | undefined = issued) =>
@@ -57,19 +57,19 @@ test('a certificate that is what it should be stays, also with text around it', 
   assert.equal(why({}, NOW, `# managed\r\n${issued.replaceAll('\n', '\r\n')}\n\n`), undefined)
 })
 
-test('one that is missing, unreadable or an authority is issued anew', () => {
+test('one that is missing, unreadable or a CA is reissued', () => {
   const unreadable = 'it cannot be read'
   assert.equal(whyReissue(spec(), undefined, ca.certificate, NOW), 'there is none yet')
   assert.equal(why({}, NOW, ''), 'there is none yet')
   assert.equal(why({}, NOW, 'garbage'), unreadable)
   assert.equal(why({}, NOW, issued.replace(/\n[^\n]+\n/, '\n')), unreadable)
-  assert.equal(why({}, NOW, ca.certificate), 'it is an authority (CA:TRUE), not a leaf')
+  assert.equal(why({}, NOW, ca.certificate), 'it is a CA (CA:TRUE), not a leaf')
 })
 
-test('so is one of another authority, even where both have the same name', () => {
+test('so is one of another CA, even where both have the same name', () => {
   assert.match(
     whyReissue(spec(), issued, other.certificate, NOW) ?? '',
-    /^it was issued by demo etcd client CA .*, not by the CA that was given/,
+    /^it was issued by demo etcd client CA .*, not by the configured CA/,
   )
 })
 
@@ -84,8 +84,8 @@ test('what it says and should not, or should and does not, is told', () => {
   assert.equal(why({ purposes: ['clientAuth'] }), purposes)
 })
 
-test('a certificate is issued anew from the last third of its life on, and outside its life', () => {
-  assert.equal(why({}, later(244)), 'less than a third of its life is left (121 days)')
-  assert.equal(why({}, later(366)), 'it ended on 2027-09-01')
+test('a certificate is reissued from the last third of its life on, and outside its life', () => {
+  assert.equal(why({}, later(244)), 'less than a third of its lifetime is left (121 days)')
+  assert.equal(why({}, later(366)), 'it expired on 2027-09-01')
   assert.match(why({}, later(-1)) ?? '', /is not valid before 2026-09-01$/)
 })

@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Cluster } from '../../../lib/inventory/cluster.ts'
-import { cluster, inFolder } from './fixtures.ts'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+import { cluster } from './fixtures.ts'
 
 export const openssl = (...args: string[]) =>
   execFileSync('openssl', args, { encoding: 'utf8', stdio: 'pipe' })
@@ -13,7 +14,7 @@ const KEYS: Record<string, string[]> = {
   'rsa:1024': ['-newkey', 'rsa:1024'],
 }
 
-export type Order = {
+type Order = {
   /** Stem of the CA that signs; undefined: itself. */
   by?: string
   subject?: string
@@ -54,7 +55,7 @@ export const workshop = (folder: string) => {
       ...['-subj', subject, '-days', String(order.days ?? 90), `-${order.digest ?? 'sha256'}`, ...signer],
       ...extensions.flatMap(one => ['-addext', one]),
     )
-    execFileSync('chmod', ['600', at(`${name}-key.pem`)])
+    chmodSync(at(`${name}-key.pem`), 0o600)
   }
   return {
     at,
@@ -78,13 +79,12 @@ export const complete = (shop: Workshop): void => {
   for (const name of ['admin', 'haproxy-check']) shop.make(name, { by: 'ca', extensions: [NO_CA, CLIENT] })
 }
 
-/** Works in a fresh directory of certificates, copied from one that is complete. */
-export const elsewhere = <T>(
-  work: (shop: Workshop, demo: (pki?: Partial<Cluster['pki']>) => Cluster) => Promise<T> | T,
-): Promise<T> =>
-  inFolder(async folder =>
-    work(workshop(folder), pki => ({
-      ...cluster(folder, { from: join(folder, 'certs'), ...pki }),
-      warnings: [],
-    })),
-  )
+/** An empty directory of certificates, and a cluster whose `pki.from` names it. */
+export const externalCertificates = () => {
+  const folder = temporaryFolder()
+  const demo = (pki?: Partial<ClusterSpec['pki']>): ClusterSpec => ({
+    ...cluster(folder, { from: join(folder, 'certs'), ...pki }),
+    warnings: [],
+  })
+  return { shop: workshop(folder), demo }
+}

@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Event } from '../../../lib/show/events.ts'
-import { boundariesOf, boundaryReader, NAMES, nameOf } from '../../reliability/boundaries/boundary.ts'
+import type { Event } from '../../../lib/output/events.ts'
+import { boundariesOf, boundaryReader, isAt, NAMES, nameOf } from '../../reliability/boundaries/boundary.ts'
 
 const step = (runbook: string, n: number, hosts: string[], title = 'a step'): Event => ({
   event: 'step-start',
   runbook,
   n,
-  of: 9,
   title,
   hosts,
 })
@@ -37,23 +36,23 @@ test('hosts that end in another order are the same boundaries', () => {
   const begins = [step('04-cluster', 3, ['a', 'b']), mutation('begin', 'a'), mutation('begin', 'b')]
   const one = names([...begins, mutation('end', 'a'), mutation('end', 'b')])
   const other = names([...begins, mutation('end', 'b'), mutation('end', 'a')])
-  assert.deepEqual(one, ['04/03 begin 1', '04/03 begin 2', '04/03 end 1', '04/03 end 2'])
+  assert.deepEqual(one, ['04 begin 1', '04 begin 2', '04 end 1', '04 end 2'])
   assert.deepEqual(other, one)
 })
 
-test('each step counts for itself', () => {
+test('each runbook counts its own changes', () => {
   const change = [mutation('begin', 'a'), mutation('end', 'a')]
   assert.deepEqual(names([step('01-install', 1, ['a']), ...change, step('02-unit', 1, ['a']), ...change]), [
-    '01/01 begin 1',
-    '01/01 end 1',
-    '02/01 begin 1',
-    '02/01 end 1',
+    '01 begin 1',
+    '01 end 1',
+    '02 begin 1',
+    '02 end 1',
   ])
 })
 
 test('what is written on the operator’s machine has boundaries, too, and no host', () => {
   const events = [step('05-pki', 2, []), ended('05-pki', 2, 'changed')]
-  assert.deepEqual(names(events), ['05/02 begin 1', '05/02 end 1'])
+  assert.deepEqual(names(events), ['05 local begin 1', '05 local end 1'])
   const read = boundaryReader()
   assert.equal(read(events[0]!)?.host, undefined)
 })
@@ -63,6 +62,14 @@ test('a step that changed nothing has no boundary', () => {
   assert.deepEqual(names([step('05-pki', 2, ['a']), ended('05-pki', 2, 'ok')]), [])
 })
 
+test('an additional check does not move a boundary, and is not mistaken for a local change', () => {
+  const [wanted] = boundariesOf([step('05-pki', 1, []), ended('05-pki', 1, 'changed')])
+  const read = boundaryReader()
+  assert.ok(!isAt(read(step('05-pki', 1, [], 'a check'))!.boundary, wanted!))
+  read(ended('05-pki', 1, 'ok'))
+  assert.ok(isAt(read(step('05-pki', 2, []))!.boundary, wanted!))
+})
+
 test('the host at work is told', () => {
   const read = boundaryReader()
   read(step('04-cluster', 3, ['a', 'b']))
@@ -70,7 +77,7 @@ test('the host at work is told', () => {
 })
 
 test('names are known before any boundary is', () => {
-  assert.ok(NAMES.includes('04/03 begin 2'))
-  assert.ok(NAMES.includes('16/12 end 6'))
+  assert.ok(NAMES.includes('04 begin 2'))
+  assert.ok(NAMES.includes('16 end 6'))
   assert.equal(new Set(NAMES).size, NAMES.length)
 })

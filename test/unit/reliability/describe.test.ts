@@ -45,7 +45,7 @@ test('a directory that is called by a serial is the same with another serial, an
 
 test('what a restore notes is told without the snapshot it was of', () => {
   const note = (sha256: string, bump: number, stage: string) =>
-    describe(file(JSON.stringify({ again: `x ${sha256}.db`, stage, into: { sha256, bump } })), [])
+    describe(file(JSON.stringify({ again: `x ${sha256}.db`, stage, newCluster: { sha256, bump } })), [])
   assert.equal(note('aa', 1, 'exchanged'), note('bb', 2, 'exchanged'))
   assert.notEqual(note('aa', 1, 'exchanged'), note('aa', 1, 'stopping'))
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { refused, warning } from '../../../lib/show/problem.ts'
+import { refused, warning } from '../../../lib/errors/problem.ts'
 import { exitOf, judged, local } from '../../reliability/inputs/entry.ts'
 import { tryJudged } from '../../reliability/inputs/judged.ts'
 import { entries } from '../../reliability/inputs/table.ts'
@@ -22,7 +22,7 @@ test('A refusal ends with 2 before any host is contacted and with 5 on hosts, un
   assert.equal(exitOf(local('1', '', 'refuse', {})), 2)
   assert.equal(exitOf(local('1', '', 'refuse', { exit: 5 })), 5)
   assert.equal(exitOf(local('1', '', 'warn', {})), 0)
-  assert.equal(exitOf(judged('1', '', 'refuse', () => [])), 5)
+  assert.equal(exitOf(judged('1', '', 'refuse', async () => [])), 5)
 })
 
 test('Another exit code, a missing word and a stack trace are all complained about', () => {
@@ -49,16 +49,16 @@ test('What a run said is its error with all details, its warnings and what it wr
   assert.equal(sentenceOf(words, []), 'w')
 })
 
-test('A fixture whose finding is of another weight than the verdict is no success', () => {
+test('A fixture whose finding is of another weight than the verdict is no success', async () => {
   const found = (say: typeof warning) => ({
-    whose: 'etcd1',
+    host: 'etcd1',
     problem: say('it is slow', { because: 'why', next: 'do' }),
   })
   const finding = found(warning)
-  assert.equal(tryJudged(judged('1', '', 'warn', () => [finding], 'etcd1: it is slow')).exit, 0)
-  assert.throws(() => tryJudged(judged('1', '', 'refuse', () => [finding], 'it is slow')))
-  assert.throws(() => tryJudged(judged('1', '', 'warn', () => [finding], 'it is fast')))
+  assert.equal((await tryJudged(judged('1', '', 'warn', async () => [finding], 'etcd1: it is slow'))).exit, 0)
+  await assert.rejects(tryJudged(judged('1', '', 'refuse', async () => [finding], 'it is slow')))
+  await assert.rejects(tryJudged(judged('1', '', 'warn', async () => [finding], 'it is fast')))
   const hard = found(refused)
-  assert.throws(() => tryJudged(judged('1', '', 'accept', () => [hard])))
-  assert.equal(tryJudged(judged('1', '', 'refuse', () => [hard], 'it is slow')).exit, 5)
+  await assert.rejects(tryJudged(judged('1', '', 'accept', async () => [hard])))
+  assert.equal((await tryJudged(judged('1', '', 'refuse', async () => [hard], 'it is slow'))).exit, 5)
 })

@@ -5,6 +5,4 @@ import { tryJudged } from '../../reliability/inputs/judged.ts'
 import { entries } from '../../reliability/inputs/table.ts'
 
 for (const entry of entries.filter((one): one is Judged => one.kind === 'judged'))
-  test(`${entry.title}: ${entry.verdict}`, () => {
-    assert.doesNotThrow(() => tryJudged(entry))
-  })
+  test(`${entry.title}: ${entry.verdict}`, () => assert.doesNotReject(tryJudged(entry)))

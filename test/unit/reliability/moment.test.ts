@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Stamped } from '../../../lib/show/events.ts'
+import type { Stamped } from '../../../lib/output/events.ts'
 import { momentOf } from '../../reliability/boundaries/moment.ts'
 import { randomFrom } from '../../reliability/random.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Event } from '../../../lib/show/events.ts'
+import type { Event } from '../../../lib/output/events.ts'
 import { complaints, readable } from '../../reliability/nemeses/judge.ts'
 import { withSettings } from '../../reliability/nemeses/stage.ts'
 import type { Ended } from '../../reliability/run.ts'

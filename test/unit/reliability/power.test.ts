@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { begins, doneBy, ends, type Steps } from '../../reliability/power/done.ts'
 import { brokenPairs, managedIn } from '../../reliability/power/files.ts'
 import { type Known, learn, lostIn, tornIn } from '../../reliability/power/judge.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 
 const folder = (files: Record<string, string>): string => {
-  const root = mkdtempSync(join(tmpdir(), 'power-'))
+  const root = temporaryFolder()
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true })
     writeFileSync(join(root, path), text)

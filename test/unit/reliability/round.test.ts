@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Stamped } from '../../../lib/show/events.ts'
+import type { Stamped } from '../../../lib/output/events.ts'
 import { changing, judged, type Side } from '../../reliability/operators/round.ts'
 
 const started = new Date('2026-01-02T03:04:05.600Z')

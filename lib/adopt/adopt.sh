@@ -1,0 +1,54 @@
+# shellcheck shell=sh
+# shellcheck disable=SC2154 # $place comes from split
+# Reads an unmanaged etcd, and moves its data.
+
+describe_process() { # UNIT: fails unless the unit's main process is etcd
+  proc=/proc/$(systemctl show -p MainPID --value "$1")
+  grep -qx etcd "$proc/comm" || return
+  printf 'user %s\nbinary %s\ncwd %s\n' "$(stat -c %U "$proc")" "$(readlink "$proc/exe")" "$(readlink "$proc/cwd")"
+  tr '\0' '\n' <"$proc/cmdline" | sed 's/^/argument /'
+  tr '\0' '\n' <"$proc/environ" | sed -n 's/^ETCD_/variable &/p'
+}
+
+# Leaves a link at each old path, so the old unit still finds its data after a rollback.
+stop_and_move_data() { # MARKER UNIT OWNER FROM TO [FROM TO]: the marker file records the paths for a resumed run
+  marker=$1 unit=$2 owner=$3
+  shift 3
+  printf '%s\n' "$@" >"$SESSION/pairs"
+  while read -r from && read -r to; do
+    split "$to"
+    make_directory "$place" 700 "$owner" "$owner"
+    if [ "$from" = "$to" ] || [ ! -e "$from" ]; then continue; fi
+    if [ -L "$from" ]; then
+      [ -e "$to" ] || die "$from is a symbolic link, so its data cannot be renamed"
+      continue
+    fi
+    [ ! -e "$to" ] || die "both $from and $to exist"
+    [ "$(stat -c %d "$from")" = "$(stat -c %d "$place")" ] || die "$from cannot be renamed to $to, which is on another file system"
+  done <"$SESSION/pairs"
+  {
+    echo '{"again":"17-adopt.ts"}'
+    cat "$SESSION/pairs"
+  } >"$marker.new"
+  switch_in "$marker.new" "$marker"
+  systemctl stop "$unit"
+  while read -r from && read -r to; do
+    [ -L "$from" ] || [ -e "$to" ] || mv -T "$from" "$to"
+    # Link immediately. Without the old path, a reboot would start an empty member.
+    [ -e "$from" ] || ln -sT "$to" "$from"
+    flush_name "$to"
+    flush_name "$from"
+    chown -R "$owner:$owner" "$to"
+  done <"$SESSION/pairs"
+}
+
+require_snapshot_space() { # DIRECTORY DATABASE_BYTES: a full disk would also stop etcd
+  [ "$(df --output=avail -B1 "$1" | tail -n 1)" -gt $((2 * $2 + 134217728)) ] ||
+    die "$1 needs space for twice the database ($2 bytes) plus 128 MiB. Free some space, or change backup.directory."
+}
+
+require_ids() { # CLUSTER_ID MEMBER_ID ETCDCTL...: both IDs are decimal
+  ids="\"cluster_id\":$1,\"member_id\":$2,"
+  shift 2
+  "$@" endpoint status -w json | grep -qF "$ids" || die 'etcd does not report its previous cluster ID and member ID'
+}

@@ -1,0 +1,227 @@
+#!/bin/sh
+# Saves a snapshot of this host's member, test-restores it, and prunes old snapshots.
+# Usage: etcd-backup      as root
+#
+# A snapshot is a backup only if its manifest is next to it. The manifest is written last and removed first. All other
+# work happens in .working. So after a kill, each backup is either complete or removed by the next run.
+#
+# Runbooks create the marker file .manual to request a backup that scheduled backups never replace.
+#
+# Exit codes: 0 saved and verified; 1 unexpected error; 2 bad usage, or not set up; 3 the member sent no snapshot;
+# 4 too little free space; 5 the snapshot was corrupt; 6 saved and verified, but backup.copy failed;
+# 75 another backup is running
+set -eu
+umask 077
+LC_ALL=C
+export LC_ALL
+
+log() {
+  printf 'etcd-backup: %s\n' "$*" >&2
+}
+
+die() { # CODE WORDS...
+  code=$1
+  shift
+  log "$@"
+  exit "$code"
+}
+
+print_error() { # the last lines of the failed program, without its JSON log
+  grep -v '^{"level"' "$WORK/output" | tail -n 3 >&2 || :
+}
+
+field() { # NAME JSON: prints the first scalar with this name, if there is one
+  value=${2#*\""$1"\":}
+  [ "$value" != "$2" ] || return 0
+  value=${value%%[,\}]*}
+  value=${value#\"}
+  printf '%s\n' "${value%\"}"
+}
+
+# etcdctl must not read the caller's ETCDCTL_* variables, and its own timeouts do not cover every operation.
+with_timeout() { # COMMAND...
+  env -i PATH="$PATH" timeout -k 5 "$STEP_TIMEOUT" "$@"
+}
+
+local_etcdctl() { # SECONDS WORDS...
+  limit=$1
+  shift
+  [ "$scheme" = http ] || set -- --cacert="$CA" --cert="$CERTIFICATE" --key="$KEY" "$@"
+  with_timeout "$ETCDCTL" --endpoints="$scheme://$ENDPOINT" --dial-timeout=3s --command-timeout="${limit}s" "$@"
+}
+
+# A member with certificates still uses http until its migration to TLS.
+detect_scheme() {
+  for scheme in https http; do
+    [ "$scheme" = http ] || [ -r "$KEY" ] || continue
+    status=$(local_etcdctl 5 endpoint status -w json 2>>"$WORK/output") || continue
+    [ -z "$(field dbSize "$status")" ] || return 0
+  done
+  print_error
+  die 3 "the member on this host does not answer at $ENDPOINT, so nothing was saved. Check: systemctl status etcd"
+}
+
+# The snapshot and its test restore exist at the same time, and a restore preallocates 64 MiB for its log.
+check_space() {
+  needed=$((2 * $(field dbSize "$status") + 128 * 1048576))
+  free=$(df --output=avail -B1 . | tail -n 1)
+  [ "$((free))" -ge "$needed" ] ||
+    die 4 "$DIRECTORY has $((free / 1048576)) MiB free and $((needed / 1048576)) MiB are needed. Nothing was saved or removed. Free some space, or change backup.directory"
+}
+
+corrupt() { # REASON
+  die 5 "the new snapshot is corrupt and was deleted: $1. Earlier backups are unchanged"
+}
+
+# `snapshot status` does not detect a flipped bit. The SHA-256 in the last 32 bytes and a restore do.
+test_restore() { # FILE
+  size=$(wc -c <"$1")
+  [ $((size % 512)) = 32 ] || corrupt "$size bytes is not a valid size"
+  trailer=$(tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n')
+  [ "$(head -c -32 "$1" | sha256sum | cut -c1-64)" = "$trailer" ] || corrupt 'its checksum does not match'
+  with_timeout "$RESTORER" snapshot restore "$1" --data-dir "$WORK/restored" >"$WORK/output" 2>&1 || {
+    print_error
+    corrupt 'it could not be restored'
+  }
+  # A scratch copy of this run, never a member's data.
+  rm -rf "$WORK/restored"
+  content=$(with_timeout "$RESTORER" snapshot status "$1" -w json 2>"$WORK/output") || {
+    print_error
+    corrupt 'its content could not be read'
+  }
+}
+
+# The totalKey of `snapshot status` includes old revisions and deleted keys, so the member counts instead.
+count_keys() { # REVISION: 0 is the current one
+  range=$(local_etcdctl 60 get '' --prefix --keys-only --limit=1 --consistency=s --rev="$1" -w json 2>/dev/null) || return
+  keys=$(field count "$range")
+  printf '"keys":%s,' "${keys:-0}"
+}
+
+manifest() { # FILE
+  sum=$(sha256sum "$1" | cut -c1-64)
+  printf '{"format":1,"file":"%s","at":"%s","cluster":"%s","clusterId":"%x","member":"%s",' \
+    "$name.db" "$at" "$CLUSTER" "$(field cluster_id "$status")" "$MEMBER"
+  # The revision may be compacted already. A backup without a count is still good.
+  count_keys "$(field revision "$content")" || count_keys 0 || :
+  [ ! -e .manual ] || printf '"manual":true,'
+  printf '"version":"%s","revision":%s,"hash":"%x","size":%s,"sha256":"%s","restored":true}\n' \
+    "$(field version "$status")" "$(field revision "$content")" "$(field hash "$content")" "$size" "$sum"
+}
+
+# Keeps one backup for each of the newest hours, then one for each day. Files with other names are ignored.
+# A backup taken after an accident must not replace the good one of the same hour. So manual backups are counted
+# separately, and the newest KEEP_HOURLY others always stay: `systemctl start etcd-backup` looks like the timer.
+KEEP_MANUAL=10
+prune() {
+  d='[0-9]'
+  timestamp="$d$d$d$d$d$d$d${d}T$d$d$d$d$d${d}Z"
+  # A kill can leave a snapshot without a manifest, or the reverse. Remove only this member's leftovers.
+  # shellcheck disable=SC2231 # a pattern
+  for file in "$CLUSTER-$MEMBER-"$timestamp.db "$CLUSTER-$MEMBER-"$timestamp.json; do
+    base=${file%.*}
+    if [ ! -e "$base.json" ] || [ ! -e "$base.db" ]; then rm -f "$file"; fi
+  done
+  # shellcheck disable=SC2231
+  for file in "$CLUSTER"-*-$timestamp.json; do
+    [ -e "${file%.json}.db" ] || continue
+    base=${file%.json}
+    printf '%s %s\n' "${base##*-}" "$base"
+  done | sort -r >"$WORK/all"
+  kept=0 manual=0 hours=0 days=0 last_hour='' last_day=''
+  while read -r stamp base; do
+    hour=${stamp%?????} day=${stamp%T*}
+    if [ "$manual" -lt "$KEEP_MANUAL" ] && grep -q '"manual":true' "$base.json"; then
+      manual=$((manual + 1))
+    elif [ "$hour" != "$last_hour" ] && [ "$hours" -lt "$KEEP_HOURLY" ]; then
+      hours=$((hours + 1)) last_hour=$hour
+    elif [ "$hour" != "$last_hour" ] && [ "$day" != "$last_day" ] && [ "$days" -lt "$KEEP_DAILY" ]; then
+      days=$((days + 1)) last_day=$day
+    elif [ "$base" != "$name" ] && [ $((kept - manual)) -ge "$KEEP_HOURLY" ]; then
+      # The new backup always stays, even if a wrong clock makes it look old.
+      rm -f "$base.json"
+      rm -f "$base.db"
+      continue
+    fi
+    kept=$((kept + 1))
+  done <"$WORK/all"
+}
+
+# Prints when the first certificate of a file expires, in seconds since 1970. Not every host has openssl, so this searches
+# the DER bytes for two consecutive times. The second time is notAfter (RFC 5280, Validity).
+expiry_of() { # FILE
+  expiry=$(sed -n '/-BEGIN/,/-END/{/-END/q;/-BEGIN/!p;}' "$1" | base64 -d | od -An -vtx1 | tr -d ' \n' | sed -E '
+    s/.*5a1[78]0[df]((3[0-9]){12,14})5a.*/\1/; s/3(.)/\1/g
+    s/^.{12}$/20&/; s/^(....)(..)(..)(..)(..)(..)$/\1-\2-\3 \4:\5:\6/')
+  date -ud "${expiry:?}" +%s
+}
+
+# For node_exporter's textfile collector. After a failure, the time of the last good backup stays.
+write_metrics() {
+  [ -d "$TEXTFILES" ] || return 0
+  labels="cluster=\"$CLUSTER\",member=\"$MEMBER\""
+  saved=0
+  for file in "$CLUSTER-$MEMBER"-*.json; do
+    if [ -e "$file" ]; then saved=$(date -r "$file" +%s); fi
+  done
+  {
+    echo "etcd_backup_last_success_timestamp_seconds{$labels} $saved"
+    for file in server/tls.crt peer/tls.crt client/tls.crt client-ca.crt peer-ca.crt; do
+      expiry=$(expiry_of "${CA%/*}/$file" 2>/dev/null) || continue
+      echo "etcd_certificate_not_after_timestamp_seconds{$labels,certificate=\"$file\"} $expiry"
+    done
+  } >"$TEXTFILES/etcd.prom.part"
+  chmod 644 "$TEXTFILES/etcd.prom.part"
+  mv "$TEXTFILES/etcd.prom.part" "$TEXTFILES/etcd.prom"
+}
+
+[ $# = 0 ] || die 2 'usage: etcd-backup'
+for program in "$ETCDCTL" "$RESTORER"; do
+  [ -x "$program" ] || die 2 "$program is missing. Run runbooks 01 and 08"
+done
+cd "$DIRECTORY" 2>/dev/null || die 2 "cannot enter $DIRECTORY. Run this as root, after runbook 08"
+
+# Child processes inherit the lock, so a child that survives a kill still holds it.
+exec 9>>.lock
+flock -n 9 || die 75 'another backup is running on this host. Follow it with: journalctl -fu etcd-backup'
+WORK=.working
+rm -rf "$WORK"
+trap 'write_metrics || :; rm -rf "$WORK" .manual' EXIT
+trap 'exit 129' HUP
+trap 'exit 130' INT
+trap 'exit 143' TERM
+mkdir "$WORK"
+
+detect_scheme
+[ -n "$(field leader "$status")" ] ||
+  log 'warning: this member has no leader, so the snapshot may lack recent writes'
+check_space
+
+until
+  at=$(date -u +%Y-%m-%dT%H:%M:%SZ)
+  name=$CLUSTER-$MEMBER-$(printf '%s' "$at" | tr -d ':-')
+  [ ! -e "$name.db" ] && [ ! -e "$name.json" ]
+do sleep 1; done
+part=$WORK/$name.db.part
+
+local_etcdctl "$STEP_TIMEOUT" snapshot save "$part" >"$WORK/output" 2>&1 || {
+  print_error
+  die 3 "the member sent no snapshot within $STEP_TIMEOUT s, so nothing was saved"
+}
+test_restore "$part"
+manifest "$part" >"$WORK/manifest"
+
+sync "$part" "$WORK/manifest"
+mv "$part" "$name.db"
+sync .
+mv "$WORK/manifest" "$name.json"
+sync .
+
+prune
+printf 'saved %s/%s.db: revision %s, %s bytes, test-restored; %s kept\n' \
+  "$DIRECTORY" "$name" "$(field revision "$content")" "$size" "$kept"
+[ -n "$COPY" ] || exit 0
+# The command runs without the lock, because it may leave a background process behind.
+SNAPSHOT=$DIRECTORY/$name.db MANIFEST=$DIRECTORY/$name.json \
+  timeout -k 5 "$STEP_TIMEOUT" sh -c "$COPY" </dev/null >&2 9>&- ||
+  die 6 "the snapshot is good and stays in $DIRECTORY, but backup.copy failed"

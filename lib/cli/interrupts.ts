@@ -1,0 +1,54 @@
+import { EXIT } from '../errors/exit-codes.ts'
+import { Problem } from '../errors/problem.ts'
+
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const
+
+/**
+ * Handles Ctrl-C and SIGTERM. The first signal stops the run after the current host. The second signal calls `end`,
+ * which closes the output, and exits immediately.
+ */
+export const interrupts = (say: (line: string) => void, end: () => void = () => {}) => {
+  let current = { what: 'the current step', seconds: 30 }
+  /** The number of signals so far. */
+  let asked = 0
+  let immediate: AbortController | undefined
+  const hear = () => {
+    if (immediate && !immediate.signal.aborted) return immediate.abort()
+    const { what, seconds } = current
+    asked++
+    if (asked === 1) return say(`Finishing ${what} first (up to ${seconds} s); press again to stop at once.`)
+    say(
+      `Stopped at once. ${what} may still run on its host for up to ${seconds} s and keeps the lock until then. (exit 130)`,
+    )
+    end()
+    // The runs on other clusters must get the signal first.
+    setImmediate(() => process.exit(EXIT.interrupted))
+  }
+  // Node warns about more than ten listeners, and each cluster has one.
+  process.setMaxListeners(0)
+  for (const signal of SIGNALS) process.on(signal, hear)
+  return {
+    isAsked: (): boolean => asked > 0,
+    /** Call this between changes. @throws Problem exit 130 after a signal */
+    checkpoint: (after: string): void => {
+      if (asked)
+        throw new Problem(EXIT.interrupted, `Stopped after ${after}`, {
+          state: 'no later change was started',
+          next: 'run the same command to go on',
+        })
+    },
+    /** Sets the change that a signal waits for, and its timeout in seconds. */
+    busy: (what: string, seconds: number): void => {
+      current = { what, seconds }
+    },
+    /** For a run that has nothing to finish: the first Ctrl-C only aborts the returned signal. */
+    asAbortSignal: (): AbortSignal => {
+      immediate = new AbortController()
+      return immediate.signal
+    },
+    dispose: (): void => {
+      for (const signal of SIGNALS) process.off(signal, hear)
+    },
+  }
+}
+export type Interrupts = ReturnType<typeof interrupts>

@@ -1,0 +1,38 @@
+import type { Runbook } from '../core/run.ts'
+import { EXIT, type ExitCode } from '../errors/exit-codes.ts'
+import { toProblem } from '../errors/problem.ts'
+import { selectClusters } from '../inventory/cluster.ts'
+import { load } from '../inventory/load.ts'
+import { emitter, jsonLines } from '../output/events.ts'
+import { terminal } from '../output/terminal.ts'
+import { help } from './help.ts'
+import { type Options, parseOptions } from './options.ts'
+import { prepare, runOnCluster } from './run-cluster.ts'
+import { runOnClusters } from './run-clusters.ts'
+
+/** Runs a runbook with these command-line arguments. Returns the exit code. */
+export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode> => {
+  // `… | head` closes the pipe. That must not end a rolling restart.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+  let options: Options | undefined
+  try {
+    options = parseOptions(words, runbook)
+    if (options.help) {
+      process.stdout.write(help(runbook, process.stdout.columns))
+      return EXIT.done
+    }
+    const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
+    const run = { runbook, options, words, login: {}, records: 50 + clusters.length }
+    const [cluster, another] = clusters
+    if (!cluster || another) return await runOnClusters(run, clusters)
+    await prepare(runbook, cluster, options)
+    return (await runOnCluster(run, cluster)).exit
+  } catch (error) {
+    const { exit, message, details } = toProblem(error)
+    const shown = words.includes('--json') ? jsonLines(process.stdout) : terminal({ stream: process.stderr })
+    const emit = emitter([shown], options)
+    emit({ event: 'error', exit, message, details: { state: 'no host was contacted', ...details } })
+    emit({ event: 'end', exit, changed: 0, failed: 1, hosts: 0, ms: 0, ok: 0 })
+    return exit
+  }
+}

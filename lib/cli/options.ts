@@ -1,0 +1,143 @@
+import minimist from 'minimist'
+import { nearest } from '../errors/did-you-mean.ts'
+import { usage } from '../errors/problem.ts'
+
+/** The options of all runbooks. A second word is the form of the value. */
+const COMMON = {
+  'hosts FILE': 'use this inventory instead of hosts.yaml',
+  'cluster NAME,…': 'run on these clusters, on all, or on a shard such as 3/20',
+  'limit HOST,…': 'change only these hosts; quorum checks still read all members',
+  'dry-run': 'show the changes without making them; exit 10 if there are any',
+  yes: 'do not ask before rolling restarts and migrations',
+  confirm: 'ask before each step: continue, skip, quit',
+  'confirm-cluster NAME': 'answer the questions for the cluster name, which --yes does not answer',
+  'wait 5m': 'wait for another run on this cluster to end',
+  'allow-downtime': 'allow an outage on clusters with one or two members',
+  adopt: 'replace unmanaged files, and keep copies as .before',
+  json: 'print events as JSON, one on each line',
+  verbose: 'show every step, its changes and its output',
+  'sudo-password-fd N': 'read the sudo password from descriptor N',
+  'pki-passphrase-fd N': 'read passphrases of private keys from descriptor N, one on each line',
+  timings: 'show the time and the round trips for each host',
+  help: 'show this help',
+}
+type Name<Option> = Option extends `${infer Word} ${string}` ? Word : Option
+export type Common = Name<keyof typeof COMMON>
+const nameOf = (option: string): string => option.split(' ')[0]!
+
+/** The part of a runbook's definition that decides which options it takes. */
+export type OptionSpec = {
+  /** Its own options: `{ now: 'take a backup now', 'snapshot FILE': 'restore this file' }`. `[VALUE]` is optional. */
+  options?: Record<string, string>
+  /** Common options that only some runbooks take. See `unsupportedOptions`. */
+  takes?: Common[]
+  /** It needs every host, so --limit is refused. */
+  wholeCluster?: boolean
+  /** It changes no host. It also runs with unreachable hosts, and writes no report. */
+  readOnly?: boolean
+}
+
+/** The common options that a runbook refuses, each with the reason. */
+export const unsupportedOptions = ({ takes = [], readOnly, wholeCluster }: OptionSpec) => {
+  const looks = 'it changes no host'
+  const reasons: Partial<Record<Common, string>> = {
+    'allow-downtime': 'it has no rolling restart of members',
+    'confirm-cluster': 'it does nothing that the name must be typed for',
+    'pki-passphrase-fd': 'it opens no private key',
+    ...(readOnly && { 'dry-run': looks, yes: looks, confirm: looks, wait: looks, adopt: looks }),
+    ...(wholeCluster && { limit: 'it needs every host at once' }),
+  }
+  for (const option of takes) delete reasons[option]
+  return reasons
+}
+
+/** The options of a runbook with their descriptions, its own options first. */
+export const optionsOf = (runbook: OptionSpec): [string, string][] => {
+  const unsupported = unsupportedOptions(runbook)
+  return Object.entries({ ...runbook.options, ...COMMON }).filter(
+    ([option]) => !(nameOf(option) in unsupported),
+  )
+}
+
+/** `90`, `90s`, `5m`, `1h` in seconds. @throws Problem exit 2 */
+export const seconds = (text: string): number => {
+  const [, number, unit = 's'] = /^(\d+)(s|m|h)?$/.exec(text) ?? []
+  if (!number) throw usage(`--wait ${text} is not a time`, { next: 'write it like 30s, 5m or 1h' })
+  return Number(number) * { s: 1, m: 60, h: 3600 }[unit as 's' | 'm' | 'h']
+}
+
+/** Parses the command-line arguments. @throws Problem exit 2, with the most similar valid option */
+export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
+  /** The form of each value. A flag has none. */
+  const forms = new Map(
+    Object.keys({ ...runbook.options, ...COMMON }).map(option => [nameOf(option), option.split(' ')[1]]),
+  )
+  const unknown: string[] = []
+  const parsed = minimist(words, {
+    boolean: [...forms.keys()].filter(name => !forms.get(name)),
+    // Without this, `--hosts 10` would become a number.
+    string: [...forms.keys()].filter(name => forms.get(name)),
+    alias: { h: 'help', v: 'verbose', y: 'yes', n: 'dry-run' },
+    unknown: word => {
+      unknown.push(word)
+      return false
+    },
+  })
+  // minimist does not report words after `--` as unknown. A --dry-run there must not be ignored.
+  const [first] = [...unknown, ...parsed._]
+  if (first !== undefined) {
+    const name = first.replace(/^--?/, '').replace(/=.*/, '')
+    const known = nearest(
+      name,
+      optionsOf(runbook).map(([option]) => nameOf(option)),
+    )
+    throw usage(`${first} is not an option of this runbook${known ? `; did you mean --${known}?` : ''}`, {
+      next: 'see --help',
+    })
+  }
+  for (const [option, why] of Object.entries(unsupportedOptions(runbook)))
+    if (parsed[option])
+      throw usage(`--${option} means nothing to this runbook: ${why}`, { next: 'leave it out; see --help' })
+  for (const [name, form] of forms) {
+    const value = parsed[name] as string | string[] | boolean | undefined
+    if (Array.isArray(value)) throw usage(`--${name} was given twice`, { next: 'give it once' })
+    if (form && (value === false || (value === '' && !form.startsWith('['))))
+      throw usage(`--${name} needs a value`, { next: 'see --help' })
+    if (form === 'N' && value !== undefined && !/^\d+$/.test(String(value)))
+      throw usage(`--${name} ${value} is not a number`, { next: 'see --help' })
+  }
+  const flag = (name: Common): boolean => parsed[name]
+  const text = (name: Common): string | undefined => parsed[name]
+  const descriptor = (name: Common) => (text(name) === undefined ? undefined : Number(text(name)))
+  const limit = text('limit')
+  return {
+    hosts: text('hosts') ?? 'hosts.yaml',
+    cluster: text('cluster'),
+    // A lone comma names no host, and must not mean all.
+    limit: limit === undefined ? [] : (limit.match(/[^\s,]+/g) ?? [limit]),
+    dryRun: flag('dry-run'),
+    yes: flag('yes'),
+    confirm: flag('confirm'),
+    /** The cluster's name, where it must be typed. */
+    confirmCluster: text('confirm-cluster'),
+    /** Seconds to wait for the lock. */
+    wait: seconds(text('wait') || '0'),
+    allowDowntime: flag('allow-downtime'),
+    json: flag('json'),
+    verbose: flag('verbose'),
+    timings: flag('timings'),
+    help: flag('help'),
+    adopt: flag('adopt'),
+    sudoPasswordFd: descriptor('sudo-password-fd'),
+    pkiPassphraseFd: descriptor('pki-passphrase-fd'),
+    /** The runbook's own options that were given, with their values. */
+    own: new Map(
+      Object.keys(runbook.options ?? {})
+        .map(nameOf)
+        .filter(name => ![undefined, false].includes(parsed[name]))
+        .map(name => [name, String(parsed[name])]),
+    ),
+  }
+}
+/** What the command line says. */
+export type Options = ReturnType<typeof parseOptions>

@@ -1,0 +1,118 @@
+import { createInterface } from 'node:readline'
+import { Writable } from 'node:stream'
+import { EXIT } from '../errors/exit-codes.ts'
+import { Problem, usage } from '../errors/problem.ts'
+import type { Emit } from '../output/events.ts'
+import { Secret } from '../util/secret.ts'
+
+type Terminal = { input: NodeJS.ReadableStream; output: NodeJS.WritableStream }
+
+/** With --json, only standard error may be the terminal. */
+const ownTerminal = (): Terminal | null => {
+  const output = [process.stderr, process.stdout].find(stream => stream.isTTY)
+  return process.stdin.isTTY && output ? { input: process.stdin, output } : null
+}
+
+/** One line of input; undefined at ^C or end of input. */
+const line = ({ input, output }: Terminal, question: string, hidden: boolean): Promise<string | undefined> =>
+  new Promise(resolve => {
+    const lines = question.split('\n')
+    const prompt = lines.pop() ?? ''
+    output.write(lines.map(text => `${text}\n`).join('') + (hidden ? prompt : ''))
+    const terminal = (input as { isTTY?: boolean }).isTTY === true
+    // readline echoes its input, so a secret needs an output that discards it.
+    const echo = hidden ? new Writable({ write: (_chunk, _encoding, done) => done() }) : output
+    const reader = createInterface({ input, output: echo, terminal, historySize: 0 })
+    reader.setPrompt(prompt)
+    reader.prompt()
+    let answer: string | undefined
+    reader.once('line', text => {
+      answer = text
+      reader.close()
+    })
+    reader.once('SIGINT', () => reader.close())
+    reader.once('close', () => {
+      if (hidden || answer === undefined) output.write('\n')
+      resolve(answer)
+    })
+  })
+
+/** Several clusters can run at the same time, so questions wait in a queue. */
+let last: Promise<unknown> = Promise.resolve()
+const inTurn = <T>(ask: () => Promise<T>): Promise<T> => {
+  const answer = last.then(ask)
+  last = answer.catch(() => {})
+  return answer
+}
+
+const declined = (message: string): Problem =>
+  new Problem(EXIT.interrupted, message, { next: 'run the same command to go on' })
+
+/**
+ * Asks the operator, unless an option has the answer. Without a terminal, a question is a usage error. @throws Problem
+ * exit 2 if --confirm-cluster names another cluster
+ */
+export const prompter = (
+  { yes, confirmCluster }: { yes: boolean; confirmCluster?: string },
+  cluster: string,
+  emit: Emit = () => {},
+  terminal: Terminal | null = ownTerminal(),
+) => {
+  if (confirmCluster !== undefined && confirmCluster !== cluster)
+    throw usage(
+      `--confirm-cluster ${confirmCluster} names another cluster than this run is about, which is ${cluster}`,
+      { next: 'look at --hosts and --cluster; one run can change one cluster that must be named' },
+    )
+  const ask = async (question: string, insteadOf: string, hidden = false): Promise<string | undefined> => {
+    if (!terminal)
+      throw usage(`“${question.trim()}” needs an answer, and there is no terminal to ask on`, {
+        next: insteadOf,
+      })
+    return inTurn(async () => {
+      emit({ event: 'question', question })
+      const answer = await line(terminal, question, hidden)
+      emit({ event: 'answer', question, answer: hidden ? 'hidden' : (answer ?? 'none') })
+      return hidden ? answer : answer?.trim()
+    })
+  }
+  return {
+    /** Returns when answered with yes or `--yes` was given. @throws Problem exit 130 when the answer is no */
+    agree: async (question: string): Promise<void> => {
+      if (yes) return
+      const answer = await ask(`${question} [y/N] `, 'use --yes')
+      if (!/^y(es)?$/i.test(answer ?? '')) throw declined('Stopped: the answer was no.')
+    },
+    /** For --confirm: whether a step is wanted. @throws Problem exit 130 to quit */
+    before: async (title: string): Promise<boolean> => {
+      for (;;) {
+        const answer = await ask(`${title}: continue, skip or quit? [c/s/q] `, 'leave out --confirm')
+        const chosen = ['continue', 'skip', 'quit'].find(
+          word => answer && word.startsWith(answer.toLowerCase()),
+        )
+        if (answer === undefined || chosen === 'quit') throw declined(`Stopped before “${title}”`)
+        if (chosen) return chosen === 'continue'
+      }
+    },
+    /** Asks for the cluster's name. `--yes` does not answer it. @throws Problem exit 130 for any other answer */
+    typed: async (question: string): Promise<void> => {
+      if (confirmCluster) return
+      const answer = await ask(`${question}\nType ${cluster} to go on: `, `use --confirm-cluster ${cluster}`)
+      if (answer !== cluster) throw declined(`Stopped: ${cluster} was not typed.`)
+    },
+    /** Fails early if `typed` would fail later. @throws Problem exit 2 */
+    canType: (because: string): void => {
+      if (!terminal && !confirmCluster)
+        throw usage(`The name ${cluster} must be typed, and there is no terminal to type it on`, {
+          because,
+          next: `--confirm-cluster ${cluster}`,
+        })
+    },
+    /** Reads a line without showing it; `insteadOf` is how to answer without a terminal. @throws Problem exit 130 at ^C or end of input */
+    secret: async (question: string, insteadOf: string): Promise<Secret> => {
+      const answer = await ask(question, insteadOf, true)
+      if (answer === undefined) throw declined('Stopped: nothing was typed.')
+      return new Secret(answer)
+    },
+  }
+}
+export type Prompter = ReturnType<typeof prompter>

@@ -1,0 +1,107 @@
+import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { REVOKED } from '../pki/revocation.ts'
+import { sync } from '../system/local-files.ts'
+import { quote } from '../util/quote.ts'
+import { listed } from '../util/text.ts'
+import { type ClientFolder, endpointsOf } from './folder.ts'
+
+// The clients that the inventory lists under `access`.
+
+/** The key prefixes that a client may read and write. */
+export type Access = NonNullable<ClusterSpec['access']>[string]
+
+/** The last arguments of `etcdctl role grant-permission`. */
+export type Permission = { type: string; range: string[] }
+
+export const clientNames = ({ access = {} }: ClusterSpec): string[] => Object.keys(access)
+
+/** One permission for each prefix. A prefix ends with `/`, so its range ends with the next character, `0`. */
+export const permissionsFor = ({ read, write }: Access): Permission[] =>
+  [...new Set([...read, ...write])].map(prefix => ({
+    type: write.includes(prefix) ? 'readwrite' : 'read',
+    range: [prefix, prefix.replace(/\/$/, '0')],
+  }))
+
+/** Completes the sentence "The client may …". */
+export const describeAccess = ({ all, read, write }: Access): string => {
+  if (all) return 'do everything'
+  const parts = [write.length && `read and write ${listed(write)}`, read.length && `read ${listed(read)}`]
+  return parts.filter(Boolean).join(', ') || 'do nothing'
+}
+
+const accessDirectory = ({ pki }: ClusterSpec) => join(pki.directory, 'access')
+const revokedDirectory = ({ pki }: ClusterSpec) => join(pki.directory, REVOKED)
+
+/** The folder of each client, in pki/<cluster>/access. */
+export const clientFolders = (cluster: ClusterSpec): ClientFolder[] =>
+  Object.entries(cluster.access ?? {}).map(([user, access]) => {
+    const path = join(accessDirectory(cluster), user)
+    return {
+      user,
+      path,
+      ca: join(path, 'ca.crt'),
+      certificate: join(path, `${user}.crt`),
+      key: join(path, `${user}.key`),
+      extraFiles: {
+        [join(path, 'etcdctl.env')]: environmentFile(cluster, user),
+        [join(path, 'README.md')]: readme(cluster, user, access),
+      },
+    }
+  })
+
+const environmentFile = (cluster: ClusterSpec, user: string): string => {
+  const { members, loadBalancers } = endpointsOf(cluster)
+  return `export ETCDCTL_ENDPOINTS=${(loadBalancers.length ? loadBalancers : members).join(',')}
+export ETCDCTL_CACERT=ca.crt
+export ETCDCTL_CERT=${user}.crt
+export ETCDCTL_KEY=${user}.key
+`
+}
+
+const readme = (cluster: ClusterSpec, user: string, access: Access): string => {
+  const [prefix = '/'] = [...access.write, ...access.read]
+  const commands = [
+    '. ./etcdctl.env',
+    ...(access.write.length ? [`etcdctl put ${quote(`${prefix}hello`)} world`] : []),
+    `etcdctl get --prefix --limit 10 ${quote(prefix)}`,
+  ]
+  return `# ${user} in the etcd cluster ${cluster.name}
+
+${user} may ${describeAccess(access)}. To test this, run these commands in this folder:
+
+${commands.map(line => `    ${line}\n`).join('')}
+Other programs need the endpoints from etcdctl.env, and the files ca.crt, ${user}.crt and ${user}.key.
+There is no password. Keep ${user}.key secret.
+`
+}
+
+/** Leaves out unfinished folders, whose names start with a dot. */
+const foldersIn = (directory: string): string[] =>
+  (existsSync(directory) ? readdirSync(directory, { withFileTypes: true }) : [])
+    .filter(entry => entry.isDirectory() && !entry.name.startsWith('.'))
+    .map(entry => entry.name)
+
+/** A replaced folder also counts, because its certificate is still valid. */
+const ownerOf = (folder: string): string => folder.replace(/\.before-\w+$/, '')
+
+const unlistedOwners = (cluster: ClusterSpec, directory: string): string[] =>
+  [...new Set(foldersIn(directory).map(ownerOf))].filter(name => !clientNames(cluster).includes(name))
+
+/** Clients that were removed from the inventory, and are not revoked yet. */
+export const removedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, accessDirectory(cluster))
+
+/** Clients that were removed from the inventory, and whose folders are in pki/<cluster>/revoked. */
+export const revokedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, revokedDirectory(cluster))
+
+/** Moves all folders of these clients to pki/<cluster>/revoked. */
+export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {
+  const [from, to] = [accessDirectory(cluster), revokedDirectory(cluster)]
+  for (const folder of foldersIn(from).filter(folder => clients.includes(ownerOf(folder)))) {
+    mkdirSync(join(to, ownerOf(folder)), { recursive: true, mode: 0o700 })
+    renameSync(join(from, folder), join(to, ownerOf(folder), `${folder}.${Date.now()}`))
+  }
+  sync(from)
+  sync(to)
+}

@@ -1,0 +1,24 @@
+# shellcheck shell=sh
+# Reads users, roles and keys. The last line of the output is `complete` on success.
+
+users_and_roles() { # prints `user NAME JSON` and `role NAME JSON`, or etcdctl's error
+  for kind in user role; do
+    etcdctl "$kind" list >"$SESSION/names" 2>&1 || {
+      cat "$SESSION/names"
+      return 0
+    }
+    while read -r name; do
+      printf '%s %s %s\n' "$kind" "$name" "$(etcdctl "$kind" get "$name" -w json </dev/null)"
+    done <"$SESSION/names"
+  done
+  echo complete
+}
+
+# Skips /registry/: etcd loads the values even for --keys-only, and Kubernetes can have gigabytes of them.
+gateway_keys() { # prints keys that may belong to Patroni or APISIX
+  {
+    etcdctl --command-timeout=10s get --keys-only / /registry/ &&
+      etcdctl --command-timeout=10s get --keys-only --from-key /registry0 &&
+      echo complete || echo incomplete
+  } | grep -aE '/(initialize|config|leader)$|^/apisix/|/plugin_metadata/|^(in)?complete$'
+}

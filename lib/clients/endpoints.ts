@@ -1,0 +1,71 @@
+import { existsSync } from 'node:fs'
+import { hasPeerEndpoint, listEntry, peerEndpoint, unlistedMembers } from '../cluster/member-list.ts'
+import { inspect, type Member } from '../cluster/state.ts'
+import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
+import { type Problem, refused, warning } from '../errors/problem.ts'
+import { bracket } from '../inventory/formats.ts'
+import { addressesOf, connectedTo } from '../system/network.ts'
+import { listed } from '../util/text.ts'
+import { apiserverFolder } from './folder.ts'
+
+// kube-apiserver reads its endpoints only at startup. Like other gRPC clients, it stays connected to each of them.
+
+const hasNewAddress = (member: Member): boolean => {
+  const entry = listEntry(member)
+  if (!entry?.clientUrls.length || hasPeerEndpoint(peerEndpoint(member), entry)) return false
+  return !entry.clientUrls.some(url => url.includes(`//${bracket(member.address)}:`))
+}
+
+const readAll = async <T>(hosts: Host[], read: (host: Host) => Promise<T[]>): Promise<T[]> => [
+  ...new Set((await onAll(reachable(hosts), read)).flat()),
+]
+
+/** Leaves out load balancers and the host itself: etcd's gateway connects to its own member. */
+const clientsOf = async (host: Host): Promise<string[]> => {
+  const own = await readAll([host, ...host.cluster.loadBalancers], addressesOf)
+  return (await connectedTo(host)).filter(client => !own.some(({ address }) => address === client))
+}
+
+/** Refuses to remove a client's last endpoint, and warns about any other endpoint. `leaving`: hosts of removed members. */
+export const strandedClients = async (
+  cluster: Cluster,
+  leaving: Host[],
+  clientsUpdated: boolean,
+): Promise<Problem | undefined> => {
+  const state = await inspect(cluster)
+  const moving = state.members.filter(hasNewAddress)
+  const endpoints = [...unlistedMembers(state), ...moving.flatMap(member => listEntry(member) ?? [])]
+    .filter(({ isLearner, clientUrls }) => !isLearner && clientUrls.length)
+    .map(({ name, clientUrls }) => `${name} (${clientUrls.join(', ')})`)
+  if (!endpoints.length) return
+
+  const staying = state.members.filter(member => !moving.includes(member))
+  const safe = await readAll(staying, connectedTo)
+  const affected = await readAll([...leaving, ...moving], clientsOf)
+  const stranded = affected.filter(address => !safe.includes(address))
+  const hasApiserver = existsSync(apiserverFolder(cluster).certificate)
+  // A kube-apiserver that is restarting has no connection that shows its endpoints.
+  const isApiserverUnseen =
+    hasApiserver && !(await readAll([...staying, ...cluster.loadBalancers], clientsOf)).length
+  const update = [
+    `point each client at ${listed(cluster.members.map(({ address }) => address))}, and restart the client.`,
+    ...(hasApiserver
+      ? [
+          'With kubeadm, also update the ConfigMap kubeadm-config. To print the flags:',
+          'zx runbooks/16-kubernetes.ts',
+        ]
+      : []),
+  ].join('\n')
+
+  if (!clientsUpdated && (stranded.length || isApiserverUnseen)) {
+    const clients = stranded.length ? `Clients on ${listed(stranded)}` : 'kube-apiserver'
+    return refused(`${clients} may have no endpoint left without ${listed(endpoints)}`, {
+      because: `${stranded.length ? 'these clients are not' : 'kube-apiserver has a certificate, but no client is'} connected to a member that stays. Many clients read their endpoints only at startup`,
+      state: 'this run has not removed or moved a member',
+      next: `${update}\nThen run this again. If the clients already have these addresses, or are no longer used:\nzx runbooks/11-members.ts --clients-updated`,
+    })
+  }
+  const clients = [...(hasApiserver ? ['kube-apiserver'] : []), ...affected]
+  if (!clients.length) return
+  return warning(`Remove ${listed(endpoints)} from the endpoints of ${listed(clients)}`, { next: update })
+}

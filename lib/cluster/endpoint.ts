@@ -1,0 +1,24 @@
+import type { Host } from '../core/host.ts'
+import { sh } from '../core/script.ts'
+import { attempt } from '../util/functions.ts'
+import { linesOf } from '../util/text.ts'
+import { jsonLine, readMembers, readStatuses } from './etcdctl-json.ts'
+import { clientUrl } from './member-list.ts'
+
+/**
+ * Queries a member's client port with etcdctl. It is slower than `member.status`, but also works without a leader.
+ * `healthy` means that a linearizable read works. A member that does not answer has only an `error`.
+ */
+export const queryEndpoint = async (host: Host) => {
+  const [scheme, ...lines] = linesOf(await host.output(sh`query_endpoint ${clientUrl(host)}`))
+  if (scheme !== 'http' && scheme !== 'https') {
+    // etcdctl prints an empty result after its errors.
+    const errors = lines.filter(line => line !== '[]' && line !== 'null')
+    return { error: errors.slice(-3).join('\n') || undefined }
+  }
+  const status = attempt(() => readStatuses(jsonLine(lines, '['))[0])
+  const members = status && attempt(() => readMembers(jsonLine(lines, '{"header"')))
+  const reported = lines.find(line => line.includes('"health":'))?.includes('"health":true')
+  const healthy = reported ?? (status && status.leaderId !== '0' ? members !== undefined : undefined)
+  return { scheme, status, members, healthy }
+}

@@ -1,0 +1,71 @@
+# shellcheck shell=sh
+# Runs etcdctl on a member's host, with the right scheme and certificates.
+
+loaded_settings() { # prints the settings that etcd started with; during a rolling restart these can be the old files
+  root=''
+  if [ -e /var/lib/etcd-runbooks/kept/etcd.service/.paths ] &&
+    find /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service \
+      -newer /run/systemd/units/invocation:etcd.service 2>/dev/null | grep -q .; then
+    root=/var/lib/etcd-runbooks/kept/etcd.service
+  fi
+  cat "$root/etc/etcd/etcd.yaml" "$root/etc/default/etcd" "$root/etc/systemd/system/etcd.service" 2>/dev/null
+}
+
+uses_tls() { # whether the client port uses TLS
+  loaded_settings | grep -qE '^client-transport-security|^ETCD_CERT_FILE=|--cert-file='
+}
+
+find_etcdctl() { # sets $etcdctl; prefers the binary next to the unit's etcd
+  etcdctl=$(sed -nE 's,^ExecStart=(/[^ ]*/)etcd( .*)?$,\1etcdctl,p' /etc/systemd/system/etcd.service 2>/dev/null) || :
+  [ -x "$etcdctl" ] || etcdctl=$(unset -f etcdctl && command -v etcdctl)
+}
+
+# A short request is faster without garbage collection. A snapshot without it would need gigabytes of memory.
+etcdctl_with() { # OPTIONS AND WORDS...
+  find_etcdctl || {
+    echo 'there is no etcdctl on this host' >&2
+    return 1
+  }
+  case " $* " in
+    *' endpoint status '* | *' member list '* | *' alarm list '*) gc=off ;;
+    *) gc=100 ;;
+  esac
+  GOMAXPROCS=1 GOGC=$gc "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@"
+}
+
+etcdctl_over() { # SCHEME URL WORDS...
+  scheme=$1 endpoint=$1://${2#*//} ssl=/etc/etcd/ssl
+  shift 2
+  [ "$scheme" = http ] ||
+    set -- --cacert=$ssl/client-ca.crt --cert=$ssl/client/tls.crt --key=$ssl/client/tls.key "$@"
+  etcdctl_with --endpoints="$endpoint" "$@"
+}
+
+etcdctl_at() { # URL WORDS...: replaces the scheme of the URL with the scheme of this host's member
+  if uses_tls; then etcdctl_over https "$@"; else etcdctl_over http "$@"; fi
+}
+
+etcdctl() { # WORDS...: asks this host's member over loopback, which also works while its address changes
+  etcdctl_at "http://127.0.0.1:${CLIENT_PORT:?}" "$@"
+}
+
+must_print() { # EXPECTED COMMAND...: retries while the member is unavailable, until the script times out
+  wanted=$1
+  shift
+  awaiting "this works: $*"
+  until got=$("$@" 2>"$SESSION/out"); do
+    grep -qE 'Unavailable|[Dd]eadline ?[Ee]xceeded' "$SESSION/out" || die_with_output "failed: $*"
+    cp "$SESSION/out" "$SESSION/last"
+    pause 0.2
+  done
+  trap - TERM
+  [ "$got" = "$wanted" ] || die "expected '$wanted', read '$got'"
+}
+
+update_peer_url() { # ID ADDRESS:PORT ETCDCTL...: takes the scheme from the member's settings
+  peer_id=$1 peer_url=http://$2
+  shift 2
+  ! grep -qsiE 'listen[-_]peer[-_]urls[:=" ]+https' /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service ||
+    peer_url=https:${peer_url#*:}
+  "$@" member update "$peer_id" --peer-urls="$peer_url"
+}

@@ -1,0 +1,62 @@
+# shellcheck shell=sh
+# Reads the status of this host's member.
+
+# A sed script that turns metrics into lines of KEY VALUE.
+# After a restart etcd can count a peer that joined later twice, so its active_peers gauge can be 2.
+STATUS='
+  s/^etcd_server_id{server_id="\([^"]*\)"} 1$/id \1/p
+  s/^etcd_server_version{server_version="\([^"]*\)"} 1$/version \1/p
+  s/^etcd_server_has_leader /hasLeader /p
+  s/^etcd_server_is_leader /isLeader /p
+  s/^etcd_server_is_learner /isLearner /p
+  s/^etcd_server_proposals_applied_total /applied /p
+  s/^etcd_debugging_mvcc_current_revision /revision /p
+  s/^etcd_debugging_mvcc_compact_revision /compacted /p
+  s/^etcd_mvcc_db_total_size_in_bytes /size /p
+  s/^etcd_mvcc_db_total_size_in_use_in_bytes /used /p
+  s/^etcd_server_quota_backend_bytes /quota /p
+  s/^etcd_network_active_peers{.*Remote="\([^"]*\)"} [1-9][0-9]*$/link \1/p'
+
+http_get() { # SECONDS ADDRESS PORT PATH READER...: bash is the only HTTP client on a minimal host
+  # shellcheck disable=SC2016 # expands in bash
+  timeout "$1" bash -c 'exec 3<>"/dev/tcp/$2/$3" && printf "GET %s HTTP/1.0\r\n\r\n" "$4" >&3 && shift 4 && exec "$@" <&3' - "$@"
+}
+
+metrics() { # PORT SED_SCRIPT
+  http_get 5 127.0.0.1 "$1" /metrics sed -n "$2"
+}
+
+# If the inventory has a new metrics port, etcd still listens on the port in its settings.
+member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader
+  page=$(metrics "$1" "$STATUS") ||
+    page=$(metrics "$(loaded_settings | sed -nE 's/.*listen[-_]metrics[-_]urls[=: "]+[^ ]*:([0-9]+).*/\1/Ip' | tail -n 1)" "$STATUS") || return
+  printf '%s\n' "$page"
+  shift
+  case $page in *'isLeader 1'*) "$@" || : ;; esac
+}
+
+# `alarm list` changes no key, but goes through the raft log like a write. So it finds a hung disk even on an idle cluster.
+# Prints the alarms; or `stalled` if the member does not commit; or `unknown` if etcdctl cannot ask the member.
+probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...
+  client_port=$1 metrics_port=$2 reply=''
+  shift 2
+  # A leader election drops the request, so a healthy member may need a second try.
+  for limit in 3s 2s; do
+    if listening "$client_port" && reply=$("$@" --command-timeout=$limit alarm list 2>&1); then
+      printf '%s\n' "$reply"
+      return
+    fi
+  done
+  verdict=unknown
+  case $reply in
+    *'deadline exceeded'* | *'timed out'* | *'too many requests'*)
+      # A rejected certificate also ends in a timeout. Then `endpoint status` fails too, but /health does not hang.
+      if "$@" --command-timeout=1s endpoint status >/dev/null 2>&1; then
+        verdict=stalled
+      else
+        http_get 2 127.0.0.1 "$metrics_port" /health cat >/dev/null 2>&1 || [ $? != 124 ] || verdict=stalled
+      fi
+      ;;
+  esac
+  echo "$verdict"
+}

@@ -1,0 +1,35 @@
+# shellcheck shell=sh
+# Finds an etcd that these runbooks did not set up.
+
+setting_in() { # NAME FILE...: its values as a flag, a variable or a YAML key; peer-NAME does not match
+  spellings="$1|$(echo "$1" | tr a-z- A-Z_)"
+  shift
+  sed -nE "s/^(.*[^-_a-zA-Z])?(--?|ETCD_)?($spellings)[=: \"']+([^\"' ]+).*/\\4/p" "$@" | grep .
+}
+
+# Searches the default directories, and the directories that any etcd unit names. Units that --adopt replaced also count.
+# shellcheck disable=SC2013,SC2154 # paths in units have no spaces; find_etcdctl sets $etcdctl
+find_etcd_data() ( # DATA_BASE: prints the directories, their members and version, and how etcdctl can connect
+  set +e
+  exec 2>/dev/null
+  base=$1 units=/etc/systemd/system
+  set -- "$units"/*etcd*.service "$units"/*etcd*.service.before* "$units"/*etcd*.service.d/*.conf /lib/systemd/system/*etcd*.service
+  for file in $(sed -nE 's/^EnvironmentFile=-?//p' "$@") $(setting_in config-file "$@"); do
+    set -- "$@" "$file" "$file".before*
+  done
+  found=$(for parent in "$base" /var/lib/etcd / $(sed -nE 's/^WorkingDirectory=-?//p' "$@") $(setting_in data-dir "$@"); do
+    for data in "$parent" "$parent/default" "$parent"/*.etcd; do
+      [ ! -d "$data/member" ] || readlink -f "$data"
+    done
+  done | sort -u)
+  [ "$found" ] || exit 0
+  printf '%s\n' "$found" | while IFS= read -r data; do
+    printf 'other %s\n' "$data"
+    # Free pages of the database can hold older values.
+    head -c 16777216 "$data/member/snap/db" | grep -aoE '[{]"id":[0-9]+,"peerURLs":[^}]*}|clusterVersion[0-9]+\.[0-9]+' | sort -u
+  done
+  setting_in trusted-ca-file "$@" | sed -n '1s/^/tls --cacert=/p'
+  setting_in cert-file "$@" | sed -n '1s/^/tls --cert=/p'
+  setting_in key-file "$@" | sed -n '1s/^/tls --key=/p'
+  ! find_etcdctl || echo "etcdctl $etcdctl"
+)

@@ -1,0 +1,48 @@
+import { DEFAULT_QUOTA } from '../config/etcd-yaml.ts'
+import { onAll, reachable } from '../core/host.ts'
+import { type Problem, refused } from '../errors/problem.ts'
+import { dataDirectory } from '../inventory/paths.ts'
+import { bytes, names } from '../util/text.ts'
+import type { ClusterState, Member } from './state.ts'
+
+const KEY = 'quota-backend-bytes'
+/** A lower quota must leave room for the writes that arrive during the rolling restart. */
+const MAX_USAGE = 0.9
+
+/** etcd reads 0 as the default, and a negative value as no limit. */
+const limitOf = (value: unknown): number =>
+  Number(value) < 0 ? Number.POSITIVE_INFINITY : Number(value) || DEFAULT_QUOTA
+
+/** The quota that a member runs with, or would start with. 0 for a host without settings. */
+const currentQuota = ({ status, unmanaged, settings }: Member): number => {
+  if (status?.quota) return limitOf(status.quota)
+  const flags = unmanaged?.settings ?? settings
+  return flags ? limitOf(flags[KEY]) : 0
+}
+
+/** etcd preallocates its file, so the file size is used only if no member reports a size. */
+const largestDatabase = async (state: ClusterState): Promise<number> => {
+  const reported = Math.max(...state.members.map(({ status }) => status?.size || 0))
+  if (reported) return reported
+  const files = await onAll(reachable(state.members), member =>
+    member.file(`${dataDirectory(state, member)}/member/snap/db`),
+  )
+  return Math.max(...files.map(file => file?.size ?? 0))
+}
+
+/** The inventory lowers the quota too far. Keeping or raising it is always allowed, also on a full cluster. */
+export const quotaTooSmall = async (state: ClusterState): Promise<Problem | undefined> => {
+  const configured = state.etcd.config[KEY]
+  const wanted = limitOf(configured)
+  const lowered = state.members.filter(member => wanted < currentQuota(member))
+  if (!lowered.length) return
+  const size = await largestDatabase(state)
+  if (size < MAX_USAGE * wanted) return
+  const current = Math.max(...lowered.map(currentQuota))
+  const which = Number(configured) ? 'new' : 'default'
+  return refused(`The ${which} quota of ${bytes(wanted)} is too small for the database of ${bytes(size)}`, {
+    because: `etcd refuses all writes at the quota (NOSPACE). The database must use less than ${100 * MAX_USAGE} % of a lower quota`,
+    state: `the quota on ${names(lowered)} is unchanged`,
+    next: `set ${KEY}: ${Number.isFinite(current) ? current : -1} under etcd.config, then run the same command again`,
+  })
+}

@@ -1,0 +1,120 @@
+import { failed, type Problem } from '../errors/problem.ts'
+import type { ChangeNote } from '../output/events.ts'
+import { linesOf } from '../util/text.ts'
+import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
+import { render, type Script, sh } from './script.ts'
+import type { Apply, Steps } from './steps.ts'
+
+/** How a host differs from a resource, and the script that fixes it. */
+export type Change = {
+  /** `file /etc/etcd/etcd.yaml` */
+  resource: string
+  /** `create`, `mode 0644 -> 0640` */
+  how: string
+  /** None if a restart is all that is needed. */
+  script?: Script
+  /** A unified diff without secrets. */
+  diff?: string
+  /** A running service must restart to see the change. */
+  restarts?: boolean
+  /** systemd must reload its units afterwards. */
+  daemonReload?: boolean
+  /** These runbooks did not write what is there. Only --adopt replaces it. */
+  unmanaged?: Problem
+  /** Seconds, if the script takes more than a minute. */
+  timeout?: number
+}
+
+/** Something that a host should have, such as a file. It reads the host, and returns undefined if nothing differs. */
+export type Resource = (host: Host) => Promise<Change | undefined>
+
+/** Lists the resources of a host. It is called again after the change, so it must read the host itself. */
+export type ResourcesOf = (host: Host) => Resource[] | Promise<Resource[]>
+
+/** A host that differs from its resources. */
+export type Drift = { host: Host; changes: Change[] }
+
+/** Compares a host with its resources, and changes nothing. */
+export const compare = async (host: Host, resources: Resource[]): Promise<Change[]> =>
+  (await Promise.all(resources.map(resource => resource(host)))).flatMap(change => change ?? [])
+
+/** @throws Problem exit 5 for an unmanaged file, unless --adopt was given */
+export const findDrift = async (
+  { options }: Steps,
+  hosts: Host[],
+  resourcesOf: ResourcesOf,
+): Promise<Drift[]> => {
+  const all = await onAll(hosts, async host => ({
+    host,
+    changes: await compare(host, await resourcesOf(host)),
+  }))
+  const unmanaged = all.flatMap(({ changes }) => changes).find(change => change.unmanaged)?.unmanaged
+  if (unmanaged && !options.adopt) throw unmanaged
+  return all.filter(({ changes }) => changes.length)
+}
+
+/** One script for these changes. Consecutive changes share one `daemon-reload`. */
+export const scriptOf = (changes: Change[]): Script =>
+  sh`${changes.flatMap(({ script, daemonReload }, at) => [
+    ...(script ? [script] : []),
+    ...(daemonReload && !changes[at + 1]?.daemonReload ? [sh`reload_units`] : []),
+  ])}`
+
+/** The notes for people, and the longest timeout in seconds. With --dry-run --verbose it also shows the commands. */
+export const describe = ({ options, emit }: Steps, drift: Drift[], minimumTimeout = COMMAND_TIMEOUT) => {
+  for (const { host, changes } of options.dryRun && options.verbose ? drift : [])
+    for (const line of linesOf(render(scriptOf(changes)).text))
+      emit({ event: 'output', host: host.name, line: line.trim() })
+  return {
+    notes: drift.flatMap(({ host, changes }) =>
+      changes.map(({ resource, how, diff }): ChangeNote => ({ host: host.name, what: resource, how, diff })),
+    ),
+    timeout: Math.max(
+      minimumTimeout,
+      ...drift.flatMap(({ changes }) => changes.map(one => one.timeout ?? 0)),
+    ),
+  }
+}
+
+/** Changes all these hosts at the same time. Returns whether anything was written. */
+export const writeAll = async (
+  steps: Steps,
+  apply: Apply,
+  title: string,
+  drift: Drift[],
+  required = false,
+): Promise<boolean> => {
+  if (!drift.length) return false
+  const { notes, timeout } = describe(steps, drift)
+  const scripts = new Map(drift.map(({ host, changes }) => [host, scriptOf(changes)]))
+  return apply(title, { notes, timeout, required }, () =>
+    steps.mutate(title, [...scripts.keys()], notes, host => host.change({ timeout })`${scripts.get(host)!}`),
+  )
+}
+
+/** The error for a host that differs again right after its change. */
+export const stillDiffers = ({ host, changes }: Drift): Problem =>
+  failed(`${host.name} still differs after the change`, {
+    output: changes.map(({ resource, how }) => `${resource}: ${how}`).join('\n'),
+    because: 'another program may write the same files',
+    state: 'the change was written, later steps did not start',
+    next: 'run the same command again with --verbose',
+  })
+
+/** Compares hosts with their resources, writes what differs, and compares them again. A dry run shows the diff. */
+export const ensure = async (
+  steps: Steps,
+  title: string,
+  hosts: Host[],
+  resourcesOf: ResourcesOf,
+  { required = false } = {},
+) => {
+  if (!hosts.length) return
+  await steps.step(title, hosts, async (apply, confirm) => {
+    // Hosts can change while --confirm waits for an answer, so they are compared again afterwards.
+    if (steps.options.confirm && (await findDrift(steps, hosts, resourcesOf)).length) await confirm()
+    if (!(await writeAll(steps, apply, title, await findDrift(steps, hosts, resourcesOf), required))) return
+    const [remaining] = await findDrift(steps, hosts, resourcesOf)
+    if (remaining) throw stillDiffers(remaining)
+  })
+}

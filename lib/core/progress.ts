@@ -1,0 +1,79 @@
+import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
+import { count } from '../util/text.ts'
+
+type Heading = { name: string; number: string; title: string }
+
+/** Emits the events for runbooks and steps, and counts their changes. */
+export const trackProgress = (emit: Emit) => {
+  const counts = new Map<Heading, { steps: number; changed: number; ok: number }>()
+  /** The running runbook is last, behind the runbooks that include it. */
+  const stack: { runbook: Heading; changedBefore: number }[] = []
+  const totals = { changed: 0, ok: 0 }
+  let shown: Heading | undefined
+
+  const endSection = () => {
+    if (!shown) return
+    const { changed, ok } = counts.get(shown)!
+    emit({ event: 'runbook-end', number: shown.number, title: shown.title, changed, ok })
+    shown = undefined
+  }
+  const startSection = () => {
+    const { runbook } = stack.at(-1)!
+    if (shown !== runbook) {
+      endSection()
+      emit({ event: 'runbook', number: runbook.number, title: runbook.title })
+    }
+    shown = runbook
+    return runbook
+  }
+
+  return {
+    totals,
+    startSection,
+    endSection,
+    isIncluded: (): boolean => stack.length > 1,
+    /** Whether the running runbook has changed anything. */
+    hasChanged: (): boolean => totals.changed > stack.at(-1)!.changedBefore,
+
+    /** The steps of `work` belong to this runbook. */
+    inRunbook: async (runbook: Heading, work: () => Promise<void>): Promise<void> => {
+      if (!counts.has(runbook)) counts.set(runbook, { steps: 0, changed: 0, ok: 0 })
+      stack.push({ runbook, changedBefore: totals.changed })
+      await work().finally(() => stack.pop())
+      endSection()
+    },
+
+    /** Shows that a step is running. Returns the function that ends it. */
+    startStep: (title: string, hosts: string[]) => {
+      const runbook = startSection()
+      const own = counts.get(runbook)!
+      const step = { runbook: runbook.name, n: ++own.steps, title }
+      const startedAt = performance.now()
+      emit({ event: 'step-start', ...step, hosts })
+      return (status: StepStatus, changes: ChangeNote[]): void => {
+        for (const sum of [own, totals]) {
+          sum.changed += changes.length
+          if (status === 'ok') sum.ok++
+        }
+        const affected = [...new Set(changes.length ? changes.map(({ host }) => host) : hosts)]
+        const ms = Math.round(performance.now() - startedAt)
+        emit({ event: 'step-end', ...step, status, hosts: affected, changes, ms })
+      }
+    },
+
+    /** Adds the changes of this run to the `state` line of an error. */
+    stateAfter: (state?: string): string | undefined => {
+      const parts = [...counts].flatMap(([{ number, title }, { changed }]) =>
+        changed ? `${changed} in ${number} ${title}` : [],
+      )
+      if (!parts.length) return state
+      const own = state?.replace(
+        /^nothing was changed(?! on (?!any))( on any host)?/,
+        'this step changed nothing',
+      )
+      const all = `so far this run has changed ${count(totals.changed, 'thing')}`
+      return [own, parts.length > 1 ? `${all}: ${parts.join(', ')}` : all].filter(Boolean).join('; ')
+    },
+  }
+}
+export type Progress = ReturnType<typeof trackProgress>

@@ -1,0 +1,47 @@
+# shellcheck shell=sh
+# Keeps the old files of a service until its change is verified. They survive a power cut. While they exist, the next
+# rolling restart includes this host.
+KEPT=/var/lib/etcd-runbooks/kept
+
+keep_old() { # UNIT PATH...: copies from a killed run stay, because they are the version that worked
+  kept=$KEPT/$1
+  shift
+  [ -e "$kept/.paths" ] || rm -rf "$kept"
+  mkdir -p "$kept"
+  for path; do
+    shift
+    ! grep -qsxF "$path" "$kept/.paths" || continue
+    set -- "$@" "$path"
+    [ -e "$path" ] || [ -L "$path" ] || continue
+    mkdir -p "$kept${path%/*}"
+    cp -aT "$path" "$kept$path"
+  done
+  # `sync -f` would flush the whole file system.
+  find "$kept" ! -type l -exec sync {} +
+  [ $# = 0 ] || printf '%s\n' "$@" >>"$kept/.paths" # last, so that a partial copy is never rolled back
+  sync "$kept/.paths" "$kept" "$KEPT"
+}
+
+keep_also() { # UNIT PATH...: adds files to an unverified change, if there is one
+  [ ! -e "$KEPT/$1/.paths" ] || keep_old "$@"
+}
+
+roll_back() { # UNIT
+  [ -e "$KEPT/$1/.paths" ] || return 0
+  while IFS= read -r path; do
+    if [ -e "$KEPT/$1$path" ] || [ -L "$KEPT/$1$path" ]; then
+      cp -aT "$KEPT/$1$path" "$path.old"
+      [ -L "$path.old" ] || sync "$path.old"
+      mv -fT "$path.old" "$path"
+    else
+      rm -f "$path"
+    fi
+    [ ! -d "${path%/*}" ] || sync "${path%/*}"
+  done <"$KEPT/$1/.paths"
+}
+
+forget_old() { # UNIT: renames first, so that a half-deleted set is never rolled back
+  rm -rf "$KEPT/$1.gone"
+  [ ! -d "$KEPT/$1" ] || mv -T "$KEPT/$1" "$KEPT/$1.gone"
+  rm -rf "$KEPT/$1.gone"
+}

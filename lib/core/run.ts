@@ -1,0 +1,169 @@
+import { type OptionSpec, type Options, unsupportedOptions } from '../cli/options.ts'
+import type { Prompter } from '../cli/prompts.ts'
+import { type ClusterSpec, type HostSpec, hostsOf, limitHosts } from '../inventory/cluster.ts'
+import type { Emit } from '../output/events.ts'
+import type { Table } from '../output/table.ts'
+import { type Connector, connectCluster, requireReachable } from './connect.ts'
+import { ensure, type ResourcesOf } from './ensure.ts'
+import { factCache } from './facts.ts'
+import { type Cluster, type Host, reachable } from './host.ts'
+import { clusterLock } from './lock.ts'
+import type { Progress } from './progress.ts'
+import { rolling, type Service } from './rolling-restart.ts'
+import { createSteps, type Steps, type Terminal } from './steps.ts'
+
+/** What a runbook declares besides its script. */
+export type Definition = OptionSpec & {
+  title: string
+  /** For --help and the docs. */
+  about: string
+  examples: string[]
+  /** Commands to suggest after a successful run. */
+  next?: string[] | ((options: Options) => string[])
+  /** The runbooks that the script includes. Their `prepare` runs after this runbook's. */
+  includes?: Runbook[]
+  /** Validates options and local files, and unlocks keys, before any host is contacted. @throws Problem exit 2 */
+  prepare?: (cluster: ClusterSpec, options: Options, prompts: Pick<Prompter, 'secret' | 'canType'>) => unknown
+  /** The hosts that must be reachable. The default is `run.hosts`. */
+  needs?: (run: Run) => Host[]
+  /** Whether a `readOnly` script loops until `run.ctrlC` is aborted. */
+  watches?: (options: Options) => boolean
+  /** Returns the clusters if the options name them instead of an inventory. */
+  clusters?: (options: Options) => ClusterSpec[] | undefined
+}
+
+/** `Variables` are what an including runbook can pass to the script. */
+export type Runbook<Variables = never> = Definition & {
+  /** `04-cluster` */
+  name: string
+  /** `04` */
+  number: string
+  script: (run: Run, variables?: Variables) => Promise<unknown>
+}
+
+/** What the script of a runbook gets: the hosts and the steps. */
+export type Run = Steps['forRunbooks'] & {
+  /** The runbook that the operator started: `all`, `04-cluster`. */
+  name: string
+  options: Options
+  cluster: Cluster
+  /** The hosts that --limit names, or all hosts. */
+  hosts: Host[]
+  members: Host[]
+  loadBalancers: Host[]
+  /** Gives hosts the resources that they lack. */
+  ensure: (
+    title: string,
+    hosts: Host[],
+    resourcesOf: ResourcesOf,
+    more?: { required: boolean },
+  ) => Promise<void>
+  /** Like `ensure`, but one host at a time where the service must restart. */
+  rolling: (
+    title: string,
+    hosts: Host[],
+    resourcesOf: ResourcesOf,
+    service: Service,
+    more?: { required: boolean },
+  ) => Promise<void>
+  /** Runs another runbook as a part of this runbook. */
+  include: <Variables>(runbook: Runbook<Variables>, variables?: Variables) => Promise<void>
+  /** Connects to a host that the inventory does not list, and locks it. The host may be `unreachable`. */
+  connect: (host: HostSpec) => Promise<Host>
+  /** Forgets all facts. In a `readOnly` run it also logs in to unreachable hosts again. */
+  reconnect: () => Promise<void>
+  /** Only in a run that `watches`. Ctrl-C aborts it and closes all connections. */
+  ctrlC?: AbortSignal
+  /** Shows a table. In an included runbook it needs --verbose, unless it is `important`. */
+  table: (table: Table & { important?: boolean }) => void
+  /** Shows a table below all steps. A dry run that found changes leaves it out. */
+  summary: (table: () => Table | Promise<Table>) => Promise<void>
+  /** Emits any other event of docs/events.md. */
+  emit: Emit
+}
+
+/** Connects to the hosts of a cluster. `start` locks them and runs the runbook, `close` ends the connections. */
+export const openRun = async (
+  runbook: Runbook,
+  spec: ClusterSpec,
+  connector: Connector,
+  terminal: Terminal,
+  progress: Progress,
+) => {
+  const { options, emit } = terminal
+  const facts = factCache()
+  const lock = clusterLock(`${runbook.name} on ${spec.name}`, options.wait, message =>
+    emit({ event: 'note', message }),
+  )
+  const steps = createSteps(terminal, progress, facts, lock.require)
+  const chosen = options.limit.length ? limitHosts(spec, options.limit) : hostsOf(spec)
+  const isChosen = (host: Host) => chosen.some(({ name }) => name === host.name)
+  const { cluster, connect, connections } = await connectCluster(spec, connector, facts, steps.mayChange)
+  const takeLock = async () => {
+    if (!options.dryRun && !unsupportedOptions(runbook).wait) await lock.take(connections)
+  }
+
+  const run: Run = {
+    ...steps.forRunbooks,
+    name: runbook.name,
+    options,
+    cluster,
+    hosts: hostsOf(cluster).filter(isChosen),
+    members: cluster.members.filter(isChosen),
+    loadBalancers: cluster.loadBalancers.filter(isChosen),
+    ensure: (...words) => ensure(steps, ...words),
+    rolling: (...words) => rolling(steps, ...words),
+    include: (included, variables) =>
+      progress.inRunbook(included, async () => {
+        await included.script(run, variables).catch(error => {
+          if (options.dryRun) progress.startSection()
+          if (!steps.excuse(error)) throw error
+        })
+      }),
+    connect: async hostSpec => {
+      const host = await connect(hostSpec)
+      await takeLock()
+      return host
+    },
+    reconnect: async () => {
+      await Promise.all([...connections.values()].map(connection => connection.reconnect?.()))
+      facts.clear()
+    },
+    ctrlC: terminal.ctrlC,
+    table: table => {
+      progress.startSection()
+      emit({ event: 'table', ...table, important: table.important || !progress.isIncluded() })
+    },
+    summary: async table => {
+      progress.endSection()
+      if (!options.dryRun || !progress.totals.changed) emit({ event: 'table', ...(await table()) })
+    },
+    emit,
+  }
+
+  return {
+    cluster,
+    connections,
+    start: async (): Promise<void> => {
+      if (!runbook.readOnly) requireHosts(runbook, run)
+      // The lock comes before the first read, so no other run changes what this run has read.
+      await takeLock()
+      await run.include(runbook)
+    },
+    close: () => Promise.all([...connections.values()].map(connection => connection.close())),
+  }
+}
+
+const requireHosts = ({ needs, wholeCluster, options = {} }: Runbook, run: Run): void => {
+  const needed = needs?.(run) ?? run.hosts
+  for (const host of hostsOf(run.cluster))
+    if (host.unreachable && !needed.includes(host))
+      run.emit({ event: 'warning', message: `${host.name} can't be reached; this run does not need it` })
+  const up = reachable(needed).map(({ name }) => name)
+  const down = needed.filter(host => host.unreachable).map(({ name }) => name)
+  const limit = up.length && !wholeCluster ? `or leave it out: --limit ${up}` : undefined
+  requireReachable(
+    needed,
+    'without NAME' in options ? `or, if it is gone, go on without: --without ${down}` : limit,
+  )
+}

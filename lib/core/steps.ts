@@ -1,0 +1,194 @@
+import type { Interrupts } from '../cli/interrupts.ts'
+import type { Options } from '../cli/options.ts'
+import type { Prompter } from '../cli/prompts.ts'
+import { EXIT } from '../errors/exit-codes.ts'
+import { allProblems, Problem, type Problems } from '../errors/problem.ts'
+import type { ChangeNote, Emit } from '../output/events.ts'
+import type { FactCache } from './facts.ts'
+import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
+import type { Progress } from './progress.ts'
+
+/** The operator's side of a run. */
+export type Terminal = {
+  options: Options
+  emit: Emit
+  prompts: Pick<Prompter, 'agree' | 'before' | 'typed'>
+  interrupts: Pick<Interrupts, 'checkpoint' | 'busy'>
+  ctrlC?: AbortSignal
+}
+
+type ChangeOptions = {
+  /** Seconds that Ctrl-C announces as its longest wait. Each command has its own timeout. */
+  timeout?: number
+  /** What changes, for the dry run and the report. The default is the title. */
+  notes?: ChangeNote[]
+  /** Later steps depend on this step, so skipping it with --confirm stops the run. */
+  required?: boolean
+}
+type Work<One> = (host: One) => Promise<unknown>
+
+/** Runs `work` with the right to change hosts. Returns false in a dry run, or if the operator skips the step. */
+export type Apply = (title: string, options: ChangeOptions, work: () => Promise<unknown>) => Promise<boolean>
+
+/** Creates the steps of one run. `requireLock` throws if another run holds the lock. */
+export const createSteps = (
+  { options, emit, prompts, interrupts }: Terminal,
+  progress: Progress,
+  facts: FactCache,
+  requireLock: (step: string) => void,
+) => {
+  const { dryRun } = options
+  const shown = new Set<string>()
+  let lastChange = 'the first checks'
+  let isChanging = false
+
+  /** In a dry run, a problem may exist only because earlier changes were not made. Then it is a note. */
+  const excuse = (error: unknown): boolean => {
+    if (!dryRun || !progress.totals.changed || !(error instanceof Problem)) return false
+    if (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable) return false
+    emit({ event: 'note', message: `known after the changes above: ${error.message}` })
+    return true
+  }
+
+  /** The hosts can change while the operator thinks, so they are read again afterwards. */
+  const ask = async <T>(question: string, prompt: (question: string) => Promise<T>) => {
+    if (dryRun) return
+    interrupts.checkpoint(lastChange)
+    requireLock(question)
+    return prompt(question).finally(facts.clear)
+  }
+
+  /** Shows a step and its result. `confirm` asks the question of --confirm, once. */
+  const step = async (
+    stepTitle: string,
+    hosts: { name: string }[],
+    body: (apply: Apply, confirm: (required?: boolean) => Promise<boolean>) => Promise<unknown>,
+  ): Promise<void> => {
+    interrupts.checkpoint(lastChange)
+    const end = progress.startStep(
+      stepTitle,
+      hosts.map(({ name }) => name),
+    )
+    const changes: ChangeNote[] = []
+    let isWanted: boolean | undefined
+    const confirm = async (required = false) => {
+      interrupts.checkpoint(lastChange)
+      requireLock(stepTitle)
+      if (options.confirm) isWanted ??= await ask(stepTitle, prompts.before)
+      if (isWanted === false && required)
+        throw new Problem(EXIT.interrupted, `Stopped before “${stepTitle}”: later steps depend on it`, {
+          next: 'run the same command to go on',
+        })
+      return isWanted !== false
+    }
+
+    const apply: Apply = async (title, { timeout = COMMAND_TIMEOUT, notes = [], required }, work) => {
+      if (!(await confirm(required))) return false
+      if (!dryRun) {
+        interrupts.busy(`“${title}”`, timeout)
+        isChanging = true
+        await work().finally(() => {
+          isChanging = false
+          if (hosts.length) facts.expire()
+        })
+        lastChange = `“${title}”`
+      }
+      changes.push(...notes)
+      return !dryRun
+    }
+
+    try {
+      await body(apply, confirm)
+      const status = !changes.length ? 'ok' : dryRun ? 'would-change' : 'changed'
+      end(isWanted === false ? 'skipped' : status, changes)
+    } catch (error) {
+      if (excuse(error)) return end('skipped', changes)
+      end(error instanceof Problem && error.exit === EXIT.interrupted ? 'skipped' : 'failed', changes)
+      throw error
+    }
+  }
+
+  /** Runs `work` on each host, between the two events that mark a change there. */
+  const mutate = <One extends Host>(title: string, hosts: One[], notes: ChangeNote[], work: Work<One>) =>
+    onAll(hosts, async host => {
+      const resources = notes.filter(note => note.host === host.name && note.what !== 'action')
+      const about = {
+        host: host.name,
+        step: title,
+        what: resources.length ? resources.map(({ what }) => what) : [title],
+      }
+      emit({ event: 'mutation', phase: 'begin', ...about })
+      await work(host).finally(() => emit({ event: 'mutation', phase: 'end', ...about }))
+    })
+
+  const report = async (...problems: Problems[]): Promise<void> => {
+    for (const { level, message, details } of await allProblems(problems)) {
+      if (shown.has(message)) continue
+      shown.add(message)
+      progress.startSection()
+      if (level === 'info') emit({ event: 'note', message })
+      else emit({ event: 'warning', message: [message, details.next].filter(Boolean).join('; ') })
+    }
+  }
+
+  const change = async <One extends Host>(
+    title: string,
+    hosts: One[],
+    work: Work<One>,
+    more: ChangeOptions = {},
+  ) => {
+    if (!hosts.length) return
+    const { notes = hosts.map(({ name }) => ({ host: name, what: 'action', how: title })) } = more
+    await step(title, hosts, apply =>
+      apply(title, { ...more, notes }, () => mutate(title, hosts, notes, work)),
+    )
+  }
+
+  const forRunbooks = {
+    /** Stops the run if a check finds a problem. Warnings and notices are only shown. */
+    check: async (title: string, ...checks: Problems[]): Promise<void> => {
+      const found = allProblems(checks)
+      const settled = found.catch(() => undefined)
+      // Included runbooks repeat some checks. A check that passes again is not shown again.
+      if (shown.has(title) && (await settled)?.every(({ level }) => level !== 'fail')) return report(found)
+      shown.add(title)
+      await step(title, [], async () => {
+        const problems = await found
+        const failures = problems.filter(({ level }) => level === 'fail')
+        await report(problems.filter(({ level }) => level === 'info' || (failures[0] && level === 'warn')))
+        if (failures[0])
+          throw new Problem(
+            failures[0].exit,
+            failures.map(one => one.message).join('\n'),
+            failures[0].details,
+          )
+      })
+      await report((await settled)?.filter(({ level }) => level === 'warn'))
+    },
+
+    /** Changes these hosts at the same time. A dry run only shows the title. Without hosts there is no step. */
+    change,
+
+    /** Changes files on the operator's machine. A dry run only shows the title. */
+    changeLocally: (title: string, work: () => unknown, more: ChangeOptions = {}): Promise<void> => {
+      const { notes = [{ host: 'here', what: 'action', how: title }] } = more
+      return step(title, [], apply => apply(title, { ...more, notes }, async () => work()))
+    },
+
+    /** Tests the result, if this runbook has changed anything. `work` may use `host.change`. A dry run leaves it out. */
+    verify: async <One extends Host>(title: string, hosts: One[], work: Work<One>): Promise<void> => {
+      if (progress.hasChanged() && !dryRun) await change(title, hosts, work, { notes: [] })
+    },
+
+    /** Asks before something that clients notice. --yes answers it. @throws Problem exit 130 if the answer is no */
+    agree: (question: string): Promise<void> => ask(question, prompts.agree),
+
+    /** Asks for the cluster's name. --yes does not answer it. @throws Problem exit 130 for any other answer */
+    agreeByName: (question: string): Promise<void> => ask(question, prompts.typed),
+
+    /** Shows warnings and notices, each once in a run. */
+    report,
+  }
+  return { forRunbooks, step, mutate, excuse, options, emit, progress, mayChange: () => isChanging }
+}
+export type Steps = ReturnType<typeof createSteps>

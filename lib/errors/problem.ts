@@ -1,0 +1,88 @@
+import { EXIT, type ExitCode } from './exit-codes.ts'
+
+/** The lines of an error below its message, in the printed order. */
+export type Details = {
+  host?: string
+  command?: string
+  /** Last lines of what failed. */
+  output?: string
+  because?: string
+  /** What state things are in now. */
+  state?: string
+  /** What to type next. */
+  next?: string
+}
+
+/** `kind` is a stable name for scripts, such as `member-down`. */
+type More = Details & { kind?: string }
+
+/** Only `fail` stops a run. */
+type Level = 'fail' | 'warn' | 'info'
+
+/** An error, a warning or a notice for the operator. */
+export class Problem extends Error {
+  override name = 'Problem'
+  readonly exit: ExitCode
+  readonly details: Details
+  readonly level: Level
+  readonly kind?: string
+  constructor(exit: ExitCode, message: string, { kind, ...details }: More = {}, level: Level = 'fail') {
+    super(message)
+    this.exit = exit
+    this.details = details
+    this.level = level
+    this.kind = kind
+  }
+}
+
+export const failed = (message: string, details?: More) => new Problem(EXIT.failed, message, details)
+
+/** The command line or the inventory is invalid. No host was contacted. */
+export const usage = (message: string, details?: More) => new Problem(EXIT.usage, message, details)
+
+/** A host does not answer, or refuses the login. */
+export const unreachable = (message: string, details?: More) =>
+  new Problem(EXIT.unreachable, message, details)
+
+/** The change would endanger the cluster, or touch something unmanaged. */
+export const refused = (message: string, details?: More) =>
+  new Problem(EXIT.refused, message, { state: 'nothing was changed', ...details })
+
+/** The run continues after a warning or a notice. */
+export const warning = (message: string, details?: More) =>
+  new Problem(EXIT.refused, message, details, 'warn')
+export const notice = (message: string, details?: More) => new Problem(EXIT.refused, message, details, 'info')
+
+/** Turns an unexpected error into a problem with exit code 1 and the top of its stack trace. */
+export const toProblem = (error: unknown): Problem => {
+  if (error instanceof Problem) return error
+  const { message, stack = '' } = error instanceof Error ? error : new Error(String(error))
+  const frames = stack.match(/(?<=^ +)at .*\.ts:.*/gm) ?? []
+  return failed(message, {
+    output: frames.slice(0, 3).join('\n'),
+    because: 'these runbooks did not foresee it: something is wrong on this machine, or with them',
+    state: 'a change that was under way may be half done; the next run finds it and goes on',
+    next: 'the same command again; if it ends like this again, report it with these lines',
+  })
+}
+
+/** What a check returns: no problem, one problem, or nested lists and promises of problems. */
+export type Problems = Resolved | Promise<Resolved>
+type Resolved = Problem | undefined | false | readonly Problems[]
+
+/** Waits for all checks, and returns their problems in order. */
+export const allProblems = async (problems: Problems): Promise<Problem[]> => {
+  const found = await problems
+  if (!found) return []
+  return found instanceof Problem ? [found] : (await Promise.all(found.map(allProblems))).flat()
+}
+
+/** The first problem that stops a run. Use it where later problems may only follow from an earlier problem. */
+export const firstFailure = async (...problems: Problems[]): Promise<Problem | undefined> =>
+  (await allProblems(problems)).find(({ level }) => level === 'fail')
+
+/** Throws the first failure. It repeats a check inside a step, after the question of --confirm. */
+export const stopIf = async (...problems: Problems[]): Promise<void> => {
+  const failure = await firstFailure(problems)
+  if (failure) throw failure
+}

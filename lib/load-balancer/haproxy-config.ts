@@ -1,0 +1,162 @@
+import { isIP } from 'node:net'
+import { type ClusterState, inspect } from '../cluster/state.ts'
+import type { Resource } from '../core/ensure.ts'
+import { gather } from '../core/facts.ts'
+import type { Host } from '../core/host.ts'
+import { bracket } from '../inventory/formats.ts'
+import {
+  balancerSsl,
+  haproxyConfig,
+  haproxyDropIn,
+  haproxySocket,
+  keepalivedCheckScript,
+} from '../inventory/paths.ts'
+import { compareVersions, supports } from '../inventory/releases.ts'
+import { verifiedName } from '../pki/provided.ts'
+import { file, HEADER, sha256, whole } from '../system/files.ts'
+import { interfaceWith } from '../system/network.ts'
+import { HARDENING } from '../system/systemd.ts'
+import { keepalivedCheck } from './keepalived-check.ts'
+
+/** HAProxy's files. They include keepalived's check, because a check of an old port would move the virtual IP. */
+export const haproxySettings = async (host: Host): Promise<Resource[]> => [
+  file(haproxyDropIn, DROP_IN),
+  ...(host.cluster.virtualAddress
+    ? [file(keepalivedCheckScript, keepalivedCheck(host.cluster), { mode: '0755' })]
+    : []),
+  file(haproxyConfig, await renderHaproxy(host), {
+    effective: whole,
+    checkedBy: 'haproxy -c -f',
+    from: 'haproxy',
+  }),
+]
+
+/** Health checks use TLS once all members accept it. Until then, all members still accept plain HTTP. */
+export const checksUseTls = ({ members }: ClusterState): boolean =>
+  members.every(({ tlsPhase }) => tlsPhase !== 'plain')
+
+/** The sha256 of the CA and the certificate for health checks. Undefined until 05-pki has installed them. */
+export const checkCertificateHash = async (host: Host): Promise<string | undefined> => {
+  const { ca, certificate, bundle } = await gather({
+    ca: host.text(balancerSsl.ca),
+    certificate: host.text(`${balancerSsl.pairDirectory}/tls.crt`),
+    bundle: host.file(balancerSsl.check),
+  })
+  return ca && certificate && bundle?.size ? sha256(ca + certificate) : undefined
+}
+
+/** It applies at HAProxy's next start, because a restart would close all client connections. */
+const DROP_IN = `${HEADER}
+[Unit]
+# A port that is in use now may be free in a minute.
+StartLimitIntervalSec=0
+
+[Service]
+RuntimeDirectory=haproxy
+# HAProxy derives its connection limit and its memory use from this value.
+LimitNOFILE=65536
+RestartSec=2
+
+UMask=0077
+LimitCORE=0
+ProtectSystem=strict
+# For the sockets and the PID file.
+ReadWritePaths=/run
+ProtectHome=yes
+PrivateTmp=yes
+ProcSubset=pid
+MemoryDenyWriteExecute=yes
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
+${HARDENING}
+
+# HAProxy starts as root to read its key and bind its port, then changes its user. A reload signals the old worker.
+CapabilityBoundingSet=CAP_KILL CAP_NET_BIND_SERVICE CAP_SETGID CAP_SETUID
+SystemCallFilter=
+SystemCallFilter=@system-service
+`
+
+/** Both paths ignore NOSPACE: a full cluster still serves reads, and only clients can free space (etcd docs, "Maintenance"). */
+const healthPath = ({ members, etcd }: ClusterState): string => {
+  const [oldest] = [etcd.version, ...members.flatMap(({ status }) => status?.version ?? [])].sort(
+    compareVersions,
+  )
+  return supports(oldest!, 'nonLearnerReadyz') ? '/readyz' : '/health?exclude=NOSPACE'
+}
+
+/** `verifyhost` rejects another member's certificate. `init-addr` lets HAProxy start while a name does not resolve. */
+const serverLine = (member: Host, usesTls: boolean): string => {
+  const { cluster, name, address } = member
+  const expectedName = usesTls && verifiedName(cluster, member)
+  return [
+    `    server ${name} ${bracket(address)}:${cluster.etcd.clientPort}`,
+    ...(expectedName ? [`verifyhost ${expectedName}`] : []),
+    ...(isIP(address) ? [] : ['init-addr last,libc,none']),
+  ].join(' ')
+}
+
+const TLS_CHECK = ` check-ssl verify required ca-file ${balancerSsl.ca} crt ${balancerSsl.check} ssl-min-ver TLSv1.2`
+
+const statisticsPage = (port: number) => `
+# On this host: curl -s 'http://127.0.0.1:${port}/;csv'
+frontend statistics
+    mode http
+    bind 127.0.0.1:${port}
+    maxconn 20
+    timeout client 10s
+    no log
+    stats enable
+    stats uri /
+    stats refresh 5s
+`
+
+/** haproxy.cfg for HAProxy 2.4 and later. It has the certificate's hash, so a new certificate causes a reload. */
+export const renderHaproxy = async (host: Host): Promise<string> => {
+  const { name, haproxy, members } = host.cluster
+  const { state, hash, hasIpv6 } = await gather({
+    state: inspect(host.cluster),
+    hash: checkCertificateHash(host),
+    hasIpv6: interfaceWith(host, '::1'),
+  })
+  const usesTls = checksUseTls(state)
+  return `${HEADER}
+# Load balancer for the etcd cluster ${name}. TLS is passed through to the members.
+${usesTls ? `# The certificate and the CA for health checks have the sha256 ${hash ?? 'none'}\n` : ''}
+global
+    log /dev/log local0
+    user haproxy
+    group haproxy
+    stats socket ${haproxySocket} mode 660 level admin
+    # Check all members within 50 ms of the start.
+    max-spread-checks 50
+
+defaults
+    mode tcp
+    log global
+    # TCP keepalive detects a member that lost power.
+    option tcpka
+    # Retry on another member before the client times out.
+    timeout connect 2s
+    retries 2
+    option redispatch 1
+    timeout queue 5s
+    # A watch can be idle for a long time.
+    timeout client ${haproxy.timeoutSeconds}s
+    timeout server ${haproxy.timeoutSeconds}s
+
+frontend clients
+    bind ${hasIpv6 ? `:::${haproxy.port} v4v6` : `*:${haproxy.port}`}
+    option tcplog
+    option dontlognull
+    default_backend etcd
+
+backend etcd
+    balance ${haproxy.balance}
+    # etcd accepts only GET. HAProxy's default is OPTIONS.
+    option httpchk
+    http-check send meth GET uri ${healthPath(state)} ver HTTP/1.1 hdr Host localhost
+    http-check expect status 200
+    timeout check 3s
+    default-server check inter 1s fall 2 rise 2 on-marked-down shutdown-sessions${usesTls ? TLS_CHECK : ''}
+${members.map(member => serverLine(member, usesTls)).join('\n')}
+${haproxy.statsPort ? statisticsPage(haproxy.statsPort) : ''}`
+}

@@ -1,0 +1,62 @@
+# shellcheck shell=sh
+# Queries and reloads HAProxy.
+
+# Prints one line for each member: `etcd1 UP`. HAProxy needs two checks to notice that a member has restarted, so this
+# waits up to 3 s for a DOWN member that accepts connections.
+haproxy_backends() { # STATS_PORT SOCKET CLIENT_PORT NAME/ADDRESS...
+  stats_port=$1 socket=$2 client_port=$3 tries=10
+  shift 3
+  while :; do
+    # Column 18 is the status, which is UP before the first check. Column 37 is the last check (management guide, 9.1).
+    states=$(haproxy_statistics "$stats_port" "$socket" |
+      awk -F, '$1 == "etcd" && $2 != "BACKEND" { print $2, ($37 ~ /INI$/ ? "INI" : $18) }')
+    tries=$((tries - 1))
+    if [ "$tries" = 0 ] || ! down_but_listening "$@"; then break; fi
+    sleep 0.3
+  done
+  printf '%s\n' "$states"
+}
+
+down_but_listening() { # NAME/ADDRESS...: uses $states and $client_port
+  for member; do
+    if printf '%s\n' "$states" | grep -q "^${member%%/*} DOWN" &&
+      timeout 1 bash -c ": </dev/tcp/${member#*/}/$client_port"; then return 0; fi
+  done
+  return 1
+}
+
+haproxy_statistics() { # STATS_PORT SOCKET: prints CSV; with port 0 it uses the socket
+  if [ "$1" = 0 ]; then haproxy_command "$2" 'show stat'; else http_get 5 127.0.0.1 "$1" '/;csv' cat; fi
+}
+
+haproxy_command() { # SOCKET COMMAND
+  if command -v socat >/dev/null; then
+    echo "$2" | socat -t 5 - UNIX-CONNECT:"$1"
+  else
+    curl -s -m 5 --unix-socket "$1" "gopher://localhost/_$(printf %s "$2" | sed 's/ /%20/g')"
+  fi
+}
+
+# A reload is only a signal. After a failed reload the old worker still listens, so this waits for a new worker.
+reload_haproxy() { # UNIT CONFIG
+  haproxy_workers "$1" >"$SESSION/before"
+  systemctl reload-or-restart "$1" || haproxy_failed "$1"
+  # A rollback may restore the package's configuration, which opens no port.
+  grep -qE '^[[:space:]]*bind[[:space:]]' "$2" || return 0
+  tries=100
+  until haproxy_workers "$1" | grep -qvxFf "$SESSION/before"; do
+    tries=$((tries - 1))
+    [ "$tries" -gt 0 ] || haproxy_failed "$1"
+    pause 0.1
+  done
+}
+
+haproxy_workers() { # UNIT: the listening processes, except the master, which listens while it tests a configuration
+  ss -Hltnp | grep -o '"haproxy",pid=[0-9]*' | sort -u | grep -v "=$(systemctl show -p MainPID --value "$1")$" || :
+}
+
+haproxy_failed() { # UNIT
+  journalctl -q "_SYSTEMD_UNIT=$1" --since=-30s -o cat --no-pager 2>/dev/null | grep ALERT | tail -n 2 >&2 || :
+  if systemctl -q is-active "$1"; then die "$1 did not load its configuration. The old process still serves"; fi
+  die "$1 does not run: it did not load its configuration"
+}

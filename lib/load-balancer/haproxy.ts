@@ -1,0 +1,68 @@
+import { gather } from '../core/facts.ts'
+import type { Host } from '../core/host.ts'
+import type { Service } from '../core/rolling-restart.ts'
+import { sh } from '../core/script.ts'
+import { waitFor } from '../core/wait.ts'
+import { failed, warning } from '../errors/problem.ts'
+import {
+  haproxyConfig,
+  haproxyDropIn,
+  haproxySocket,
+  haproxyUnit,
+  keepalivedCheckScript,
+} from '../inventory/paths.ts'
+import { MANAGED } from '../system/files.ts'
+import { holdersLast } from './virtual-ip.ts'
+
+/** Whether the host has a managed haproxy.cfg. */
+export const hasHaproxy = async (host: Host): Promise<boolean> =>
+  (await host.text(haproxyConfig))?.includes(MANAGED) === true
+
+/** Each member's state by name: `UP`, `DOWN`, `DRAIN`, or `INI` before its first check. Empty without an answer. */
+export const backends = async (host: Host): Promise<Map<string, string>> => {
+  const { haproxy, etcd, members } = host.cluster
+  const servers = members.map(({ name, address }) => `${name}/${address}`)
+  const lines = await host.output(
+    sh`haproxy_backends ${haproxy.statsPort} ${haproxySocket} ${etcd.clientPort} ${servers}`,
+  )
+  return new Map(
+    [...(lines ?? '').matchAll(/^(\S+) (\w+)/gm)].map(([, name = '', state = '']) => [name, state]),
+  )
+}
+
+/** A started HAProxy keeps crashing, or has no majority of the members up. A minority that is down is a warning. */
+export const backendsDown = async (host: Host) => {
+  const { isManaged, service, states } = await gather({
+    isManaged: hasHaproxy(host),
+    service: host.unit(haproxyUnit),
+    states: backends(host),
+  })
+  const { ActiveState = 'inactive' } = service
+  if (!isManaged || ['inactive', 'failed'].includes(ActiveState)) return
+  const notServing = (output: string) =>
+    failed(`HAProxy on ${host.name} does not serve the cluster`, {
+      output,
+      state: 'HAProxy continues to check the members',
+      next: `zx runbooks/status.ts\njournalctl -u haproxy   # on ${host.name}`,
+    })
+  if (ActiveState !== 'active') return notServing(`${haproxyUnit} does not stay up (${ActiveState})`)
+  const down = [...states].filter(([, state]) => state !== 'UP')
+  if (states.size && states.size - down.length <= host.cluster.members.length / 2)
+    return notServing(down.map(([member, state]) => `${member}: ${state}`).join('\n'))
+  return down
+    .filter(([, state]) => state !== 'INI')
+    .map(([member, state]) => warning(`HAProxy on ${host.name} sees ${member} ${state.toLowerCase()}`))
+}
+
+/** How HAProxy reloads. Open connections stay with the old worker until they close. */
+export const haproxyService: Service = {
+  verb: 'Reload HAProxy on',
+  unit: haproxyUnit,
+  files: [haproxyConfig, keepalivedCheckScript, haproxyDropIn],
+  isRunning: async host => (await host.unit(haproxyUnit)).ActiveState === 'active',
+  order: holdersLast,
+  restart: () => sh`
+    reload_haproxy ${haproxyUnit} ${haproxyConfig}
+    wait_ready ${haproxyUnit}`,
+  unavailable: host => waitFor(host.cluster, () => backendsDown(host)),
+}

@@ -1,0 +1,49 @@
+import { inspect, serving } from '../cluster/state.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
+import { failed, type Problem } from '../errors/problem.ts'
+import { keepalivedConfig } from '../inventory/paths.ts'
+import { byHand } from '../ssh/arguments.ts'
+import { MANAGED } from '../system/files.ts'
+import { addressesOf } from '../system/network.ts'
+import { listed } from '../util/text.ts'
+
+/** The virtual IP in the host's keepalived.conf. Undefined unless that file is managed. */
+export const configuredVirtualIp = async (host: Host): Promise<string | undefined> => {
+  const text = await host.text(keepalivedConfig)
+  return text?.includes(MANAGED) ? /^ *([0-9a-f.:]+)\/\d+ dev /m.exec(text)?.[1] : undefined
+}
+
+/** Whether the configured virtual IP is on this host now. */
+export const holdsVirtualIp = async (host: Host): Promise<boolean> => {
+  const [virtualIp, addresses] = await Promise.all([configuredVirtualIp(host), addressesOf(host)])
+  return addresses.some(({ address }) => address === virtualIp)
+}
+
+/** Standby hosts come first, so a bad change fails before it reaches clients. */
+export const holdersLast = async (hosts: Host[]): Promise<Host[]> => {
+  const holders = await hostsWhere(hosts, holdsVirtualIp)
+  return [...hosts.filter(host => !holders.includes(host)), ...holders]
+}
+
+/** Several load balancers hold the virtual IP, or none does. The cluster must have a `virtualAddress`. */
+export const notOneHolder = async (cluster: Cluster): Promise<Problem | undefined> => {
+  const { loadBalancers } = cluster
+  const { address } = cluster.virtualAddress!
+  const holders = await hostsWhere(reachable(loadBalancers), holdsVirtualIp)
+  const advice = {
+    state: 'keepalived is configured, and continues to try',
+    next: byHand(holders[0] ?? loadBalancers[0]!, 'journalctl -u keepalived -n 20 --no-pager'),
+  }
+  if (holders.length > 1)
+    return failed(`${listed(holders.map(({ name }) => name))} hold ${address} at the same time`, {
+      because: 'IP protocol 112 (VRRP) does not pass between them, so client connections can break',
+      ...advice,
+    })
+  if (holders.length || loadBalancers.some(host => host.unreachable)) return
+  const isConfigured = (await onAll(loadBalancers, configuredVirtualIp)).includes(address)
+  if (!isConfigured || !serving(await inspect(cluster)).length) return
+  return failed(`No load balancer holds ${address}, so clients cannot connect to it`, {
+    because: 'a load balancer gets the virtual IP only while its HAProxy sees a member up',
+    ...advice,
+  })
+}

@@ -1,0 +1,97 @@
+import { hasPeerEndpoint, listEntry, peerEndpoint } from '../cluster/member-list.ts'
+import { type ClusterState, inspectMember, inspectMembers, type Member, serving } from '../cluster/state.ts'
+import { isStalled } from '../cluster/writes.ts'
+import { type Host, hostsWhere, lastLines } from '../core/host.ts'
+import type { Service } from '../core/rolling-restart.ts'
+import type { Run } from '../core/run.ts'
+import { type Script, sh } from '../core/script.ts'
+import { waitFor } from '../core/wait.ts'
+import { failed, firstFailure, type Problems } from '../errors/problem.ts'
+import { startupFiles, UNIT } from '../inventory/paths.ts'
+import { supports } from '../inventory/releases.ts'
+import { names } from '../util/text.ts'
+import { cannotRestart, notConnected } from './restart-checks.ts'
+
+/** How etcd restarts: followers first, and never at the cost of quorum. `recheck` also runs before each restart. */
+export const etcdService = (
+  { cluster, options, agree }: Run,
+  recheck?: (state: ClusterState) => Problems,
+): Service => {
+  const blocked = async (host: Host) => {
+    const member = await inspectMember(host)
+    return firstFailure(recheck?.(member.cluster), cannotRestart(member, options.allowDowntime))
+  }
+  return {
+    verb: 'Restart',
+    unit: UNIT,
+    files: startupFiles,
+    isRunning: async host => (await inspectMember(host)).isActive,
+    order: async hosts => leaderLast(await inspectMembers(hosts)),
+    confirm: hosts => agree(`Restart ${names(hosts)}, one at a time?`),
+    blocked,
+    drain: host =>
+      transferLeadership(host).catch(async () => {
+        // The chosen successor may have crashed, so quorum must be checked again.
+        const [problem] = await waitFor(cluster, () => blocked(host))
+        if (problem) throw problem
+        await transferLeadership(host)
+      }),
+    restart: async host => sh`
+      restart_unit ${UNIT}
+      ${untilHealthy(await inspectMember(host))}`,
+    unavailable: host =>
+      cluster.members.length > 1 && waitFor(cluster, async () => notConnected(await inspectMember(host))),
+  }
+}
+
+/** Sorts members for a restart: members that do not serve, then followers, then the leader. */
+export const leaderLast = (members: Member[]): Member[] => {
+  const rank = ({ status }: Member) => (!status ? 0 : status.isLeader ? 2 : 1)
+  return members.toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** If the host is the leader, transfers leadership to the follower that has applied most. @throws Problem exit 1 */
+export const transferLeadership = async (host: Host): Promise<void> => {
+  const member = await inspectMember(host)
+  if (!member.status?.isLeader) return
+  const followers = await hostsWhere(
+    serving(member.cluster),
+    async other => other !== member && !(await isStalled(other)),
+  )
+  const [successor] = followers.toSorted((a, b) => b.status!.applied - a.status!.applied)
+  if (!successor) return
+  const moved = await member.change({ nothrow: true })`${member.etcdctl} move-leader ${successor.status!.id}`
+  // An election or a crash may have ended its leadership first.
+  if (moved.ok || moved.stderr.includes('no leader endpoint given') || !(await inspectMember(host)).status)
+    return
+  throw failed(`Cannot transfer leadership from ${host.name} to ${successor.name}`, {
+    host: host.name,
+    command: 'etcdctl move-leader',
+    output: lastLines(moved),
+    state: `${host.name} is unchanged, and still serves`,
+    next: 'zx runbooks/status.ts',
+  })
+}
+
+/** The member list has another peer address for this member than the inventory. */
+export const hasNewPeerAddress = (member: Member): boolean => {
+  const entry = listEntry(member)
+  return entry !== undefined && !hasPeerEndpoint(peerEndpoint(member), entry)
+}
+
+/** A script that runs `etcdctl member update`. It takes the scheme from the member's settings, so it also fits a rollback. */
+export const updatePeerUrl = (member: Member): Script =>
+  sh`update_peer_url ${listEntry(member)?.id ?? ''} ${peerEndpoint(member)} ${member.etcdctl}`
+
+/** A script that waits until etcd has joined with quorum, and has answered a linearizable read on its own port. */
+export const untilHealthy = (member: Member): Script => {
+  // `endpoint health` also fails during an alarm, and a restart with a larger quota may be the cure.
+  const read = supports(member.cluster.etcd.version, 'linearizableMemberList')
+    ? sh`member list`
+    : sh`endpoint health`
+  // A member with a new address connects to its peers, so it joins before it updates its peer URL.
+  return sh`
+    wait_ready ${UNIT}
+    ${hasNewPeerAddress(member) ? updatePeerUrl(member) : []}
+    until_ok ${`${member.name} is healthy`} ${member.etcdctl} ${read}`
+}

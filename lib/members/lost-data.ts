@@ -1,0 +1,153 @@
+import { existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
+import { gather } from '../core/facts.ts'
+import { type Host, hostsWhere, reachable } from '../core/host.ts'
+import { sh } from '../core/script.ts'
+import { failed, type Problem, refused } from '../errors/problem.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
+import { hasCertificates } from '../pki/host-certificates.ts'
+import { replaceFile } from '../system/local-files.ts'
+import { attempt } from '../util/functions.ts'
+import { names } from '../util/text.ts'
+import { tlsPhaseFor } from './settings.ts'
+
+// Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
+
+/** A marker file next to the fetched backups, and next to the CAs, which operators share. It survives the loss of all hosts. */
+const RECORD = 'bootstrapped'
+
+/** Records on this machine that the cluster exists. @throws Problem exit 1 */
+export const recordBootstrap = ({ name, backup, pki }: ClusterSpec): void => {
+  const text = `The cluster ${name} was bootstrapped. This file stops an empty cluster from replacing it.\n`
+  try {
+    mkdirSync(backup.fetchTo, { recursive: true, mode: 0o700 })
+    replaceFile(join(backup.fetchTo, RECORD), text, 0o600)
+    if (existsSync(pki.directory)) replaceFile(join(pki.directory, RECORD), text, 0o600)
+  } catch (error) {
+    throw failed(`Cannot record on this machine that the cluster ${name} exists`, {
+      because: (error as Error).message,
+      state: 'all members are running',
+      next: 'make that directory writable, then run the same command again',
+    })
+  }
+}
+
+const localTrace = ({ name, backup, pki }: ClusterSpec): string | undefined => {
+  const files = attempt(() => readdirSync(backup.fetchTo)) ?? []
+  const file = files.find(file => file === RECORD || (file.startsWith(`${name}-`) && file.endsWith('.db')))
+  const path = file ? join(backup.fetchTo, file) : join(pki.directory, RECORD)
+  return existsSync(path) ? `this machine has ${path}` : undefined
+}
+
+const hasBackups = (host: Host) => host.output(sh`ls -d ${backupDirectory(host.cluster)}/*.db 2>/dev/null`)
+const hasRenamedData = (host: Host) =>
+  host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.before-*/member 2>/dev/null`)
+
+/** Evidence that the cluster has existed. Certificates prove nothing: 05-pki installs them before the first start. */
+const tracesOf = async (state: ClusterState): Promise<string[]> => {
+  const members = reachable(state.members)
+  const found = await gather({
+    'there are backups': hostsWhere(members, hasBackups),
+    'there is renamed data': hostsWhere(members, hasRenamedData),
+    // A bootstrap writes its marker file before the settings, and removes it after the cluster has formed.
+    'there are member settings': members.filter(member => member.tlsPhase && !member.isBootstrapping),
+  })
+  return Object.entries(found)
+    .flatMap(([what, hosts]) => (hosts.length ? `${what} on ${names(hosts)}` : []))
+    .concat(localTrace(state) ?? [])
+}
+
+/** Without a write-ahead log, etcd would start as a new member. */
+const isEmpty = (member: Member): boolean => !member.unreachable && !member.hasWal && !member.isActive
+
+/** All members get a marker file before any member starts. A member that lacks it later has lost its disk. */
+const canResumeBootstrap = ({ members }: ClusterState): boolean => {
+  const hasStarted = members.some(member => member.hasWal)
+  const lacksMarker = members.some(member => isEmpty(member) && !member.isBootstrapping)
+  return members.some(member => member.isBootstrapping) && !(hasStarted && lacksMarker)
+}
+
+const option = (flag: string, hosts: Host[]): string =>
+  hosts.length ? ` ${flag} ${hosts.map(({ name }) => name)}` : ''
+
+/** The commands that prepare new disks and machines for a restore. */
+const preparation = async (state: ClusterState): Promise<string[]> => {
+  const empty = state.members.filter(isEmpty)
+  const neededOn = await gather({
+    '01-install': empty.filter(member => !member.isInstalled),
+    '02-unit': empty.filter(member => !member.settingsTexts[unitFile]),
+    '03-datadir': hostsWhere(empty, async member => !(await member.file(dataDirectory(state, member)))),
+    '05-pki': hostsWhere(
+      empty,
+      async member => tlsPhaseFor(member) !== 'plain' && !(await hasCertificates(member)),
+    ),
+  })
+  const limit = empty.length < state.members.length ? option('--limit', empty) : ''
+  return Object.entries(neededOn).flatMap(([name, hosts]) =>
+    hosts.length ? `zx runbooks/${name}.ts${limit}` : [],
+  )
+}
+
+/** The commands that recover the most data. */
+const recovery = async (state: ClusterState): Promise<string[]> => {
+  const { members } = state
+  if (serving(state).length) return ['zx runbooks/11-members.ts']
+  const intact = members.filter(member => member.hasWal)
+  if (intact.length >= quorum(members.length))
+    return [`zx runbooks/04-cluster.ts${option('--limit', intact)}`, 'zx runbooks/11-members.ts']
+
+  const away = members.filter(member => member.unreachable)
+  const hasSurvivor = members.some(member => member.hasData)
+  const snapshot = (await hostsWhere(reachable(members), hasBackups)).length ? 'latest' : 'FILE'
+  const source = hasSurvivor ? '--from-survivor' : `--snapshot ${snapshot}`
+  const restore = [
+    ...(await preparation(state)),
+    `zx runbooks/09-restore.ts ${source}${option('--without', away)}`,
+  ]
+  if (!away.length) return restore
+  return [
+    `first bring back ${names(away)}, which may have the newest data, and run:`,
+    'zx runbooks/status.ts',
+    ...(hasSurvivor || 2 * away.length < members.length
+      ? [`only if ${names(away)} can never come back:`, ...restore]
+      : ['if a machine can never come back, put a new machine under its name in the inventory']),
+  ]
+}
+
+/** Some of `members` are empty, but their cluster has existed. `next` has the commands that recover it. */
+export const lostData = async (
+  state: ClusterState,
+  members = state.members,
+): Promise<Problem | undefined> => {
+  const empty = members.filter(isEmpty)
+  if (!empty.length) return
+  const withData = state.members.filter(member => member.hasData && !member.isBootstrapping)
+  const traces = withData.length || canResumeBootstrap(state) ? [] : await tracesOf(state)
+  if (!withData.length && !traces.length) return
+  const what = empty.every(member => member.hasData) ? 'write-ahead log' : 'data'
+  const survivors = withData.filter(member => !empty.includes(member))
+  const evidence = survivors.length
+    ? `already exists on ${names(survivors)}`
+    : `${state.name} has existed before`
+  return refused(
+    `${names(empty)} ${empty.length > 1 ? 'have' : 'has'} no ${what}, but the cluster ${evidence}`,
+    {
+      because: traces.join('; ') || 'starting an empty member could lose acknowledged writes',
+      state: 'no empty member was started',
+      next: [
+        'if the data was only moved or its disk is not mounted, put it back. Otherwise:',
+        ...(await recovery(state)),
+      ].join('\n'),
+    },
+  )
+}
+
+/** Every member is reachable and has no data, so a new cluster cannot run next to the old cluster. */
+export const isAllEmpty = ({ members }: ClusterState): boolean =>
+  members.every(member => isEmpty(member) && !member.hasData)
+
+/** Empty members cannot join while no member serves. */
+export const nothingToJoin = async (state: ClusterState): Promise<Problem | undefined> =>
+  serving(state).length ? undefined : lostData(state)

@@ -1,0 +1,25 @@
+# shellcheck shell=sh
+# Changes to the member list. etcd refuses them for some seconds after another change, or while a member connects.
+
+retry_unless() { # ERROR COMMAND...: repeats the command until it succeeds, or this error shows that nothing is left to do
+  harmless=$1
+  shift
+  until_ok "this succeeds: $*" is_done "$@"
+}
+
+is_done() { # COMMAND...: until_ok collects its output
+  "$@" || grep -q "$harmless" "$SESSION/out"
+}
+
+# A follower forwards a promotion without the user, which fails when authentication is on.
+etcdctl_at_leader() { # URL,URL... ARGUMENTS...
+  voters=$1
+  shift
+  for voter in $(echo "$voters" | tr , ' '); do
+    etcdctl_at "$voter" endpoint status -w json | grep -q '"member_id":\([0-9]*\),.*"leader":\1,' || continue
+    etcdctl_at "$voter" "$@"
+    return
+  done
+  echo "no leader answers at $voters"
+  return 1
+}

@@ -1,0 +1,76 @@
+import { createRequire } from 'node:module'
+import { count, linesOf, plain, wrap } from '../util/text.ts'
+import type { ChangeNote } from './events.ts'
+import type { Layout } from './screen.ts'
+
+const require = createRequire(import.meta.url)
+
+/** The hunks of a unified diff; empty when the texts are equal. */
+export const unifiedDiff = (before: string, after: string): string => {
+  if (before === after) return ''
+  // Loaded late, as most runs show none.
+  const { createTwoFilesPatch, OMIT_HEADERS }: typeof import('diff') = require('diff/lib/patch/create.js')
+  return createTwoFilesPatch('', '', before, after, '', '', { context: 3, headerOptions: OMIT_HEADERS })
+}
+
+/** Groups identical changes on several hosts. */
+export const grouped = (changes: ChangeNote[]): (ChangeNote & { hosts: string[] })[] => {
+  const groups = new Map<string, ChangeNote & { hosts: string[] }>()
+  for (const change of changes) {
+    const key = JSON.stringify([change.what, change.how, change.diff])
+    const group = groups.get(key)
+    if (group) group.hosts.push(change.host)
+    else groups.set(key, { ...change, hosts: [change.host] })
+  }
+  return [...groups.values()]
+}
+
+/** Longer diffs need --verbose. */
+const MOST_LINES = 40
+
+const diffLines = ({ paint, verbose }: Layout, diff: string): string[] => {
+  const lines = plain(diff).trimEnd().split('\n')
+  const shown = verbose || lines.length <= MOST_LINES ? lines : lines.slice(0, MOST_LINES - 1)
+  const left = lines.length - shown.length
+  const styles: Record<string, (line: string) => string> = {
+    '@': paint.cyan,
+    '+': paint.green,
+    '-': paint.red,
+    '\\': paint.dim,
+  }
+  return [
+    ...shown.map(line => styles[line.charAt(0)]?.(line) ?? line),
+    ...(left ? [paint.dim(`… ${count(left, 'more line')}; --verbose shows them`)] : []),
+  ]
+}
+
+/** Shorter diffs are shown for each host, even if they are similar. */
+const LONG_DIFF = 20
+
+/** Replaces a long diff by a remark if an earlier host has it too, apart from its data directory and IPv4 addresses. */
+const withoutSimilar = (groups: ReturnType<typeof grouped>) => {
+  const pattern = ({ host, what, diff = '' }: ChangeNote) =>
+    what + diff.replace(/\d+(\.\d+){3}/g, '').replaceAll(`/${host}.`, '')
+  return groups.map(group => {
+    const first = groups.find(other => pattern(other) === pattern(group))!
+    if (first === group || linesOf(group.diff ?? '').length < LONG_DIFF) return group
+    const how = `${group.how} like ${first.host}, with other addresses (see --verbose)`
+    return { ...group, how, diff: undefined }
+  })
+}
+
+/** What changes where, below a step's line: each diff once, with the other hosts that get the same one. */
+export const changeLines = (layout: Layout, changes: ChangeNote[]): string[] =>
+  (layout.verbose ? grouped(changes) : withoutSimilar(grouped(changes))).flatMap(
+    ({ hosts, what, how, diff }) => {
+      const [first, ...others] = hosts
+      const names = diff === undefined ? hosts.join(', ') : first
+      const [head = '', ...rest] = wrap(plain(`${names}  ${what}  ${how}`).trim(), layout.width - 8)
+      const below = [...rest, ...(diff === undefined ? [] : diffLines(layout, diff))]
+      return [
+        `      ${head}`,
+        ...below.map(line => `        ${line}`.trimEnd()),
+        ...(diff !== undefined && others.length ? [`      ${others.join(', ')}  the same change`] : []),
+      ]
+    },
+  )

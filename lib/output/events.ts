@@ -1,0 +1,153 @@
+import type { ExitCode } from '../errors/exit-codes.ts'
+import type { Details } from '../errors/problem.ts'
+import { quote } from '../util/quote.ts'
+import type { Status } from './status-table.ts'
+import type { Table } from './table.ts'
+
+/** Raise it when a field changes its meaning or is removed. See docs/events.md. */
+export const EVENT_SCHEMA = 3
+
+/** How something on a host changes. Secrets never reach it. */
+export type ChangeNote = {
+  host: string
+  /** `file /etc/etcd/etcd.yaml`, `unit etcd.service`, … */
+  what: string
+  /** `create`, `mode 0644 -> 0640`, `start` */
+  how: string
+  /** A unified diff without secrets. */
+  diff?: string
+}
+
+/** The result for one of several clusters. */
+export type ClusterRow = {
+  cluster: string
+  exit: ExitCode
+  health?: Status['health']
+  versions: string[]
+  /** Days until the first certificate expires. Negative after that. */
+  certificateDays?: number
+  backupAgeSeconds?: number
+  /** Errors, or else changes, or else warnings. The most urgent is first. */
+  news: string[]
+}
+
+export type StepStatus = 'ok' | 'changed' | 'skipped' | 'would-change' | 'failed'
+
+/** The terminal, `--json`, the run record and the report are all made from these events. */
+export type Event =
+  | {
+      event: 'start'
+      schema: number
+      runbook: string
+      cluster: string
+      etcd: string
+      members: string[]
+      loadBalancers: string[]
+      /** The inventory file as the user named it. */
+      inventory: string
+      dryRun: boolean
+      /** How many runbooks are chained; 1 when left out. */
+      runbooks?: number
+      /** `user@machine` */
+      by?: string
+      command?: string
+    }
+  | { event: 'runbook'; number: string; title: string }
+  | { event: 'step-start'; runbook: string; n: number; title: string; hosts: string[] }
+  | { event: 'mutation'; phase: 'begin' | 'end'; host: string; step: string; what: string[] }
+  | { event: 'output'; host: string; line: string }
+  | { event: 'note'; message: string }
+  | { event: 'warning'; message: string }
+  /** The spinner pauses until the answer. */
+  | { event: 'question'; question: string }
+  | { event: 'answer'; question: string; answer: string }
+  | {
+      event: 'step-end'
+      runbook: string
+      n: number
+      title: string
+      status: StepStatus
+      /** `here`: the operator's own machine. */
+      hosts: string[]
+      changes: ChangeNote[]
+      ms: number
+    }
+  | { event: 'runbook-end'; number: string; title: string; changed: number; ok: number }
+  /** `important`: the terminal also shows it in a run of several runbooks. */
+  | ({ event: 'table'; important?: boolean } & Table)
+  /** The cluster as it is now, for machines; its findings are shown to people. */
+  | ({
+      event: 'status'
+      /** Only with --watch. `changed`: more than sizes and ages differs from the last event. */
+      watched?: { changed: boolean }
+    } & Status)
+  /** Several clusters, once the run has ended in each. */
+  | { event: 'clusters'; exit: ExitCode; ms: number; clusters: ClusterRow[] }
+  | { event: 'error'; exit: ExitCode; message: string; details: Details; step?: string }
+  | {
+      event: 'timing'
+      host: string
+      connectMs: number
+      roundTrips: number
+      remoteMs: number
+      sshProcesses: number
+    }
+  | {
+      event: 'end'
+      exit: ExitCode
+      changed: number
+      failed: number
+      hosts: number
+      ms: number
+      /** Steps that had nothing to do. */
+      ok: number
+      /** The folder with report.html. */
+      record?: string
+      /** Commands to try next. */
+      next?: string[]
+    }
+
+/** An event with its time, ISO 8601 in UTC. */
+export type Stamped = Event & { at: string }
+/** One kind of them. */
+export type Of<K extends Event['event']> = Extract<Stamped, { event: K }>
+
+/** Receives every event in order. It must not throw: a full disk or a closed pipe must not stop a restart. */
+export type Sink = (event: Stamped) => void
+export type Emit = (event: Event) => void
+
+/** The values of --hosts and --cluster. */
+export type Target = { hosts?: string; cluster?: string }
+
+const RUNBOOK = /\bzx runbooks\/[\w-]+\.ts\b/g
+
+/** Adds --hosts and --cluster to the commands that an event suggests. */
+const withTarget = ({ hosts, cluster }: Target): ((event: Event) => Event) => {
+  const words = [
+    ...(hosts === undefined || hosts === 'hosts.yaml' ? [] : ['--hosts', quote(hosts)]),
+    ...(cluster === undefined ? [] : ['--cluster', quote(cluster)]),
+  ].join(' ')
+  if (!words) return event => event
+  const complete = (text: unknown) =>
+    typeof text === 'string' ? text.replace(RUNBOOK, command => `${command} ${words}`) : text
+  const isAdvice = (key: string) => key === 'message' || key === 'next'
+  return event =>
+    JSON.parse(JSON.stringify(event), (key, value) =>
+      isAdvice(key) ? (Array.isArray(value) ? value.map(complete) : complete(value)) : value,
+    )
+}
+
+/** Sends each event to all sinks, with a timestamp. */
+export const emitter = (sinks: Sink[], about: Target = {}): Emit => {
+  const complete = withTarget(about)
+  return event => {
+    const stamped = { ...complete(event), at: new Date().toISOString() }
+    for (const sink of sinks) sink(stamped)
+  }
+}
+
+/** Prints one event on each line. `tags` are added to each event. */
+export const jsonLines =
+  (stream: { write: (text: string) => unknown }, tags: Record<string, string> = {}): Sink =>
+  event =>
+    void stream.write(`${JSON.stringify({ ...event, ...tags })}\n`)

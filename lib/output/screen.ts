@@ -1,0 +1,137 @@
+import { stripVTControlCharacters } from 'node:util'
+import { Chalk } from 'chalk'
+import { displayWidth, duration, pad, plain, truncate } from '../util/text.ts'
+
+/** A place to print: process.stdout, or anything with `write`. */
+export type Output = {
+  write: (text: string) => unknown
+  isTTY?: boolean
+  columns?: number
+  rows?: number
+  /** The output is buffered, so it needs no progress lines. */
+  isHeld?: boolean
+}
+
+type Environment = Record<string, string | undefined>
+
+/** FORCE_COLOR wins (0 or false means no), then NO_COLOR if not empty (no-color.org), then TERM=dumb. */
+export const wantsColor = (stream: Output, env: Environment = process.env): boolean => {
+  if (env['FORCE_COLOR'] !== undefined) return !['0', 'false'].includes(env['FORCE_COLOR'])
+  return !env['NO_COLOR'] && canRewrite(stream, env)
+}
+
+/** Whether lines may be rewritten in place: a terminal that can move its cursor. */
+export const canRewrite = (stream: Output, env: Environment = process.env): boolean =>
+  stream.isTTY === true && env['TERM'] !== 'dumb'
+
+/** Lines longer than this are hard to read across, whatever the window offers. */
+const WIDEST = 93
+
+/** Colours and column widths. `columns` is undefined without a terminal. Colour never carries meaning alone. */
+export const layout = (columns: number | undefined, color: boolean, verbose: boolean) => {
+  const total = Math.min(WIDEST, Math.max(40, columns ?? WIDEST))
+  // Narrow windows count hosts instead of naming them.
+  const where = total < 72 ? 10 : 20
+  const time = 7
+  return {
+    paint: new Chalk({ level: color ? 1 : 0 }),
+    /** Columns usable for running text; Infinity without a terminal, as a log's lines may be as long as they like. */
+    width: columns === undefined ? Number.POSITIVE_INFINITY : Math.max(40, columns),
+    /** Columns of a step's title, its hosts and its time, gaps included. */
+    title: total - 4 - where - time,
+    where,
+    time,
+    verbose,
+  }
+}
+export type Layout = ReturnType<typeof layout>
+
+/**
+ * The lines below the last printed one that are rewritten in place. The cursor is never hidden and no newline ends them,
+ * so that a killed process leaves a usable terminal.
+ */
+export const region = (stream: Output) => {
+  let shown: string[] = []
+  const columns = () => Math.max(20, stream.columns ?? 80)
+  /** Counts rows by the window's present width: one made narrower has folded the lines meanwhile. */
+  const erase = () => {
+    if (!shown.length) return
+    const rows = shown.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns())), 0)
+    shown = []
+    stream.write(`\r${rows > 1 ? `\x1b[${rows - 1}A` : ''}\x1b[J`)
+  }
+  return {
+    erase,
+    /** Replaces what is shown; each line is cut to the window. */
+    draw: (lines: string[]) => {
+      erase()
+      // One column stays free: a character in the last one makes some terminals fold.
+      const cut = lines.slice(0, Math.max(1, (stream.rows ?? 24) - 2)).map(line => {
+        const bare = truncate(stripVTControlCharacters(line), columns() - 1)
+        return { bare, line: bare === stripVTControlCharacters(line) ? line : bare }
+      })
+      shown = cut.map(({ bare }) => bare)
+      stream.write(cut.map(({ line }) => line).join('\n'))
+    },
+  }
+}
+
+const FRAMES = ['⠋', '⠙', '⠹', '⠸', '⠼', '⠴', '⠦', '⠧', '⠇', '⠏']
+const TICK = 120
+/** Milliseconds between progress lines in a log. */
+const REMIND = 30_000
+const MOST_HOSTS = 8
+
+/** Shows the running step and the last line of each host: in place on a terminal, or now and then in a log. */
+export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layout) => {
+  const area = region(stream)
+  let running: { title: string; since: number; said: Map<string, string> } | undefined
+  let timer: NodeJS.Timeout | undefined
+  let frame = 0
+  let isStill = false
+  const draw = () => {
+    if (!running || !rewrites || isStill) return
+    const { paint } = layout()
+    const room = Math.max(20, stream.columns ?? 80) - 1
+    const time = ` ${duration(Date.now() - running.since)}`
+    const said = [...running.said].slice(-MOST_HOSTS)
+    const names = Math.max(0, ...said.map(([host]) => host.length))
+    area.draw([
+      truncate(`  ${FRAMES[frame++ % FRAMES.length]} ${running.title}`, room - time.length) + time,
+      ...said.map(([host, line]) => paint.dim(truncate(`      ${pad(host, names)}  ${line}`, room))),
+    ])
+  }
+  const remind = () => {
+    if (!running || isStill) return
+    const [host, line] = [...running.said].at(-1) ?? []
+    const waited = duration(Date.now() - running.since)
+    stream.write(`  … still waiting: ${running.title} (${waited})${host ? `   ${host}: ${line}` : ''}\n`)
+  }
+  return {
+    begin: (title: string) => {
+      clearInterval(timer)
+      running = { title, since: Date.now(), said: new Map() }
+      if (stream.isHeld) return
+      timer = (rewrites ? setInterval(draw, TICK) : setInterval(remind, REMIND)).unref()
+      draw()
+    },
+    output: (host: string, line: string) => {
+      const text = plain(line).trim()
+      if (text) running?.said.set(plain(host), text)
+    },
+    /** Makes room for lines to print; the next tick draws again, unless a question waits there. */
+    hide: (still = false) => {
+      area.erase()
+      isStill = still
+    },
+    show: () => {
+      isStill = false
+      draw()
+    },
+    end: () => {
+      clearInterval(timer)
+      running = undefined
+      area.erase()
+    },
+  }
+}

@@ -1,0 +1,54 @@
+import { displayWidth, hangingIndent, pad, plain, wrap } from '../util/text.ts'
+import type { Layout } from './screen.ts'
+
+export type Table = {
+  columns: string[]
+  rows: string[][]
+  /** Columns that a narrow window may leave out, the first one first. */
+  optional?: string[]
+}
+
+const GAP = 2
+/** A last column narrower than this is no pleasure to read wrapped; then each row becomes a block. */
+const NARROWEST = 20
+
+/**
+ * Lines of a table with aligned columns, the header (upper case) first. What does not fit into `width` columns folds its
+ * last column, or, when that leaves too little, becomes one block of `COLUMN  value` lines per row.
+ */
+export const table = (columns: string[], rows: string[][], width = Number.POSITIVE_INFINITY): string[] => {
+  const head = columns.map(column => plain(column).toUpperCase())
+  const body = rows.map(row => columns.map((_, i) => plain(row[i] ?? '').replaceAll('\n', ' ')))
+  const widths = head.map((_, i) => Math.max(...[head, ...body].map(row => displayWidth(row[i]!))) + GAP)
+  const hang = widths.slice(0, -1).reduce((sum, one) => sum + one, 0)
+  const room = width - hang
+  const aligned = (row: string[]) => {
+    const ahead = row.slice(0, -1).map((cell, i) => pad(cell, widths[i]!))
+    return hangingIndent(ahead.join(''), wrap(row.at(-1)!, room))
+  }
+  const names = head.slice(1).map(name => `  ${name}`)
+  const column = Math.max(0, ...names.map(displayWidth)) + GAP
+  const block = ([first = '', ...rest]: string[]) => [
+    first,
+    ...rest.flatMap((cell, i) => hangingIndent(pad(names[i]!, column), wrap(cell, width - column))),
+  ]
+  const isNarrow = room < Math.min(NARROWEST, widths.at(-1)! - GAP)
+  const lines = isNarrow ? body.flatMap(block) : [head, ...body].flatMap(aligned)
+  return lines.map(line => line.trimEnd())
+}
+
+/** An indented table. In a narrow window, optional columns are dropped before rows wrap. */
+export const tableLines = (layout: Layout, { columns, rows, optional = [] }: Table): string[] => {
+  const lines = table(columns, rows, layout.width - 2)
+  const at = columns.indexOf(optional[0] ?? '')
+  // More lines than the header and the rows mean that a row was wrapped.
+  if (at >= 0 && lines.length > rows.length + 1) {
+    const without = (cells: string[]) => cells.filter((_, i) => i !== at)
+    return tableLines(layout, {
+      columns: without(columns),
+      rows: rows.map(without),
+      optional: optional.slice(1),
+    })
+  }
+  return lines.map((line, i) => `  ${i ? line : layout.paint.dim(line)}`)
+}

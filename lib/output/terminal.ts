@@ -1,0 +1,256 @@
+import { count, duration, hangingIndent, plain } from '../util/text.ts'
+import { wrapKeepingCommands } from './commands.ts'
+import { changeLines } from './diff.ts'
+import type { Event, Of, Sink } from './events.ts'
+import {
+  detailLines,
+  findingLines,
+  nextLines,
+  openingLines,
+  proseLines,
+  reportLine,
+  resultLines,
+  stepLines,
+  timingTable,
+  unchangedLine,
+} from './lines.ts'
+import { canRewrite, layout, liveLines, type Output, region, wantsColor } from './screen.ts'
+import { statusTable } from './status-table.ts'
+import { tableLines } from './table.ts'
+
+/*
+ * What the terminal shows. Whoever changes a line here changes what operators, docs and test/unit/output expect.
+ *
+ *   demo · etcd 3.5.30 · members … · hosts.yaml    one line first: which cluster, from which file
+ *   04 Cluster                                     a runbook of which something is worth telling
+ *     ● title    hosts   1.2 s                     changed      ✓ unchanged     ✗ failed, its facts aligned below
+ *     ~ title    hosts                             would change, each diff once     - skipped
+ *   02 Unit  ✓ unchanged                       a runbook without news, when another one has some
+ *   00 01 02  ✓ nothing to change on 4 hosts       the whole run when nothing had news; nothing follows but `Next:`
+ *   ! message                                      a warning; what to do about a finding stands below
+ *   Done in 5.1 s: 58 changed, 9 unchanged. Report: …
+ *   Next: command · command
+ *
+ * Lines fold between words, but not inside a command, and only on a terminal. An exit code other than 0 is said once, as
+ * `(exit N)`, near the end. --verbose adds every step's line, what changed where, and what hosts printed.
+ */
+
+type Options = {
+  stream: Output
+  color?: boolean
+  verbose?: boolean
+  /** Show connections and round trips per host at the end; --verbose does as well. */
+  timings?: boolean
+  /** Rewrite the running step's line in place. */
+  rewrites?: boolean
+}
+
+/** The lines of one runbook. They are printed only if it has something to report. */
+type Section = { name: string; lines: string[]; isOpen: boolean; isIncluded: boolean }
+
+/** Renders the events of a run for people. */
+export const terminal = ({
+  stream,
+  color = wantsColor(stream),
+  verbose = false,
+  timings: wantsTimings = false,
+  rewrites = canRewrite(stream),
+}: Options): Sink => {
+  const view = () => layout(stream.isTTY ? (stream.columns ?? 80) : undefined, color, verbose)
+  const print = (lines: string[]) => {
+    if (lines.length) stream.write(`${lines.join('\n')}\n`)
+  }
+  const live = liveLines(stream, rewrites, view)
+  const watched = region(stream)
+
+  let started = ''
+  let isChain = false
+  let section: Section | undefined
+  /** Unchanged runbooks that are not printed yet. */
+  const clean: Section[] = []
+  /** Whether anything follows the first line. Until then the summary table is held back. */
+  let hasBody = false
+  const held: string[] = []
+  /** What belongs below the running step's line. */
+  let remarks: string[] | undefined
+  let hasFailed = false
+  let isExitSaid = false
+  let isWatching = false
+  /** The summary of a status run. */
+  let judged = ''
+  const would = { changes: 0, hosts: new Set<string>() }
+  const timings: Of<'timing'>[] = []
+
+  const cleanLine = ({ name }: Section) => `${view().paint.bold(name)}  ${view().paint.green('✓')} unchanged`
+  const open = () => {
+    if (!section || section.isOpen) return
+    section.isOpen = true
+    const before = clean
+      .splice(0)
+      .filter(one => one.isIncluded)
+      .map(cleanLine)
+    print([...(hasBody ? [] : ['']), ...before, view().paint.bold(section.name), ...section.lines])
+    hasBody = true
+  }
+  const close = () => {
+    if (section && !section.isOpen) {
+      if (!hasBody) clean.push(section)
+      // "All ✓ unchanged" below the changes of its parts would be wrong.
+      else if (section.isIncluded) print([cleanLine(section)])
+    }
+    section = undefined
+  }
+  const add = (lines: string[]) => {
+    if (section && !section.isOpen) section.lines.push(...lines)
+    else if (held.length) held.push(...lines)
+    else print(lines)
+  }
+
+  const watch = (status: Of<'status'>, lines: string[]) => {
+    live.end()
+    const { paint } = view()
+    const summary = plain(status.summary)
+    const all = [
+      `${new Date(status.at).toTimeString().slice(0, 8)}  ${status.health === 'healthy' ? paint.green(summary) : paint.red.bold(summary)}`,
+      ...tableLines(view(), statusTable(status)),
+      ...lines,
+    ]
+    if (rewrites) {
+      if (!isWatching) print([''])
+      watched.draw(all)
+    } else if (status.watched?.changed) print(['', ...all])
+    isWatching = true
+  }
+
+  const end = (event: Of<'end'>) => {
+    const { exit, ms, record, next = [] } = event
+    const { paint } = view()
+    live.end()
+    if (isWatching) {
+      const last = `Watched for ${duration(ms)}.${exit && !isExitSaid ? ` (exit ${exit})` : ''}`
+      return print(rewrites && !isExitSaid ? ['', '', last] : ['', last])
+    }
+    close()
+    const isClean = !exit && !hasBody && clean.length > 0
+    if (isClean) {
+      // Of several their numbers are enough.
+      const names = clean.flatMap(({ name }) => (clean.length > 1 ? (/^\d+/.exec(name)?.[0] ?? []) : name))
+      print([unchangedLine(view(), [...new Set(names)], event)])
+    }
+    if (held.length) print(['', ...held])
+    if (exit === 10) {
+      const what = `${count(would.changes, 'resource')}${would.hosts.size ? ` on ${count(would.hosts.size, 'host')}` : ''}`
+      print(['', `${paint.cyan(`Would change ${what}.`)} Nothing was touched. (exit 10)`])
+    } else if (!exit && judged) print(['', paint.green(`Healthy: ${plain(judged)}.`)])
+    else if (isExitSaid) print(record ? [reportLine(record)] : [])
+    else if (!isClean) print(['', ...resultLines(view(), event)])
+    print(nextLines(view(), next))
+    if (timings.length) print(['', ...tableLines(view(), timingTable(timings))])
+  }
+
+  const on: { [K in Event['event']]?: (event: Of<K>) => void } = {
+    start: event => {
+      started = event.runbook
+      isChain = (event.runbooks ?? 1) > 1
+      print(openingLines(view(), event))
+      live.begin(`Connect to ${count(new Set([...event.members, ...event.loadBalancers]).size, 'host')}`)
+    },
+    runbook: ({ number, title }) => {
+      live.end()
+      close()
+      hasFailed = false
+      section = {
+        name: plain([number, title].filter(Boolean).join(' ')),
+        lines: [],
+        isOpen: false,
+        isIncluded: !started.startsWith(number),
+      }
+      if (verbose) open()
+    },
+    'step-start': event => {
+      remarks = []
+      hasFailed = false
+      live.begin(plain(`${section?.name ?? event.runbook} › ${event.title}`))
+    },
+    output: ({ host, line }) => {
+      live.output(host, line)
+      if (verbose) remarks?.push(view().paint.dim(`      ${plain(host)} │ ${plain(line)}`))
+    },
+    note: ({ message }) => {
+      const { paint, width } = view()
+      const lines = wrapKeepingCommands(plain(message), width - 6).map(line => paint.dim(line))
+      if (!remarks) {
+        open()
+        return print(lines.map(line => `  ${line}`))
+      }
+      remarks.push(...lines.map(line => `      ${line}`))
+      live.output('note', message)
+    },
+    'step-end': event => {
+      const { status, changes } = event
+      live.end()
+      hasFailed = status === 'failed'
+      if (status === 'would-change') {
+        would.changes += changes.length
+        for (const { host } of changes) if (host !== 'here') would.hosts.add(host)
+      }
+      // A note is also printed for an unchanged step.
+      if (status !== 'ok' || remarks?.length) open()
+      const told =
+        verbose || status === 'would-change'
+          ? changeLines(
+              view(),
+              changes.filter(({ how }) => how !== event.title),
+            )
+          : []
+      add([...stepLines(view(), event), ...told, ...(remarks ?? [])])
+      remarks = undefined
+    },
+    'runbook-end': close,
+    table: event => {
+      const lines = tableLines(view(), event)
+      if (section) {
+        // The report has the tables of included runbooks.
+        if (isChain && !verbose && !event.important) return
+        open()
+        add(lines)
+      } else if (hasBody) print(['', ...lines])
+      else held.push(...lines)
+    },
+    status: event => {
+      const lines = findingLines(view(), event.findings)
+      if (event.watched) return watch(event, lines)
+      if (section) judged = event.summary
+      if (lines.length) open()
+      add(lines)
+    },
+    warning: ({ message }) => {
+      const { paint, width } = view()
+      open()
+      add(
+        hangingIndent(
+          `${section ? '  ' : ''}${paint.yellow('!')} `,
+          wrapKeepingCommands(plain(message), width - 2),
+        ),
+      )
+    },
+    error: event => {
+      const { host, command, output } = event.details
+      if (isWatching) print(rewrites ? ['', ''] : [''])
+      if (hasFailed || host || command || output) return print(detailLines(view(), event, hasFailed))
+      isExitSaid = true
+      print([...(judged ? [''] : []), ...proseLines(view(), event)])
+    },
+    timing: event => (wantsTimings || verbose) && timings.push(event),
+    end,
+  }
+
+  return event => {
+    // Output may come by the hundred; the next tick shows it.
+    const isDrawn = event.event !== 'mutation' && event.event !== 'output'
+    const isQuestion = event.event === 'question'
+    if (isDrawn) live.hide(isQuestion)
+    ;(on[event.event] as ((event: Event) => void) | undefined)?.(event)
+    if (isDrawn && !isQuestion) live.show()
+  }
+}

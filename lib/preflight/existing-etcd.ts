@@ -1,0 +1,68 @@
+import { KUBERNETES_ETCD_PATHS, otherEtcdData, otherEtcdProcess } from '../cluster/other-etcd.ts'
+import type { Member } from '../cluster/state.ts'
+import { rollbackWarning, runningVersions } from '../cluster/versions.ts'
+import { allProblems, type Problems, refused, warning } from '../errors/problem.ts'
+import { UNIT, unitFile } from '../inventory/paths.ts'
+import { checkVersion, compareVersions, minor } from '../inventory/releases.ts'
+import { uncoveredSourceAddress } from '../pki/host-certificates.ts'
+import { MANAGED } from '../system/files.ts'
+
+/** Checks for an unmanaged etcd on the host, and the version of a running member. */
+export const existingEtcdProblems = (member: Member): Problems =>
+  [refusedByLaterRunbooks, unmanagedUnit, kubernetesEtcd, otherPatchVersion, olderMinorVersion].map(check =>
+    check(member),
+  )
+
+const refusedByLaterRunbooks = async (member: Member) => {
+  const problems = await allProblems([
+    otherEtcdData([member]),
+    otherEtcdProcess(member),
+    uncoveredSourceAddress(member),
+  ])
+  return problems.map(({ message, details }) => refused(message.replaceAll(`${member.name}: `, ''), details))
+}
+
+/** An active unit is reported with its data. A package's unit is expected. */
+const unmanagedUnit = ({ service, isActive, settingsTexts, cluster }: Member) => {
+  if (service.LoadState !== 'loaded' || isActive || cluster.install.from === 'package') return
+  if (service.FragmentPath === unitFile && settingsTexts[unitFile]?.includes(MANAGED)) return
+  return warning(`there is an unmanaged ${UNIT}`, {
+    because: `${service.FragmentPath} does not run, and the managed unit will replace it`,
+    next: 'if both have the same path, --adopt keeps the old file as .before',
+  })
+}
+
+const kubernetesEtcd = (member: Member) =>
+  Object.entries(KUBERNETES_ETCD_PATHS).map(async ([path, message]) => {
+    if (!(await member.file(path))) return
+    return refused(message, {
+      because: `${path} exists`,
+      next: 'use another machine for this member, or back up that etcd (etcdctl snapshot save) and remove it',
+    })
+  })
+
+const otherPatchVersion = ({ status, cluster }: Member) => {
+  const [running, wanted] = [status?.version, cluster.etcd.version]
+  if (!running || running === wanted || minor(running) !== minor(wanted)) return
+  if (compareVersions(running, wanted) > 0)
+    return warning(`it runs etcd ${running}, newer than ${wanted} in the inventory`, {
+      because: '01-install and 04-cluster would downgrade it',
+      next: `set etcd.version to ${running} in the inventory, or to a newer ${minor(running)}`,
+    })
+  const { refuse, warn } = checkVersion(running)
+  if (!refuse && !warn) return
+  return warning(`it runs etcd ${running}, which has known bugs`, {
+    because: refuse ?? warn,
+    next: `01-install and 04-cluster upgrade it to etcd ${wanted}`,
+  })
+}
+
+const olderMinorVersion = ({ status, cluster }: Member) => {
+  const because = rollbackWarning(cluster)
+  const [older = ''] = runningVersions(cluster)
+  if (!because || !status || minor(status.version) !== minor(older)) return
+  return warning(`it still runs etcd ${minor(older)}`, {
+    because,
+    next: `to roll back instead, set etcd.version to ${older} in the inventory`,
+  })
+}

@@ -1,0 +1,173 @@
+import { isIP, isIPv6 } from 'node:net'
+import { isMember, type Member } from '../cluster/state.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
+import { sh } from '../core/script.ts'
+import { notice, type Problems, refused, warning } from '../errors/problem.ts'
+import { hostsOf } from '../inventory/cluster.ts'
+import { portsOf } from '../inventory/consistency.ts'
+import { firewallDirectory } from '../inventory/paths.ts'
+import { haproxyService, hasHaproxy } from '../load-balancer/haproxy.ts'
+import { addressesOf, interfaceWith, listeners, sourceTowards } from '../system/network.ts'
+import { linesOf } from '../util/text.ts'
+
+/** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
+export const networkProblems = (host: Host): Problems => [
+  wrongAddress(host, 'address', host.interface),
+  isMember(host) && host.peerAddress !== host.address && wrongAddress(host, 'peerAddress'),
+  [otherHostname, portsInUse, otherFirewalls, duplicateMachine, dnsProblems].map(check => check(host)),
+  isMember(host) && [missingRoutes(host), filteredPorts(host)],
+]
+
+const otherMembers = (host: Host) => host.cluster.members.filter(({ machine }) => machine !== host.machine)
+
+/** `10.0.0.1 on eth0`, without loopback and link-local addresses. */
+const describeAddresses = async (host: Host): Promise<string> =>
+  (await addressesOf(host))
+    .filter(({ address }) => !/^(127\.|::1$|fe80:)/i.test(address))
+    .map(known => `${known.address} on ${known.interface}`)
+    .join(', ') || 'no address'
+
+/** A missing ip(8) is reported as a missing tool. */
+const hasIpCommand = async (host: Host) => (await addressesOf(host)).length > 0
+
+const wrongAddress = async (host: Host, key: 'address' | 'peerAddress', expectedInterface?: string) => {
+  const address = host[key]
+  if (!isIP(address) || !(await hasIpCommand(host))) return
+  const found = await interfaceWith(host, address)
+  if (!found)
+    return refused(`it does not have ${address}, its ${key}`, {
+      because: `it has ${await describeAddresses(host)}, and can listen only on its own addresses`,
+      next: `correct ${key} of ${host.name} in the inventory. Put a NAT address into your ssh configuration (HostName)`,
+    })
+  if (!expectedInterface || found === expectedInterface) return
+  return refused(`${address} is not on ${expectedInterface}`, {
+    because: `it has ${await describeAddresses(host)}`,
+    next: `correct interface or address of ${host.name} in the inventory`,
+  })
+}
+
+const otherHostname = async (host: Host) => {
+  const current = (await host.text('/proc/sys/kernel/hostname'))?.trim()
+  if (!current || host.hostname || current === host.name) return
+  return notice(`its host name is ${current}`, {
+    because: `the runbooks use ${host.name}, its name in the inventory`,
+    next: `to change it, set hostname of ${host.name} in the inventory`,
+  })
+}
+
+const missingRoutes = (member: Member) =>
+  otherMembers(member).map(async ({ name, peerAddress }) => {
+    if (!isIP(peerAddress) || (await sourceTowards(member, peerAddress)) || !(await hasIpCommand(member)))
+      return
+    return refused(`no route to ${name} (${peerAddress})`, {
+      because: 'members must be able to connect to each other',
+      next: `ip route get ${peerAddress}   # on ${member.name}; add the route, or correct peerAddress of ${name} in the inventory`,
+    })
+  })
+
+const duplicateMachine = async (host: Host) => {
+  const [first] = await hostsWhere(reachable(hostsOf(host.cluster)), async other => {
+    const [id, otherId] = await onAll([host, other], one => one.text('/etc/machine-id'))
+    return id?.trim() && id.trim() === otherId?.trim()
+  })
+  if (!first || first.machine === host.machine) return
+  if ((await describeAddresses(first)) === (await describeAddresses(host)))
+    return refused(`it is the same machine as ${first.name}`, {
+      because: 'machine-id and addresses are the same, so one failure would stop both',
+      next: `give ${host.name} its own machine in the inventory`,
+    })
+  return warning(`it has the machine-id of ${first.name}`, {
+    because: 'it was cloned, so journals and DHCP leases can confuse the two machines',
+    next: `rm /etc/machine-id && systemd-machine-id-setup   # on ${host.name}; then reboot`,
+  })
+}
+
+const dnsProblems = (host: Host) => {
+  const addresses = new Set(otherMembers(host).flatMap(({ address, peerAddress }) => [address, peerAddress]))
+  return [...addresses].filter(address => !isIP(address)).map(name => wrongResolution(host, name))
+}
+
+const wrongResolution = async (host: Host, name: string) => {
+  const resolve = async (on: Host) =>
+    linesOf(await on.output(sh`getent ahosts ${name} | cut -d' ' -f1 | sort -u`)).join(', ')
+  const [first = host] = await hostsWhere(reachable(hostsOf(host.cluster)), resolve)
+  const [found, expected] = await onAll([host, first], resolve)
+  const next = `getent ahosts ${name}   # on ${host.name}; correct its resolver, or write the member's IP address in the inventory`
+  if (!found)
+    return refused(`it can't resolve ${name}`, { because: 'hosts connect to a member by this name', next })
+  if (found === expected) return
+  return refused(`it resolves ${name} to ${found}`, {
+    because: `${first.name} resolves it to ${expected}`,
+    next,
+  })
+}
+
+/** Only for new members. Managed firewall rules are verified when they are loaded. */
+const filteredPorts = async (member: Member) => {
+  const { etcd, firewall, members } = member.cluster
+  if (member.hasData || firewall.tool !== 'off') return
+  const targetsOf = (peer: Host) => [
+    `${peer.address}/${etcd.clientPort}`,
+    `${peer.peerAddress}/${etcd.peerPort}`,
+  ]
+  const filtered = linesOf(await member.output(sh`filtered_ports ${otherMembers(member).flatMap(targetsOf)}`))
+  const problem = members.some(({ hasData }) => hasData) ? warning : refused
+  return otherMembers(member).flatMap(peer => {
+    const ports = targetsOf(peer)
+      .filter(target => filtered.includes(target))
+      .map(target => target.split('/')[1])
+    if (!ports.length) return []
+    return problem(`no answer from ${peer.name}, port ${ports.join(' and ')}`, {
+      because: 'a firewall drops the packets, but members must be able to connect to each other',
+      next: `nft list ruleset   # on ${peer.name}; allow ${member.name}`,
+    })
+  })
+}
+
+/** Whether a socket on `listening` is in the way of the port with this inventory key. */
+const overlaps = ({ address, peerAddress }: Host, key: string, listening: string): boolean => {
+  const local = '127.0.0.1'
+  const needed = { 'etcd.clientPort': [address, local], 'etcd.peerPort': [peerAddress] }[key] ?? [local]
+  const taken = listening.replace(/^\[|\]$|%.*/g, '').replace(/^::ffff:(?=\d+\.)/, '')
+  // HAProxy listens on all addresses. So does a member that has a DNS name.
+  if (key === 'haproxy.port' || !needed.every(isIP)) return true
+  return needed.some(own => [own, '*', isIPv6(own) ? '::' : '0.0.0.0'].includes(taken))
+}
+
+/** The process that may have the host's ports. An unmanaged etcd is reported by another check. */
+const expectedProcess = async (host: Host) => {
+  if (host.role === 'member') return 'etcd'
+  const [isManaged, isRunning] = await Promise.all([hasHaproxy(host), haproxyService.isRunning(host)])
+  return isManaged && isRunning ? 'haproxy' : undefined
+}
+
+const portsInUse = (host: Host) =>
+  portsOf(host.cluster, host).map(async ([key, port]) => {
+    const [sockets, expected] = await Promise.all([listeners(host), expectedProcess(host)])
+    const socket = sockets.find(
+      one => one.port === port && one.name !== expected && overlaps(host, key, one.address),
+    )
+    if (!socket) return
+    const { name, pid } = socket
+    return refused(`port ${port} is taken by ${name ? `${name} (pid ${pid})` : 'an unknown process'}`, {
+      because: `${host.role === 'member' ? 'etcd' : 'HAProxy'} needs it (${key})`,
+      next: `${pid ? `systemctl status ${pid}` : `ss -ltnp 'sport = :${port}'`}   # on ${host.name}; stop it, or choose another ${key}`,
+    })
+  })
+
+/** A packet must pass every firewall. ufw does not count if these runbooks enabled it. */
+const otherFirewalls = async (host: Host) => {
+  const { tool } = host.cluster.firewall
+  if (tool === 'off') return
+  const active = await host.output(`! systemctl -q is-active firewalld || echo firewalld
+! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw`)
+  const advice: Record<string, string> = {
+    ufw: 'set firewall: ufw in the inventory',
+    firewalld: `open the ports in firewalld and set firewall: off; or: systemctl disable --now firewalld   # on ${host.name}`,
+  }
+  return linesOf(active)
+    .filter(other => other !== tool)
+    .map(other =>
+      refused(`${other} is on`, { because: `it can block ports that ${tool} allows`, next: advice[other] }),
+    )
+}

@@ -1,0 +1,142 @@
+import type { Snapshot } from '../backup/snapshot.ts'
+import { otherEtcdData } from '../cluster/other-etcd.ts'
+import { inspect, inspectMembers, type Member, quorum } from '../cluster/state.ts'
+import { isFull } from '../cluster/writes.ts'
+import { type Host, onAll, reachable } from '../core/host.ts'
+import type { Run } from '../core/run.ts'
+import { sh } from '../core/script.ts'
+import { waitFor } from '../core/wait.ts'
+import { failed, firstFailure, refused } from '../errors/problem.ts'
+import { dataDirectory } from '../inventory/paths.ts'
+import { markerOf, type NewCluster } from '../members/marker.ts'
+import { missingCertificates, missingPrerequisite } from '../members/prerequisites.ts'
+import { names } from '../util/text.ts'
+import { neededBump } from './new-cluster.ts'
+import { includedMembers, leftOut, restoreCommand, wantsLatest } from './options.ts'
+import { membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
+import { installedEtcd } from './version.ts'
+
+const MIB = 2 ** 20
+
+/** A restore needs every reachable member, everything that etcd needs to start, and data that can be renamed. */
+export const cannotRestore = async (run: Run) => {
+  const skipped = reachable(run.cluster.members).find(({ name }) => leftOut(run.options).includes(name))
+  if (skipped)
+    return refused(`${skipped.name} is reachable, so it must be restored too`, {
+      because: 'it would run with its old data next to the restored cluster',
+      next: `remove ${skipped.name} from --without. If the machine is broken, switch it off instead`,
+    })
+  const members = await inspectMembers(includedMembers(run))
+  return firstFailure(
+    otherEtcdData(members.filter(member => !markerOf(member))),
+    members.map(cannotStart),
+    members.map(dataIsMountPoint),
+    missingCertificates(members),
+  )
+}
+
+const cannotStart = async (member: Member) => {
+  const missing = await missingPrerequisite(member)
+  const { path } = await installedEtcd(member)
+  const program = await member.file(path)
+  // The inventory's version need not be installed: the restore uses the program in the unit.
+  if (missing && !(program && missing.runbook === '01-install'))
+    return refused(`${member.name} is not ready for a restore`, {
+      because: missing.what,
+      next: `a new machine needs 01, 02, 03 and 05, in this order. Otherwise run:\n  zx runbooks/${missing.runbook}.ts`,
+    })
+  if (!program)
+    return refused(`The unit on ${member.name} starts ${path}, which does not exist`, {
+      next: 'zx runbooks/02-unit.ts',
+    })
+}
+
+const dataIsMountPoint = async (host: Host) =>
+  (await host.output(sh`mountpoint -q ${dataDirectory(host.cluster, host)}`)) !== undefined &&
+  refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
+    next: 'mount the disk one directory higher, at etcd.dataBase of the inventory',
+  })
+
+/** An interrupted restore resumes only with its own snapshot, and with a majority of its members. */
+export const cannotResume = (run: Run, { stage, again, newCluster }: RestoreMarker, snapshot?: Snapshot) => {
+  if (stage === 'giving-up')
+    return refused('A restore was given up, and its rollback is not finished', {
+      next: `zx runbooks/${again}`,
+    })
+  if (snapshot && !wantsLatest(run.options) && snapshot.sha256 !== newCluster.sha256)
+    return refused('The restore of another snapshot is not finished', {
+      next: `finish that restore first:\n  zx runbooks/${again}\nor give it up:\n  zx runbooks/${again} --give-up`,
+    })
+  const [present, all] = [membersIn(run, newCluster).length, peersOf(newCluster).size]
+  if (present < quorum(all))
+    return refused(`${present} of the ${all} restored members are not a majority`, {
+      next: `make ${leftOut(run.options).join(', ')} reachable, then:\n  zx runbooks/${again}`,
+    })
+}
+
+/** These members need the snapshot file, and disk space next to their old data. */
+export const cannotCopy = (run: Run, members: Host[], { sha256 }: NewCluster, snapshot?: Snapshot) => {
+  if (snapshot?.sha256 === sha256) return firstFailure(members.map(host => notEnoughSpace(host, snapshot)))
+  if (members.length)
+    return failed(`The snapshot is missing on ${names(members)}`, {
+      state: 'nothing was changed',
+      next: `name the file with sha256 ${sha256}:\n  zx runbooks/${restoreCommand(run, ['--snapshot', 'FILE'])}`,
+    })
+}
+
+const notEnoughSpace = async (host: Host, { size }: Snapshot) => {
+  const { dataBase } = host.cluster.etcd
+  // The copy, the restored database, and two write-ahead log files of 64 MiB.
+  const needed = Math.ceil((2 * size) / MIB) + 128
+  const free = Math.floor(Number((await host.output(sh`available_bytes ${dataBase}`)) ?? 0) / MIB)
+  if (free < needed)
+    return failed(`${dataBase} on ${host.name} has ${free} MiB free, and ${needed} MiB are needed`, {
+      because: 'the old data stays next to the restored data',
+      state: 'nothing was changed',
+      next: 'free some disk space, then run the same command again',
+    })
+}
+
+/** The last check before the members stop. The question may have been open for a long time. */
+export const outdatedPreparation = async (run: Run, newCluster: NewCluster) => {
+  const members = includedMembers(run)
+  const unprepared = await notYet('prepared', members, newCluster)
+  const details = { state: 'no member was stopped', next: 'run the same command again' }
+  if (unprepared.length) return refused(`The restored data is missing on ${names(unprepared)}`, details)
+  if ((await neededBump(members)) > newCluster.bump)
+    return refused('The revision of the cluster has grown beyond the prepared revision bump', details)
+}
+
+/** All members must report the same hash, compacted revision and cluster id (etcd docs, "hashkv"). */
+export const differentKeys = async (run: Run, { newCluster, again }: RestoreMarker) => {
+  const state = await inspect(run.cluster)
+  // Without a write, the current revision counts as compacted. Then only 0, which means the newest, is accepted.
+  const revision = (await isFull(state))
+    ? 0
+    : Math.max(...state.members.map(({ status }) => status?.revision ?? 0))
+  const compare = async () => {
+    const answers = await onAll(
+      membersIn(run, newCluster),
+      host =>
+        host.$({
+          nothrow: true,
+          timeout: 90,
+        })`etcdctl endpoint hashkv -w json --rev ${revision} --command-timeout=60s`,
+    )
+    if (!sameHashes(answers.map(({ stdout }) => stdout)))
+      return failed('The restored members do not report the same keys', {
+        output: answers.join('').trim(),
+        state:
+          'the members keep running. Their marker files stay, so other runbooks refuse to change the cluster',
+        next: `stop the clients, then resume the restore:\n  zx runbooks/${again}`,
+      })
+  }
+  // A follower may not have applied that revision yet.
+  return waitFor(run.cluster, compare)
+}
+
+/** Compares answers of `etcdctl endpoint hashkv -w json`. An answer without a hash equals no other. */
+export const sameHashes = (answers: string[]): boolean => {
+  const values = answers.map(json => json.match(/"(hash|compact_revision|cluster_id)":[^,}]+/g)?.join())
+  return values.every(value => value?.includes('"hash"') && value === values[0])
+}

@@ -1,0 +1,137 @@
+import { join } from 'node:path'
+import {
+  type Backup,
+  currentContent,
+  describeContent,
+  doubtAboutLatest,
+  localBackups,
+  memberBackups,
+  pickLatest,
+  RESTORE,
+} from '../backup/catalog.ts'
+import { fetchBackup } from '../backup/fetch.ts'
+import { goodBackups } from '../backup/manifest.ts'
+import { type Snapshot, snapshotAt } from '../backup/snapshot.ts'
+import { inspect, inspectMember } from '../cluster/state.ts'
+import { isFull } from '../cluster/writes.ts'
+import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
+import type { Run } from '../core/run.ts'
+import { sh } from '../core/script.ts'
+import { failed, notice, refused, usage } from '../errors/problem.ts'
+import { backupDirectory } from '../inventory/paths.ts'
+import { writeJson } from '../members/marker.ts'
+import { includedMembers, restoreCommand, snapshotPath, wantsLatest } from './options.ts'
+import { restoreQuestion } from './preview.ts'
+import { lastRestore } from './progress.ts'
+import { LONG, snapshotCopy, staging } from './staging.ts'
+
+/** With `member`, the snapshot comes from that member, and `path` exists only after it is fetched. */
+export type Source = Snapshot & { member?: Host }
+
+/** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */
+export const chooseSnapshot = async (run: Run): Promise<Source | undefined> => {
+  const { cluster, options, check, change } = run
+  const snapshot = await findSnapshot(run)
+  const repeated = await alreadyRestored(run, snapshot)
+  const problem =
+    repeated ??
+    (snapshot ? wantsLatest(options) && doubtAboutLatest(cluster, snapshot.manifest!) : noSnapshot(run))
+  await check('Choose the snapshot', problem)
+  if (repeated || !snapshot) return
+
+  const { member, manifest } = snapshot
+  if (!member || !manifest) return snapshot
+  await run.agreeByName(await restoreQuestion(run, snapshot))
+  const fetch = async () => {
+    await member.change({ timeout: LONG })`
+      pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
+      ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
+    snapshotAt(await fetchBackup(member, manifest, run.emit, snapshotCopy(member, manifest)))
+  }
+  await change('Fetch the backup to this machine', [member], fetch, { required: true, timeout: LONG })
+  return snapshot
+}
+
+/** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */
+export const findSnapshot = async ({ cluster, options }: Run): Promise<Source | undefined> => {
+  const name = options.own.get('snapshot')
+  const { fetchTo } = cluster.backup
+  if (name === undefined) return
+  if (snapshotPath(options)) return snapshotAt(name)
+
+  const backup = wantsLatest(options)
+    ? await latestBackup(cluster)
+    : (await memberBackups(cluster)).find(({ manifest }) => manifest.file === name)
+  if (backup) {
+    const { file, size, sha256, at } = backup.manifest
+    return { ...backup, path: join(fetchTo, file), size, sha256, modified: new Date(at) }
+  }
+  if (wantsLatest(options)) return
+  if (localBackups(cluster).some(({ file }) => file === name)) return snapshotAt(join(fetchTo, name))
+  throw failed(`There is no backup ${name} on a reachable member or in ${fetchTo}`, {
+    state: 'nothing was changed',
+    next: `${RESTORE} list`,
+  })
+}
+
+const lastRestoreOfLatest = async ({ members }: Cluster) =>
+  (await onAll(reachable(members), lastRestore)).find(last => last?.replacedClusterId)
+
+/**
+ * What `latest` means: the backup that an interrupted run has chosen, or else the highest revision. After a restore of
+ * `latest`, other backups of the replaced cluster do not count, because they can hold the discarded writes.
+ */
+export const latestBackup = async (cluster: Cluster): Promise<Backup | undefined> => {
+  const [state, last, all, chosen] = await Promise.all([
+    inspect(cluster),
+    lastRestoreOfLatest(cluster),
+    memberBackups(cluster),
+    memberBackups(cluster, async host => goodBackups(await host.output(sh`chosen_backup ${staging(host)}`))),
+  ])
+  const counts = ({ manifest }: Backup) =>
+    manifest.clusterId !== last?.replacedClusterId || manifest.sha256 === last.newCluster?.sha256
+  return pickLatest(state, chosen.filter(counts)) ?? pickLatest(state, all.filter(counts))
+}
+
+const noSnapshot = ({ options }: Run) =>
+  wantsLatest(options)
+    ? failed('No reachable member has a good backup', {
+        state: 'nothing was changed',
+        next: `Look where backup.copy puts the backups, or list the backups on this machine:\n${RESTORE} list`,
+      })
+    : usage('No snapshot was named, and there is no restore to resume', {
+        state: 'nothing was changed',
+        next: 'add --snapshot FILE, --snapshot latest or --from-survivor. --help explains them',
+      })
+
+/** The member serves, and no client has written since the last restore. The smoke test writes two revisions. */
+const isUnchanged = async (host: Host): Promise<boolean> => {
+  const member = await inspectMember(host)
+  const start = (await lastRestore(host))?.revision
+  const ownWrites = (await isFull(member.cluster)) ? 0 : 2
+  return member.hasData && start !== undefined && member.status?.revision === start + ownWrites
+}
+
+/** A second accident looks like a rerun of a finished restore. A rerun must not discard writes, so the operator decides. */
+const alreadyRestored = async (run: Run, snapshot?: Snapshot) => {
+  const { cluster, options } = run
+  const members = includedMembers(run)
+  // The timer may have removed the restored backup by now.
+  const wanted =
+    snapshot ?? (wantsLatest(options) ? (await lastRestoreOfLatest(cluster))?.newCluster : undefined)
+  if (!wanted || options.own.has('again')) return
+  if ((await onAll(members, lastRestore)).some(last => last?.newCluster?.sha256 !== wanted.sha256)) return
+
+  const name = snapshotPath(options) ?? snapshot?.manifest?.file
+  if ((await onAll(members, isUnchanged)).every(Boolean))
+    return notice(`${name ?? 'the latest backup'} is already restored. To restore it again, add --again`)
+  const now = await currentContent(cluster)
+  return refused('This snapshot was restored before, but the cluster has changed since', {
+    because: now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers',
+    state: 'nothing was restored',
+    next: name
+      ? `To discard all later writes and restore the snapshot again:
+zx runbooks/${restoreCommand(run, ['--snapshot', name], snapshot)} --again`
+      : `${RESTORE} list`,
+  })
+}

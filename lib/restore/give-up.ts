@@ -1,0 +1,127 @@
+import { inspect, inspectMember, quorum } from '../cluster/state.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
+import type { Run } from '../core/run.ts'
+import { sh } from '../core/script.ts'
+import { refused, warning } from '../errors/problem.ts'
+import { backupTimer, dataDirectory, restoreMarker, UNIT, walFilesDirectory } from '../inventory/paths.ts'
+import { untilHealthy } from '../members/etcd-service.ts'
+import { markerOf, writeMarker } from '../members/marker.ts'
+import { dataPaths, oldDataPath, stopMember } from '../members/replace-data.ts'
+import { names } from '../util/text.ts'
+import { interruptedRestore, notYet, peersOf, type RestoreMarker } from './progress.ts'
+import { stagedPath, staging } from './staging.ts'
+
+/** Seconds for a stop or a start. */
+const timeout = 120
+const REQUIRED = { required: true, timeout }
+
+/** --give-up: rolls back an unfinished restore, and starts the members with their previous data. */
+export const giveUp = async (run: Run): Promise<void> => {
+  const marker = await interruptedRestore(run.cluster)
+  if (marker) await rollBack(run, { ...marker, again: marker.again.replace(' --give-up', '') })
+
+  const { members } = await inspect(run.cluster)
+  const withData = members.filter(member => member.hasData)
+  const empty = reachable(members).filter(member => !member.hasData)
+  const state = 'the restore is given up and the previous data is back. Another snapshot can be restored'
+  const next = 'zx runbooks/status.ts'
+  if (withData.length >= quorum(members.length))
+    await run.verify('Wait for the members to serve the previous data', withData, async host => {
+      await host.change({ timeout, state, next })`${untilHealthy(await inspectMember(host))}`
+    })
+  if (empty.length)
+    await run.report(
+      warning(`There is no previous data on ${names(empty)}, so etcd stays stopped there`, { next }),
+    )
+}
+
+const rollBack = async ({ cluster, check, change, agree }: Run, marker: RestoreMarker) => {
+  const { newCluster, timestamp } = marker
+  const again = `${marker.again} --give-up`
+  const options = {
+    timeout,
+    state: 'the previous data and the restored data are both kept',
+    next: `zx runbooks/${again}`,
+  }
+  const members = reachable(cluster.members).filter(({ name }) => peersOf(newCluster).has(name))
+  const marked = await hostsWhere(members, stageOf)
+  const checkForWrites = () => check('Check that the restore can be given up', cannotGiveUp(members, marker))
+
+  await checkForWrites()
+  await agree(`The data from before the restore comes back on ${names(marked)}. Give up the restore?`)
+  await checkForWrites()
+
+  const restored = await hostsWhere(
+    marked,
+    async host => (await restoredWal(host)) || (await stageOf(host)) === 'exchanged',
+  )
+  const stop = (host: Host) => host.change(options)`
+    disable_unit ${UNIT}
+    ${stopMember(host)}`
+  await change('Stop the members that have the restored data', restored, stop, REQUIRED)
+  // The answer is final only after the members have stopped.
+  await checkForWrites()
+
+  // No data moves before every member has the decision. So an interrupted rollback never resumes as a restore.
+  const record = (host: Host) =>
+    host.change(options)`${writeMarker(host, { ...marker, stage: 'giving-up', again })}`
+  await change('Record that the restore is given up', marked, record, REQUIRED)
+
+  const undo = (host: Host) => host.change(options)`
+    ${dataPaths(host).map(path => undoExchange(host, path, timestamp))}
+    remove_staging ${staging(host)}`
+  await change(`Keep the restored data as *.given-up-${timestamp}`, members, undo, REQUIRED)
+
+  // No wait for quorum: the previous cluster may be broken, and the marker files must not block another restore.
+  const start = (host: Host) =>
+    host.change(options)`start_previous ${UNIT} ${dataAndWal(host)} ${cluster.etcd.metricsPort}`
+  for (const host of marked)
+    await change(`Start ${host.name} with the previous data`, [host], start, REQUIRED)
+
+  const finish = (host: Host) => host.change(options)`
+    resume_backups ${backupTimer}
+    remove_file ${restoreMarker(cluster, host)}`
+  await change('Resume the backups and remove the marker files', marked, finish, REQUIRED)
+}
+
+const undoExchange = (host: Host, path: string, timestamp: string) => {
+  const [previous, givenUp] = [oldDataPath(path, timestamp), `${path}.given-up-${timestamp}`]
+  return sh`undo_exchange ${staging(host)} ${stagedPath(host, path)} ${path} ${previous} ${givenUp}`
+}
+
+const stageOf = async (host: Host) => markerOf(await inspectMember(host))?.stage
+
+const dataAndWal = (host: Host) => [dataDirectory(host.cluster, host), walFilesDirectory(host.cluster, host)]
+
+/** `untouched` or `written` while the restored data is in place. */
+const restoredWal = (host: Host) => host.output(sh`restored_wal ${staging(host)} ${dataAndWal(host)}`)
+
+/** A member that lost its restored write-ahead log or its marker file counts as having written. */
+const mayHaveWritten = async (members: Host[]): Promise<Host[]> => {
+  const stages = await onAll(members, stageOf)
+  const needsProof = stages.includes('exchanged') && !stages.includes('giving-up')
+  return hostsWhere(members, async host => {
+    const wal = await restoredWal(host)
+    return needsProof && (await stageOf(host)) !== 'stopping' ? wal !== 'untouched' : wal === 'written'
+  })
+}
+
+const cannotGiveUp = async (members: Host[], { newCluster, again }: RestoreMarker) => {
+  const missing = [...peersOf(newCluster).keys()].filter(name => !members.some(host => host.name === name))
+  if (missing.length)
+    return refused(`The restore cannot be given up without ${missing.join(', ')}`, {
+      because: 'a member that keeps its marker file would resume the restore later',
+      next: `if a machine is gone for good, follow docs/restore.md, “By hand”. Otherwise make it reachable, then:
+  zx runbooks/${again} --give-up`,
+    })
+  // etcd acknowledges a write only after a majority has it in the write-ahead log.
+  const majorityWrote = (await mayHaveWritten(members)).length >= quorum(members.length)
+  const someFinished = (await notYet('finished', members, newCluster)).length < members.length
+  if (majorityWrote || someFinished)
+    return refused('The restore cannot be given up: the restored cluster may have acknowledged writes', {
+      because: 'a majority may have run with the restored data, and the previous data lacks those writes',
+      state: 'the restored data and the previous data are unchanged',
+      next: `finish the restore. If that keeps failing, see docs/restore.md, “Give up a restore”.
+  zx runbooks/${again}`,
+    })
+}

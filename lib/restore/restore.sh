@@ -1,0 +1,145 @@
+# shellcheck shell=sh
+# A staging directory holds only copies, so it may be deleted. A member's own data is only renamed.
+
+available_bytes() { # DIRECTORY: on a new machine it may not exist yet
+  [ -d "$1" ] || set -- /
+  df --output=avail -B1 "$1" | tail -n 1
+}
+
+receive_chunk() { # STAGING SHA256 OFFSET UPLOAD
+  (umask 077 && mkdir -p "$1")
+  [ "$3" != 0 ] || : >"$1/$2.part"
+  [ "$(wc -c <"$1/$2.part")" = "$3" ] || die "$1/$2.part should have $3 bytes by now"
+  cat "$SESSION/$4" >>"$1/$2.part"
+}
+
+complete_copy() { # STAGING SHA256
+  [ "$(sha256_of "$1/$2.part")" = "$2" ] || die 'the copy of the snapshot is damaged'
+  switch_in "$1/$2.part" "$1/$2.db"
+}
+
+pin_backup() { # FILE STAGING SHA256: a hard link keeps the backup when the timer removes FILE
+  [ ! -e "$2/$3.db" ] || return 0
+  [ -e "$1" ] || die "$1 no longer exists. Newer backups have replaced it"
+  (umask 077 && mkdir -p "$2")
+  [ "$(sha256_of "$1")" = "$3" ] || die "$1 has changed since it was saved. Check the disk"
+  ln "$1" "$2/$3.db" 2>/dev/null || { # on another disk
+    cp "$1" "$2/$3.part"
+    complete_copy "$2" "$3"
+  }
+  sync "$2"
+}
+
+chosen_backup() { # STAGING: the manifest that an interrupted run has chosen. The choice expires after an idle hour
+  [ "$(find "$1" -mmin -60)" ] && cat "$1/chosen"
+}
+
+clear_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]: etcdutl refuses the remains of an earlier try
+  rm -f "$1/prepared"
+  rm -rf "$2" "$2.tmp" ${3:+"$3" "$3.tmp"}
+}
+
+# Records two facts for --give-up: an inode identifies a directory after a rename, and the hash shows if etcd has written.
+seal_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]
+  staging=$1
+  shift
+  find "$@" -type d -exec chmod 700 {} +
+  for staged in "$@"; do stat -c %i "$staged" >"$staging/${staged##*/}.inode"; done
+  wal_hash "${2:-$1/member/wal}" >"$staging/wal.sha256"
+  sync -f "$@"
+}
+
+exchange_data() { # STAGED PATH OLD_DATA UNIT: renames PATH to OLD_DATA, then STAGED to PATH. Can be repeated
+  case $(systemctl show -p ActiveState --value "$4") in
+    inactive | failed) ;;
+    *) die "$4 still runs" ;;
+  esac
+  if [ -e "$1" ]; then
+    rename_data "$2" "$3"
+    mv -T "$1" "$2"
+    flush_name "$1"
+    flush_name "$2"
+  fi
+  [ -e "$2" ] || die "neither $1 nor $2 exists"
+}
+
+remove_staging() { # STAGING
+  [ -e "$1" ] || return 0
+  [ ! -e "$1/data" ] || die "$1/data was not moved into place"
+  rm -rf "$1"
+  flush_name "$1"
+}
+
+# --give-up
+
+wal_hash() { # WAL: a restored write-ahead log holds a few kB followed by zeros, so any new record changes its first MiB
+  head -q -c 1048576 "$1"/*.wal 2>/dev/null | sha256sum
+}
+
+is_restored() { # INODE_FILE PATH: whether this restore created the directory
+  [ -e "$1" ] && [ -e "$2" ] && [ "$(stat -c %i "$2")" = "$(cat "$1")" ]
+}
+
+restored_wal() { # STAGING DATA WAL: prints nothing unless the restored data is in place
+  is_restored "$1/data.inode" "$2" || return 0
+  case $3 in "$2"/*) ;; *) is_restored "$1/${3##*/}.restore.inode" "$3" || return 0 ;; esac
+  if [ "$(wal_hash "$3")" = "$(cat "$1/wal.sha256")" ]; then echo untouched; else echo written; fi
+}
+
+undo_exchange() { # STAGING STAGED PATH OLD_DATA GIVEN_UP: works from any point of an exchange, and can be repeated
+  if [ -e "$4" ] || is_restored "$1/${2##*/}.inode" "$3"; then
+    ! data_in_use "$3" || die "$3 is in use"
+    rename_data "$3" "$5"
+  fi
+  if [ -e "$4" ]; then
+    mv -T "$4" "$3"
+    flush_name "$3"
+  fi
+  rename_data "$2" "$5"
+}
+
+start_previous() { # UNIT DATA WAL PORT: a member without data stays disabled, because it would bootstrap a new cluster
+  if [ ! -d "$2/member" ] || [ ! -d "$3" ]; then return 0; fi
+  enable_unit "$1"
+  reload_units
+  start_unit "$1"
+  # Members that start at the same moment wait for each other's hash check. Broken data may never open the port.
+  for _ in $(seq 50); do
+    if listening "$4"; then break; fi
+    pause 0.1
+  done
+}
+
+# --from-survivor
+
+replay_wal() { # UNIT METRICS_PORT: runs etcd until it has applied all committed entries. That needs no quorum
+  case $(systemctl show -p ActiveState --value "$1") in
+    active | activating) ;;
+    *) start_unit "$1" ;;
+  esac
+  port=$2
+  for _ in $(seq 100); do
+    # shellcheck disable=SC2046 # two numbers
+    set -- $(metrics "$port" 's/^etcd_server_proposals_\(applied\|committed\)_total //p')
+    if [ "${1:-0}" != 0 ] && [ "$1" = "${2-}" ]; then return 0; fi
+    pause 0.2
+  done
+  echo 'etcd did not start with this data, so the database is copied as it is'
+}
+
+save_survivor() { # DATA STAGING ETCDUTL: a snapshot is the database file followed by its SHA-256
+  copy=$2/survivor.db
+  (umask 077 && mkdir -p "$2")
+  rm -f "$2/survivor" "$copy"
+  cp "$1/member/snap/db" "$copy"
+  checksum=$(sha256_of "$copy" | sed 's/../\\x&/g')
+  env printf "$checksum" >>"$copy" # the shell's own printf may not know \x
+  content=$("$3" snapshot status "$copy" -w json) || die 'the database cannot be read'
+  sync "$copy"
+  printf '{"sha256":"%s","size":%s,"status":%s}\n' "$(sha256_of "$copy")" "$(wc -c <"$copy")" "$content" >"$2/survivor.new"
+  switch_in "$2/survivor.new" "$2/survivor"
+}
+
+saved_survivor() { # DATA STAGING: the record of save_survivor, unless the database is newer
+  [ "$(find "$2/survivor" -newer "$1/member/snap/db")" ] && cat "$2/survivor"
+}

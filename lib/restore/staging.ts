@@ -1,0 +1,62 @@
+import { closeSync, openSync, readSync } from 'node:fs'
+import { CHUNK_TIMEOUT } from '../backup/fetch.ts'
+import { CHUNK, type Snapshot } from '../backup/snapshot.ts'
+import type { Host } from '../core/host.ts'
+import { upload } from '../core/script.ts'
+import { dataDirectory, restoreStaging } from '../inventory/paths.ts'
+import { isNewCluster } from '../members/marker.ts'
+import { dataPaths } from '../members/replace-data.ts'
+import type { Emit } from '../output/events.ts'
+import { attempt } from '../util/functions.ts'
+
+/** Seconds to hash, copy or restore 8 GiB, the largest database that etcd recommends. */
+export const LONG = 1800
+
+/** The directory in which a member prepares a restore. It is next to the data directory, so a rename moves the data in. */
+export const staging = (host: Host): string => restoreStaging(host.cluster, host)
+
+/** The member's copy of a snapshot. It gets this name only when it is complete. */
+export const snapshotCopy = (host: Host, { sha256 }: { sha256: string }): string =>
+  `${staging(host)}/${sha256}.db`
+
+/** The restored directory that replaces one of `dataPaths`. */
+export const stagedPath = (host: Host, path: string): string =>
+  path === dataDirectory(host.cluster, host) ? `${staging(host)}/data` : `${path}.restore`
+
+/** The restored data directory, then the restored write-ahead log if it has its own directory. */
+export const stagedPaths = (host: Host): string[] =>
+  dataPaths(host)
+    .map(path => stagedPath(host, path))
+    .reverse()
+
+/** What was last restored in the staging directory: for which cluster, and the snapshot's revision. */
+export const preparedOn = async (host: Host) => {
+  const texts = await Promise.all(['prepared', 'status'].map(name => host.text(`${staging(host)}/${name}`)))
+  const [newCluster, status] = texts.map(text => attempt(() => JSON.parse(text ?? '')))
+  return isNewCluster(newCluster)
+    ? { newCluster, revision: status?.revision as number | undefined }
+    : undefined
+}
+
+/** Sends a snapshot in chunks, to limit memory on both sides. @throws Problem exit 1 if the copy's sha256 differs */
+export const uploadSnapshot = async (
+  host: Host,
+  { path, size, sha256 }: Snapshot,
+  emit: Emit,
+): Promise<void> => {
+  const buffer = Buffer.alloc(Math.min(CHUNK, size))
+  const handle = openSync(path, 'r')
+  try {
+    for (let offset = 0; offset < size; offset += CHUNK) {
+      const percent = Math.floor((100 * offset) / size)
+      if (offset) emit({ event: 'output', host: host.name, line: `${percent} % of ${size} bytes` })
+      const chunk = upload(buffer.subarray(0, readSync(handle, buffer)))
+      await host.change({
+        timeout: CHUNK_TIMEOUT,
+      })`receive_chunk ${staging(host)} ${sha256} ${offset} ${chunk}`
+    }
+  } finally {
+    closeSync(handle)
+  }
+  await host.change({ timeout: LONG })`complete_copy ${staging(host)} ${sha256}`
+}

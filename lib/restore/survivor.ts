@@ -1,0 +1,127 @@
+import { fetchBackup } from '../backup/fetch.ts'
+import type { Manifest } from '../backup/manifest.ts'
+import { snapshotAt } from '../backup/snapshot.ts'
+import { queryEndpoint } from '../cluster/endpoint.ts'
+import { type ClusterState, inspect, quorum } from '../cluster/state.ts'
+import { type Host, hostsWhere, onAll } from '../core/host.ts'
+import type { Run } from '../core/run.ts'
+import { sh } from '../core/script.ts'
+import { failed, refused } from '../errors/problem.ts'
+import { dataDirectory, UNIT } from '../inventory/paths.ts'
+import { timestampOf } from '../members/marker.ts'
+import { attempt } from '../util/functions.ts'
+import { names } from '../util/text.ts'
+import type { Source } from './choose-snapshot.ts'
+import { leftOut } from './options.ts'
+import { LONG, staging } from './staging.ts'
+import { installedEtcd, oldestVersionOn } from './version.ts'
+
+const SLOW = { required: true, timeout: LONG }
+
+/**
+ * --from-survivor: turns the database of each member with data into a snapshot, and fetches the highest revision. Within one
+ * cluster, that snapshot contains all the others. Undefined in a dry run.
+ */
+export const snapshotOfSurvivor = async (run: Run): Promise<Source | undefined> => {
+  const { cluster, check, change } = run
+  const checkQuorum = async () =>
+    check('Check that quorum is lost for good', quorumNotLost(await inspect(cluster)))
+
+  await checkQuorum()
+  const found = await findSurvivors(run)
+  if (found.unsaved.length) await run.agreeByName(await question(run, found.survivors))
+  // A disk with newer data may have been mounted while the question was open.
+  await checkQuorum()
+  const { survivors, unsaved } = await findSurvivors(run)
+
+  const save = async (host: Host) => {
+    const data = dataDirectory(cluster, host)
+    const { etcdutl } = await installedEtcd(host)
+    await host.change({ timeout: LONG, state: `the data of ${host.name} is kept` })`
+      replay_wal ${UNIT} ${cluster.etcd.metricsPort}
+      stop_member ${UNIT} ${data}
+      save_survivor ${data} ${staging(host)} ${etcdutl}`
+  }
+  await change('Stop the survivors and copy their databases', unsaved, save, SLOW)
+  if (run.options.dryRun && unsaved.length) return
+
+  const version = await oldestVersionOn(survivors)
+  const copies = await onAll(survivors, async member => ({
+    member,
+    manifest: await manifestFor(member, version),
+  }))
+  const { member, manifest } = copies.sort((a, b) => b.manifest.revision - a.manifest.revision)[0]!
+  let path: string | undefined
+  const fetch = async () => {
+    path = await fetchBackup(member, manifest, run.emit, `${staging(member)}/survivor.db`)
+  }
+  await change(`Fetch the data of ${member.name}, revision ${manifest.revision}`, [member], fetch, SLOW)
+  return path ? { ...snapshotAt(path), member } : undefined
+}
+
+const findSurvivors = async ({ cluster }: Run) => {
+  const survivors: Host[] = (await inspect(cluster)).members.filter(member => member.hasData)
+  return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
+}
+
+const quorumNotLost = ({ members }: ClusterState) => {
+  const withLeader = members.filter(member => member.status)
+  if (withLeader.length)
+    return refused('The cluster still has quorum', {
+      because: `etcd reports a leader on ${names(withLeader)}`,
+      next: 'find the cause:\n  zx runbooks/status.ts\nor add a member that was left out:\n  zx runbooks/11-members.ts',
+    })
+  const intact = members.filter(member => member.hasData && member.hasWal)
+  if (intact.length >= quorum(members.length))
+    return refused(`${names(intact)} still have their data, and together they are a majority`, {
+      because: 'a majority has every acknowledged write, but a single member may not',
+      next: 'start the members. If etcd cannot start with its data, rename that data first.\n  zx runbooks/04-cluster.ts',
+    })
+  if (!members.some(member => member.hasData))
+    return failed('No reachable member has any data', {
+      state: 'nothing was changed',
+      next: 'restore a backup with --snapshot FILE',
+    })
+}
+
+const question = async ({ options }: Run, survivors: Host[]): Promise<string> => {
+  const absent = leftOut(options).join(', ')
+  const lines = [
+    `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
+    absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
+    ...(await onAll(survivors, async host => {
+      const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}
+      return revision && `${host.name} is at revision ${revision}, raft index ${raftAppliedIndex}.`
+    })),
+  ]
+  return lines.filter(Boolean).join('\n')
+}
+
+/** Undefined if there is no copy, or if etcd has written to its database since. */
+const savedDatabase = async (host: Host) => {
+  const json = await host.output(sh`saved_survivor ${dataDirectory(host.cluster, host)} ${staging(host)}`)
+  return attempt((): Pick<Manifest, 'sha256' | 'size' | 'revision' | 'hash'> => {
+    const { sha256, size, status } = JSON.parse(json ?? '')
+    return { sha256, size, revision: status.revision, hash: status.hash.toString(16) }
+  })
+}
+
+const manifestFor = async (host: Host, version: string): Promise<Manifest> => {
+  const saved = await savedDatabase(host)
+  if (!saved)
+    throw failed(`The database of ${host.name} changed after it was copied`, {
+      next: 'run the same command again',
+    })
+  const now = new Date()
+  return {
+    format: 1,
+    file: `${host.cluster.name}-${host.name}-${timestampOf(now)}.db`,
+    at: now.toISOString(),
+    cluster: host.cluster.name,
+    clusterId: '0',
+    member: host.name,
+    version,
+    ...saved,
+    restored: false,
+  }
+}

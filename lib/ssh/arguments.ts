@@ -1,0 +1,58 @@
+import { existsSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import type { HostSpec, SshTarget } from '../inventory/cluster.ts'
+import { commandLine } from '../util/quote.ts'
+
+/** Seconds between heartbeats, and seconds without a heartbeat until the host ends the session. */
+export const HEARTBEAT = { every: 5, limit: 20 } as const
+
+/** A socket's path has 108 bytes (unix(7)); ssh's own name in it has 40 for %C and, while it is made, 17 more. */
+const LONGEST = 107 - 'etcd-runbooks-'.length - 1 - 40 - 17
+
+/** The ControlPath in the first directory that exists and is short enough, or `none`. */
+export const controlPath = (directories: (string | undefined)[]): string => {
+  const short = directories.find(one => one && existsSync(one) && Buffer.byteLength(one) <= LONGEST)
+  return short ? join(short, 'etcd-runbooks-%C') : 'none'
+}
+
+const loginOptions = ({ port, identityFile, knownHostsFile, proxyJump }: SshTarget): string[] => [
+  ...(port ? ['-p', String(port)] : []),
+  ...(identityFile ? ['-i', identityFile] : []),
+  ...(knownHostsFile ? ['-o', `UserKnownHostsFile=${knownHostsFile}`] : []),
+  ...(proxyJump ? ['-J', proxyJump] : []),
+]
+const destination = ({ user, host }: SshTarget): string => (user ? `${user}@${host}` : host)
+
+/**
+ * The arguments for ssh. The operator's own configuration applies, except for settings that would break an unattended
+ * session. Host keys are always checked.
+ */
+export const sshArguments = (target: SshTarget, command: string): string[] => {
+  const { persist } = target
+  const options = {
+    RemoteCommand: 'none',
+    PermitLocalCommand: 'no',
+    ForwardAgent: 'no',
+    ClearAllForwardings: 'yes',
+    BatchMode: 'yes',
+    StrictHostKeyChecking: 'yes',
+    ConnectTimeout: 10,
+    ServerAliveInterval: HEARTBEAT.every,
+    ServerAliveCountMax: 3,
+    ControlMaster: persist ? 'auto' : 'no',
+    ControlPath: persist ? controlPath([process.env.XDG_RUNTIME_DIR, join(homedir(), '.ssh')]) : 'none',
+    ...(persist && { ControlPersist: persist }),
+    ...(target.identityFile && { IdentitiesOnly: 'yes' }),
+  }
+  const overridden = Object.entries(options).flatMap(([name, value]) => ['-o', `${name}=${value}`])
+  return ['-T', ...overridden, ...loginOptions(target), '--', destination(target), command]
+}
+
+/** The same for people to type. */
+export const loginByHand = (target: SshTarget): string =>
+  commandLine(['ssh', ...loginOptions(target), destination(target)])
+
+/** An ssh command that the operator can copy. It uses sudo if the user is not root. */
+export const byHand = ({ ssh }: HostSpec, command: string): string =>
+  [loginByHand(ssh), ...(ssh.user && ssh.user !== 'root' ? ['sudo'] : []), command].join(' ')

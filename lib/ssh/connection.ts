@@ -1,0 +1,114 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { failed, Problem } from '../errors/problem.ts'
+import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
+import type { Emit } from '../output/events.ts'
+import { linesOf } from '../util/text.ts'
+import { batch } from './batch.ts'
+import type { Result } from './protocol.ts'
+import { type ConnectOptions, connect, type Session } from './session.ts'
+
+/** How far a host's clock is ahead of this machine's clock, and the possible error. */
+export type Clock = { offsetMs: number; uncertaintyMs: number }
+
+/** A script, the files that it needs in $SESSION, and its timeout in seconds. */
+export type Request = { text: string; files: Map<string, Buffer>; timeout: number; changes: boolean }
+
+/** The connection to one machine: ssh, or a simulation in unit tests. */
+export type Connection = Pick<Session, 'name' | 'lock' | 'note' | 'close'> & {
+  /** Why the login failed. `run` and `query` then throw this problem. */
+  unreachable?: Problem
+  run: (request: Request) => Promise<Result>
+  /** Answers `file PATH`, `text PATH`, `unit NAME`, `output SCRIPT` and `clock` with one script. */
+  query: (queries: string[]) => Promise<Map<string, unknown>>
+  testLogin: () => Promise<Problem | undefined>
+  /** Only in runs that change nothing: see reconnect.ts. */
+  reconnect?: () => Promise<void>
+}
+
+const lib = new URL('../', import.meta.url)
+
+/** The shell functions of all folders in lib. Files that start with `#!` are programs, and are left out. */
+export const shellFunctions = (): string =>
+  readdirSync(lib, { recursive: true, encoding: 'utf8' })
+    .filter(path => path.endsWith('.sh'))
+    .sort()
+    .map(path => readFileSync(new URL(path, lib), 'utf8'))
+    .filter(text => text.startsWith('# shellcheck shell=sh'))
+    .map(text => text.replace(/^( *#.*|set -eu)\n/gm, ''))
+    .join('\n')
+
+const LOAD = '. "$SESSION/functions"\n'
+const TIME = 'output date +%s.%3N'
+/** Seconds for one batch of queries. */
+const QUERY_TIMEOUT = 60
+
+const query = async ({ name, run }: Session, queries: string[]) => {
+  const { script, read } = batch([...(queries.includes('clock') ? [TIME] : []), ...queries])
+  const sentAt = Date.now()
+  const { stdout, stderr, code, remoteMs = 0 } = await run({ text: LOAD + script, deadline: QUERY_TIMEOUT })
+  const uncertaintyMs = (Date.now() - sentAt - remoteMs) / 2
+  const answers = read(stdout)
+  // The standard output can hold the text of files, so the error does not show it.
+  if (!answers)
+    throw failed(`Cannot read the state of ${name}`, {
+      host: name,
+      output: linesOf(stderr).slice(-6).join('\n') || undefined,
+      because: code === 124 ? `it did not answer within ${QUERY_TIMEOUT} s` : `it exited with code ${code}`,
+      next: `check the load, the disks and the name resolution of ${name}, then run the same command again`,
+    })
+  const offsetMs = 1000 * Number(answers.get(TIME)) - (sentAt + uncertaintyMs)
+  return answers.set('clock', { offsetMs, uncertaintyMs })
+}
+
+const tryToConnect = (...words: Parameters<typeof connect>): Promise<Session | Problem> =>
+  connect(...words).catch(error => {
+    if (error instanceof Problem) return error
+    throw error
+  })
+
+/** Returns a function that logs in to a host of this cluster. A failed login sets `unreachable`, and does not throw. */
+export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit: Emit) => {
+  const functions = Buffer.from(`CLIENT_PORT=${etcd.clientPort}\n${shellFunctions()}`)
+
+  return async ({ name, ssh }: HostSpec): Promise<Connection> => {
+    const opened = await tryToConnect(name, ssh, login)
+    const unreachable = opened instanceof Problem ? opened : undefined
+    const session = (): Session => {
+      if (opened instanceof Problem) throw opened
+      return opened
+    }
+    const onOutput = (lines: string) => {
+      for (const line of linesOf(lines)) emit({ event: 'output', host: name, line })
+    }
+    if (!unreachable) session().put('functions', functions)
+
+    return {
+      name,
+      unreachable,
+      query: async queries => query(session(), queries),
+      run: async ({ text, files, timeout, changes }) => {
+        for (const [file, bytes] of files) session().put(file, bytes)
+        // A command that reads can print keys or a snapshot, so its output is not shown.
+        return session().run({
+          text: `${LOAD}set -eu\n${text}\n`,
+          deadline: timeout,
+          ...(changes && { onOutput }),
+        })
+      },
+      testLogin: async () => {
+        // A persistent master connection would prove nothing.
+        const second = await tryToConnect(name, { ...ssh, persist: undefined }, login)
+        if (second instanceof Problem) return second
+        await second.close()
+      },
+      lock: holder => session().lock(holder),
+      note: holder => session().note(holder),
+      close: async () => {
+        if (unreachable) return
+        const { close, counts } = session()
+        await close()
+        emit({ event: 'timing', host: name, ...counts, connectMs: Math.round(counts.connectMs) })
+      },
+    }
+  }
+}

@@ -1,0 +1,178 @@
+import { spawnSync } from 'node:child_process'
+import { Problem, unreachable } from '../errors/problem.ts'
+import type { SshTarget } from '../inventory/cluster.ts'
+import { quote } from '../util/quote.ts'
+import { loginByHand } from './arguments.ts'
+
+const OWN_KEYS = 'for key in /etc/ssh/ssh_host_*_key.pub; do ssh-keygen -lf $key; done'
+
+/** sshd ends connections that have not logged in yet when there are more than MaxStartups of them (sshd_config(5)). */
+const DROPPED = 'sshd closed the connection before we were in; it does so with more than MaxStartups at once'
+const NOT_ACCEPTED = 'it does not accept our key for this user'
+
+type Meaning = [because: string | undefined, next: string]
+
+/** What OpenSSH says, what it means, and what to do. LOGIN is the command that logs in, KEY the private key's file. */
+const MEANINGS: [said: RegExp, ...Meaning][] = [
+  [
+    /Host key verification failed|No .* host key is known/,
+    'its host key is not known yet, and unknown keys are never accepted silently',
+    `LOGIN once, compare the fingerprint, say yes; then run this again\nthe machine's own console shows it: ${OWN_KEYS}`,
+  ],
+  [
+    /(Identity file .* not accessible|no such identity)[\s\S]*Permission denied/,
+    'the private key is not there: KEY',
+    'correct ssh.identityFile in the inventory, or bring the key here',
+  ],
+  [
+    /(bad permissions|are too open)[\s\S]*Permission denied/i,
+    'ssh does not use a private key that others can read: KEY',
+    'chmod 600 KEY',
+  ],
+  [
+    /Load key[\s\S]*Permission denied/,
+    'the private key file could not be used: KEY',
+    'check that it is a private key: ssh-keygen -y -f KEY',
+  ],
+  [
+    /Permission denied|Too many authentication failures/,
+    NOT_ACCEPTED,
+    'check ssh.user and ssh.identityFile in the inventory, and that the agent holds the key: ssh-add -l',
+  ],
+  [
+    /Connection refused/,
+    'the machine is up but no sshd listens on that port',
+    'check ssh.port in the inventory, and sshd on the machine',
+  ],
+  [/timed out/, 'nothing answered: the machine is off, or a firewall drops the port', 'start the machine'],
+  [
+    /No route to host|Network is unreachable/,
+    'there is no network path to it',
+    'check the address in the inventory and your own network',
+  ],
+  [
+    /Could not resolve hostname|Name or service not known/,
+    'its name does not resolve here',
+    'check the address in the inventory',
+  ],
+  [
+    /Connection (closed|reset)|kex_exchange_identification/,
+    DROPPED,
+    'try again; if it stays so, look at sshd on the machine: journalctl -u ssh -n 20',
+  ],
+]
+const UNKNOWN: Meaning = [undefined, 'LOGIN by hand shows more']
+/** sshd(8), command=; nologin(8) */
+const OTHER_PROGRAM: Meaning = [
+  'it let us in, but no shell of ours came up: the user has a login shell such as nologin, or a forced command',
+  'LOGIN by hand shows what runs; give the user a shell (usermod -s /bin/sh), or take command= from its line in authorized_keys',
+]
+const LOCKED_KEY: Meaning = [
+  'its private key has a passphrase, and no agent holds it',
+  'ssh-add KEY, then run this again; or check ssh.user and ssh.identityFile in the inventory',
+]
+
+/** How ssh ended before the session started. */
+type Ending = {
+  stderr: string
+  stdout?: string
+  /** 255 if ssh could not connect, null after a signal, or else the exit code of the remote command. */
+  code?: number | null
+}
+
+const lastLines = (text: string): string | undefined =>
+  text.trim().split('\n').slice(-4).join('\n') || undefined
+
+/** Why a machine can't be reached over ssh, and what to type: exit 3. */
+export const loginError = (name: string, target: SshTarget, ending: Ending): Problem => {
+  const { stderr, stdout = '' } = ending
+  const { host, port } = target
+  const jump = jumpIn(target, stderr)
+  const [because, next] = meaningOf(target, ending)
+  return unreachable(`${name} (${host}${port ? ` port ${port}` : ''}) can't be reached over ssh`, {
+    host: `${name} (${host})`,
+    output: lastLines(stderr) ?? lastLines(stdout),
+    because: jump ? `the jump host ${jump} does not let us through: ${because ?? 'see above'}` : because,
+    next: jump ? `ssh ${jump} by hand; correct ssh.proxyJump in the inventory` : next,
+    ...(/REMOTE HOST IDENTIFICATION HAS CHANGED|Offending .*key/.test(stderr) && changedKey(target, stderr)),
+  })
+}
+
+/** Whether sshd dropped the connection, so that a retry can succeed. */
+export const wasDropped = (error: unknown): boolean =>
+  error instanceof Problem && error.details.because?.includes(DROPPED) === true
+
+const meaningOf = (target: SshTarget, { stderr, code = 255 }: Ending): Meaning => {
+  const { identityFile } = target
+  const [, ...said] = MEANINGS.find(([pattern]) => pattern.test(stderr)) ?? []
+  const ranThere = code !== 255 && code !== null
+  let [because, next = ''] = said.length ? said : ranThere ? OTHER_PROGRAM : UNKNOWN
+  if (because === NOT_ACCEPTED && identityFile && isLocked(identityFile)) [because, next] = LOCKED_KEY
+  const filled = (text: string) =>
+    text.replace('LOGIN', loginByHand(target)).replaceAll('KEY', identityFile ?? 'its file')
+  return [because && filled(because), filled(next)]
+}
+
+/** The jump host that refused the connection, if any. */
+const jumpIn = ({ proxyJump, host }: SshTarget, stderr: string): string | undefined => {
+  const hops = proxyJump?.split(',') ?? []
+  if (!hops.length || /open failed|stdio forwarding failed/.test(stderr)) return undefined
+  const dialled = /connect to host (\S+) port/.exec(stderr)?.[1]
+  if (dialled !== undefined && dialled !== host) return hops.find(hop => hop.includes(dialled)) ?? hops[0]
+  return /UNKNOWN port|banner exchange|hostname/.test(stderr) ? hops[0] : undefined
+}
+
+const SUM = /SHA256:[A-Za-z0-9+/]{43}/
+
+/** Advice for a changed host key: both fingerprints, and how to accept the new key. */
+const changedKey = (target: SshTarget, stderr: string) => {
+  const [, file = '', line = ''] = /Offending .*key in (.+):(\d+)\r?$/m.exec(stderr) ?? []
+  const [shown] = SUM.exec(stderr) ?? []
+  const [known = 'another key'] = SUM.exec(here('sed -n "$2"p "$1" | ssh-keygen -lf -', file, line)) ?? []
+  const name = target.port && target.port !== 22 ? `[${target.host}]:${target.port}` : target.host
+  return {
+    because: 'its host key is not the one we know: a rebuilt machine, or somebody in between',
+    ...(shown && {
+      output: `we know  ${known}${file ? `   ${file}:${line}` : ''}\nit shows ${shown}`,
+    }),
+    next: `on the machine's own console: ${OWN_KEYS}
+only if it shows there what it shows here: ssh-keygen -R ${quote(name)}${file ? ` -f ${quote(file)}` : ''}
+then ${loginByHand(target)} once, and say yes to that fingerprint`,
+  }
+}
+
+/** Whether a private key has a passphrase. ssh only reports "Permission denied". */
+const isLocked = (keyFile: string): boolean =>
+  here('ssh-keygen -y -P "" -f "$1"', keyFile).includes('incorrect passphrase')
+
+/** The output of a script on the operator's machine. */
+const here = (script: string, ...words: string[]): string =>
+  spawnSync('sh', ['-c', `{ ${script}; } 2>&1`, 'sh', ...words], { encoding: 'utf8' }).stdout
+
+/** Messages of sudo after which a retry is pointless. */
+export const SUDO_REFUSAL =
+  /incorrect password|Sorry, try again|not in the sudoers|not allowed to execute|must have a tty/
+
+/** The login works, but sudo does not: exit 3. */
+export const noRoot = (name: string, { host, user = 'the user' }: SshTarget, why: string, said: string) => {
+  const [because, next]: Meaning = /must have a tty/.test(said)
+    ? [
+        'sudo wants a terminal there (requiretty in sudoers), which no run has',
+        `visudo there: Defaults:${user} !requiretty; or log in as root`,
+      ]
+    : /not in the sudoers|not allowed to execute/.test(said)
+      ? [
+          'sudo refused: the user may not use it there',
+          'give the user NOPASSWD in sudoers, or log in as root',
+        ]
+      : [
+          why,
+          'log in as root, give the user NOPASSWD in sudoers, or run this on a terminal to be asked once for the password',
+        ]
+  return unreachable(`Root can't be had on ${name}`, {
+    host: `${name} (${host})`,
+    output: lastLines(said),
+    because,
+    next,
+  })
+}

@@ -1,0 +1,145 @@
+#!/bin/sh
+# The host's side of a session. session.ts sets NONCE, which marks control lines, and BEAT, in seconds. The shell
+# exits after five beats without a frame. Frames on standard input have a length, so their content never runs as a
+# command:
+#
+#   put NAME LENGTH            store the bytes that follow in the session's directory
+#   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
+#                              "@NONCE RC BEGAN ENDED" (seconds of /proc/uptime)
+#   lock RECORD                take the machine's lock for as long as this shell lives; the record tells of its holder
+#   note RECORD                replace the holder's record
+#   ping                       a heartbeat; without one the shell exits, which frees the lock of a vanished controller
+#
+# A shell reads ahead, so no frame is sent before "ready".
+#
+# Frames are also read while a script runs, so a lost connection is detected immediately. The script then finishes and
+# keeps the lock, and the record of the holder starts with "gone".
+ROOT=/run/etcd-runbooks
+SESSION=$ROOT/session.$$
+watcher='' frames=0 job='' record=''
+
+begin() {
+  cd / # root may not read a home on NFS
+  umask 077
+  LC_ALL=C
+  PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+  export LC_ALL PATH SESSION
+  for name in $(env | sed -n 's/^\(ETCD[A-Z0-9_]*\)=.*/\1/p'); do unset "$name"; done
+  for stale in "$ROOT"/session.*; do
+    [ ! -d "$stale" ] || [ -d "/proc/${stale##*.}" ] || rm -rf "$stale"
+  done
+  mkdir -p "$SESSION" || exit 1
+  trap leave EXIT
+  trap 'exit 129' HUP
+  printf '\n@%s ready\n' "$NONCE"
+}
+
+# POSIX read has no timeout, so a watchdog process ends the shell. The lock or the first heartbeat starts it.
+watched() {
+  [ -z "$watcher" ] || return 0
+  watch </dev/null >/dev/null 2>&1 &
+  watcher=$!
+}
+watch() {
+  trap 'kill "$nap"; exit' TERM
+  before='' waits=0
+  while [ "$waits" -lt 4 ]; do
+    sleep "$BEAT" &
+    nap=$!
+    wait "$nap"
+    read -r _ _ _ parent _ </proc/self/stat
+    [ "$parent" = $$ ] || exit
+    read -r now <"$SESSION/waiting" || now=''
+    if [ "$now" ] && [ "$now" = "$before" ]; then waits=$((waits + 1)); else waits=0; fi
+    before=$now
+  done
+  kill -HUP $$
+}
+
+read_frame() {
+  frames=$((frames + 1))
+  echo "$frames" >"$SESSION/waiting"
+  IFS= read -r frame || return
+  echo >"$SESSION/waiting"
+}
+
+# A truncated frame never runs.
+take() { # NAME LENGTH
+  head -c "$2" >"$SESSION/$1" && IFS= read -r rest && [ "$rest" = . ]
+}
+
+# Overwrites the first line, so a reader never finds the file empty.
+hold() { # RECORD
+  record=$1
+  printf '%s\n' "$1" 1<>"$ROOT/holder"
+}
+
+perform() { # DEADLINE
+  read -r began _ </proc/uptime
+  timeout -k 5 "$1" sh "$SESSION/run" </dev/null 2>"$SESSION/err"
+  code=$?
+  read -r ended _ </proc/uptime
+  printf '\n@%s stderr\n' "$NONCE"
+  [ ! -s "$SESSION/err" ] || tail -c 65536 "$SESSION/err"
+  printf '\n@%s %s %s %s\n' "$NONCE" "$code" "$began" "$ended"
+  exit 0
+}
+
+ended() { # waits for the running script, and exits if it was killed before it could answer
+  [ "$job" ] || return 0
+  begun=$job job=''
+  wait "$begun" || exit 1
+}
+
+alive() {
+  [ "$job" ] || return 0
+  kill -0 "$job" 2>/dev/null || ended
+}
+
+leave() {
+  trap '' HUP
+  [ -z "$job" ] || [ -z "$record" ] || hold "gone $record"
+  ended
+  [ -z "$watcher" ] || kill "$watcher"
+  rm -rf "$SESSION"
+}
+
+serve() {
+  begin
+  while read_frame; do
+    # shellcheck disable=SC2086 # our own words, split on purpose
+    set -- $frame
+    [ "$1" = ping ] || ended
+    case $1 in
+      put) take "$2" "$3" || exit 1 ;;
+      run)
+        take run "$3" || exit 1
+        perform "$2" &
+        job=$!
+        ;;
+      lock)
+        watched # first, so that the watchdog does not inherit the lock
+        # The second lock makes sure that a refused run reads the record of the current holder.
+        exec 8>>"$ROOT/turn" 9>>"$ROOT/lock"
+        flock -w 10 8
+        if flock -n 9; then
+          hold "${frame#lock }"
+          exec 8>&-
+          printf '\n@%s 0\n' "$NONCE"
+        else
+          exec 9>&-
+          IFS= read -r holder <"$ROOT/holder" || holder='Another run holds the lock'
+          exec 8>&-
+          printf '%s\n@%s 75\n' "$holder" "$NONCE"
+        fi
+        ;;
+      note) hold "${frame#note }" ;;
+      ping)
+        watched
+        alive
+        ;;
+      *) exit 0 ;;
+    esac
+  done
+}
+serve

@@ -1,0 +1,218 @@
+import { spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Problem, unreachable } from '../errors/problem.ts'
+import type { SshTarget } from '../inventory/cluster.ts'
+import { limiter } from '../util/functions.ts'
+import type { Secret } from '../util/secret.ts'
+import { HEARTBEAT, sshArguments } from './arguments.ts'
+import { loginError, noRoot, SUDO_REFUSAL, wasDropped } from './login-errors.ts'
+import { type Result, resultReader, type Signal } from './protocol.ts'
+import { becomeRoot } from './sudo.ts'
+
+/** A script for a machine. */
+type Script = {
+  text: string
+  /** Seconds, kept on the far side. */
+  deadline: number
+  onOutput?: (lines: string) => void
+}
+
+export type ConnectOptions = {
+  sudoPassword?: () => Promise<Secret>
+  /** Ends the connection, or the login, immediately. */
+  signal?: AbortSignal
+}
+
+const program = readFileSync(new URL('./session.sh', import.meta.url), 'utf8').replace(/^ *#.*\n/gm, '')
+
+/** Seconds for a login. A hardware key may wait for a touch. */
+const LOGIN_TIMEOUT = 60
+/** Seconds to wait after the deadline of a script, before this side gives up. */
+const GRACE = 30
+/** Milliseconds to wait for the error message of sudo. */
+const SUDO_MESSAGE_DELAY = 300
+/** Milliseconds before each retry after sshd has dropped the connection, plus or minus 50 %. */
+const RETRY_DELAYS = [300, 1000, 2500]
+
+/** sshd drops connections beyond ten unfinished logins, and each handshake needs a core. */
+const loginQueue = limiter(Math.min(8, Math.max(3, 2 * availableParallelism())))
+
+/** Opens a root shell with one ssh process. @throws Problem exit 3 if the login or sudo fails */
+export const connect = (name: string, target: SshTarget, options: ConnectOptions = {}): Promise<Session> =>
+  loginQueue(async () => {
+    for (const pause of RETRY_DELAYS) {
+      try {
+        return await open(name, target, options)
+      } catch (error) {
+        if (!wasDropped(error) || options.signal?.aborted) throw error
+      }
+      await sleep(pause * (0.5 + Math.random()), undefined, { signal: options.signal }).catch(() => {})
+    }
+    return open(name, target, options)
+  })
+
+type OpenRequest = {
+  settle: (answer: Result) => void
+  fail: (error: Error) => void
+  /** Seconds until the host itself ends it. */
+  deadline: number
+} & Pick<Script, 'onOutput'>
+
+const open = async (name: string, target: SshTarget, { sudoPassword, signal }: ConnectOptions) => {
+  const started = performance.now()
+  const nonce = randomBytes(12).toString('hex')
+  // Detached: the terminal's ^C must not reach it, or a running step would lose its connection.
+  const child = spawn('ssh', sshArguments(target, becomeRoot(nonce)), { detached: true, signal })
+  /** Open requests. The host answers them in order. */
+  const waiting: OpenRequest[] = []
+  let stderr = ''
+  /** The output before the session starts. */
+  let greeting = ''
+  let isReady = false
+  let lost: Problem | undefined
+
+  const send = (...parts: (string | Buffer)[]) => {
+    if (child.stdin.writable) for (const part of parts) child.stdin.write(part)
+  }
+  const begin = () => send(`NONCE=${nonce}\nBEAT=${HEARTBEAT.limit / 5}\n`, program)
+
+  let isSilent = false
+  let silence: NodeJS.Timeout | undefined
+  /** Gives up on the host when the next answer is overdue, so that no run waits for ever. */
+  const watch = () => {
+    clearTimeout(silence)
+    const [next] = waiting
+    const hangUp = () => {
+      isSilent = true
+      child.kill()
+    }
+    if (next) silence = setTimeout(hangUp, (next.deadline + GRACE) * 1000)
+  }
+
+  let onSignal: (signal: Signal) => void = () => {}
+  const read = resultReader(nonce)
+  child.stdout.on('data', (chunk: Buffer) => {
+    if (!isReady) greeting = (greeting + chunk.toString()).slice(-2048)
+    for (const item of read(chunk))
+      if ('signal' in item) onSignal(item)
+      else if ('output' in item) waiting[0]?.onOutput?.(item.output)
+      else {
+        waiting.shift()?.settle(item)
+        watch()
+      }
+  })
+  child.stdin.on('error', () => {})
+  const closed = new Promise<void>(resolve => child.once('close', () => resolve()))
+
+  let timer: NodeJS.Timeout | undefined
+  const loggedIn = new Promise<void>((resolve, reject) => {
+    const refuse = (code: number | null) =>
+      reject(loginError(name, target, { stderr, stdout: greeting, code }))
+    const refuseRoot = (why: string) => reject(noRoot(name, target, why, stderr))
+    const wait = () => {
+      timer = setTimeout(refuse, LOGIN_TIMEOUT * 1000, 0)
+    }
+    wait()
+    child.once('error', error =>
+      reject(unreachable(`ssh can't be started: ${error.message}`, { next: 'install the OpenSSH client' })),
+    )
+    let asksPassword = ''
+    child.once('close', code => (asksPassword ? refuseRoot(asksPassword) : refuse(code)))
+    child.stderr.on('data', (chunk: Buffer) => {
+      stderr = (stderr + chunk.toString()).slice(-16384)
+      // After a wrong password sudo waits for another one, which we don't have.
+      if (!isReady && SUDO_REFUSAL.test(stderr)) refuseRoot('sudo refused')
+    })
+    onSignal = ({ signal, words: [user] }) => {
+      if (signal === 'ready') resolve()
+      else if (signal === 'root') begin()
+      else if (signal === 'no-sudo') refuseRoot(`${user} is not root and there is no sudo`)
+      else if (sudoPassword) {
+        clearTimeout(timer) // a person may be asked
+        sudoPassword().then(password => {
+          wait()
+          send(password.reveal(), '\n')
+        }, reject)
+      } else {
+        asksPassword = `sudo asks ${user} for a password`
+        setTimeout(refuseRoot, stderr ? 0 : SUDO_MESSAGE_DELAY, asksPassword)
+      }
+    }
+  })
+  begin()
+  try {
+    await loggedIn
+  } catch (error) {
+    child.kill()
+    throw error
+  } finally {
+    clearTimeout(timer)
+  }
+  isReady = true
+
+  const heartbeat = setInterval(send, HEARTBEAT.every * 1000, 'ping\n')
+  heartbeat.unref()
+  void closed.then(() => {
+    clearInterval(heartbeat)
+    clearTimeout(silence)
+    lost = unreachable(isSilent ? `${name} does not answer any more` : `The connection to ${name} was lost`, {
+      host: `${name} (${target.host})`,
+      output: stderr.trim() || undefined,
+      state: 'a command that ran there ends by itself under its deadline, and keeps the lock until then',
+      next: 'run the same command again; it goes on from what it finds',
+    })
+    for (const { fail } of waiting) fail(lost)
+  })
+
+  /** `remoteMs` is what scripts took on their host, by its own clock. */
+  const counts = { sshProcesses: 1, roundTrips: 0, connectMs: performance.now() - started, remoteMs: 0 }
+  const request = async (
+    frames: (string | Buffer)[],
+    deadline: number,
+    onOutput?: Script['onOutput'],
+  ): Promise<Result> => {
+    if (lost) throw lost
+    counts.roundTrips++
+    const answer = new Promise<Result>((settle, fail) => waiting.push({ settle, fail, deadline, onOutput }))
+    if (waiting.length === 1) watch()
+    send(...frames)
+    const settled = await answer
+    counts.remoteMs += settled.remoteMs ?? 0
+    return settled
+  }
+  /** The final line proves that the body is complete. */
+  const frame = (head: string, body: Buffer) => [`${head} ${body.length}\n`, body, '.\n']
+
+  return {
+    name,
+    counts,
+    /** Uploads `$SESSION/<name>` for all later scripts. */
+    put: (name: string, bytes: Buffer): void => send(...frame(`put ${name}`, bytes)),
+    run: ({ text, deadline, onOutput }: Script): Promise<Result> =>
+      request(frame(`run ${Math.ceil(deadline)}`, Buffer.from(text)), deadline, onOutput),
+    /**
+     * Locks the machine until this session ends, or returns the record of the holder. The record starts with `gone` if
+     * only the last command of a killed run holds the lock.
+     */
+    lock: async (record: string): Promise<string | undefined> => {
+      const { code, stdout } = await request([`lock ${record}\n`], LOGIN_TIMEOUT)
+      return code === 0 ? undefined : stdout
+    },
+    /** Updates the record that other operators see. */
+    note: (record: string): void => send(`note ${record}\n`),
+    close: async (): Promise<void> => {
+      send('exit 0\n')
+      child.stdin.end()
+      // A shared master (ControlPersist) may keep the pipes; our own ssh ends at once.
+      const timer = setTimeout(() => child.kill(), 2000)
+      await closed
+      clearTimeout(timer)
+    },
+  }
+}
+
+/** The one root shell of a machine and run. */
+export type Session = Awaited<ReturnType<typeof open>>

@@ -1,0 +1,42 @@
+import type { Prompter } from '../cli/prompts.ts'
+import { fromDescriptor, Secret } from '../util/secret.ts'
+
+/** The last line of session.sh. */
+const LAST_LINE = 'serve'
+
+/**
+ * The remote command: it starts a root shell, which reads session.sh from standard input. Before a password prompt it
+ * skips that program, so sudo does not read it as the password. It must work in any login shell, also fish and csh:
+ * one line, and no quote, `!` or backslash inside the single quotes.
+ */
+export const becomeRoot = (nonce: string): string => {
+  const say = (words: string) => `echo; echo "@${nonce} ${words}"`
+  const root = `echo; echo @${nonce} root; exec /bin/sh`
+  const program = [
+    'LC_ALL=C; export LC_ALL', // we read what sudo says of a refusal
+    'if [ -r /proc/1/environ ]; then exec /bin/sh; fi', // only root may read that
+    `command -v sudo >/dev/null 2>&1 || { ${say('no-sudo $(id -un)')}; exit; }`,
+    // sudo runs only once, because each call can wait for DNS. `exit 0` keeps a failed session from reaching the next
+    // line.
+    'sudo -n /bin/sh -c "/bin/sh; exit 0" && exit',
+    `while read -r line; do case $line in ${LAST_LINE}) break ;; esac; done`,
+    say('password $(id -un)'),
+    `exec sudo -S -p "" /bin/sh -c "${root}"`,
+  ].join('; ')
+  return `exec /bin/sh -c '${program}'`
+}
+
+/** Reads the sudo password from a descriptor, or asks once. Undefined without a descriptor and a terminal. */
+export const sudoPassword = (
+  { sudoPasswordFd }: { sudoPasswordFd?: number },
+  asking: Pick<Prompter, 'secret'>,
+): (() => Promise<Secret>) | undefined => {
+  if (sudoPasswordFd === undefined && !process.stdin.isTTY) return undefined
+  let answer: Promise<Secret> | undefined
+  return async () => {
+    if (sudoPasswordFd !== undefined)
+      return fromDescriptor('sudo-password-fd', sudoPasswordFd)[0] ?? new Secret('')
+    answer ??= asking.secret('sudo password for all hosts: ', 'use --sudo-password-fd N')
+    return answer
+  }
+}

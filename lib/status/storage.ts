@@ -1,0 +1,123 @@
+import { listEntry } from '../cluster/member-list.ts'
+import type { Host } from '../core/host.ts'
+import { dataDirectory } from '../inventory/paths.ts'
+import { isFragmented } from '../members/defragment.ts'
+import { byHand } from '../ssh/arguments.ts'
+import { ago, bytes, listed, names } from '../util/text.ts'
+import { type Findings, fail, showLog, warn } from './finding.ts'
+import { type ClusterReading, type MemberReading, quotaOf } from './read.ts'
+
+// Findings about alarms, the database, the raft log, the disk and backups.
+
+const MAINTENANCE = 'zx runbooks/14-maintenance.ts'
+/** Raft entries. A smaller lag can come from reading the members at different times. */
+const MAX_LAG = 1000
+/** At this gap etcd answers "too many requests" (etcd server, maxGapBetweenApplyAndCommitIndex). */
+const MAX_UNAPPLIED = 5000
+
+/** The one member whose hash differs, if all other members agree on the same range of revisions. */
+const divergedMember = ({ state: { members }, hashes }: ClusterReading): Host | undefined => {
+  if (members.length < 3 || hashes.length < members.length) return
+  const values = (key: string) => hashes.map(reply => new RegExp(`"${key}":(-?\\d+)`).exec(reply ?? '')?.[1])
+  const sums = values('hash')
+  const isComparable = ['revision', 'compact_revision'].every(key => new Set(values(key)).size === 1)
+  if (!isComparable || new Set(sums).size !== 2) return
+  return members.find((_, at) => sums.filter(sum => sum === sums[at]).length === 1)
+}
+
+const repairCorruption = (member?: Host): string => {
+  if (!member)
+    return 'etcdctls endpoint hashkv -w table   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
+  const data = dataDirectory(member.cluster, member)
+  return `systemctl stop etcd && mv ${data} ${data}.corrupt   # on ${member.name}
+etcdctls alarm disarm   # on any other member
+zx runbooks/11-members.ts   # brings ${member.name} back`
+}
+
+/** One finding for each type of alarm (etcd docs, "Space quota" and "Data corruption"). */
+export function* alarms(cluster: ClusterReading): Findings {
+  const memberWith = (id: string) =>
+    cluster.members.find(({ status }) => status?.memberId === id)?.host ??
+    cluster.state.members.find(member => listEntry(member)?.id === id)
+
+  for (const type of new Set(cluster.alarms.map(alarm => alarm.type))) {
+    const ids = [
+      ...new Set(cluster.alarms.flatMap(alarm => (alarm.type === type && alarm.id !== '0' ? alarm.id : []))),
+    ]
+    // The periodic corruption check raises its alarm without a member ID.
+    const suspect =
+      type === 'CORRUPT' && !ids.length ? divergedMember(cluster) : ids.map(memberWith).find(Boolean)
+    const source = listed(ids.map(id => memberWith(id)?.name ?? `member ${id}`)) || suspect?.name
+    const alarm = (effect: string, next: string) =>
+      fail(
+        `alarm-${type.toLowerCase()}`,
+        `Alarm ${type} by ${source ?? 'an unknown member'}: ${effect}`,
+        next,
+      )
+
+    if (type === 'NOSPACE')
+      yield alarm('the database is over its space quota. etcd accepts only reads and deletes', MAINTENANCE)
+    else if (type === 'CORRUPT')
+      yield alarm('its data differs from the other members. etcd refuses writes', repairCorruption(suspect))
+    else yield alarm('etcd has raised an alarm', 'etcdctls alarm list   # on a member')
+  }
+}
+
+/** Fragmentation, and the fullest database. It is urgent above 95 % of the quota, as in etcd's own alerts. */
+export function* databaseSize({ members, alarms }: ClusterReading): Findings {
+  if (alarms.some(({ type }) => type === 'NOSPACE')) return
+  const databases = members.flatMap(({ name, host, status }) =>
+    status ? { name, size: status.dbSize, used: status.dbSizeInUse, quota: quotaOf(host) } : [],
+  )
+  const [fullest] = databases.toSorted((a, b) => b.size / b.quota - a.size / a.quota)
+  if (fullest && fullest.size / fullest.quota > 0.8) {
+    const { name, size, quota } = fullest
+    const percent = (100 * size) / quota
+    const message = `The database on ${name} fills ${Math.round(percent)} % of its quota (${bytes(size)} of ${bytes(quota)}). Writes stop at 100 %`
+    const next = `${MAINTENANCE}\nif that frees too little, raise quota-backend-bytes in etcd.config, and run:\nzx runbooks/04-cluster.ts`
+    yield { ...(percent > 95 ? fail : warn)('quota', message, next), host: name }
+  }
+  const fragmented = names(databases.filter(isFragmented))
+  if (fragmented) yield warn('fragmentation', `The database on ${fragmented} is fragmented`, MAINTENANCE)
+}
+
+/** A member that receives or applies the raft log too slowly. */
+export function* raftLag({ host, name, status }: MemberReading, { members }: ClusterReading): Findings {
+  if (!status) return
+  const next = byHand(host, "journalctl -u etcd -n 200 --no-pager | grep -E 'took too long|slow'")
+  const unapplied = status.raftIndex - status.raftAppliedIndex
+  const lag = Math.max(...members.map(other => other.status?.raftIndex ?? 0)) - status.raftIndex
+  if (unapplied >= MAX_UNAPPLIED)
+    yield fail('apply-lag', `${name} has ${unapplied} unapplied raft entries, and refuses requests`, next)
+  else if (lag >= MAX_LAG) yield warn('raft-lag', `${name} is ${lag} raft entries behind`, next)
+}
+
+/** A data disk that is 90 % full. It is urgent from 97 %. */
+export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings {
+  if (diskUsed < 90) return
+  const message = `The file system with etcd's data on ${name} is ${diskUsed} % full`
+  yield (diskUsed < 97 ? warn : fail)('disk', message, byHand(host, `df -h ${host.cluster.etcd.dataBase}`))
+}
+
+/** The last run of a member's backup service failed. */
+export function* failedBackup({ host, name, backupFailed: result }: MemberReading): Findings {
+  if (result)
+    yield warn('backup-failed', `The last backup on ${name} failed (${result})`, showLog(host, 'etcd-backup'))
+}
+
+/** One recent backup on any member is enough. */
+export function* missingBackup({ state, members, backupPeriod }: ClusterReading): Findings {
+  if (!members.length) return
+  const [newest] = members
+    .flatMap(({ name, backup }) => (backup ? { name, age: backup.ageSeconds } : []))
+    .sort((a, b) => a.age - b.age)
+  const next = 'zx runbooks/08-backup.ts --now'
+  const scope = members.length < state.members.length ? 'on the reachable members' : 'yet'
+  if (!newest) yield warn('no-backup', `There is no good backup ${scope}`, next)
+  else if (backupPeriod && newest.age > 2 * backupPeriod)
+    yield warn(
+      'old-backup',
+      `The newest good backup is from ${ago(newest.age)}, on ${newest.name}. At least two backups were missed`,
+      next,
+    )
+}

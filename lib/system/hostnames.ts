@@ -1,0 +1,30 @@
+import { isIP } from 'node:net'
+import type { Resource } from '../core/ensure.ts'
+import type { Host } from '../core/host.ts'
+import { sh } from '../core/script.ts'
+import { hostsOf } from '../inventory/cluster.ts'
+import { block, file } from './files.ts'
+
+/** The host name, now and after a reboot (hostname(5)). */
+export const hostname = (name: string): Resource[] => [
+  file('/etc/hostname', `${name}\n`, { marker: '' }),
+  async host => {
+    const now = (await host.text('/proc/sys/kernel/hostname'))?.trim()
+    if (now === name) return
+    return { resource: 'host name', how: `${now} -> ${name}`, script: sh`set_hostname ${name}` }
+  },
+]
+
+/** The cluster's names as a marked block in /etc/hosts: `address name.domain name` for every host (hosts(5)). */
+export const hostsEntries = ({ cluster }: Host): Resource[] => {
+  const names = new Map<string, Set<string>>()
+  for (const { address, name, hostname = name } of hostsOf(cluster)) {
+    // A DNS name has no address to list.
+    if (!isIP(address)) continue
+    const full = cluster.domain ? [`${name}.${cluster.domain}`] : []
+    // Several names of one address share a line.
+    names.set(address, new Set([...(names.get(address) ?? []), ...full, name, hostname]))
+  }
+  const lines = [...names].map(([address, words]) => [address, ...words].join(' '))
+  return lines.length ? [block('/etc/hosts', `etcd-runbooks ${cluster.name}`, lines)] : []
+}

@@ -1,0 +1,35 @@
+import type { Host } from '../core/host.ts'
+import { sh } from '../core/script.ts'
+
+/** All IP addresses of a host. Empty if ip(8) is missing. */
+export const addressesOf = async (host: Host) => {
+  const lines = (await host.output('ip -o addr show')) ?? ''
+  return [...lines.matchAll(/^\d+: (\S+)\s+inet6? ([^/\s]+)\/?(\d*)/gm)].map(
+    ([, name = '', address = '', prefix = '']) => ({ interface: name, address, prefix }),
+  )
+}
+
+/** The name of the network interface that has this address. */
+export const interfaceWith = async (host: Host, address: string): Promise<string | undefined> =>
+  (await addressesOf(host)).find(known => known.address === address)?.interface
+
+/** Source addresses of the open connections to the client port of a member or load balancer. */
+export const connectedTo = async ({ role, cluster, output }: Host): Promise<string[]> => {
+  const port = role === 'member' ? cluster.etcd.clientPort : cluster.haproxy.port
+  const sockets = (await output(sh`connected ${port} | sort -u`))?.match(/\S+/g) ?? []
+  return [
+    ...new Set(sockets.map(socket => socket.replace(/:\d+$/, '').replace(/^\[(::ffff:)?|\]$|%.*$/g, ''))),
+  ]
+}
+
+/** The listening TCP sockets of a host. `name` and `pid` are empty if the process is unknown. */
+export const listeners = async (host: Host) => {
+  const lines = (await host.output('ss -Hltnp')) ?? ''
+  return [...lines.matchAll(/^LISTEN +\d+ +\d+ +(\S+):(\d+) (?:.*?"([^"]+)",pid=(\d+))?/gm)].map(
+    ([, address = '', port, name = '', pid = '']) => ({ address, port: Number(port), name, pid }),
+  )
+}
+
+/** The source address of a connection from this host to `address`. Undefined without a route. */
+export const sourceTowards = async (host: Host, address: string): Promise<string | undefined> =>
+  / src (\S+)/.exec((await host.output(sh`ip -o route get ${address}`)) ?? '')?.[1]

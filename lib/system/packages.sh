@@ -1,0 +1,55 @@
+# shellcheck shell=sh
+# Brings distribution packages onto a host, by apt-get, dnf or yum.
+
+# Keeps a package from starting or stopping a unit. A mask in /run would not override a unit in /etc.
+hold_unit() { # [UNIT]
+  [ "${1-}" ] || return 0
+  HELD=$1
+  mkdir -p "/run/systemd/system/$1.d"
+  printf '[Unit]\nRefuseManualStart=yes\nRefuseManualStop=yes\n' >"/run/systemd/system/$1.d/etcd-runbooks-hold.conf"
+  trap 'release_unit "$HELD"' EXIT
+  # systemd reads the drop-in of an unknown unit when the package installs that unit.
+  [ "$(systemctl show -p LoadState --value "$1")" = not-found ] || systemctl daemon-reload
+}
+
+release_unit() { # [UNIT]
+  trap - EXIT
+  [ "${1-}" ] || return 0
+  rm -f "/run/systemd/system/$1.d/etcd-runbooks-hold.conf"
+  rmdir "/run/systemd/system/$1.d" 2>/dev/null || :
+  systemctl daemon-reload
+}
+
+refresh_packages() { # what the distribution offers now
+  if command -v apt-get >/dev/null; then apt_update; else rpm_do makecache; fi
+  date +%s >/run/etcd-runbooks/packages-refreshed
+}
+
+install_package() { # NAME [UNIT]: the unit is held while it installs, so that nothing starts unconfigured
+  hold_unit "${2-}"
+  if command -v apt-get >/dev/null; then apt_install "$1"; else rpm_do install "$1"; fi
+  sync -f / /etc /usr /var # otherwise a power cut could leave an installed package with empty files
+  release_unit "${2-}"
+}
+
+apt_install() { # [OPTION...] NAME[=VERSION]...
+  export DEBIAN_FRONTEND=noninteractive
+  apt_try "$@" || {
+    dpkg --configure -a >&2
+    apt_update # a new machine knows of no package yet
+    apt_try "$@"
+  }
+}
+
+apt_try() {
+  apt-get -qq -y --no-install-recommends -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=120 install "$@" >&2
+}
+
+apt_update() {
+  apt-get -qq -o DPkg::Lock::Timeout=120 update >&2
+}
+
+rpm_do() { # WORDS...
+  manager=$(command -v dnf || command -v yum) || die "no apt-get, dnf or yum is here to $* with: do it by hand, or use another machine"
+  "$manager" -y -q "$@" >&2
+}

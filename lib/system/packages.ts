@@ -1,0 +1,24 @@
+import type { Resource } from '../core/ensure.ts'
+import type { Host } from '../core/host.ts'
+import { sh } from '../core/script.ts'
+
+/** A package of the distribution, in any version. Its `unit` does not start during the installation. */
+export const osPackage =
+  (name: string, unit?: string): Resource =>
+  async host => {
+    if (await hasPackage(host, name)) return
+    return {
+      resource: `package ${name}`,
+      how: 'install',
+      script: sh`install_package ${name} ${unit ?? []}`,
+      timeout: 600,
+    }
+  }
+
+/** Whether dpkg or rpm lists the package as installed. */
+const hasPackage = async (host: Host, name: string): Promise<boolean> =>
+  (await host.output(sh`if command -v dpkg-query; then
+  dpkg-query -W -f '\${db:Status-Status}' ${name} | grep -x installed
+else
+  rpm -q ${name}
+fi`)) !== undefined

@@ -1,0 +1,18 @@
+import type { Resource } from '../core/ensure.ts'
+import { sh } from '../core/script.ts'
+
+/** A system user with a group of the same name and no shell. */
+export const user =
+  (name: string, home: string): Resource =>
+  async host => {
+    if ((await host.output(sh`getent passwd -- ${name}`)) !== undefined) return
+    return { resource: `user ${name}`, how: 'create', script: sh`make_user ${name} ${home}` }
+  }
+
+/** A system group. A group from a directory service also counts. */
+export const group =
+  (name: string): Resource =>
+  async host => {
+    if ((await host.output(sh`getent group -- ${name}`)) !== undefined) return
+    return { resource: `group ${name}`, how: 'create', script: sh`make_group ${name}` }
+  }

@@ -1,0 +1,112 @@
+import { stripVTControlCharacters } from 'node:util'
+
+/** `1 host`, `3 hosts` */
+export const count = (n: number, noun: string): string => `${n} ${noun}${Math.abs(n) === 1 ? '' : 's'}`
+export const days = (n: number): string => count(n, 'day')
+
+/** `etcd1`, `etcd1 and etcd2`, `etcd1, etcd2 and etcd3` */
+export const listed = (names: string[]): string =>
+  names.length < 2 ? (names[0] ?? '') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
+
+/** `etcd1, etcd2` */
+export const names = (hosts: readonly { name: string }[]): string => hosts.map(({ name }) => name).join(', ')
+
+/** Lines that say something. */
+export const linesOf = (text = ''): string[] => text.split('\n').filter(line => line.trim())
+
+/** Starts upper case and ends with a full stop, so that sentences can stand side by side. */
+export const sentence = (text: string): string => {
+  const trimmed = text.trim()
+  const started = trimmed.charAt(0).toUpperCase() + trimmed.slice(1)
+  return /[.!?:)]$/.test(started) ? started : `${started}.`
+}
+
+/** `0.4 s`, `12 s`, `2m 05s` */
+export const duration = (ms: number): string => {
+  if (ms < 9_950) return `${(ms / 1000).toFixed(1)} s`
+  const seconds = Math.round(ms / 1000)
+  if (seconds < 60) return `${seconds} s`
+  return `${Math.floor(seconds / 60)}m ${String(seconds % 60).padStart(2, '0')}s`
+}
+
+/** A duration, or nothing below 0.1 s. */
+export const notable = (ms: number): string => (ms >= 95 ? duration(ms) : '')
+
+/** `just now`, `5 min ago`, `3 h ago`, `2 days ago` */
+export const ago = (seconds: number): string => {
+  if (seconds < 60) return 'just now'
+  if (seconds < 3600) return `${Math.floor(seconds / 60)} min ago`
+  if (seconds < 86_400) return `${Math.floor(seconds / 3600)} h ago`
+  return `${days(Math.floor(seconds / 86_400))} ago`
+}
+
+/** In decimal units, as etcdctl prints them: `20 kB`, `1.7 GB` */
+export const bytes = (n: number): string => {
+  const unit = Math.min(4, Math.max(0, Math.floor(Math.log10(n) / 3)))
+  const value = n / 1000 ** unit
+  return `${value < 10 && unit > 1 ? value.toFixed(1) : Math.round(value)} ${['B', 'kB', 'MB', 'GB', 'TB'][unit]}`
+}
+
+/**
+ * Text from a host without anything that could move the cursor or recolour the terminal: escape sequences go,
+ * tabs become two spaces, other control characters but newline vanish.
+ */
+export const plain = (text: string): string =>
+  stripVTControlCharacters(text)
+    .replaceAll('\t', '  ')
+    .replaceAll(/[\0-\x09\x0b-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g, '')
+
+/** Letters, punctuation and lines that take one column each and join with nothing: nearly all that is ever printed. */
+const NARROW = /^[\x20-\x7e\xa1-\xac\xae-\u02ff\u2010-\u2027\u2500-\u25fc\u2713\u2717]*$/
+const WIDE =
+  /^[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|^\p{Emoji_Presentation}|\ufe0f/u
+
+/** Each character as it is seen, with its columns: wide ones take two (Unicode UAX #11), marks none. */
+const characters = (text: string): [character: string, columns: number][] =>
+  NARROW.test(text)
+    ? [...text].map(letter => [letter, 1])
+    : Array.from(new Intl.Segmenter('en').segment(text), ({ segment }) => [
+        segment,
+        WIDE.test(segment) ? 2 : /^[\p{Mark}\p{Cf}]+$/u.test(segment) ? 0 : 1,
+      ])
+
+/** Terminal columns of a text without control characters. */
+export const displayWidth = (text: string): number =>
+  NARROW.test(text) ? text.length : characters(text).reduce((sum, [, columns]) => sum + columns, 0)
+
+/** Cuts to at most `width` columns, with `…` as the last one when something is lost. */
+export const truncate = (text: string, width: number): string => {
+  if (displayWidth(text) <= width) return text
+  let out = ''
+  let room = width - 1
+  for (const [character, columns] of characters(text)) {
+    room -= columns
+    if (room < 0) break
+    out += character
+  }
+  return width < 1 ? '' : `${out.trimEnd()}…`
+}
+
+/** Pads with spaces to `width` columns; longer text stays as it is. */
+export const pad = (text: string, width: number): string =>
+  text + ' '.repeat(Math.max(0, width - displayWidth(text)))
+
+/** Breaks at spaces into lines of at most `width` columns; a longer word gets a line of its own, unbroken. */
+export const wrap = (text: string, width: number): string[] =>
+  text.split('\n').flatMap(line => {
+    if (displayWidth(line) <= width) return [line]
+    const lines: string[] = []
+    for (const word of line.split(/ +/)) {
+      const last = lines.at(-1)
+      const longer = last ? `${last} ${word}` : word
+      if (last !== undefined && displayWidth(longer) <= width) lines[lines.length - 1] = longer
+      else lines.push(word)
+    }
+    return lines
+  })
+
+/** Puts `head` before the first line, and indents the other lines to match. */
+export const hangingIndent = (head: string, lines: string[]): string[] => {
+  const indent = ' '.repeat(displayWidth(plain(head)))
+  return lines.map((line, i) => (i ? indent : head) + line)
+}

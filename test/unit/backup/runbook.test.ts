@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { listManifests, type Manifest } from '../../../lib/backup/manifest.ts'
+import { binary } from '../../../lib/inventory/paths.ts'
+import backup from '../../../runbooks/08-backup.ts'
+import { cluster } from '../cluster-spec.ts'
+import { killedRuns } from '../kill.ts'
+import { simulate } from '../simulation.ts'
+import { manifestAt } from './fixture.ts'
+
+const demo = cluster()
+const SCHEDULED = 'etcd2: run_backup etcd-backup.service'
+
+/** A running cluster with these backups. etcd1 is the leader. */
+const running = (backups: Record<string, Manifest[]> = {}) => {
+  const w = simulate(demo, {
+    functions: {
+      run_backup: (_, __, { name }) => {
+        backups[name] = [...(backups[name] ?? []), manifestAt('06:30')]
+      },
+    },
+    output: (_, script, { name }) => {
+      if (script === listManifests(demo)) return backups[name]?.map(one => JSON.stringify(one)).join('\n')
+      if (script.startsWith('print_chunk')) return btoa('keys')
+    },
+  })
+  for (const { name } of demo.members) w.write(name, binary(demo, 'etcd'), '', '0755')
+  for (const machine of w.machines.values()) machine.runs = true
+  return { ...w, saves: () => w.log.filter(line => line.includes('run_backup')) }
+}
+
+test('08 takes one first backup on a follower, also after a kill at any command', async () => {
+  const reference = running()
+  await reference.run(backup)
+  assert.equal(await reference.run(backup), 0)
+  for await (const { w } of killedRuns(reference.log.keys(), running, w => w.run(backup))) {
+    await w.run(backup)
+    assert.deepEqual([w.state(), w.saves()], [reference.state(), [SCHEDULED]])
+  }
+})
+
+test('one backup on any member is enough, if it was test-restored', async () => {
+  for (const restored of [true, false]) {
+    const w = running({ etcd3: [manifestAt('06:10', { restored })] })
+    await w.run(backup)
+    assert.deepEqual(w.saves(), restored ? [] : [SCHEDULED])
+  }
+})
+
+test('--now takes a manual backup and fetches it, also if the clock went backwards', async () => {
+  const w = running({ etcd2: [manifestAt('06:55')], etcd3: [manifestAt('06:59')] })
+  await w.run(backup, ['--now', '--dry-run'])
+  assert.deepEqual([w.log, existsSync(w.fetchTo)], [[], false])
+  await w.run(backup, ['--now'])
+  assert.deepEqual(w.saves(), [`${SCHEDULED} /var/backups/etcd/demo/.manual`])
+  const path = join(w.fetchTo, manifestAt('06:30').file)
+  assert.ok(existsSync(path))
+  assert.ok(JSON.stringify(w.events).includes(`the snapshot is at ${path}`))
+})
+
+test('08 changes nothing where etcd is not installed', async () => {
+  const w = simulate(demo)
+  await assert.rejects(w.run(backup), { exit: 5, message: /^etcd 3.5.33 is not installed on etcd1/ })
+  assert.deepEqual(w.log, [])
+})

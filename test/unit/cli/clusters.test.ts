@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { type TestContext, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { selectClusters } from '../../../lib/inventory/cluster.ts'
+import { load } from '../../../lib/inventory/load.ts'
+import type { Of } from '../../../lib/output/events.ts'
+import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
+import { localSsh } from '../ssh/local-ssh.ts'
+
+const root = fileURLToPath(new URL('../../../', import.meta.url))
+const skip = process.getuid?.() !== 0
+
+const INVENTORY = `clusters:
+  away: { members: { etcd1: 10.0.9.1 } }
+  wrong: { members: { etcd1: 10.0.1.1 }, pki: { clientCa: { certificate: no.crt, key: no.key } } }
+  new: { members: { etcd1: 10.0.2.1 } }
+`
+
+/** Runs a runbook on clusters whose hosts are this machine, but for one that is away; its exit code, and what it told. */
+const run = async (t: TestContext, ...words: string[]) => {
+  const { folder } = localSsh(t)
+  const ssh = readFileSync(`${folder}/ssh`, 'utf8')
+  const away = 'case "$*" in *10.0.9.*) echo "connect to host: No route to host" >&2; exit 255 ;; esac'
+  writeFileSync(`${folder}/ssh`, ssh.replace('\n', `\n${away}\n`))
+  writeFileSync(`${folder}/hosts.yaml`, INVENTORY)
+  await ensureCa(selectClusters(load(`${folder}/hosts.yaml`), 'away')[0]!, 'client', new Date())
+  const options = ['--hosts', `${folder}/hosts.yaml`, '--json']
+  const child = spawn(`${root}bin/zx`, [`${root}runbooks/${words[0]}.ts`, ...options, ...words.slice(1)])
+  let said = ''
+  child.stdout.on('data', chunk => {
+    said += chunk
+  })
+  const exit = await new Promise(resolve => child.once('close', resolve))
+  const events = said
+    .trimEnd()
+    .split('\n')
+    .map(line => JSON.parse(line))
+  const all: Of<'clusters'> | undefined = events.find(({ event }) => event === 'clusters')
+  return { exit, events, rows: all?.clusters.map(row => [row.cluster, row.exit, row.health]) }
+}
+
+test('a cluster that is away and one whose files are missing keep nobody from looking at the others', {
+  skip,
+}, async t => {
+  const { exit, events, rows } = await run(t, '05-pki', '--dry-run', '--cluster', 'all')
+  assert.deepEqual(rows, [
+    ['away', 3, 'down'],
+    ['wrong', 2, undefined],
+    ['new', 10, 'down'],
+  ])
+  assert.equal(exit, 3)
+  assert.deepEqual([events.at(-1).event, events.at(-1).exit, events.at(-1).cluster], ['end', 3, undefined])
+})
+
+test('a command line that is wrong for one cluster touches none', { skip }, async t => {
+  const { exit, events } = await run(t, 'all', '--dry-run', '--cluster', 'all', '--confirm-cluster', 'new')
+  assert.equal(exit, 2)
+  assert.match(events[0].message, /^--confirm-cluster new names another cluster/)
+  assert.deepEqual(
+    events.map(({ event }) => event),
+    ['error', 'end'],
+  )
+})
+
+test('how to go on without a host that is away is said in options that the runbook has', {
+  skip,
+}, async t => {
+  const { exit, events } = await run(t, '13-client-access', '--cluster', 'away')
+  assert.equal(exit, 3)
+  assert.doesNotMatch(JSON.stringify(events), /--without/)
+})

@@ -1,0 +1,304 @@
+import assert from 'node:assert/strict'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { unknownAdminUser } from '../../../lib/clients/users.ts'
+import { compare } from '../../../lib/core/ensure.ts'
+import type { Run } from '../../../lib/core/run.ts'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
+import { pair, revokedFile, startedLink, UNIT } from '../../../lib/inventory/paths.ts'
+import { memberSettings } from '../../../lib/members/settings.ts'
+import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
+import { inspectCertificate } from '../../../lib/pki/certificate.ts'
+import { decodeCrl } from '../../../lib/pki/crl.ts'
+import { issue } from '../../../lib/pki/issue.ts'
+import { revokeClients } from '../../../lib/pki/revocation.ts'
+import access from '../../../runbooks/13-client-access.ts'
+import { cluster } from '../cluster-spec.ts'
+import { asked } from '../fake-members.ts'
+import { loaded } from '../inventory/helper.ts'
+import { killed } from '../kill.ts'
+import { spec } from '../pki/fixtures.ts'
+import { simulate } from '../simulation.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+
+const base64 = (text: string) => Buffer.from(text).toString('base64')
+
+/** A simulated TLS cluster with users and roles. */
+const site = async (wanted: ClusterSpec['access']) => {
+  const folder = temporaryFolder()
+  const [plain] = loaded(
+    'clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }',
+  )
+  const directory = join(folder, 'pki', 'demo')
+  const demo: ClusterSpec = {
+    ...plain!,
+    pki: { ...plain!.pki, directory },
+    inventory: { ...plain!.inventory, directory: folder },
+    access: wanted,
+  }
+  const authority = await ensureCa(demo, 'client', new Date())
+  const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
+  const scan = { keys: [] as string[], end: 'complete' }
+  const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
+    'user add': name => etcd.users.set(name, []),
+    'user delete': name => etcd.users.delete(name),
+    'user grant-role': (name, role) => etcd.users.get(name)!.push(role!),
+    'user revoke-role': (name, role) =>
+      etcd.users.set(
+        name,
+        etcd.users.get(name)!.filter(one => one !== role),
+      ),
+    'role add': name => etcd.roles.set(name, []),
+    'role delete': name => etcd.roles.delete(name),
+    'role grant-permission': (name, type, from, to) => {
+      const others = etcd.roles.get(name)!.filter(([, key, end]) => key !== from || end !== to)
+      etcd.roles.set(name, [...others, [type!, from!, to!]])
+    },
+    'role revoke-permission': (name, from) =>
+      etcd.roles.set(
+        name,
+        etcd.roles.get(name)!.filter(([, key]) => key !== from),
+      ),
+    'auth enable': () => {
+      etcd.on = true
+    },
+  }
+  const w = simulate(demo, {
+    functions: {
+      close_connections: () => {},
+      etcdctl: (_, [kind, verb, name, ...more]) => void commands[`${kind} ${verb}`]!(name!, ...more),
+    },
+    output: (_, script) => {
+      if (script.includes(' get x')) return etcd.on ? 'Error: etcdserver: permission denied' : ''
+      if (script.startsWith('gateway_keys')) return [...scan.keys, scan.end].join('\n')
+      if (!script.startsWith('users_and_roles')) return undefined
+      const types = ['read', 'write', 'readwrite']
+      return [
+        ...[...etcd.users].map(([name, roles]) => `user ${name} ${JSON.stringify({ roles })}`),
+        ...[...etcd.roles].map(([name, all]) => {
+          const perm = all.map(([type, key, end]) => ({
+            permType: types.indexOf(type!) || undefined,
+            key: base64(key!),
+            range_end: base64(end!),
+          }))
+          return `role ${name} ${JSON.stringify({ perm })}`
+        }),
+        'complete',
+      ].join('\n')
+    },
+  })
+  await w.run(({ members, ensure }) =>
+    ensure('Configure', members, host => memberSettings(host, { phase: 'tls' })),
+  )
+  await w.run(({ members, change }) => change('Start', members, host => host.change`start_unit ${UNIT}`))
+  const revoked = () =>
+    [...w.machines.values()].map(({ files }) =>
+      decodeCrl(Buffer.from(files.get(revokedFile)!.text!, 'latin1')),
+    )
+  return { w, demo, etcd, directory, authority, revoked, scan }
+}
+
+const TEAMS = {
+  'team-a': { write: ['/team-a/'], read: [], all: false },
+  reports: { write: [], read: ['/team-a/', '/team-b/'], all: false },
+}
+
+test('each client gets a user, a role and a folder, and a rerun changes nothing', async () => {
+  const { w, etcd, directory } = await site(TEAMS)
+  await w.run(access)
+  assert.deepEqual(
+    [...etcd.users],
+    [
+      ['root', ['root']],
+      ['team-a', ['team-a']],
+      ['reports', ['reports']],
+    ],
+  )
+  assert.deepEqual(
+    [...etcd.roles],
+    [
+      ['team-a', [['readwrite', '/team-a/', '/team-a0']]],
+      [
+        'reports',
+        [
+          ['read', '/team-a/', '/team-a0'],
+          ['read', '/team-b/', '/team-b0'],
+        ],
+      ],
+    ],
+  )
+  assert.equal(etcd.on, true)
+  const own = join(directory, 'access', 'team-a')
+  assert.equal(inspectCertificate(readFileSync(join(own, 'team-a.crt'), 'utf8'))?.commonName, 'team-a')
+  assert.match(readFileSync(join(own, 'README.md'), 'utf8'), /^ {4}etcdctl put \/team-a\/hello world$/m)
+  assert.equal(await w.run(access), 0)
+})
+
+test('permissions follow the inventory, and unmanaged users stay', async () => {
+  const { w, demo, etcd } = await site(TEAMS)
+  etcd.users.set('somebody', ['else'])
+  await w.run(access)
+  const changed = {
+    'team-a': { write: ['/new/'], read: ['/team-a/'], all: false },
+    reports: { write: [], read: [], all: true },
+  }
+  await w.run(access, [], { ...demo, access: changed })
+  assert.deepEqual(etcd.roles.get('team-a')?.toSorted(), [
+    ['read', '/team-a/', '/team-a0'],
+    ['readwrite', '/new/', '/new0'],
+  ])
+  assert.deepEqual(etcd.users.get('reports'), ['root'])
+  assert.deepEqual(etcd.users.get('somebody'), ['else'])
+})
+
+test('a removed client is revoked on every member, after a kill at any point', async () => {
+  for (let commands = 0; ; commands++) {
+    const { w, demo, etcd, directory, revoked } = await site(TEAMS)
+    await w.run(access)
+    const file = join(directory, 'access', 'team-a', 'team-a.crt')
+    const serial = inspectCertificate(readFileSync(file, 'utf8'))!.serial
+    assert.deepEqual(revoked(), [[], [], []])
+    const without = { ...demo, access: { reports: TEAMS.reports } }
+    const wasKilled = await killed(w, commands, () => w.run(access, [], without))
+    await w.run(access, [], without)
+    assert.deepEqual(revoked(), [[serial], [serial], [serial]])
+    assert.deepEqual([[...etcd.users.keys()], [...etcd.roles.keys()]], [['root', 'reports'], ['reports']])
+    assert.deepEqual(readdirSync(join(directory, 'access')), ['reports'])
+    assert.equal(existsSync(file), false)
+    if (!wasKilled) return
+  }
+})
+
+test('authentication stays off while a valid certificate has no user', async () => {
+  const { w, demo, etcd, directory, authority } = await site(TEAMS)
+  const { certificate } = await issue(spec({ commonName: 'patroni' }), authority, new Date())
+  mkdirSync(join(directory, 'others'))
+  writeFileSync(join(directory, 'others', 'patroni.crt'), certificate)
+  await w.run(access)
+  assert.equal(etcd.on, false)
+  assert.match(JSON.stringify(w.events), /list them under access.*patroni: \{ all: true \}/)
+  const all = { write: [], read: [], all: true }
+  await w.run(access, [], { ...demo, access: { ...TEAMS, patroni: all } })
+  assert.equal(etcd.on, true)
+})
+
+test('the admin keeps full access if a client has the same name', async () => {
+  const { w, demo, etcd, authority } = await site(TEAMS)
+  const { certificate } = await issue(spec({ commonName: 'ops' }), authority, new Date())
+  for (const { name } of demo.members) w.write(name, pair('client').certificate, certificate)
+  await w.run(access, [], { ...demo, access: { ops: TEAMS['team-a'] } })
+  assert.deepEqual(etcd.users.get('ops'), ['root'])
+  await w.run(access, [], { ...demo, access: TEAMS })
+  assert.deepEqual(etcd.users.get('ops'), ['root'])
+})
+
+test('an admin certificate without an etcd user is refused', async () => {
+  const { w, demo, etcd, authority } = await site(TEAMS)
+  const { certificate } = await issue(spec({ commonName: 'ops' }), authority, new Date())
+  const from = join(demo.inventory.directory, 'from')
+  mkdirSync(from)
+  writeFileSync(join(from, 'admin.pem'), certificate)
+  const given = () => ({ ...demo, pki: { ...demo.pki, from } })
+  const checkAdmin = ({ check, cluster }: Run) => check('Check the admin', unknownAdminUser(cluster))
+  assert.equal(await w.run(checkAdmin, [], given()), 0)
+  await w.run(access)
+  await assert.rejects(w.run(checkAdmin, [], given()), {
+    message: 'from/admin.pem has the common name ops, which is not an etcd user with the root role',
+  })
+  etcd.users.set('ops', ['root'])
+  assert.equal(await w.run(checkAdmin, [], given()), 0)
+})
+
+test('a client whose certificate was revoked is given another one', async () => {
+  const { w, directory, revoked } = await site(TEAMS)
+  await w.run(access)
+  const file = join(directory, 'access', 'team-a', 'team-a.crt')
+  const before = readFileSync(file, 'utf8')
+  mkdirSync(join(directory, 'revoked'))
+  writeFileSync(join(directory, 'revoked', 'leaked'), before)
+  await w.run(access)
+  assert.notEqual(readFileSync(file, 'utf8'), before)
+  const [serial] = revoked()[0]!
+  assert.equal(serial, inspectCertificate(before)?.serial)
+})
+
+test('authentication stays off if the operator skips the users', async () => {
+  const { w, etcd } = await site(TEAMS)
+  w.skip('Update users and roles')
+  await assert.rejects(w.run(access, ['--confirm']), { message: /^Authentication stays off/ })
+  assert.equal(etcd.on, false)
+})
+
+test('the run is refused if no member serves requests', async () => {
+  const { w } = await site(TEAMS)
+  for (const m of w.machines.values()) m.runs = false
+  await assert.rejects(w.run(access), { message: /^No member of demo serves/, exit: 5 })
+})
+
+test('old connections are closed once, by a restart if the kernel cannot close them', async () => {
+  const due = (changed: number, closed: number, note = 'closed') =>
+    asked(
+      cluster(),
+      [
+        {
+          files: {
+            [revokedFile]: { modified: changed },
+            [startedLink]: { modified: 10 },
+            '/run/etcd-runbooks/connections-closed': { modified: closed },
+          },
+          texts: { '/run/etcd-runbooks/connections-closed': `${note}\n` },
+        },
+      ],
+      async ({ members }) => {
+        const [change] = await compare(members[0]!, revokeClients)
+        return change && [change.script !== undefined, change.restarts === true]
+      },
+    )
+  assert.equal(await due(5, 0), undefined)
+  assert.deepEqual(await due(20, 0), [true, false])
+  assert.deepEqual(await due(20, 15), [true, false])
+  assert.equal(await due(20, 21), undefined)
+  assert.deepEqual(await due(20, 21, 'restart'), [false, true])
+  assert.equal(await due(5, 6, 'restart'), undefined)
+})
+
+for (const [client, ...keys] of [
+  ['Patroni (/service/pg/)', '/service/pg/initialize', '/service/pg/leader'],
+  ['Patroni (/db/stopped/)', '/db/stopped/config', '/db/stopped/initialize'],
+  ['APISIX (/apisix/)', '/apisix/routes/1', '/apisix/routes/2'],
+  ['APISIX (/edge/)', '/edge/plugin_metadata/'],
+])
+  test(`authentication stays off until ${client} is prepared, even with --yes`, async () => {
+    const { w, etcd, scan } = await site(TEAMS)
+    scan.keys = [...keys, '/other/config', '/other/leader']
+    await assert.rejects(w.run(access, ['--yes']), {
+      exit: 5,
+      message: `Authentication would lock out ${client}`,
+    })
+    assert.deepEqual([etcd.on, etcd.users.size], [false, 0])
+    await w.run(access, ['--clients-updated'])
+    assert.equal(etcd.on, true)
+    assert.equal(await w.run(access), 0)
+    assert.match(JSON.stringify(w.events), /etcdctls auth disable/)
+  })
+
+test('authentication stays off when the keys cannot be listed', async () => {
+  const { w, etcd, scan } = await site(TEAMS)
+  scan.end = 'incomplete'
+  await assert.rejects(w.run(access), { exit: 5, message: /^Cannot list the keys/ })
+  assert.equal(etcd.on, false)
+})
+
+test('authentication stays off if Patroni starts while the question is open', async () => {
+  const { w, etcd, scan } = await site(TEAMS)
+  w.onAsked(() => scan.keys.push('/pg/initialize', '/pg/leader'))
+  await assert.rejects(w.run(access), { exit: 5, message: /lock out Patroni/ })
+  assert.equal(etcd.on, false)
+})
+
+test('a dry run counts folders, users and authentication, and changes nothing', async () => {
+  const { w, etcd, directory } = await site(TEAMS)
+  assert.equal(await w.run(access, ['--dry-run']), 2 + 3 + 1)
+  assert.deepEqual([etcd.on, etcd.users.size, existsSync(join(directory, 'access'))], [false, 0, false])
+})

@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { strandedClients } from '../../../lib/clients/endpoints.ts'
+import { apiserverFolder } from '../../../lib/clients/folder.ts'
+import { loaded } from '../inventory/helper.ts'
+import { simulate } from '../simulation.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+
+const INVENTORY = `clusters:
+  demo:
+    members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 }
+    loadBalancers: { lb1: 10.0.0.21 }`
+const CLIENT = '10.0.0.99:4711'
+
+/** Runs the check while etcd3 leaves or moves. Returns the events as text. */
+const change = async (
+  connections: Record<string, string>,
+  { updated = false, apiserver = false, moves = false } = {},
+) => {
+  const directory = temporaryFolder()
+  const demo = loaded(INVENTORY)[0]!
+  demo.pki = { ...demo.pki, directory }
+  if (apiserver) {
+    mkdirSync(apiserverFolder(demo).path)
+    writeFileSync(apiserverFolder(demo).certificate, '')
+  }
+  const w = simulate(demo, {
+    output: (_, script, member) => {
+      const { name, address } = member ?? demo.loadBalancers[0]!
+      if (script === 'ip -o addr show') return `2: eth0 inet ${address}/24`
+      return script.startsWith('connected') ? connections[name] : undefined
+    },
+  })
+  for (const machine of w.machines.values()) machine.runs = true
+  await w.run(({ cluster, check }) => {
+    if (moves) Object.assign(cluster.members[2]!, { address: '10.0.0.14', peerAddress: '10.0.0.14' })
+    const leaving = moves ? [] : cluster.members.splice(2)
+    return check('Check clients', strandedClients(cluster, leaving, updated))
+  })
+  return JSON.stringify(w.events)
+}
+
+test('the last member that a client is connected to neither leaves nor moves without --clients-updated', async () => {
+  const refusal = { exit: 5, message: /^Clients on 10.0.0.99 may have no endpoint left without etcd3/ }
+  await assert.rejects(change({ etcd3: CLIENT, etcd1: '10.0.0.98:1' }), refusal)
+  await assert.rejects(change({ etcd3: CLIENT }, { moves: true }), refusal)
+  await change({ etcd3: CLIENT }, { updated: true })
+})
+
+test('a client that keeps another endpoint is named in a warning', async () => {
+  assert.match(
+    await change({ etcd3: CLIENT, etcd1: CLIENT }),
+    /Remove etcd3 .* from the endpoints of 10.0.0.99/,
+  )
+})
+
+test('connections from a load balancer or from the member itself do not count as clients', async () => {
+  assert.doesNotMatch(await change({ etcd3: '10.0.0.21:1\n[::ffff:10.0.0.13]:2' }), /from the endpoints/)
+})
+
+test('a kube-apiserver that is not connected anywhere stops the removal', async () => {
+  await assert.rejects(change({}, { apiserver: true }), {
+    exit: 5,
+    message: /^kube-apiserver may have no endpoint/,
+  })
+  assert.match(await change({ lb1: CLIENT }, { apiserver: true }), /kubeadm-config/)
+})

@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict'
+import { Killed } from './simulation.ts'
+
+type Killable = { killAfter: (commands: number) => void }
+
+/** Every nth of `count` kill points, from a random start. KILL_AT=all gives all of them. */
+export const moments = (count: number, every: number): number[] => {
+  const step = process.env['KILL_AT'] === 'all' ? 1 : every
+  const first = Math.floor(Math.random() * Math.min(step, count))
+  return Array.from({ length: Math.ceil((count - first) / step) }, (_, at) => first + at * step)
+}
+
+/** Kills a run after so many commands. Returns false if the run finished before. */
+export const killed = async (w: Killable, commands: number, run: () => Promise<unknown>) => {
+  w.killAfter(commands)
+  try {
+    await run()
+    return false
+  } catch (error) {
+    if (!(error instanceof Killed)) throw error
+    return true
+  } finally {
+    w.killAfter(Number.POSITIVE_INFINITY)
+  }
+}
+
+/** For each kill point, yields a new simulation in which `run` was killed after that many commands. */
+export async function* killedRuns<World extends Killable>(
+  points: Iterable<number>,
+  prepare: () => World | Promise<World>,
+  run: (w: World) => Promise<unknown>,
+) {
+  for (const at of points) {
+    const w = await prepare()
+    assert.ok(await killed(w, at, () => run(w)), `the run finished within ${at} commands`)
+    yield { w, at }
+  }
+}

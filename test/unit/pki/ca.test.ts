@@ -1,0 +1,172 @@
+import assert from 'node:assert/strict'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+import { Problem } from '../../../lib/errors/problem.ts'
+import { caExists, caPaths, loadCa, trustBundle } from '../../../lib/pki/ca.ts'
+import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
+import { issue } from '../../../lib/pki/issue.ts'
+import { newKey, revealKey } from '../../../lib/pki/keys.ts'
+import { writeOnce } from '../../../lib/system/local-files.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+import { cluster, later, NOW, spec } from './fixtures.ts'
+import { openssl } from './workshop.ts'
+
+const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
+const badFile = (message: RegExp, next: RegExp) => (error: unknown) => {
+  assert.ok(error instanceof Problem, String(error))
+  assert.equal(error.exit, 2)
+  assert.match(error.message, message)
+  assert.match(error.details.next ?? '', next)
+  return true
+}
+
+/** A cluster whose client CA has just been made. */
+const withClientCa = async () => {
+  const demo = cluster(temporaryFolder())
+  assert.equal(caExists(caPaths(demo, 'client')), false)
+  return { demo, ...(await ensureCa(demo, 'client', NOW)) }
+}
+
+test('both CAs are made once, with tight modes, and only loaded afterwards', async () => {
+  const { certificate, files, demo } = await withClientCa()
+  const peer = await ensureCa(demo, 'peer', NOW)
+  assert.equal((await ensureCa(demo, 'client', later(1))).certificate, certificate)
+  assert.notEqual(peer.certificate, certificate)
+  const { directory } = demo.pki
+  assert.deepEqual(readdirSync(directory).sort(), [
+    '.gitignore',
+    'client-ca.crt',
+    'client-ca.key',
+    'peer-ca.crt',
+    'peer-ca.key',
+  ])
+  assert.deepEqual([directory, files.key, files.certificate].map(mode), ['700', '600', '644'])
+  assert.equal(readFileSync(join(directory, '.gitignore'), 'utf8'), '*\n')
+})
+
+test('a run killed after the key resumes with that key', async () => {
+  const { files, demo } = await withClientCa()
+  const key = readFileSync(files.key)
+  rmSync(files.certificate)
+  writeFileSync(join(demo.pki.directory, '.client-ca.crt.0123.part'), '-----BEGIN')
+  assert.equal(caExists(files), false)
+  assert.deepEqual(revealKey((await ensureCa(demo, 'client', NOW)).key), key)
+})
+
+test('a certificate whose key is gone is never replaced', async () => {
+  const { certificate, files, demo } = await withClientCa()
+  rmSync(files.key)
+  const missing = badFile(/client-ca.key is missing/, /copy it from/)
+  await assert.rejects(ensureCa(demo, 'client', NOW), missing)
+  assert.equal(existsSync(files.key), false)
+  assert.equal(readFileSync(files.certificate, 'utf8'), certificate)
+})
+
+test('two runs at once end up with one and the same CA', async () => {
+  const demo = cluster(temporaryFolder())
+  const runs = await Promise.all(Array.from({ length: 8 }, () => ensureCa(demo, 'client', NOW)))
+  assert.equal(new Set(runs.map(({ certificate }) => certificate)).size, 1)
+})
+
+test('a file that is there is left alone, and nothing is left beside it', () => {
+  const folder = temporaryFolder()
+  const path = join(folder, 'file')
+  for (const text of ['first', 'second']) writeOnce(path, text, 0o600)
+  assert.equal(readFileSync(path, 'utf8'), 'first')
+  assert.deepEqual(readdirSync(folder), ['file'])
+})
+
+test('an expired CA and an exposed or wrong key are refused with advice', async () => {
+  const { files } = await withClientCa()
+  const refused = (message: RegExp, next: RegExp, now = NOW) =>
+    assert.throws(() => loadCa(files, now), badFile(message, next))
+  refused(/client-ca.crt expired on 2036/, /12-rotate-certificates/, later(3651))
+  refused(/is not valid before 2026/, /date/, later(-1))
+  chmodSync(files.key, 0o640)
+  refused(/client-ca.key can be read by others \(mode 0640\)/, /^chmod 600 .*client-ca.key$/)
+  chmodSync(files.key, 0o600)
+  writeFileSync(files.key, 'garbage')
+  refused(/client-ca.key contains no readable private key/, /openssl pkey/)
+  writeFileSync(files.key, revealKey(await newKey('ecdsa-p256')))
+  refused(/client-ca.crt does not belong to the key/, /the same CA/)
+  writeFileSync(files.certificate, 'garbage')
+  refused(/client-ca.crt contains no readable certificate/, /openssl x509/)
+})
+
+const REQUEST = ['req', '-x509', '-nodes', '-days', '20']
+
+for (const [form, convert] of [
+  ['PKCS#1', ['rsa', '-traditional']],
+  ['SEC 1', ['ec']],
+  ['PKCS#8', ['pkey']],
+] as const)
+  test(`a given CA signs with a key in ${form} form`, async () => {
+    const folder = temporaryFolder()
+    const at = (name: string) => join(folder, name)
+    const algorithm = form === 'PKCS#1' ? ['rsa:2048'] : ['ec', '-pkeyopt', 'ec_paramgen_curve:P-384']
+    const files = ['-keyout', at('made.key'), '-out', at('ca.crt')]
+    openssl(...REQUEST, ...files, '-subj', '/O=Example/CN=Corporate CA', '-newkey', ...algorithm)
+    openssl(...convert, '-in', at('made.key'), '-out', at('ca.key'))
+    chmodSync(at('ca.key'), 0o600)
+    const demo = cluster(folder, { clientCa: { certificate: 'ca.crt', key: 'ca.key' } })
+    const authority = await ensureCa(demo, 'client', new Date())
+    assert.equal(existsSync(at('pki')), false)
+    writeFileSync(at('leaf'), (await issue(spec(), authority, new Date())).certificate)
+    assert.match(openssl('verify', '-CAfile', at('ca.crt'), at('leaf')), /: OK/)
+  })
+
+test('given files that are missing or no CA are refused with path and cure', async () => {
+  const folder = temporaryFolder()
+  const given = { certificate: join(folder, 'ca.crt'), key: join(folder, 'ca.key') }
+  const refused = (message: RegExp, next: RegExp) =>
+    assert.rejects(ensureCa(cluster(folder, { peerCa: given }), 'peer', new Date()), badFile(message, next))
+  await refused(/ca.crt is missing/, /correct the path/)
+  for (const extension of ['basicConstraints=critical,CA:FALSE', 'keyUsage=critical,digitalSignature']) {
+    const files = ['-keyout', given.key, '-out', given.certificate]
+    openssl(...REQUEST, ...files, '-subj', '/CN=half', '-addext', extension, '-newkey', 'rsa:2048')
+    chmodSync(given.key, 0o600)
+    await refused(/ca.crt contains half, which is not a CA .*keyCertSign/, /the issuing CA/)
+  }
+  rmSync(given.certificate)
+  mkdirSync(given.certificate)
+  await refused(/cannot be read \(EISDIR\)/, /correct the path/)
+})
+
+test('of a bundle the certificate that belongs to the key signs, and all of it is trusted', async () => {
+  const { certificate, files, demo } = await withClientCa()
+  const both = (await ensureCa(demo, 'peer', NOW)).certificate + certificate
+  writeFileSync(files.certificate, both)
+  assert.equal(loadCa(files, NOW).certificate, certificate)
+  assert.equal(trustBundle(files), both)
+})
+
+test('where the folder cannot be made it is said which, and that nothing was changed', async () => {
+  const folder = temporaryFolder()
+  writeFileSync(join(folder, 'pki'), 'a file in the way')
+  await assert.rejects(ensureCa(cluster(folder), 'client', NOW), (error: unknown) => {
+    assert.ok(error instanceof Problem && error.exit === 1)
+    return error.message.includes(join(folder, 'pki/demo'))
+  })
+})
+
+test('no private key shows in what is printed, logged or turned into JSON', async () => {
+  const authority = await ensureCa(cluster(temporaryFolder()), 'client', NOW)
+  const leaf = await issue(spec(), authority, NOW)
+  const text = [authority, leaf]
+    .map(one => JSON.stringify(one) + inspect(one, { depth: 9, showHidden: true }))
+    .join()
+  for (const { key } of [authority, leaf])
+    assert.ok(!text.includes(revealKey(key).toString().split('\n')[1]!))
+  assert.ok(!/PRIVATE/.test(text))
+})

@@ -1,0 +1,111 @@
+import assert from 'node:assert/strict'
+import { createServer } from 'node:net'
+import { test } from 'node:test'
+import { sh } from '../../../lib/core/script.ts'
+import { sandbox } from '../sandbox.ts'
+import { brief, cluster, foundWith } from './machines.ts'
+
+const { members } = cluster()
+const [first, second, third] = members
+const addresses = (...all: string[]) => ({
+  prints: { 'ip -o addr': all.map((one, at) => `${at}: ${one.replace(' ', '    inet ')}/24`).join('\n') },
+})
+
+test('a host without the address of the inventory is refused, naming both', async () => {
+  const found = await foundWith({ etcd1: addresses('lo 127.0.0.1', 'eth1 10.0.0.77') })
+  assert.deepEqual(
+    found.map(({ problem }) => problem.message),
+    ['it does not have 10.0.0.11, its address'],
+  )
+  assert.match(found[0]?.problem.details.because ?? '', /^it has 10\.0\.0\.77 on eth1,/)
+})
+
+test('the peer address must be there too, since etcd listens on it', async () => {
+  const own = cluster({ members: [{ ...first!, peerAddress: '10.9.0.11' }, second!, third!] })
+  assert.deepEqual(await brief({}, own), ['etcd1 fail: it does not have 10.9.0.11, its peerAddress'])
+})
+
+test('the address must be on the interface that the inventory names', async () => {
+  const on = (name: string) =>
+    brief({}, cluster({ members: [{ ...first!, interface: name }, second!, third!] }))
+  assert.deepEqual(await on('eth0'), [])
+  assert.deepEqual(await on('eth9'), ['etcd1 fail: 10.0.0.11 is not on eth9'])
+})
+
+test('another host name is information, unless the inventory asks for that name', async () => {
+  const etcd1 = { texts: { '/proc/sys/kernel/hostname': 'vm-11\n' } }
+  assert.deepEqual(await brief({ etcd1 }), ['etcd1 info: its host name is vm-11'])
+  const named = cluster({ members: [{ ...first!, hostname: 'vm-11' }, second!, third!] })
+  assert.deepEqual(await brief({ etcd1 }, named), [])
+})
+
+test('two names of one machine are refused, a clone is warned about', async () => {
+  const texts = { '/etc/machine-id': 'id-of-etcd1\n' }
+  assert.deepEqual(await brief({ lb1: { texts, ...addresses('eth0 10.0.0.11') } }), [
+    'lb1 fail: it does not have 10.0.0.21, its address',
+    'lb1 fail: it is the same machine as etcd1',
+  ])
+  assert.deepEqual(await brief({ etcd2: { texts } }), ['etcd2 warn: it has the machine-id of etcd1'])
+  const both = cluster({ loadBalancers: [{ ...first!, role: 'loadBalancer' }] })
+  assert.deepEqual(await brief({}, both), [], 'a member and a load balancer may share one')
+})
+
+test('a peer address that no route leads to is refused, naming both members', async () => {
+  const [found, ...others] = await foundWith({ etcd1: { prints: { 'route get 10.0.0.12': undefined } } })
+  assert.deepEqual(others, [])
+  assert.equal(found?.problem.message, 'no route to etcd2 (10.0.0.12)')
+  assert.equal(
+    found?.problem.details.next,
+    'ip route get 10.0.0.12   # on etcd1; add the route, or correct peerAddress of etcd2 in the inventory',
+  )
+})
+
+test('routes are not checked without ip, on load balancers, or within a machine', async () => {
+  const none = { 'route get': undefined }
+  const lost = { prints: { ...none, 'ip -o addr': undefined } }
+  assert.deepEqual(await brief({ etcd1: lost, lb1: { prints: none } }), [])
+  const shared = cluster({
+    members: [first!, { ...second!, machine: first!.machine, hostname: 'etcd1' }, third!],
+  })
+  const prints = { ...addresses('eth0 10.0.0.11', 'eth0 10.0.0.12').prints, 'route get 10.0.0.12': undefined }
+  assert.deepEqual(await brief({ etcd1: { prints } }, shared), [])
+})
+
+test('a name that some host can’t resolve, or resolves to another machine, ends the run', async () => {
+  const named = cluster({
+    members: [first!, second!, { ...third!, address: 'c.example', peerAddress: 'c.example' }],
+  })
+  const resolves = (said?: string) => ({ prints: { 'getent ahosts c.example': said } })
+  const found = { etcd1: resolves('10.0.0.13'), lb1: resolves('10.0.0.13') }
+  assert.deepEqual(await brief({ ...found, etcd2: resolves('10.0.0.13') }, named), [])
+  assert.deepEqual(await brief({ ...found, etcd2: resolves('10.9.9.9') }, named), [
+    'etcd2 fail: it resolves c.example to 10.9.9.9',
+  ])
+  assert.deepEqual(await brief({ ...found, etcd2: resolves() }, named), [
+    "etcd2 fail: it can't resolve c.example",
+  ])
+})
+
+test('filtered ports are refused in a new cluster, and a warning in an existing cluster', async () => {
+  const prints = { filtered_ports: '10.0.0.12/2380\n10.0.0.12/2379' }
+  const says = 'no answer from etcd2, port 2379 and 2380'
+  assert.deepEqual(await brief({ etcd1: { prints } }), [`etcd1 fail: ${says}`])
+  const etcd3 = { files: { '/var/lib/etcd/etcd3.etcd/member': true } } as const
+  assert.deepEqual(await brief({ etcd1: { prints }, etcd3 }), [`etcd1 warn: ${says}`])
+  const firewall = { tool: 'nftables' as const, ssh: [] }
+  assert.deepEqual(
+    await brief({ etcd1: { prints } }, cluster({ firewall })),
+    [],
+    'its own proof says who gets through',
+  )
+})
+
+test('open and closed ports answer, and a port without a route does not', async t => {
+  const server = createServer().listen(0, '127.0.0.1')
+  await new Promise(resolve => server.once('listening', resolve))
+  t.after(() => server.close())
+  const { port } = server.address() as { port: number }
+  const { run, read } = sandbox(t)
+  await run([sh`filtered_ports 127.0.0.1/${port} 127.0.0.1/1 255.255.255.255/2380`])
+  assert.equal(read('printed'), '255.255.255.255/2380\n')
+})

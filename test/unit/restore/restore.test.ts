@@ -1,0 +1,282 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../lib/errors/problem.ts'
+import { shellFunctions } from '../../../lib/ssh/connection.ts'
+import { killed, moments } from '../kill.ts'
+import { Killed } from '../simulation.ts'
+import { restorable, snapshotOf } from './restorable.ts'
+
+const { path, manifest } = snapshotOf(0)
+type World = ReturnType<typeof restorable>
+
+/** The hosts and functions of a run, in order. */
+const calls = ({ log }: World) => log.map(line => line.split(' ').slice(0, 2).join(' '))
+const refusal = async (run: Promise<unknown>): Promise<Problem> => {
+  const [result] = await Promise.allSettled([run])
+  assert.equal(result.status, 'rejected')
+  return result.reason as Problem
+}
+
+/** Kills a run after each command. A second run must reach the same state as an undisturbed run. */
+const killedAnywhere = async (
+  make: () => Promise<World>,
+  words: string[],
+  meanwhile: (w: World) => void = () => {},
+  most = Number.POSITIVE_INFINITY,
+) => {
+  const whole = await make()
+  const before = whole.counts.commands
+  await whole.restore(words)
+  for (const at of moments(Math.min(most, whole.counts.commands - before), 3))
+    for (const isRebooted of at % 4 ? [false] : [false, true]) {
+      const w = await make()
+      assert.ok(await killed(w, at, () => w.restore(words)))
+      if (isRebooted) w.reboot()
+      meanwhile(w)
+      await w.restore(words)
+      assert.deepEqual(w.wrong, [], `killed after ${at} commands`)
+      assert.deepEqual(w.left(), whole.left(), `killed after ${at} commands`)
+    }
+}
+
+test('all members get the keys of the snapshot in a new cluster, and keep their old data', async () => {
+  const w = restorable()
+  await w.restore(['--snapshot', path])
+  assert.deepEqual(w.wrong, [])
+  const [keys] = w.cluster.members.map(w.keysOf)
+  assert.match(keys!, new RegExp(`^restored ${manifest.sha256} demo-1-\\d{8}T\\d{6}Z$`))
+  assert.deepEqual(w.cluster.members.map(w.keysOf), [keys, keys, keys])
+  for (const left of w.left()) {
+    assert.match(left, /etcd\.before-TIME\/member: old$/m)
+    assert.doesNotMatch(left, /restoring|\.restore\/|paused/)
+  }
+  assert.match(w.asked.join(), /^The snapshot is demo-etcd1.*etcd1, etcd2, etcd3 will be stopped/s)
+})
+
+test('a snapshot that is over its space quota is restored without a test write', async () => {
+  const w = restorable()
+  w.fill()
+  await w.restore(['--snapshot', path])
+  for (const left of w.left()) assert.doesNotMatch(left, /restoring|\.restore\/|paused/)
+})
+
+test('each step is done on every member before the next begins, and the leader is stopped last', async () => {
+  const w = restorable()
+  await w.restore(['--snapshot', path])
+  const all = calls(w)
+  const phases = [
+    'seal_staged_data',
+    'disable_unit',
+    'stop_member',
+    'exchange_data',
+    'start_or_restart',
+    'switch_in',
+  ]
+  for (const [at, name] of phases.slice(1).entries())
+    assert.ok(
+      all.findLastIndex(call => call.endsWith(` ${phases[at]}`)) <
+        all.findIndex(call => call.endsWith(` ${name}`)),
+      `${phases[at]}, ${name}`,
+    )
+  const stops = all.filter(call => call.endsWith('stop_member'))
+  assert.deepEqual(stops, ['etcd2: stop_member', 'etcd3: stop_member', 'etcd1: stop_member'])
+})
+
+test('a restore resumes after a kill at any command, also after a reboot', () =>
+  killedAnywhere(async () => restorable(), ['--snapshot', path]))
+
+test('a restore that is interrupted twice never takes old data for restored data', async () => {
+  const w = restorable()
+  w.skip('Rename the old data and move the restored data in')
+  await assert.rejects(w.restore(['--snapshot', path, '--confirm']), { exit: 130 })
+  // The exchange works on etcd1 and etcd2, but not on etcd3.
+  const { files } = w.machines.get('etcd3')!
+  const { timestamp } = JSON.parse(files.get('/var/lib/etcd/etcd3.etcd.restoring')!.text!)
+  const obstacle = `/var/lib/etcd/etcd3.etcd.before-${timestamp}`
+  w.write('etcd3', obstacle, '')
+  await assert.rejects(w.restore([]), { exit: 1 })
+  files.delete(obstacle)
+  await assert.rejects(w.restore(['--confirm']), { exit: 130 })
+  await w.restore([])
+  assert.deepEqual(w.wrong, [])
+})
+
+test('a dry run shows all steps and changes nothing', async () => {
+  const w = restorable()
+  const before = w.left()
+  await w.restore(['--snapshot', path, '--dry-run'])
+  assert.deepEqual([w.left(), w.log], [before, []])
+  const titles = w.events.flatMap(event =>
+    event.event === 'step-end' ? event.changes.map(({ how }) => how) : [],
+  )
+  assert.deepEqual(
+    [...new Set(titles.map(how => how.split(' ')[0]))],
+    ['Copy', 'Restore', 'Disable', 'Stop', 'Rename', 'Start', 'Enable'],
+  )
+})
+
+test('an interrupted restore resumes without a question or a file, and refuses another snapshot', async () => {
+  const w = restorable()
+  w.onAsked(() => w.killAfter(1))
+  await assert.rejects(w.restore(['--snapshot', path]), Killed)
+  assert.equal(w.asked.length, 1)
+  w.asked.length = 0
+  const { path: other } = snapshotOf(1)
+  w.killAfter(Number.POSITIVE_INFINITY)
+  const error = await refusal(w.restore(['--snapshot', other]))
+  assert.equal(error.exit, 5)
+  assert.match(error.message, /^The restore of another snapshot is not finished/)
+  await w.restore([])
+  assert.deepEqual([w.asked, w.wrong], [[], []])
+  assert.ok(w.cluster.members.every(host => w.keysOf(host)?.includes(manifest.sha256)))
+})
+
+test('the same snapshot is restored a second time only with --again', async t => {
+  const w = restorable()
+  await w.restore(['--snapshot', path])
+  assert.equal(await w.restore(['--snapshot', path]), 0)
+  assert.match(JSON.stringify(w.events), /is already restored.*--again/)
+  w.log.length = 0
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 1000 })
+  await w.restore(['--snapshot', path, '--again'])
+  // Beyond every revision that clients have seen.
+  assert.match(w.log.join('\n'), /snapshot restore.* --bump-revision=2000000000 --mark-compacted=true/)
+  assert.equal((await refusal(w.restore([]))).exit, 2)
+})
+
+test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate WAL directory', async () => {
+  const w = restorable(3, ({ etcd }) => {
+    etcd.walBase = '/wal'
+    etcd.version = '3.4.23'
+  })
+  const { path: old } = snapshotOf(2, { version: '3.4.23' })
+  await w.restore(['--snapshot', old])
+  const [command = ''] = w.log.filter(line => /^etcd1: .* snapshot restore/.test(line))
+  assert.match(command, /\/opt\/etcd\/3\.4\.23\/etcdctl snapshot restore/)
+  assert.match(command, / --wal-dir=\/wal\/etcd1\.wal\/wal\.restore/)
+  assert.match(command, / --initial-advertise-peer-urls=https:\/\/10\.0\.0\.11:2380/)
+  assert.doesNotMatch(command, /bump/)
+  assert.match(
+    w.log.join('\n'),
+    /etcd1: exchange_data \/wal\/etcd1\.wal\/wal\.restore \/wal\/etcd1\.wal\/wal /,
+  )
+})
+
+test('skipping any step with --confirm stops the restore there', async () => {
+  const planned = restorable()
+  await planned.restore(['--snapshot', path, '--dry-run'])
+  for (const step of planned.events) {
+    if (step.event !== 'step-end' || !step.changes.length) continue
+    const w = restorable()
+    w.skip(step.title)
+    await assert.rejects(w.restore(['--snapshot', path, '--confirm']), { exit: 130 }, step.title)
+  }
+})
+
+test('no member stops if the prepared data is lost or outdated while the question is open', async () => {
+  for (const happen of [
+    (w: World) => w.machines.get('etcd2')!.files.delete('/var/lib/etcd/etcd2.etcd.restore/data/member'),
+    (w: World) => Object.assign(w, { writes: 1e9 }),
+  ]) {
+    const w = restorable()
+    w.onAsked(() => happen(w))
+    await assert.rejects(w.restore(['--snapshot', path]), { exit: 5 })
+    assert.doesNotMatch(w.log.join(), /stop_member|disable_unit/)
+    w.onAsked(() => {})
+    await w.restore(['--snapshot', path])
+  }
+})
+
+test('latest stays the confirmed backup while the timers add and remove backups', async t => {
+  const old = snapshotOf(10)
+  const fresh = snapshotOf(11)
+  const make = async () => {
+    const w = restorable()
+    w.backups.set('etcd2', [old.manifest])
+    w.contents.set(`${old.manifest.sha256}.db`, old.bytes)
+    return w
+  }
+  const w = await make()
+  w.onAsked(() => void w.backups.set('etcd3', [fresh.manifest]))
+  await w.restore(['--snapshot', 'latest'])
+  assert.match(
+    w.asked.join(),
+    /The snapshot is demo-etcd1-20261121T101000Z\.db, saved 2026-11-21 10:10 UTC, revision 5/,
+  )
+  assert.ok(w.cluster.members.every(host => w.keysOf(host)?.includes(old.manifest.sha256)))
+  // Only backups of the restored cluster count as later backups.
+  w.backups.set('etcd2', [])
+  assert.equal(await w.restore(['--snapshot', 'latest']), 0)
+  const own = snapshotOf(12, { clusterId: '2b' })
+  w.backups.set('etcd1', [own.manifest])
+  w.contents.set(`${own.manifest.sha256}.db`, own.bytes)
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 1000 })
+  await w.restore(['--snapshot', 'latest'])
+  assert.ok(w.cluster.members.every(host => w.keysOf(host)?.includes(own.manifest.sha256)))
+  const isChosen = (w: World) => w.left().some(left => left.includes('/chosen'))
+  // The choice also holds for a resumed run.
+  const replace = (w: World) => void (isChosen(w) && w.backups.set('etcd2', [fresh.manifest]))
+  await killedAnywhere(make, ['--snapshot', 'latest'], replace, 10)
+  assert.match(
+    (await refusal(restorable().restore(['--snapshot', 'latest']))).message,
+    /^No reachable member has a good backup$/,
+  )
+})
+
+test('a survivor’s data becomes a new cluster only if quorum is lost for good', async () => {
+  const words = ['--from-survivor', '--without', 'etcd2,etcd3']
+  assert.match(
+    (await refusal(restorable().restore(['--from-survivor']))).message,
+    /^The cluster still has quorum$/,
+  )
+  const lost = async () => {
+    const w = restorable()
+    for (const name of ['etcd2', 'etcd3']) {
+      w.switchOff(name)
+      w.machines.get(name)!.runs = false
+      w.machines.get(name)!.files.clear()
+    }
+    return w
+  }
+  const two = restorable()
+  for (const m of two.machines.values()) m.runs = false
+  two.switchOff('etcd3')
+  const error = await refusal(two.restore(['--from-survivor', '--without', 'etcd3']))
+  assert.match(error.message, /^etcd1, etcd2 still have their data, and together they are a majority$/)
+  const w = await lost()
+  await w.restore(words)
+  assert.deepEqual(w.wrong, [])
+  assert.match(w.asked.join(), /^Members that still have data: etcd1\..*etcd2, etcd3 must stay off/s)
+  assert.match(w.keysOf(w.cluster.members[0]!)!, /^restored/)
+  await killedAnywhere(lost, words)
+})
+
+test('a lack of disk space is reported before anything is copied', async () => {
+  const w = restorable()
+  w.free = 10_000_000
+  const error = await refusal(w.restore(['--snapshot', path]))
+  assert.match(error.message, /^\/var\/lib\/etcd on etcd1 has 9 MiB free, and 129 MiB are needed$/)
+  assert.deepEqual(w.log, [])
+})
+
+test('every shell function that a restore calls exists', async () => {
+  const w = restorable()
+  await w.restore(['--snapshot', path])
+  const known = new Set([...shellFunctions().matchAll(/^(\w+)\(\)/gm)].map(([, name]) => name))
+  assert.deepEqual(
+    calls(w).filter(call => call.includes('_') && !known.has(call.split(' ')[1])),
+    [],
+  )
+})
+
+test('a member whose data returns while the question is open counts as a survivor', async () => {
+  const w = restorable(5)
+  const lost = w.cluster.members.slice(1)
+  for (const host of lost) {
+    w.wipe(host.name)
+    w.furnish(host, false)
+  }
+  w.onAsked(() => w.furnish(lost[0]!, true))
+  await w.restore(['--from-survivor'])
+  assert.match(w.log.join(), /etcd2: save_survivor/)
+})

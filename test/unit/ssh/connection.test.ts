@@ -1,0 +1,34 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { connectCluster } from '../../../lib/core/connect.ts'
+import { factCache } from '../../../lib/core/facts.ts'
+import { upload } from '../../../lib/core/script.ts'
+import { sshConnector } from '../../../lib/ssh/connection.ts'
+import { loaded } from '../inventory/helper.ts'
+import { localSsh } from './local-ssh.ts'
+
+const demo = loaded('clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')[0]!
+const ssh = sshConnector(demo, {}, () => {})
+const skip = process.getuid?.() !== 0
+
+test('a host answers queries, gets uploads, and stops a script at the first failure', { skip }, async t => {
+  localSsh(t)
+  const { cluster, connections } = await connectCluster(demo, ssh, factCache())
+  const host = cluster.members[0]!
+  assert.equal(await host.output('echo "$((6 * 7))"'), '42')
+  const { offsetMs, uncertaintyMs } = await host.clock()
+  const { exitCode, stdout, stderr } = await host.$({ nothrow: true })`
+    echo ok
+    (cd "$SESSION" && cat ${upload('one ')} ${upload(async () => 'two')} >&2; exit 3)
+    echo never`
+  await connections.get(host.machine)!.close()
+  assert.ok(Math.abs(offsetMs) <= uncertaintyMs + 200, `${offsetMs} ± ${uncertaintyMs}`)
+  assert.deepEqual([exitCode, stdout, stderr], [3, 'ok\n', 'one two'])
+})
+
+test('a failed login makes the host unreachable, and its reads throw', async t => {
+  localSsh(t, { ssh: 'echo "connect to host 10.0.0.11: No route to host" >&2; exit 255' })
+  const connection = await ssh(demo.members[0]!)
+  assert.equal(connection.unreachable?.exit, 3)
+  await assert.rejects(connection.query(['clock']), { exit: 3 })
+})

@@ -1,0 +1,114 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { controlPath } from '../../../lib/ssh/arguments.ts'
+import { loginError } from '../../../lib/ssh/login-errors.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+
+const folder = temporaryFolder()
+const written = (name: string, text: string) => {
+  writeFileSync(join(folder, name), text)
+  return join(folder, name)
+}
+const target = { host: '10.0.0.11', identityFile: '/home/me/key' }
+const denied = 'root@10.0.0.11: Permission denied (publickey).\n'
+
+/** What ssh says, and what people are told of it. */
+const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
+  [
+    `Warning: Identity file /home/me/key not accessible: No such file or directory.\n${denied}`,
+    /private key is not there: \/home\/me\/key/,
+    /ssh\.identityFile/,
+  ],
+  [
+    `Permissions 0644 for '/home/me/key' are too open.\nLoad key "/home/me/key": bad permissions\n${denied}`,
+    /does not use a private key that others can read/,
+    /^chmod 600 \/home\/me\/key$/,
+  ],
+  [
+    `Load key "/home/me/key": error in libcrypto\n${denied}`,
+    /could not be used/,
+    /ssh-keygen -y -f \/home\/me\/key/,
+  ],
+  [denied, /does not accept our key/, /ssh-add -l/],
+  ['Host key verification failed.', /not known yet/, /^ssh .*10\.0\.0\.11 once, compare/],
+  ['ssh: connect to host 10.0.0.11 port 22: Connection timed out', /nothing answered/, /start the machine/],
+  ['ssh: Could not resolve hostname x: Name or service not known', /does not resolve/, /inventory/],
+  ['ssh: something new', /^$/, /^ssh .*10\.0\.0\.11 by hand shows more/],
+]
+for (const [said, because, next] of MEANINGS)
+  test(`ssh that says “${said.slice(0, 50)}” is told as what it means, with a cure`, () => {
+    const { details } = loginError('etcd1', target, { stderr: said })
+    assert.match(details.because ?? '', because)
+    assert.match(details.next ?? '', next)
+  })
+
+test('a key with a passphrase that no agent holds is told how to be added, in either form of a key', () => {
+  const made = (name: string, passphrase: string, ...form: string[]) => {
+    const path = join(folder, name)
+    execFileSync('ssh-keygen', ['-q', '-t', 'rsa', '-b', '2048', '-N', passphrase, '-f', path, ...form])
+    return path
+  }
+  const said = (identityFile: string) =>
+    loginError('etcd1', { ...target, identityFile }, { stderr: denied }).details
+  const locked = [made('new', 'secret'), made('old', 'secret', '-m', 'PEM')]
+  for (const path of locked) {
+    assert.equal(said(path).because, 'its private key has a passphrase, and no agent holds it')
+    assert.match(said(path).next ?? '', /^ssh-add .*\/(new|old),/)
+  }
+  for (const path of [made('open', ''), `${locked[0]}.pub`])
+    assert.match(said(path).because ?? '', /does not accept our key/)
+})
+
+test('a jump host that does not let us through is named instead of the host behind it', () => {
+  const behind = { ...target, proxyJump: 'admin@bastion:22,10.9.9.9' }
+  const { details } = loginError('etcd1', behind, {
+    stderr:
+      'ssh: connect to host 10.9.9.9 port 22: No route to host\nConnection closed by UNKNOWN port 65535\n',
+  })
+  assert.match(
+    details.because ?? '',
+    /^the jump host 10\.9\.9\.9 does not let us through: there is no network/,
+  )
+  assert.match(details.next ?? '', /ssh 10\.9\.9\.9 by hand; correct ssh\.proxyJump/)
+  const beyond = loginError('etcd1', behind, {
+    stderr: 'channel 0: open failed: connect failed: Connection refused\nstdio forwarding failed\n',
+  })
+  assert.doesNotMatch(beyond.details.because ?? '', /jump/)
+})
+
+test('a login that ends by itself is told as what it is, with what it printed', () => {
+  const stdout = 'This account is currently not available.\n'
+  const { details } = loginError('etcd1', target, { stderr: '', stdout, code: 1 })
+  assert.match(details.because ?? '', /login shell such as nologin, or a forced command/)
+  assert.equal(details.output, stdout.trim())
+})
+
+const LINE =
+  '[10.0.0.11]:2222 ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5xhIc4fYD3pY9S0nIYo9wNKSg1x0Iz9mAbAx2aPpCX'
+const KNOWN = 'SHA256:uFB0C2Kx+9q/V1yAluaFDSUJmP0lVg706GYt96pyOTg'
+const NEW = 'SHA256:AlRTuiqHyQttRAKvWpWITzVt+Ma9r85XFCtZgrr9L30'
+
+test('a host key that has changed is told with both fingerprints, and how to go on', () => {
+  const known = written('known hosts', `\n\n${LINE}\n`)
+  const strict = { host: '10.0.0.11', port: 2222, user: 'ops', knownHostsFile: known }
+  const changed = (where: string) =>
+    loginError('etcd1', strict, {
+      stderr: `@ WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED! @\nsent by the remote host is\n${NEW}.\n${where}Host key verification failed.`,
+    }).details
+  const { output, because, next } = changed(`Offending ED25519 key in ${known}:3\r\n  remove with:\n`)
+  assert.equal(output, `we know  ${KNOWN}   ${known}:3\nit shows ${NEW}`)
+  assert.match(because ?? '', /not the one we know/)
+  assert.ok(next?.includes(`ssh-keygen -R '[10.0.0.11]:2222' -f '${known}'\n`), next)
+  assert.ok(next?.includes(`ssh -p 2222 -o 'UserKnownHostsFile=${known}' ops@10.0.0.11 once`), next)
+  assert.equal(changed('').output, `we know  another key\nit shows ${NEW}`)
+})
+
+test('sockets of open connections go to the first directory that is there and short enough, or nowhere', () => {
+  const long = join(folder, 'x'.repeat(60))
+  mkdirSync(long)
+  assert.equal(controlPath([undefined, '/none', long, folder, '/']), `${folder}/etcd-runbooks-%C`)
+  assert.equal(controlPath(['/none', long]), 'none')
+})

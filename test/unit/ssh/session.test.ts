@@ -1,0 +1,170 @@
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { Problem } from '../../../lib/errors/problem.ts'
+import { type ConnectOptions, connect } from '../../../lib/ssh/session.ts'
+import { Secret } from '../../../lib/util/secret.ts'
+import { localSsh } from './local-ssh.ts'
+
+const target = { host: '10.0.0.11' }
+
+const refusal = async (options: ConnectOptions = {}): Promise<Problem> => {
+  try {
+    await (await connect('etcd1', target, options)).close()
+  } catch (error) {
+    if (error instanceof Problem) return error
+    throw error
+  }
+  throw new Error('expected a Problem')
+}
+const isRoot = process.getuid?.() === 0
+const notRoot = { user: 'nobody' }
+
+test('a session runs scripts with files that it brings, counts what it does, and leaves nothing on the host', {
+  skip: !isRoot,
+}, async t => {
+  const { run } = localSsh(t)
+  const session = await connect('etcd1', target)
+  const shown: string[] = []
+  session.put('p0', Buffer.from("it's\n$HOME\n"))
+  const [first, second] = await Promise.all([
+    session.run({
+      text: 'cat "$SESSION/p0"; echo "$SESSION" >&2; exit 3\n',
+      deadline: 5,
+      onOutput: lines => shown.push(lines),
+    }),
+    session.run({ text: 'echo second', deadline: 5 }),
+  ])
+  assert.deepEqual({ code: first.code, stdout: first.stdout }, { code: 3, stdout: "it's\n$HOME\n" })
+  assert.equal(second.stdout, 'second\n')
+  assert.equal(session.counts.sshProcesses, 1)
+  assert.equal(session.counts.roundTrips, 2)
+  await session.close()
+  const folder = first.stderr.trim()
+  assert.ok(!readdirSync(run).includes(folder.split('/').at(-1) ?? ''), folder)
+})
+
+test('a connection that breaks in a script is exit 3 and says that the command may still run', {
+  skip: !isRoot,
+}, async t => {
+  localSsh(t)
+  const session = await connect('etcd1', target)
+  await assert.rejects(
+    session.run({
+      text: 'runner=$(ps -o ppid= -p $PPID)\nkill -KILL $runner $(ps -o ppid= -p $runner)\n',
+      deadline: 5,
+    }),
+    (error: Problem) => {
+      assert.equal(error.exit, 3)
+      assert.match(error.message, /The connection to etcd1 was lost/)
+      assert.match(error.details.state ?? '', /keeps the lock until then/)
+      return true
+    },
+  )
+  await assert.rejects(session.run({ text: ':', deadline: 5 }), /was lost/)
+})
+
+test('a connection that sshd drops is tried again, one that it refuses is not', {
+  skip: !isRoot,
+}, async t => {
+  const { folder } = localSsh(t)
+  const ssh = join(folder, 'ssh')
+  const [head, rest] = readFileSync(ssh, 'utf8').split('exec unshare')
+  /** How often ssh was called where its first call ends with these words. */
+  const tries = async (words: string) => {
+    rmSync(join(folder, 'calls'), { force: true })
+    const fails = `[ $(wc -l <${folder}/calls) -gt 1 ] || { echo '${words}' >&2; exit 255; }`
+    writeFileSync(ssh, `${head}${fails}\nexec unshare${rest}`)
+    const error = await refusal().catch(() => undefined)
+    return [readFileSync(join(folder, 'calls'), 'utf8').length / 2, error?.exit]
+  }
+  assert.deepEqual(await tries('kex_exchange_identification: Connection closed by remote host'), [
+    2,
+    undefined,
+  ])
+  assert.deepEqual(await tries('ssh: connect to host 10.0.0.11 port 22: Connection refused'), [1, 3])
+})
+
+test('what ssh says when it fails is exit 3 with the reason and a cure', async t => {
+  localSsh(t, { ssh: "echo 'ssh: connect to host 10.0.0.11 port 22: Connection refused' >&2; exit 255" })
+  const { exit, message, details } = await refusal()
+  assert.deepEqual([exit, message], [3, "etcd1 (10.0.0.11) can't be reached over ssh"])
+  assert.match(details.because ?? '', /no sshd listens/)
+  assert.match(details.output ?? '', /Connection refused$/)
+})
+
+for (const [how, words, because, next] of [
+  ['wants a password', 'sudo: a password is required', /sudo asks nobody for a password/, /NOPASSWD/],
+  ['ends without a word', '', /sudo asks nobody for a password/, /NOPASSWD/],
+  ['wants a terminal', 'sudo: sorry, you must have a tty to run sudo', /wants a terminal/, /!requiretty/],
+] as const)
+  test(`a login without root is refused with what to do when sudo ${how}`, { skip: !isRoot }, async t => {
+    localSsh(t, { sudo: `${words && `echo '${words}' >&2; `}exit 1` }, notRoot)
+    const { exit, details } = await refusal()
+    assert.equal(exit, 3)
+    assert.match(details.because ?? '', because)
+    assert.match(details.next ?? '', next)
+  })
+
+test('a login that is not root where there is no sudo is refused', { skip: !isRoot }, async t => {
+  const { folder } = localSsh(t, { id: 'exec /usr/bin/id "$@"' }, notRoot)
+  localSsh(t, {}, { ...notRoot, path: folder })
+  const error = await refusal()
+  assert.equal(error.exit, 3)
+  assert.match(error.details.because ?? '', /nobody is not root and there is no sudo/)
+})
+
+// Like sudo -S: it reads the password's line alone, asks again after a wrong one, and waits for another.
+const sudo = `[ "$1" != -n ] || exit 1
+shift 3
+while read -r word; do [ "$word" = right ] && exec "$@"; echo 'Sorry, try again.' >&2; done
+echo 'sudo: 1 incorrect password attempt' >&2; exit 1`
+
+test('a sudo password reaches sudo alone, and the session then works', { skip: !isRoot }, async t => {
+  localSsh(t, { sudo }, notRoot)
+  const session = await connect('etcd1', target, { sudoPassword: async () => new Secret('right') })
+  assert.equal((await session.run({ text: 'echo in', deadline: 5 })).stdout, 'in\n')
+  await session.close()
+})
+
+test('a wrong sudo password is refused at once instead of waiting for another', {
+  skip: !isRoot,
+}, async t => {
+  localSsh(t, { sudo }, notRoot)
+  const error = await refusal({ sudoPassword: async () => new Secret('wrong') })
+  assert.equal(error.exit, 3)
+  assert.match(error.details.because ?? '', /sudo refused/)
+  assert.doesNotMatch(JSON.stringify(error.details), /wrong/)
+})
+
+test('an operator without OpenSSH is told to install it', async t => {
+  localSsh(t)
+  const before = process.env.PATH
+  process.env.PATH = '/nonexistent'
+  t.after(() => {
+    process.env.PATH = before
+  })
+  const error = await refusal()
+  assert.equal(error.exit, 3)
+  assert.match(error.details.next ?? '', /install the OpenSSH client/)
+})
+
+test('a host that lets in and then never answers is given up', async t => {
+  localSsh(t, { ssh: 'echo welcome; exec sleep 300' })
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const refused = refusal()
+  t.mock.timers.tick(60_000)
+  const error = await refused
+  assert.equal(error.exit, 3)
+  assert.match(error.details.because ?? '', /no shell of ours came up/)
+})
+
+test('a host that misses the deadline of a command is given up 30 s later', { skip: !isRoot }, async t => {
+  localSsh(t)
+  const session = await connect('etcd1', target)
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const result = session.run({ text: 'sleep 0.5', deadline: 5 })
+  t.mock.timers.tick(35_000)
+  await assert.rejects(result, { exit: 3, message: 'etcd1 does not answer any more' })
+})
