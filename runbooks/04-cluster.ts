@@ -16,7 +16,7 @@ import {
 } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
-import type { Cluster, Host } from '../lib/core/host.ts'
+import { type Cluster, type Host, hostsWhere } from '../lib/core/host.ts'
 import { RESTART_TIMEOUT } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
@@ -85,15 +85,20 @@ settings need no restart.`,
       if (cluster.etcd.discovery === 'token') await createDiscoveryToken(run)
     }
 
+    const wasRunning = await hostsWhere(members, isRunning)
     await ensure('Write the settings of stopped members', await membersToStart(run), async member =>
-      isStopped(await inspectMember(member)) ? settings(member) : [],
+      (await isRunning(member)) ? [] : settings(member),
     )
     await startMembers(run)
     await finishBootstrap(run)
 
+    // A member that has crashed during this run still has its old settings, so it restarts too.
+    const running = await hostsWhere(
+      members,
+      async member => wasRunning.includes(member) || isRunning(member),
+    )
+    const etcd = { ...etcdService(run, quotaTooSmall), isRunning: async () => true }
     // After a bootstrap, this also removes the token and the discovery settings. That needs no restart.
-    const running = (await inspectMembers(members)).filter(member => !isStopped(member))
-    const etcd = etcdService(run, quotaTooSmall)
     await rolling('Update the settings of running members', running, settings, etcd)
 
     await smokeTest(run)
@@ -230,6 +235,10 @@ async function finishBootstrap({ cluster, check, change, changeLocally }: Run) {
 
   const unmark = (member: Host) => member.change`remove_file ${bootstrapMarker(cluster, member)}`
   await change('Remove the bootstrap marker files', marked, unmark)
+}
+
+async function isRunning(host: Host) {
+  return !isStopped(await inspectMember(host))
 }
 
 /** No member belongs to a cluster that has formed. */

@@ -89,3 +89,13 @@ test('no member starts if the operator skips the marker files', async () => {
   await assert.rejects(w.run(CHAIN, [...PLAINTEXT, '--confirm']), { exit: 130 })
   assert.doesNotMatch(w.log.join(), /etcd\.yaml/)
 })
+
+test('a member that crashes while another member starts still gets the new settings', async () => {
+  const w = await started()
+  w.crash('etcd2')
+  w.onAsked(() => {
+    if (w.log.length && !w.log.join().includes('start_or_restart')) w.crash('etcd3')
+  })
+  await w.run(cluster, ['--confirm'], after)
+  for (const [name, { loaded }] of w.machines) assert.match(loaded ?? '', /snapshot-count: 5000/, name)
+})
