@@ -35,6 +35,7 @@ export class Problem extends Error {
   }
 }
 
+/** A step went wrong. Exit 1. */
 export const failed = (message: string, details?: More) => new Problem(EXIT.failed, message, details)
 
 /** The command line or the inventory is invalid. No host was contacted. */
@@ -51,6 +52,7 @@ export const refused = (message: string, details?: More) =>
 /** The run continues after a warning or a notice. */
 export const warning = (message: string, details?: More) =>
   new Problem(EXIT.refused, message, details, 'warn')
+/** Information that does not stop the run. */
 export const notice = (message: string, details?: More) => new Problem(EXIT.refused, message, details, 'info')
 
 /** Turns an unexpected error into a problem with exit code 1 and the top of its stack trace. */

@@ -70,6 +70,7 @@ export const guardFile = `${guardDirectory}/etcd-runbooks.conf`
 
 export const dataDirectory = (cluster: ClusterSpec, member: HostSpec) =>
   `${cluster.etcd.dataBase}/${member.name}.etcd`
+/** Undefined if the WAL is inside the data directory. */
 export const walDirectory = (cluster: ClusterSpec, member: HostSpec) =>
   cluster.etcd.walBase && `${cluster.etcd.walBase}/${member.name}.wal`
 /** The directory with the WAL files. etcd creates it as `wal.tmp` and renames it, so its parent must be writable. */

@@ -61,6 +61,7 @@ const withSameMinor = (releases: readonly string[], version: string) =>
 /** The newest release of a minor version that these runbooks know. */
 export const newestOf = (minor: string): string => withSameMinor(NEWEST, minor) ?? minor
 
+/** Whether this etcd version, such as `3.5.16`, has the feature. */
 export const supports = (version: string, what: keyof typeof SINCE): boolean =>
   compareVersions(version, withSameMinor(SINCE[what], version) ?? SINCE[what].at(-1)!) >= 0
 

@@ -46,6 +46,7 @@ export const earliestEnd = (
   return all.length ? Math.min(...all) : undefined
 }
 
+/** Formats the days until a certificate expires. */
 export const untilEnd = (left: number): string => (left < 0 ? 'expired' : days(left))
 
 /** Age of the last good backup, in seconds. */

@@ -196,14 +196,14 @@ export const terminal = ({
       }
       // A note is also printed for an unchanged step.
       if (status !== 'ok' || remarks?.length) open()
-      const told =
+      const details =
         verbose || status === 'would-change'
           ? changeLines(
               view(),
               changes.filter(({ how }) => how !== event.title),
             )
           : []
-      add([...stepLines(view(), event), ...told, ...(remarks ?? [])])
+      add([...stepLines(view(), event), ...details, ...(remarks ?? [])])
       remarks = undefined
     },
     'runbook-end': close,

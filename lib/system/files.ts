@@ -27,6 +27,7 @@ export const difference = (wanted: Attributes, found: Attributes): string =>
     .map(key => `${key} ${found[key]} -> ${wanted[key]}`)
     .join(', ')
 
+/** In lowercase hex, as sha256sum prints it. */
 export const sha256 = (text: string | Buffer): string => createHash('sha256').update(text).digest('hex')
 
 type FileOptions = Partial<Attributes> & {
