@@ -16,14 +16,13 @@ import { waitFor } from '../lib/core/wait.ts'
 import { notice, refused, warning } from '../lib/errors/problem.ts'
 import { unguardedMetricsPort } from '../lib/firewall/firewall.ts'
 import { dataDirectory, ETCD_USER, startedLink } from '../lib/inventory/paths.ts'
-import { minor } from '../lib/inventory/releases.ts'
+import { minor, minorNumber } from '../lib/inventory/releases.ts'
 import { etcdService, leaderLast } from '../lib/members/etcd-service.ts'
 import { etcdctls, memberSettings } from '../lib/members/settings.ts'
 import { smokeTest } from '../lib/members/smoke-test.ts'
 import { file } from '../lib/system/files.ts'
 import {
   incompatibleSetting,
-  minorNumber,
   oldestVersion,
   passwordsAtRisk,
   unsupportedVersionChange,

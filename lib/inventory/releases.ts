@@ -55,6 +55,9 @@ export const compareVersions = (a: string, b: string): number => {
 /** `3.5.30` → `3.5` */
 export const minor = (version: string): string => version.split('.').slice(0, 2).join('.')
 
+/** `3.5.30` → 5 */
+export const minorNumber = (version: string): number => Number(version.split('.')[1])
+
 const withSameMinor = (releases: readonly string[], version: string) =>
   releases.find(release => minor(release) === minor(version))
 

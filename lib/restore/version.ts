@@ -9,7 +9,7 @@ import { sh } from '../core/script.ts'
 import { refused } from '../errors/problem.ts'
 import { binariesOf } from '../install/release.ts'
 import { binary, unitFile } from '../inventory/paths.ts'
-import { compareVersions, minor, newestOf, supports } from '../inventory/releases.ts'
+import { compareVersions, minor, minorNumber, newestOf, supports } from '../inventory/releases.ts'
 import { names } from '../util/text.ts'
 import { includedMembers, leftOut, restoreCommand } from './options.ts'
 
@@ -31,8 +31,6 @@ export const oldestVersionOn = async (members: Host[]): Promise<string> =>
 /** All members must bump the revision, or none. */
 export const canBumpRevision = async (members: Host[]): Promise<boolean> =>
   supports(await oldestVersionOn(members), 'bumpRevision')
-
-const minorNumber = (version: string): number => Number(version.split('.')[1])
 
 /** The commands that bring the members from one minor version to another. */
 const howToChangeVersion = async (run: Run, from: string, to: string): Promise<string> => {

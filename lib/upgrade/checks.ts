@@ -4,13 +4,10 @@ import { hostsWhere } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { type Problem, refused, warning } from '../errors/problem.ts'
 import { revokedFile } from '../inventory/paths.ts'
-import { compareVersions, minor, newestOf } from '../inventory/releases.ts'
+import { compareVersions, minor, minorNumber, newestOf } from '../inventory/releases.ts'
 
 /** The oldest release from which each minor version can be reached (etcd docs, "Upgrade"). */
 const OLDEST_SOURCE: Record<string, string> = { '3.6': '3.5.26', '3.7': '3.6.11' }
-
-/** 5 for 3.5.16 */
-export const minorNumber = (version: string): number => Number(version.split('.')[1])
 
 /** The lowest version of all serving members. */
 export const oldestVersion = (state: ClusterState): string | undefined =>
