@@ -75,7 +75,6 @@ export const runOnCluster = async (run: Invocation, cluster: ClusterSpec): Promi
     loadBalancers: cluster.loadBalancers.map(host => host.name),
     inventory: basename(cluster.inventory.file),
     dryRun: options.dryRun,
-    runbooks: 1 + (runbook.includes?.length ?? 0),
     by: operator(),
     command: `zx runbooks/${[`${name}.ts`, ...words].join(' ')}`,
   })

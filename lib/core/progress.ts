@@ -10,6 +10,9 @@ export const trackProgress = (emit: Emit) => {
   const stack: { runbook: Heading; changedBefore: number }[] = []
   const totals = { changed: 0, ok: 0 }
   let shown: Heading | undefined
+  let waitedMs = 0
+  /** Milliseconds, without the time that the operator took to answer. */
+  const clock = () => performance.now() - waitedMs
 
   const endSection = () => {
     if (!shown) return
@@ -31,7 +34,6 @@ export const trackProgress = (emit: Emit) => {
     totals,
     startSection,
     endSection,
-    isIncluded: (): boolean => stack.length > 1,
     /** Whether the running runbook has changed anything. */
     hasChanged: (): boolean => totals.changed > stack.at(-1)!.changedBefore,
 
@@ -43,12 +45,21 @@ export const trackProgress = (emit: Emit) => {
       endSection()
     },
 
+    /** Asks below the heading of the running runbook. The wait does not count as time of a step. */
+    waitForAnswer: async <T>(ask: () => Promise<T>): Promise<T> => {
+      startSection()
+      const askedAt = performance.now()
+      return ask().finally(() => {
+        waitedMs += performance.now() - askedAt
+      })
+    },
+
     /** Shows that a step is running. Returns the function that ends it. */
     startStep: (title: string, hosts: string[]) => {
       const runbook = startSection()
       const own = counts.get(runbook)!
       const step = { runbook: runbook.name, n: ++own.steps, title }
-      const startedAt = performance.now()
+      const startedAt = clock()
       emit({ event: 'step-start', ...step, hosts })
       return (status: StepStatus, changes: ChangeNote[]): void => {
         for (const sum of [own, totals]) {
@@ -56,7 +67,7 @@ export const trackProgress = (emit: Emit) => {
           if (status === 'ok') sum.ok++
         }
         const affected = [...new Set(changes.length ? changes.map(({ host }) => host) : hosts)]
-        const ms = Math.round(performance.now() - startedAt)
+        const ms = Math.round(clock() - startedAt)
         emit({ event: 'step-end', ...step, status, hosts: affected, changes, ms })
       }
     },

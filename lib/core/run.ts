@@ -74,8 +74,8 @@ export type Run = Steps['forRunbooks'] & {
   reconnect: () => Promise<void>
   /** Only in a run that `watches`. Ctrl-C aborts it and closes all connections. */
   ctrlC?: AbortSignal
-  /** Shows a table. In an included runbook it needs --verbose, unless it is `important`. */
-  table: (table: Table & { important?: boolean }) => void
+  /** Shows a table. In an included runbook it needs --verbose. */
+  table: (table: Table) => void
   /** Shows a table below all steps. A dry run that found changes leaves it out. */
   summary: (table: () => Table | Promise<Table>) => Promise<void>
   /** Emits any other event of docs/events.md. */
@@ -132,7 +132,7 @@ export const openRun = async (
     ctrlC: terminal.ctrlC,
     table: table => {
       progress.startSection()
-      emit({ event: 'table', ...table, important: table.important || !progress.isIncluded() })
+      emit({ event: 'table', ...table })
     },
     summary: async table => {
       progress.endSection()

@@ -3,7 +3,7 @@ import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
 import { EXIT } from '../errors/exit-codes.ts'
 import { allProblems, Problem, type Problems } from '../errors/problem.ts'
-import type { ChangeNote, Emit } from '../output/events.ts'
+import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
 import type { FactCache } from './facts.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
 import type { Progress } from './progress.ts'
@@ -55,7 +55,7 @@ export const createSteps = (
     if (dryRun) return
     interrupts.checkpoint(lastChange)
     requireLock(question)
-    return prompt(question).finally(facts.clear)
+    return progress.waitForAnswer(() => prompt(question)).finally(facts.clear)
   }
 
   /** Shows a step and its result. `confirm` asks the question of --confirm, once. */
@@ -97,13 +97,17 @@ export const createSteps = (
       return !dryRun
     }
 
+    const status = (isSkipped: boolean): StepStatus => {
+      if (changes.length) return dryRun ? 'would-change' : 'changed'
+      return isSkipped ? 'skipped' : 'ok'
+    }
+
     try {
       await body(apply, confirm)
-      const status = !changes.length ? 'ok' : dryRun ? 'would-change' : 'changed'
-      end(isWanted === false ? 'skipped' : status, changes)
+      end(status(isWanted === false), changes)
     } catch (error) {
-      if (excuse(error)) return end('skipped', changes)
-      end(error instanceof Problem && error.exit === EXIT.interrupted ? 'skipped' : 'failed', changes)
+      if (excuse(error)) return end(status(true), changes)
+      end(error instanceof Problem && error.exit === EXIT.interrupted ? status(true) : 'failed', changes)
       throw error
     }
   }

@@ -62,11 +62,11 @@ export const sharedTerminal = (stream: Output, total: number) => {
   let ended = 0
   let hasPrinted = false
   live.begin(count(total, 'cluster'))
-  const print = (text: string, isBeforeQuestion = false) => {
-    live.hide(isBeforeQuestion)
+  const print = (text: string) => {
+    live.hide()
     stream.write(hasPrinted ? `\n${text}` : text)
     hasPrinted = true
-    if (!isBeforeQuestion) live.show()
+    live.show()
   }
 
   /** The output buffer and the table row of one cluster. */
@@ -101,10 +101,11 @@ export const sharedTerminal = (stream: Output, total: number) => {
           errors.unshift(...event.findings.map(({ message }) => message))
         }
         if (event.event === 'question') {
-          print(held, true)
+          live.pause()
+          print(held)
           held = ''
         }
-        if (event.event === 'answer') live.show()
+        if (event.event === 'answer') live.resume()
       },
       /** `isNews`: print the buffered output. */
       end: (isNews: boolean): void => {

@@ -46,8 +46,6 @@ export type Event =
       /** The inventory file as the user named it. */
       inventory: string
       dryRun: boolean
-      /** How many runbooks are chained; 1 when left out. */
-      runbooks?: number
       /** `user@machine` */
       by?: string
       command?: string
@@ -73,8 +71,7 @@ export type Event =
       ms: number
     }
   | { event: 'runbook-end'; number: string; title: string; changed: number; ok: number }
-  /** `important`: the terminal also shows it in a run of several runbooks. */
-  | ({ event: 'table'; important?: boolean } & Table)
+  | ({ event: 'table' } & Table)
   /** The cluster as it is now, for machines; its findings are shown to people. */
   | ({
       event: 'status'

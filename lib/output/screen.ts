@@ -88,9 +88,9 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
   let running: { title: string; since: number; said: Map<string, string> } | undefined
   let timer: NodeJS.Timeout | undefined
   let frame = 0
-  let isStill = false
+  let pausedAt: number | undefined
   const draw = () => {
-    if (!running || !rewrites || isStill) return
+    if (!running || !rewrites || pausedAt !== undefined) return
     const { paint } = layout()
     const room = Math.max(20, stream.columns ?? 80) - 1
     const time = ` ${duration(Date.now() - running.since)}`
@@ -102,7 +102,7 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
     ])
   }
   const remind = () => {
-    if (!running || isStill) return
+    if (!running || pausedAt !== undefined) return
     const [host, line] = [...running.said].at(-1) ?? []
     const waited = duration(Date.now() - running.since)
     stream.write(`  … still waiting: ${running.title} (${waited})${host ? `   ${host}: ${line}` : ''}\n`)
@@ -119,14 +119,16 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
       const text = plain(line).trim()
       if (text) running?.said.set(plain(host), text)
     },
-    /** Makes room for lines to print; the next tick draws again, unless a question waits there. */
-    hide: (still = false) => {
-      area.erase()
-      isStill = still
+    /** Makes room for lines to print, until `show` or the next tick. */
+    hide: area.erase,
+    show: draw,
+    /** Stops the drawing and the time while a question waits. */
+    pause: () => {
+      pausedAt = Date.now()
     },
-    show: () => {
-      isStill = false
-      draw()
+    resume: () => {
+      if (running && pausedAt !== undefined) running.since += Date.now() - pausedAt
+      pausedAt = undefined
     },
     end: () => {
       clearInterval(timer)

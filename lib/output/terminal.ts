@@ -64,7 +64,6 @@ export const terminal = ({
   const watched = region(stream)
 
   let started = ''
-  let isChain = false
   let section: Section | undefined
   /** Unchanged runbooks that are not printed yet. */
   const clean: Section[] = []
@@ -151,7 +150,6 @@ export const terminal = ({
   const on: { [K in Event['event']]?: (event: Of<K>) => void } = {
     start: event => {
       started = event.runbook
-      isChain = (event.runbooks ?? 1) > 1
       print(openingLines(view(), event))
       live.begin(`Connect to ${count(new Set([...event.members, ...event.loadBalancers]).size, 'host')}`)
     },
@@ -186,6 +184,11 @@ export const terminal = ({
       remarks.push(...lines.map(line => `      ${line}`))
       live.output('note', message)
     },
+    question: () => {
+      open()
+      live.pause()
+    },
+    answer: live.resume,
     'step-end': event => {
       const { status, changes } = event
       live.end()
@@ -211,7 +214,7 @@ export const terminal = ({
       const lines = tableLines(view(), event)
       if (section) {
         // The report has the tables of included runbooks.
-        if (isChain && !verbose && !event.important) return
+        if (section.isIncluded && !verbose) return
         open()
         add(lines)
       } else if (hasBody) print(['', ...lines])
@@ -248,9 +251,8 @@ export const terminal = ({
   return event => {
     // Output may come by the hundred; the next tick shows it.
     const isDrawn = event.event !== 'mutation' && event.event !== 'output'
-    const isQuestion = event.event === 'question'
-    if (isDrawn) live.hide(isQuestion)
+    if (isDrawn) live.hide()
     ;(on[event.event] as ((event: Event) => void) | undefined)?.(event)
-    if (isDrawn && !isQuestion) live.show()
+    if (isDrawn) live.show()
   }
 }

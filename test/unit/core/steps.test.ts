@@ -6,7 +6,7 @@ import type { Service } from '../../../lib/core/rolling-restart.ts'
 import type { Run, Runbook } from '../../../lib/core/run.ts'
 import { render, sh, upload } from '../../../lib/core/script.ts'
 import { waitFor } from '../../../lib/core/wait.ts'
-import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import { configFile, UNIT } from '../../../lib/inventory/paths.ts'
 import { directory, file, MANAGED, whole } from '../../../lib/system/files.ts'
 import { running, unit } from '../../../lib/system/systemd.ts'
@@ -178,6 +178,37 @@ test('with --confirm a skipped step changes nothing, and a required step stops t
     run.change('Stop', run.members, () => assert.fail('called'), { required })
   assert.equal(await w.run(stop(false), ['--confirm']), 0)
   await assert.rejects(w.run(stop(true), ['--confirm']), { exit: 130 })
+})
+
+test('an interrupted rolling restart is changed if it has restarted a host, and else skipped', async () => {
+  const w = await deployed()
+  const stop = (when: unknown) => {
+    if (when) throw new Problem(130, 'Stopped')
+  }
+  await assert.rejects(w.run(deploy('two', { confirm: async () => stop(true) })), { exit: 130 })
+  await assert.rejects(
+    w.run(deploy('two'), [], demo, () => stop(w.log.length)),
+    { exit: 130 },
+  )
+  for (const status of ['skipped', 'changed']) assert.deepEqual(titles(w, status), ['Write the settings'])
+})
+
+test('the time of a step leaves out the wait for an answer', async t => {
+  const w = await deployed()
+  let now = 0
+  t.mock.method(performance, 'now', () => now)
+  w.onAsked(() => (now += 60_000))
+  await w.run(deploy('two', { drain: async () => (now += 100) }), ['--confirm'])
+  assert.deepEqual(
+    w.events.flatMap(event => (event.event === 'step-end' ? event.ms : [])),
+    [0, 300, 0, 0],
+  )
+})
+
+test('a question before the first step belongs to its runbook', async () => {
+  const w = simulate(demo)
+  await w.run(({ agree }) => agree('Restart?'))
+  assert.equal(w.events[0]?.event, 'runbook')
 })
 
 test('a repeated check is shown once, but can still stop the run', async () => {

@@ -80,15 +80,15 @@ test('no live line is as wide as the window, wide characters included, and none 
   assert.ok(lines.length <= 10)
 })
 
-test('nothing is drawn over a question until it is answered', t => {
+test('a question follows the heading, and pauses the running step and its time', t => {
   const { lines, send, wait } = running(t, 60)
   send(book)
   send(begin)
   send({ event: 'question', question: 'Restart?' })
   wait(5000)
-  assert.deepEqual(lines, [''])
+  assert.deepEqual(lines, ['', '04 Cluster', ''])
   send({ event: 'answer', question: 'Restart?', answer: 'y' })
-  assert.match(lines[0]!, /Start the members/)
+  assert.match(lines[2]!, /Start the members 0.0 s/)
 })
 
 test('without a terminal a long step gives a sign of life, and nothing is rewritten', t => {
@@ -98,6 +98,17 @@ test('without a terminal a long step gives a sign of life, and nothing is rewrit
   send({ event: 'output', host: 'etcd1', line: 'unpacking' })
   wait(30_000)
   assert.deepEqual(lines, ['  … still waiting: 04 Cluster › Start the members (30 s)   etcd1: unpacking', ''])
+})
+
+test('the table of an included runbook is left out', t => {
+  const { lines, send } = running(t)
+  const cluster = { cluster: 'demo', etcd: '', members: [], loadBalancers: [], inventory: '' }
+  send({ event: 'start', schema: 3, runbook: '17-adopt', dryRun: false, ...cluster })
+  for (const number of ['05', '17']) {
+    send({ event: 'runbook', number, title: '' })
+    send({ event: 'table', columns: ['table'], rows: [[`row of ${number}`]] })
+  }
+  assert.deepEqual(lines.join().match(/row of \d+/g), ['row of 17'])
 })
 
 test('NO_COLOR, FORCE_COLOR and TERM=dumb are honoured', () => {
