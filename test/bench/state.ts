@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { hasStartGuard } from '../../lib/config/unit.ts'
 import { diskOf } from '../lab/disk.ts'
 import { existing } from '../lab/state.ts'
-import { describe, difference, type Entry } from '../reliability/boundaries/describe.ts'
+import { describe, type Entry } from '../reliability/boundaries/describe.ts'
 import { changedOn } from '../reliability/boundaries/disk.ts'
 import { stateOf } from '../reliability/boundaries/fingerprint.ts'
 import type { TestLab } from '../reliability/lab.ts'
@@ -75,7 +75,3 @@ export const endState = async (lab: TestLab): Promise<string[]> => {
   const backup = each.some(({ backups }) => backups) ? 'a backup was taken' : 'there is no backup'
   return [...each.flatMap(({ lines }) => lines), backup]
 }
-
-/** `-` what the other lacks, `+` what it has beside. Pure. */
-export const differing = (ours: readonly string[], theirs: readonly string[]): string[] =>
-  difference(ours, theirs)

@@ -1,9 +1,10 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { parseArgs } from 'node:util'
 import { $, chalk } from 'zx'
+import { wordsAfter } from '../../lib/cli/argv.ts'
 import { checkVersion } from '../../lib/inventory/releases.ts'
 import { limiter } from '../../lib/util/functions.ts'
+import { asked, LIST, parseOptions, select } from '../asked.ts'
 import { type Result, runBats, textOf } from '../bats.ts'
 import { versionsAtHand } from '../lab/releases.ts'
 import { IMAGES, type Image } from '../lab/settings.ts'
@@ -30,29 +31,8 @@ $.verbose = false
 $.nothrow = true
 $.cwd = root
 
-const stop = (words: string): never => {
-  console.error(words)
-  process.exit(2)
-}
-
-const asked = () => {
-  const text = { type: 'string', multiple: true } as const
-  try {
-    const { values } = parseArgs({
-      args: process.argv.slice(2).filter(word => !word.endsWith('matrix.ts')),
-      options: { only: text, image: text, what: text, help: { type: 'boolean' } },
-    })
-    return values
-  } catch (error) {
-    return stop(`${(error as Error).message}\n\n${HELP}`)
-  }
-}
-
-const chosen = <T extends string>(all: readonly T[], wanted: string[] | undefined): readonly T[] => {
-  const unknown = wanted?.find(word => !(all as readonly string[]).includes(word))
-  if (unknown) stop(`There is no ${unknown} here, only ${all.join(', ')}.`)
-  return wanted ? all.filter(word => wanted.includes(word)) : all
-}
+const chosen = <T extends string>(all: readonly T[], wanted?: string[]) =>
+  asked(HELP, () => select(all, wanted))
 
 const tell = (name: string, { passed, failed, output, notes }: Result) => {
   const mark = failed ? chalk.red('✗') : chalk.green('✓')
@@ -72,11 +52,9 @@ const cell = async (version: string, image: Image, file: string) => {
   return { ...result, cells: cellsOf(result.tests, result.notes) }
 }
 
-const { only, image: images, what, help } = asked()
-if (help) {
-  console.log(HELP)
-  process.exit(0)
-}
+const options = { only: LIST, image: LIST, what: LIST }
+const given = asked(HELP, () => parseOptions('matrix', wordsAfter(import.meta.url), options))
+const { only, image: images, what } = given
 const versions = chosen(await versionsAtHand(), only).filter(version => {
   const { refuse } = checkVersion(version)
   if (refuse) console.log(`${version} is left out: ${refuse}`)

@@ -24,16 +24,6 @@ export type TestLab = {
   >
 }
 
-const FAULTS = {
-  off: powerOff,
-  cutPower,
-  boot: powerOn,
-  cycle: powerCycle,
-  partition,
-  cut: partitionPeers,
-  heal,
-}
-
 /** Runs a program from the repository's folder. @throws Error with its last lines */
 export const program = async (
   file: string,
@@ -61,7 +51,7 @@ const lab = (...words: string[]) =>
 
 /** The lab of that name as it is now. */
 const labOf = (name: string): TestLab => {
-  const fault = (act: (typeof FAULTS)['off']) => async (host: string) => {
+  const fault = (act: typeof powerOff) => async (host: string) => {
     const now = existing(name)
     await act(now, hostOf(now, host))
   }
@@ -71,13 +61,13 @@ const labOf = (name: string): TestLab => {
     on: (host, words, options) =>
       program('ssh', ['-F', keyFiles(name).config, host, commandLine(words)], options),
     faults: {
-      off: fault(FAULTS.off),
-      cutPower: fault(FAULTS.cutPower),
-      boot: fault(FAULTS.boot),
-      cycle: fault(FAULTS.cycle),
-      partition: fault(FAULTS.partition),
-      cut: fault(FAULTS.cut),
-      heal: fault(FAULTS.heal),
+      off: fault(powerOff),
+      cutPower: fault(cutPower),
+      boot: fault(powerOn),
+      cycle: fault(powerCycle),
+      partition: fault(partition),
+      cut: fault(partitionPeers),
+      heal: fault(heal),
     },
   }
 }

@@ -13,6 +13,9 @@ export type Outcome = {
   seen?: Seen
 }
 
+/** What a case returns when it passes. */
+export type Passed = Omit<Outcome, 'ok'>
+
 export const PARTS = {
   checker: 'The checker finds planted faults',
   boundaries: 'Kills at every boundary',
@@ -28,14 +31,14 @@ export const PARTS = {
 export type PartName = keyof typeof PARTS
 
 /** One thing that is tried. Its id stays the same from run to run, so that the results of shards add up. */
-export type Case = {
+export type Case<Context = void> = {
   part: PartName
   /** `N2`; `chain · process · 17`. */
   id: string
   /** What is done to what: a sentence without a full stop. */
   title: string
   /** @throws Error whose message is why it is not ok; whatever else is thrown is shown, too */
-  run: () => Promise<Omit<Outcome, 'ok'> | undefined>
+  run: (context: Context) => Promise<Passed | undefined>
 }
 
 /** What was asked for on the command line. */

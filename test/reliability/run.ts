@@ -2,7 +2,9 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
 import type { Event, Stamped } from '../../lib/output/events.ts'
+import { attempt } from '../../lib/util/functions.ts'
 import { ROOT } from '../lab/paths.ts'
+import type { TestLab } from './lab.ts'
 
 /** A run that has come to its end; `exit` is null when a signal ended it. */
 export type Ended = { exit: number | null; events: Event[]; stderr: string }
@@ -62,7 +64,8 @@ export const begin = (
   })
   const lines = createInterface({ input: child.stdout! })
   lines.on('line', line => {
-    const event = parsed(line)
+    // SIGKILL can cut the last line short.
+    const event = attempt(() => JSON.parse(line) as Stamped)
     if (!event) return
     events.push(event)
     options.onEvent?.(event, child)
@@ -85,15 +88,6 @@ export const begin = (
   return { child, events, until, ended }
 }
 
-/** A line that a SIGKILL cut short is no event. */
-const parsed = (line: string): Stamped | undefined => {
-  try {
-    return JSON.parse(line) as Stamped
-  } catch {
-    return undefined
-  }
-}
-
 /** Runs a runbook to its end. */
 export const runToEnd = (
   book: string,
@@ -110,3 +104,55 @@ export const changesOf = ({ events }: Ended): number | undefined =>
 export const saidBy = ({ events, stderr }: Ended): string | undefined =>
   events.flatMap(event => (event.event === 'error' ? [event.message] : []))[0] ??
   (stderr.trim().split('\n')[0] || undefined)
+
+/** The errors, warnings, notes and findings of a run, as text. */
+export const readable = ({ events, stderr }: Pick<Ended, 'events' | 'stderr'>): string =>
+  [
+    ...events.flatMap(event => {
+      switch (event.event) {
+        case 'error':
+          return [event.message, ...Object.entries(event.details).map(([key, value]) => `${key}: ${value}`)]
+        case 'warning':
+        case 'note':
+          return [event.message]
+        case 'status':
+          return event.findings.flatMap(({ message, next }) => [message, next ? `next: ${next}` : ''])
+        default:
+          return []
+      }
+    }),
+    stderr.trim(),
+  ]
+    .filter(Boolean)
+    .join('\n')
+
+/** Waits for a run to exit. @throws Error after `timeoutMs`; the run is then killed */
+export const endOf = async ({ child, ended, events }: Running, timeoutMs = 300_000): Promise<Ended> => {
+  let timedOut = false
+  const timer = setTimeout(() => {
+    timedOut = true
+    child.kill('SIGKILL')
+  }, timeoutMs)
+  const end = await ended
+  clearTimeout(timer)
+  if (timedOut) throw new Error(`timed out after ${timeoutMs / 1000} s at ${JSON.stringify(events.at(-1))}`)
+  return end
+}
+
+/** The connections of a killed run may still hold the lock, so the next run waits for it. */
+export const WAIT = ['--wait', '2m']
+
+/** Runs a runbook. @throws Error with its output, unless it exits with code 0 */
+export const mustRun = async (lab: TestLab, book: string, flags = ['--yes']): Promise<Ended> => {
+  const ended = await runToEnd(book, lab.inventory, flags)
+  if (ended.exit !== 0) throw new Error(`${book} exited with code ${ended.exit}: ${readable(ended)}`)
+  return ended
+}
+
+/** Runs a runbook. @throws Error if it fails or changes anything */
+export const mustChangeNothing = async (lab: TestLab, book: string, flags?: string[]): Promise<void> => {
+  const changes = changesOf(await mustRun(lab, book, flags))
+  if (changes !== 0) throw new Error(`a rerun of ${book} made ${changes} changes`)
+}
+
+export const beginsChange = (event: Event): boolean => event.event === 'mutation' && event.phase === 'begin'

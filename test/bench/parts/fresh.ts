@@ -1,3 +1,4 @@
+import { difference } from '../../reliability/boundaries/describe.ts'
 import type { TestLab } from '../../reliability/lab.ts'
 import { ansibleFor, type Playbook } from '../ansible.ts'
 import { floorFresh } from '../floor.ts'
@@ -11,7 +12,7 @@ import { keepPayload } from '../payload.ts'
 import { medianOf, type PartResult, runOf, type Sample } from '../results.ts'
 import { type Contestant, interleaved } from '../rounds.ts'
 import { settingOf } from '../setting.ts'
-import { differing, endState } from '../state.ts'
+import { endState } from '../state.ts'
 
 const ROUNDS = { quick: 2, full: 5 }
 
@@ -32,7 +33,7 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
   const compared = async (name: string) => {
     const state = await endState(lab)
     ours ??= state
-    differs[name] = differing(ours, state)
+    differs[name] = difference(ours, state)
   }
   const others = (name: string, rounds: number, play: Playbook, mitogen = false): Contestant<Sample> => ({
     name,

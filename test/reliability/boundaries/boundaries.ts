@@ -1,14 +1,13 @@
 import type { TestLab } from '../lab.ts'
-import type { Case, Suite } from '../part.ts'
+import { underLoad } from '../load/load.ts'
+import type { Case, Passed, Suite } from '../part.ts'
 import { keyOf } from '../results.ts'
-import { saidBy } from '../run.ts'
+import { endOf, readable, saidBy } from '../run.ts'
 import { type Boundary, boundariesOf, boundaryReader, isAt, NAMES, nameOf } from './boundary.ts'
 import { converge } from './converge.ts'
-import type { Reference } from './reference.ts'
-import { endOf, start, whyOf } from './runs.ts'
+import { loadFor, type Reference } from './reference.ts'
+import { type Command, type Row, start } from './runs.ts'
 import { strike, TARGETS, type Target } from './strike.ts'
-import type { Command, Row } from './table.ts'
-import { type Came, underLoad } from './under.ts'
 
 const idOf = (row: Row, target: Target, name: string): string => `${row.name} · ${target} · ${name}`
 
@@ -30,7 +29,7 @@ export const boundaryCases = (reference: Reference, suite: Pick<Suite, 'seed'>):
       title: `${TARGETS[target]} at the ${boundary.phase} of “${boundary.title}” while ${row.says}`,
       run: async () => {
         const command = await prepare()
-        return underLoad(lab, row, suite, async () => {
+        return underLoad(lab, loadFor(row, suite.seed), async () => {
           const came = await killed(lab, command, target, boundary)
           await converge(lab, command, expected)
           return came
@@ -43,7 +42,12 @@ export const boundaryCases = (reference: Reference, suite: Pick<Suite, 'seed'>):
 /** What a run may end with that has lost its connections or a host: it was done by then, or it says so (docs/events.md). */
 const SENSIBLE = [0, 1, 3]
 
-const killed = async (lab: TestLab, command: Command, target: Target, boundary: Boundary): Promise<Came> => {
+const killed = async (
+  lab: TestLab,
+  command: Command,
+  target: Target,
+  boundary: Boundary,
+): Promise<Passed> => {
   const read = boundaryReader()
   let host: string | undefined
   let blow: Promise<void> | undefined
@@ -59,8 +63,8 @@ const killed = async (lab: TestLab, command: Command, target: Target, boundary: 
     await blow
     if (target === 'host' && host) await lab.faults.boot(host)
   })
-  if (!blow) throw new Error(`the run never came there; it ended with ${end.exit}: ${whyOf(end)}`)
+  if (!blow) throw new Error(`the run never came there; it ended with ${end.exit}: ${readable(end)}`)
   if (end.exit === null) return {}
-  if (!SENSIBLE.includes(end.exit)) throw new Error(`it ended with ${end.exit}: ${whyOf(end)}\n${end.stderr}`)
+  if (!SENSIBLE.includes(end.exit)) throw new Error(`it ended with ${end.exit}: ${readable(end)}`)
   return { exit: end.exit, said: saidBy(end) }
 }

@@ -2,8 +2,7 @@ import type { TestLab } from '../lab.ts'
 import { changesOf } from '../run.ts'
 import { difference } from './describe.ts'
 import { type Fingerprint, fingerprintOf } from './fingerprint.ts'
-import { must } from './runs.ts'
-import type { Command } from './table.ts'
+import { type Command, must } from './runs.ts'
 
 /**
  * What must hold after a run was killed: the same command ends well, the hosts are as after a run that nobody has

@@ -2,8 +2,7 @@ import { checkpoint, rollback } from '../../lab/checkpoint.ts'
 import { ROOT } from '../../lab/paths.ts'
 import { existing } from '../../lab/state.ts'
 import { program, type TestLab } from '../lab.ts'
-import { must } from './runs.ts'
-import type { Command } from './table.ts'
+import { type Command, must } from './runs.ts'
 
 /** Empty hosts, kept: coming back to them costs a boot. */
 export const keepEmpty = (lab: TestLab): Promise<void> => checkpoint(existing(lab.name))

@@ -1,12 +1,12 @@
-import type { Case, Seen, Suite } from '../part.ts'
+import { underLoad } from '../load/load.ts'
+import type { Case, Passed, Seen, Suite } from '../part.ts'
 import { hashOf, randomFrom } from '../random.ts'
 import { keyOf, sumOf } from '../results.ts'
+import { beginsChange, endOf } from '../run.ts'
 import { converge } from './converge.ts'
 import { type Moment, momentOf } from './moment.ts'
-import type { Reference } from './reference.ts'
-import { endOf, start } from './runs.ts'
-import type { Command, Row } from './table.ts'
-import { type Came, underLoad } from './under.ts'
+import { loadFor, type Reference } from './reference.ts'
+import { type Command, type Row, start } from './runs.ts'
 
 /** So many kills follow each other before it is looked whether the same command converges. */
 const IN_A_ROW = 5
@@ -28,8 +28,8 @@ export const insideCases = (reference: Reference, suite: Suite): Case[] => {
   const mine = ids.filter(id => suite.mine([keyFor(id)]))
   const momentFor = (id: string): Moment =>
     momentOf(events, randomFrom(suite.seed ^ hashOf(id)), row.onTheWay ? IN_A_ROW : 1)
-  const groups = new Map<string, Promise<Came>>()
-  const run = async (id: string): Promise<Came> => {
+  const groups = new Map<string, Promise<Passed>>()
+  const run = async (id: string): Promise<Passed> => {
     const first = Math.floor(mine.indexOf(id) / IN_A_ROW) * IN_A_ROW
     const [name = id, ...others] = mine.slice(first, first + IN_A_ROW)
     const group = groups.get(name) ?? killInARow(reference, [name, ...others].map(momentFor), suite)
@@ -53,16 +53,16 @@ const killInARow = async (
   reference: Reference,
   moments: Moment[],
   suite: Pick<Suite, 'seed'>,
-): Promise<Came> => {
+): Promise<Passed> => {
   const { lab, row, prepare } = reference
   const seen: Seen[] = []
   for (let left = moments; left.length; ) {
     const command = await prepare()
-    const came = await underLoad(lab, row, suite, async () => {
-      left = await killOnTheWay(reference, command, left)
-      return {}
-    })
-    if (came.seen) seen.push(came.seen)
+    const result = await underLoad(lab, loadFor(row, suite.seed), async () => ({
+      left: await killOnTheWay(reference, command, left),
+    }))
+    left = result.left
+    seen.push(result.seen)
   }
   return { seen: sumOf(seen) }
 }
@@ -100,8 +100,7 @@ const killAfter = async (
   const end = await endOf(
     start(lab, command, {
       onEvent: (event, child) => {
-        if (event.event === 'mutation' && event.phase === 'begin' && ++begun === nth)
-          setTimeout(() => child.kill('SIGKILL'), delay)
+        if (beginsChange(event) && ++begun === nth) setTimeout(() => child.kill('SIGKILL'), delay)
       },
     }),
   )

@@ -3,7 +3,8 @@ import type { Lane, Suite } from '../part.ts'
 import { boundaryCases, boundaryKeys } from './boundaries.ts'
 import { insideCases, insideKeys } from './inside.ts'
 import { referenceOf } from './reference.ts'
-import { GROUNDS, type Ground, type Row } from './table.ts'
+import type { Row } from './runs.ts'
+import { GROUNDS, type Ground } from './table.ts'
 
 const isMine = (suite: Suite, row: Row) => suite.mine([...boundaryKeys(row), ...insideKeys(row)])
 

@@ -1,4 +1,5 @@
 import type { Stamped } from '../../../lib/output/events.ts'
+import { beginsChange } from '../run.ts'
 
 /** When a run is killed: `delay` ms after its `nth` change of a host began, counted from 1. */
 export type Moment = { nth: number; delay: number }
@@ -11,7 +12,7 @@ const LONGEST = 4000
  * first part of it, so that there is something left for the others. Pure.
  */
 export const momentOf = (events: readonly Stamped[], random: () => number, of = 1): Moment => {
-  const begins = events.filter(event => event.event === 'mutation' && event.phase === 'begin')
+  const begins = events.filter(beginsChange)
   const at = Math.floor((random() * begins.length) / of)
   const begun = Date.parse(begins[at]?.at ?? '')
   const end = Date.parse(events.at(-1)?.at ?? '')

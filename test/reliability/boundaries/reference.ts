@@ -2,8 +2,7 @@ import type { Stamped } from '../../../lib/output/events.ts'
 import type { TestLab } from '../lab.ts'
 import { mustRest } from './converge.ts'
 import { type Fingerprint, fingerprintOf } from './fingerprint.ts'
-import { must } from './runs.ts'
-import type { Command, Row } from './table.ts'
+import { type Command, must, type Row } from './runs.ts'
 
 /** A row on its lab, and what a run of it that nobody disturbs does and comes to. */
 export type Reference = {
@@ -25,3 +24,9 @@ export const referenceOf = async (lab: TestLab, row: Row): Promise<Reference> =>
   await mustRest(lab, command)
   return { lab, row, events: events as Stamped[], expected, prepare }
 }
+
+/**
+ * The clients during a kill. The rate leaves enough of two cores for the runs. There are no watchers, because etcd waits
+ * seven seconds for them before it stops. The nemeses test watches.
+ */
+export const loadFor = ({ restores }: Row, seed: number) => ({ rate: 40, watch: false, restores, seed })

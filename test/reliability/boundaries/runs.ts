@@ -1,24 +1,40 @@
 import type { TestLab } from '../lab.ts'
-import { begin, changesOf, type Ended, type Running, type RunOptions, saidBy } from '../run.ts'
-import type { Command } from './table.ts'
+import {
+  begin,
+  changesOf,
+  type Ended,
+  endOf,
+  type Running,
+  type RunOptions,
+  readable,
+  saidBy,
+  WAIT,
+} from '../run.ts'
 
-/** No run of a runbook takes longer, except one that hangs. */
-const PATIENCE = 300_000
+/** What is typed, and what of it only this time has. */
+export type Command = {
+  book: string
+  flags: string[]
+  masked?: string[]
+  /** The flags with which one more run must change nothing, where these always do something. */
+  resting?: string[]
+  /** The refusal that a rerun gets once the work is finished and clients have written since. */
+  refusedWhenDone?: string
+}
 
-/** A killed run's connections may still be at work: the next one waits for the lock instead of giving up. */
-const WAIT = ['--wait', '2m']
-
-/** The end of a run; one that has none is killed. @throws Error when it hangs */
-export const endOf = async ({ child, ended, events }: Running): Promise<Ended> => {
-  let hangs = false
-  const impatience = setTimeout(() => {
-    hangs = true
-    child.kill('SIGKILL')
-  }, PATIENCE)
-  const end = await ended
-  clearTimeout(impatience)
-  if (hangs) throw new Error(`it hangs after ${JSON.stringify(events.at(-1)).slice(0, 300)}`)
-  return end
+/** A runbook that changes something, and how a lab gets to where it has something to do. */
+export type Row = {
+  name: string
+  /** What it does, for titles. */
+  says: string
+  /** Brings the lab, which is as the last run of this row left it, to the state before the next; `turn` counts. */
+  prepare: (lab: TestLab, turn: number) => Promise<Command>
+  /** What clients wrote since a snapshot is gone afterwards. */
+  restores?: boolean
+  /** How often it is killed at random times. */
+  kills?: number
+  /** Such kills follow each other on one way from the beginning, instead of each meeting a change of its own. */
+  onTheWay?: boolean
 }
 
 export const start = (lab: TestLab, { book, flags }: Command, options?: RunOptions): Running =>
@@ -28,13 +44,6 @@ export const start = (lab: TestLab, { book, flags }: Command, options?: RunOptio
 export const must = async (lab: TestLab, command: Command, refusal?: string): Promise<Ended> => {
   const end = await endOf(start(lab, command))
   if (refusal && end.exit === 5 && saidBy(end) === refusal && changesOf(end) === 0) return end
-  if (end.exit !== 0) throw new Error(`${command.book} ended with ${end.exit}: ${whyOf(end)}`)
+  if (end.exit !== 0) throw new Error(`${command.book} ended with ${end.exit}: ${readable(end)}`)
   return end
-}
-
-/** A failed run's own words, with what it said about the state. */
-export const whyOf = (end: Ended): string => {
-  const error = end.events.find(event => event.event === 'error')
-  const { host, output, state } = error?.event === 'error' ? error.details : {}
-  return [saidBy(end), host, output, state].filter(Boolean).join('; ')
 }

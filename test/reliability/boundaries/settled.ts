@@ -2,8 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { labPaths } from '../../lab/paths.ts'
 import { existing } from '../../lab/state.ts'
 import type { TestLab } from '../lab.ts'
-import { must } from './runs.ts'
-import type { Command } from './table.ts'
+import { type Command, must } from './runs.ts'
 
 /** A whole cluster, with two snapshots of it on this machine. */
 export const settle = async (lab: TestLab): Promise<void> => {

@@ -1,32 +1,7 @@
 import type { TestLab } from '../lab.ts'
 import { freshChain, freshMigration, keepEmpty, keepOld, keepPlain, nextMinor } from './grounds.ts'
+import type { Row } from './runs.ts'
 import { backup, changedSetting, joining, restored, rotated, settle } from './settled.ts'
-
-/** What is typed, and what of it only this time has. */
-export type Command = {
-  book: string
-  flags: string[]
-  masked?: string[]
-  /** The flags with which one more run must change nothing, where these always do something. */
-  resting?: string[]
-  /** The refusal that a rerun gets once the work is finished and clients have written since. */
-  refusedWhenDone?: string
-}
-
-/** A runbook that changes something, and how a lab gets to where it has something to do. */
-export type Row = {
-  name: string
-  /** What it does, for titles. */
-  says: string
-  /** Brings the lab, which is as the last run of this row left it, to the state before the next; `turn` counts. */
-  prepare: (lab: TestLab, turn: number) => Promise<Command>
-  /** What clients wrote since a snapshot is gone afterwards. */
-  restores?: boolean
-  /** How often it is killed at random times. */
-  kills?: number
-  /** Such kills follow each other on one way from the beginning, instead of each meeting a change of its own. */
-  onTheWay?: boolean
-}
 
 /** Rows that share a lab. */
 export type Ground = {

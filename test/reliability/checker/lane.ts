@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { mustHold } from '../load/verdict.ts'
-import type { Case, Lane, Outcome } from '../part.ts'
+import type { Case, Lane, Passed } from '../part.ts'
 import { randomFrom } from '../random.ts'
 import { check } from './check.ts'
 import { madeHistory } from './generate.ts'
@@ -15,7 +15,7 @@ const TRIES = 25
 type HistoryOf = (seed: number) => History | Promise<History>
 
 /** Plants one fault in many histories. @throws Error with the seeds of those in which nothing was found to be wrong */
-const planted = async (name: string, seed: number, historyOf: HistoryOf): Promise<Omit<Outcome, 'ok'>> => {
+const planted = async (name: string, seed: number, historyOf: HistoryOf): Promise<Passed> => {
   const missed: number[] = []
   let tried = 0
   for (let at = seed; at < seed + TRIES; at++) {

@@ -1,13 +1,14 @@
 import { check } from '../checker/check.ts'
 import type { History } from '../checker/history.ts'
 import type { TestLab } from '../lab.ts'
+import type { Seen } from '../part.ts'
 import { randomFrom } from '../random.ts'
 import type { Shared } from './clients.ts'
 import { readEverywhere } from './final.ts'
 import { differingHashes } from './hashes.ts'
 import { type Contended, contender, reader, writer } from './roles.ts'
 import { surroundingsOf, type Where } from './surroundings.ts'
-import { seenIn, type Verdict } from './verdict.ts'
+import { mustHold, seenIn, type Verdict } from './verdict.ts'
 import { caughtUp, watchers } from './watchers.ts'
 import { wayFrom } from './way.ts'
 
@@ -102,4 +103,20 @@ export const startLoad = async (
     finish,
     stop: async () => (await finish()).verdict,
   }
+}
+
+/** Runs `work` while clients use the cluster, then checks their history. @throws Error for lost writes and anomalies */
+export const underLoad = async <T extends object>(
+  lab: TestLab,
+  options: LoadOptions & { restores?: boolean },
+  work: () => Promise<T>,
+): Promise<T & { seen: Seen }> => {
+  const load = await startLoad(lab, options)
+  if (options.restores) load.restored()
+  const result = await work().catch(async error => {
+    // Report the first failure, not its effects on the clients.
+    await load.stop().catch(() => undefined)
+    throw error
+  })
+  return { ...result, seen: mustHold(await load.stop()) }
 }

@@ -1,6 +1,5 @@
 import { clientCaFile, pair, peerCaFile } from '../../../lib/inventory/paths.ts'
-import { runToEnd } from '../run.ts'
-import { readable } from './judge.ts'
+import { mustRun } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
 import { expire, overwrite, strangersAuthority, swapKey, withAuthority } from './planted.ts'
 import { eventually, pause, type Stage } from './stage.ts'
@@ -60,8 +59,7 @@ export const certificates: Nemesis[] = [
     when: 'before',
     inject: stage => expire(stage, 'etcd2', 'server'),
     heal: async ({ lab }) => {
-      const { exit, ...ended } = await runToEnd('05-pki', lab.inventory, ['--yes'])
-      if (exit !== 0) throw new Error(`05-pki ended with ${exit}: ${readable(ended)}`)
+      await mustRun(lab, '05-pki')
     },
     exits: [1],
     says: [/etcd2/, /certificate/, /05-pki/],

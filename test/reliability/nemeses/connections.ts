@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { runToEnd, saidBy } from '../run.ts'
+import { mustRun, runToEnd, saidBy } from '../run.ts'
 import { changing } from './crashes.ts'
 import type { Nemesis } from './nemesis.ts'
 import { eventually, type Stage } from './stage.ts'
@@ -37,8 +37,7 @@ export const connections: Nemesis[] = [
         for (const host of stage.members)
           await eventually(`the lock of ${host} is free`, () => isFree(stage, host), 90)
         stage.change()
-        const other = await runToEnd('04-cluster', stage.lab.inventory, ['--yes', '--wait', '2m'])
-        if (other.exit !== 0) throw new Error(`the other run ended with ${other.exit}: ${saidBy(other)}`)
+        await mustRun(stage.lab, '04-cluster', ['--yes', '--wait', '2m'])
       } finally {
         process.kill(child.pid!, 'SIGCONT')
       }

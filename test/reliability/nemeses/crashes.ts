@@ -1,4 +1,4 @@
-import { readable } from './judge.ts'
+import { readable } from '../run.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
 import { pause, type Stage } from './stage.ts'
 

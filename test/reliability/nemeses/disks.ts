@@ -2,8 +2,7 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { program } from '../lab.ts'
-import { runToEnd, saidBy } from '../run.ts'
-import { readable } from './judge.ts'
+import { mustRun, readable, runToEnd, saidBy } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
 import { eventually, putMegabytes, type Stage, shell } from './stage.ts'
 
@@ -105,8 +104,7 @@ export const disks: Nemesis[] = [
       const folder = folderOf(stage)
       mkdirSync(folder, { recursive: true })
       await program('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', folder])
-      const run = await runToEnd(BACKUP.book, stage.lab.inventory, BACKUP.flags)
-      if (run.exit !== 0) throw new Error(`the first backup failed: ${readable(run)}`)
+      await mustRun(stage.lab, BACKUP.book, BACKUP.flags)
       before = fetched(folder)
       if (before.length !== 2) throw new Error(`a snapshot and its manifest were expected: ${before}`)
     },

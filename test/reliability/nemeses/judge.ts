@@ -1,26 +1,5 @@
-import type { Ended } from '../run.ts'
+import { type Ended, readable } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
-
-/** All that a run told people: its error with each line below it, warnings, findings, notes. Pure. */
-export const readable = ({ events, stderr }: Pick<Ended, 'events' | 'stderr'>): string =>
-  [
-    ...events.flatMap(event => {
-      switch (event.event) {
-        case 'error':
-          return [event.message, ...Object.entries(event.details).map(([key, value]) => `${key}: ${value}`)]
-        case 'warning':
-        case 'note':
-          return [event.message]
-        case 'status':
-          return event.findings.flatMap(({ message, next }) => [message, next ? `next: ${next}` : ''])
-        default:
-          return []
-      }
-    }),
-    stderr.trim(),
-  ]
-    .filter(Boolean)
-    .join('\n')
 
 /** What is not as it should be about how a run ended and what it said; none when all is well. Pure. */
 export const complaints = (nemesis: Pick<Nemesis, 'exits' | 'says'>, ended: Ended): string[] => {

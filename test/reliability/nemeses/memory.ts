@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { firstProcess } from '../../lab/machine.ts'
 import { existing, hostOf } from '../../lab/state.ts'
-import { readable } from './judge.ts'
+import { readable } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
 import { eventually, putMegabytes, type Stage } from './stage.ts'
 

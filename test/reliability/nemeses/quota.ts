@@ -1,5 +1,4 @@
-import { runToEnd } from '../run.ts'
-import { readable } from './judge.ts'
+import { mustRun } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
 import { putMegabytes, type Stage, shell } from './stage.ts'
 
@@ -17,20 +16,17 @@ export const quota: Nemesis[] = [
     when: 'before',
     prepare: async stage => {
       stage.settings('config: { quota-backend-bytes: 20000000 }')
-      const run = await runToEnd('04-cluster', stage.lab.inventory, ['--yes'])
-      if (run.exit !== 0) throw new Error(`the quota could not be set: ${readable(run)}`)
+      await mustRun(stage.lab, '04-cluster')
     },
     inject: fillQuota,
     check: async stage => {
       await shell(stage, 'etcd1', '/opt/etcd/bin/etcdctls del --prefix /filler')
-      const run = await runToEnd('14-maintenance', stage.lab.inventory, ['--yes'])
-      if (run.exit !== 0) throw new Error(`no room was made: ${readable(run)}`)
+      await mustRun(stage.lab, '14-maintenance')
       await shell(stage, 'etcd1', '/opt/etcd/bin/etcdctls put /after-the-alarm yes')
     },
     heal: async stage => {
       stage.settings()
-      const run = await runToEnd('04-cluster', stage.lab.inventory, ['--yes'])
-      if (run.exit !== 0) throw new Error(`the quota could not be raised: ${readable(run)}`)
+      await mustRun(stage.lab, '04-cluster')
     },
     exits: [1],
     says: [/zx runbooks\/14-maintenance\.ts/],

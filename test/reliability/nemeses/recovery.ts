@@ -1,5 +1,4 @@
-import { runToEnd } from '../run.ts'
-import { readable } from './judge.ts'
+import { mustRun } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
 import { eventually, type Stage, shell } from './stage.ts'
 
@@ -56,8 +55,7 @@ export const recovery: Nemesis[] = [
     inject: stage => spoil(stage, 'snap/db'),
     heal: async stage => {
       await putAside(stage)
-      const { exit, ...ended } = await runToEnd(REJOIN.book, stage.lab.inventory, REJOIN.flags)
-      if (exit !== 0) throw new Error(`11-members ended with ${exit}: ${readable(ended)}`)
+      await mustRun(stage.lab, REJOIN.book, REJOIN.flags)
     },
     exits: [1],
     says: [new RegExp(`${LOST} does not answer`), /next: /],

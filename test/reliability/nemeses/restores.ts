@@ -1,8 +1,7 @@
 import { copyFileSync, mkdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runToEnd, saidBy } from '../run.ts'
-import { readable } from './judge.ts'
+import { mustRun, readable, runToEnd, saidBy } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
 import { manifest, snapshotOf } from './snapshots.ts'
 import type { Stage } from './stage.ts'
@@ -13,8 +12,7 @@ const BACKUP = { book: '08-backup', flags: ['--now', '--yes'] }
 
 /** Puts a fresh snapshot where the run expects it: what was restored here last would not be restored again. */
 const takeSnapshot = async (stage: Stage): Promise<void> => {
-  const ended = await runToEnd(BACKUP.book, stage.lab.inventory, BACKUP.flags)
-  if (ended.exit !== 0) throw new Error(`no backup: ${readable(ended)}`)
+  await mustRun(stage.lab, BACKUP.book, BACKUP.flags)
   const good = await snapshotOf(stage)
   mkdirSync(FOLDER, { recursive: true, mode: 0o700 })
   copyFileSync(good, SNAPSHOT)

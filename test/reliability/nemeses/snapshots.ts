@@ -3,8 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { clusterOf } from '../../lab/paths.ts'
-import { runToEnd } from '../run.ts'
-import { readable } from './judge.ts'
+import { mustRun } from '../run.ts'
 import type { Nemesis } from './nemesis.ts'
 import type { Stage } from './stage.ts'
 
@@ -30,8 +29,7 @@ export const snapshotOf = async ({ lab }: Stage): Promise<string> => {
     }
   }
   if (!newest()) {
-    const ended = await runToEnd('08-backup', lab.inventory, ['--now', '--yes', '--wait', '2m'])
-    if (ended.exit !== 0) throw new Error(`no backup: ${readable(ended)}`)
+    await mustRun(lab, '08-backup', ['--now', '--yes', '--wait', '2m'])
   }
   return join(folder, newest()!)
 }

@@ -3,7 +3,9 @@ import { ends } from '../../lab/addresses.ts'
 import { entering } from '../../lab/login.ts'
 import { firstProcess } from '../../lab/machine.ts'
 import { existing, hostOf } from '../../lab/state.ts'
-import { program, type TestLab } from '../lab.ts'
+import { program, type TestLab, withLab } from '../lab.ts'
+import type { Case, Lane } from '../part.ts'
+import { keyOf } from '../results.ts'
 
 /** What a nemesis has to do with: a lab with a running cluster. */
 export type Stage = {
@@ -113,3 +115,32 @@ export const putMegabytes = async (stage: Stage, count: number): Promise<number>
   )
   return Number(said)
 }
+
+export type LabLane = {
+  name: string
+  /** Options of `lab up`. The default lab has three members and one load balancer. */
+  flags?: string[]
+  /** Edits the inventory that all cases start from. */
+  inventory?: (text: string) => string
+  before?: (lab: TestLab) => Promise<unknown>
+  cases: (seed: number) => Case<Stage>[]
+  after?: (lab: TestLab) => Promise<unknown>
+}
+
+/** A lane that runs its cases in order on one lab. It starts no lab if no case is selected. */
+export const labLane = ({ name, flags = [], inventory, before, cases, after }: LabLane): Lane => ({
+  name,
+  quick: false,
+  run: async suite => {
+    let stage: Stage
+    const bound = cases(suite.seed).map(each => ({ ...each, run: () => each.run(stage) }))
+    if (!suite.mine(bound.map(keyOf))) return suite.run(bound)
+    await withLab(`rel-${name.split(' ')[0]}`, flags, async lab => {
+      if (inventory) writeFileSync(lab.inventory, inventory(readFileSync(lab.inventory, 'utf8')))
+      await before?.(lab)
+      stage = stageOf(lab)
+      await suite.run(bound)
+      await after?.(lab)
+    })
+  },
+})

@@ -1,6 +1,6 @@
 import { HEARTBEAT } from '../../../lib/ssh/arguments.ts'
 import type { TestLab } from '../lab.ts'
-import type { Outcome } from '../part.ts'
+import type { Passed } from '../part.ts'
 import { type Running, saidBy } from '../run.ts'
 import { cutOff, pidOf, signal, sshOf } from './connections.ts'
 import { type Operator, withOperators } from './operator.ts'
@@ -47,7 +47,7 @@ const takeOver = async (lab: TestLab, other: Operator, wish: Wish): Promise<stri
  * The holder of the lock goes silent half-way, and another run takes over. When the first wakes it ends with 3 and
  * changes nothing any more. `value` is new each time.
  */
-export const silenced = (lab: TestLab, silence: Silence, value: number): Promise<Omit<Outcome, 'ok'>> =>
+export const silenced = (lab: TestLab, silence: Silence, value: number): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
     const running = await changing(one, logging(value))
     const wake = await silence(lab, running)
@@ -71,7 +71,7 @@ const SLACK = 10
 const FREE = `timeout ${HEARTBEAT.limit + SLACK} sh -c 'until flock -n /run/etcd-runbooks/lock true; do sleep 0.1; done'`
 
 /** The holder's machine is gone without a word: its locks become free by themselves, and the next run goes on. */
-export const vanished = (lab: TestLab): Promise<Omit<Outcome, 'ok'>> =>
+export const vanished = (lab: TestLab): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
     const running = await changing(one, keeping(3001))
     const pids = [pidOf(running), ...sshOf(running)]

@@ -1,12 +1,13 @@
-import { type TestLab, withLab } from '../lab.ts'
-import type { Case, Lane, Outcome } from '../part.ts'
-import { changesOf, runToEnd, saidBy } from '../run.ts'
+import type { TestLab } from '../lab.ts'
+import { labLane } from '../nemeses/stage.ts'
+import type { Passed } from '../part.ts'
+import { mustChangeNothing, mustRun } from '../run.ts'
 import { SILENCES, silenced, vanished } from './holder.ts'
 import { outOfSight } from './sight.ts'
 import { together } from './together.ts'
 import { keeping, logging } from './wish.ts'
 
-type Act = (lab: TestLab) => Promise<Omit<Outcome, 'ok'>>
+type Act = (lab: TestLab) => Promise<Passed>
 
 const acts: [id: string, title: string, Act][] = [
   [
@@ -50,30 +51,16 @@ const acts: [id: string, title: string, Act][] = [
   ]),
 ]
 
-/** The lab's own inventory again, on every member. @throws Error when that, run again, still finds something to change */
-const converge = async ({ inventory }: TestLab): Promise<void> => {
-  for (const last of [false, true]) {
-    const ended = await runToEnd('all', inventory, ['--yes'])
-    if (ended.exit !== 0) throw new Error(`all ended with ${ended.exit}: ${saidBy(ended)}`)
-    if (last && changesOf(ended)) throw new Error(`all, run again, changed ${changesOf(ended)}`)
-  }
+const converge = async (lab: TestLab): Promise<void> => {
+  await mustRun(lab, 'all')
+  await mustChangeNothing(lab, 'all')
 }
 
-/** Two operators with a folder each, on machines of their own, and one cluster. */
-export const operators: Lane = {
+/** Two operators on separate machines work on one cluster. */
+export const operators = labLane({
   name: 'operators',
-  quick: false,
-  run: async suite => {
-    let lab: TestLab | undefined
-    const cases = acts.map(
-      ([id, title, act]): Case => ({ part: 'operators', id, title, run: () => act(lab!) }),
-    )
-    if (!suite.mine(cases.map(({ part, id }) => `${part} · ${id}`))) return suite.run(cases)
-    await withLab('rel-operators', ['--members', '3', '--lbs', '0'], async made => {
-      lab = made
-      await converge(made)
-      await suite.run(cases)
-      await converge(made)
-    })
-  },
-}
+  flags: ['--members', '3', '--lbs', '0'],
+  before: converge,
+  cases: () => acts.map(([id, title, act]) => ({ part: 'operators', id, title, run: ({ lab }) => act(lab) })),
+  after: converge,
+})

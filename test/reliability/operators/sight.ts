@@ -1,7 +1,7 @@
 import { ends } from '../../lab/addresses.ts'
 import { existing, hostOf } from '../../lab/state.ts'
 import type { TestLab } from '../lab.ts'
-import type { Outcome } from '../part.ts'
+import type { Passed } from '../part.ts'
 import { type Ended, saidBy } from '../run.ts'
 import { type Operator, type Setting, withOperators } from './operator.ts'
 import { footprint, logging, MEMBERS, same } from './wish.ts'
@@ -26,7 +26,7 @@ const refusedBy = ({ exit, ...rest }: Ended): number => {
  * Each operator reaches two of three members, not the same two, and is to restart one that the other does not reach.
  * Neither may: what they can prove healthy is too little to take a member away.
  */
-export const outOfSight = (lab: TestLab): Promise<Omit<Outcome, 'ok'>> =>
+export const outOfSight = (lab: TestLab): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
     const before = await footprint(lab)
     const { setting } = logging(30_001)

@@ -1,5 +1,5 @@
 import type { TestLab } from '../lab.ts'
-import type { Outcome } from '../part.ts'
+import type { Passed } from '../part.ts'
 import { type Operator, withOperators } from './operator.ts'
 import { judged, type Side } from './round.ts'
 import { cameTrue, flagsOf, type Wish } from './wish.ts'
@@ -34,7 +34,7 @@ export const together = (
   lab: TestLab,
   times: number,
   wishes: (value: number) => readonly [Wish, Wish],
-): Promise<Omit<Outcome, 'ok'>> =>
+): Promise<Passed> =>
   withOperators(lab, async (...operators) => {
     let said: string | undefined
     let met = 0

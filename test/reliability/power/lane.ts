@@ -1,38 +1,121 @@
-import { withLab } from '../lab.ts'
-import { readable } from '../nemeses/judge.ts'
-import { type Stage, stageOf } from '../nemeses/stage.ts'
-import type { Case, Lane } from '../part.ts'
-import { runToEnd } from '../run.ts'
-import { allAtOnce, YES } from './at-once.ts'
-import { casesOf, GROUPS } from './groups.ts'
+import type { TestLab } from '../lab.ts'
+import { underLoad } from '../load/load.ts'
+import { labLane, type Stage } from '../nemeses/stage.ts'
+import type { Case } from '../part.ts'
+import { begin, beginsChange, mustChangeNothing, mustRun } from '../run.ts'
+import { type Cut, cutDuring } from './cuts.ts'
+import type { Known } from './judge.ts'
 
-/** A case that needs the cluster, which another shard may have made elsewhere. */
-const withCluster = (stage: () => Stage, each: Case): Case => ({
-  ...each,
-  run: async () => {
-    const up = await runToEnd('all', stage().lab.inventory, YES)
-    if (up.exit !== 0) throw new Error(`the cluster did not come up: ${readable(up)}`)
-    return each.run()
+/** Flags of every run here; one member alone can't be restarted without downtime. */
+export const YES = ['--yes', '--allow-downtime', '--wait', '2m']
+
+const converge = async (lab: TestLab, book: string): Promise<void> => {
+  await mustRun(lab, book, YES)
+  await mustChangeNothing(lab, 'all', YES)
+}
+
+const totalOutage = (n: number): Case<Stage> => ({
+  part: 'power cuts',
+  id: `at once · ${n}`,
+  title: 'All hosts lose power during a configuration change, while clients write',
+  run: async ({ lab, members, balancers, change, inventory }) => {
+    // Undo the settings of earlier cases.
+    inventory(text => text)
+    await converge(lab, 'all')
+    const hosts = [...members, ...balancers]
+    return underLoad(lab, {}, async () => {
+      change()
+      const running = begin('04-cluster', lab.inventory, YES)
+      await running.until(beginsChange)
+      await Promise.all(hosts.map(host => lab.faults.cutPower(host)))
+      running.child.kill('SIGKILL')
+      await running.ended
+      await Promise.all(hosts.map(host => lab.faults.boot(host)))
+      await converge(lab, '04-cluster')
+      return { exit: 0 }
+    })
   },
 })
 
-/** Power cuts on copies of disks, and of all hosts at once. */
-export const powerCuts: Lane = {
-  name: 'power',
-  quick: false,
-  run: async suite => {
-    let stage: Stage
-    const at = () => stage
-    const [chain, ...others] = GROUPS
-    const cases = [
-      ...casesOf(chain!, at, suite.seed),
-      ...others.flatMap(group => casesOf(group, at, suite.seed)).map(each => withCluster(at, each)),
-      ...[1, 2, 3].map(n => withCluster(at, allAtOnce(at, `at once · ${n}`))),
-    ]
-    if (!suite.mine(cases.map(({ part, id }) => `${part} · ${id}`))) return suite.run(cases)
-    await withLab('rel-power', ['--members', '3', '--lbs', '1', '--disks', 'file'], async lab => {
-      stage = stageOf(lab)
-      await suite.run(cases)
-    })
-  },
+/** Runs after which a group that still has too few cuts will not get them. */
+const MOST_ROUNDS = 25
+
+/** A run during which the power of single hosts is cut, on copies of their disks. */
+type Group = {
+  name: string
+  title: string
+  count: number
+  book: string
+  /** Gives it something to do; it may be asked for several times. */
+  before: (stage: Stage, round: number) => void
 }
+
+/** The runs that write files, in the order in which a new cluster needs them. */
+export const GROUPS: Group[] = [
+  {
+    name: 'chain',
+    title: 'A host loses its power while the chain makes a cluster from nothing',
+    count: 22,
+    book: 'all',
+    // Where the first run had too few moments, there is more to do in the next.
+    before: (stage, round) => {
+      if (round) stage.change()
+    },
+  },
+  {
+    name: 'change',
+    title: 'A host loses its power while a configuration change is under way',
+    count: 16,
+    book: '04-cluster',
+    before: stage => stage.change(),
+  },
+  {
+    name: 'certificates',
+    title: 'A host loses its power while certificates are issued anew',
+    count: 16,
+    book: '05-pki',
+    before: (stage, round) =>
+      stage.inventory(text => text.replace(/^ {4}etcd:/m, `    pki: { organization: Round ${round} }\n$&`)),
+  },
+]
+
+/** A case for each cut of a group; the first one of them makes all. */
+export const casesOf = (group: Group, seed: number): Case<Stage>[] => {
+  const { name, title, count, book, before } = group
+  let made: Promise<Cut[]> | undefined
+  const make = async (stage: Stage): Promise<Cut[]> => {
+    // With --shard or --only, the group that sets up the cluster may not have run.
+    if (book !== 'all') await mustRun(stage.lab, 'all', YES)
+    const all: Cut[] = []
+    const known = new Map<string, Known>()
+    for (let round = 0; all.length < count && round < MOST_ROUNDS; round++) {
+      before(stage, round)
+      const options = { count: count - all.length, seed: seed + round, known }
+      const { cuts, ended } = await cutDuring(stage.lab, book, YES, options)
+      // A member that stands still while its disk is copied may look like one that is down.
+      if (ended.exit !== 0) await mustRun(stage.lab, book, YES)
+      all.push(...cuts)
+    }
+    return all
+  }
+  return Array.from({ length: count }, (_, at) => ({
+    part: 'power cuts' as const,
+    id: `${name} · ${at + 1}`,
+    title,
+    run: async stage => {
+      made ??= make(stage)
+      const cut = (await made)[at]
+      if (!cut) throw new Error('the run had no such moment')
+      const where = `${cut.host}, as “${cut.at}”`
+      if (cut.wrong.length) throw new Error(`${where}: ${cut.wrong.join('; ')}`)
+      return { note: `${where}: ${cut.files} files, each old or new` }
+    },
+  }))
+}
+
+/** Power cuts of single hosts, on copies of their disks, and of all hosts at the same time. */
+export const powerCuts = labLane({
+  name: 'power',
+  flags: ['--disks', 'file'],
+  cases: seed => [...GROUPS.flatMap(group => casesOf(group, seed)), ...[1, 2, 3].map(totalOutage)],
+})

@@ -11,8 +11,8 @@ test('without a word everything is measured; --only keeps the order of the parts
   assert.equal(optionsOf(['--quick', '--help']), 'help')
 })
 
-test('a wrong word is answered with the right one', () => {
-  assert.throws(() => optionsOf(['--only', 'nop']), /no part nop.*noop/)
-  assert.throws(() => optionsOf(['--only']), /--only needs a part/)
-  assert.throws(() => optionsOf(['--quik']), /no --quik here.*--quick/)
+test('an unknown option or part is refused', () => {
+  assert.throws(() => optionsOf(['--only', 'nop']), /nop is not one of .*noop/)
+  assert.throws(() => optionsOf(['--only']), /--only.*missing/)
+  assert.throws(() => optionsOf(['--quik']), /Unknown option '--quik'/)
 })

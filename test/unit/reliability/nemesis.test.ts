@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Event } from '../../../lib/output/events.ts'
-import { complaints, readable } from '../../reliability/nemeses/judge.ts'
+import { complaints } from '../../reliability/nemeses/judge.ts'
 import { withSettings } from '../../reliability/nemeses/stage.ts'
-import type { Ended } from '../../reliability/run.ts'
+import { type Ended, readable } from '../../reliability/run.ts'
 
 const error = (details: object): Event => ({ event: 'error', exit: 1, message: 'etcd2 failed', details })
 const ended = (exit: number | null, ...events: Event[]): Ended => ({ exit, events, stderr: '' })
