@@ -1,8 +1,8 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { ROOT } from '../lab/paths.ts'
-import { masterDirectory } from './masters.ts'
+import { masterDirectory } from './control-masters.ts'
+import type { Setting } from './lab.ts'
 import { type Command, type Timed, timed } from './measure.ts'
-import type { Setting } from './setting.ts'
 
 /** `careful` changes nothing when it is run again; `guide` is typed once. */
 export type Playbook = 'careful' | 'guide'

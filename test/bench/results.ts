@@ -1,5 +1,5 @@
+import { PARTS, type PartName } from './options.ts'
 import { median, rounded } from './statistics.ts'
-import { PARTS, type PartName } from './words.ts'
 
 /** What one measurement came to. */
 export type Sample = {

@@ -1,3 +1,16 @@
+import type { PartResult } from './results.ts'
+
+/** What a part may do: its rounds are fewer in a quick run. */
+export type Bench = {
+  quick: boolean
+  /** Tells a measurement as soon as it is there. */
+  tell: (name: string, ms: number) => void
+  say: (line: string) => void
+}
+
+/** Measures one thing on labs of its own. */
+export type Part = (bench: Bench) => Promise<PartResult>
+
 /** Somebody who is measured: takes part in the first so many rounds, in all of them if it is not said. */
 export type Contestant<T> = {
   name: string

@@ -1,4 +1,6 @@
-import { boundaryLanes } from './boundaries/lanes.ts'
+import { endToEndTests, runEndToEnd } from '../bats.ts'
+import { boundaryLanes } from './boundaries/lane.ts'
+import type { Lane } from './case.ts'
 import { madeUp, recorded } from './checker/lane.ts'
 import { inputLanes } from './inputs/lane.ts'
 import { certificates } from './nemeses/certificates.ts'
@@ -7,21 +9,38 @@ import { connections } from './nemeses/connections.ts'
 import { crashes } from './nemeses/crashes.ts'
 import { disks } from './nemeses/disks.ts'
 import { downloads } from './nemeses/downloads.ts'
-import { nemesisLane } from './nemeses/meet.ts'
+import { takeover, withVirtualAddress } from './nemeses/failover.ts'
 import { memory } from './nemeses/memory.ts'
+import { nemesisLane } from './nemeses/nemesis.ts'
 import { partitions } from './nemeses/partitions.ts'
 import { quota } from './nemeses/quota.ts'
 import { recovery } from './nemeses/recovery.ts'
 import { restores } from './nemeses/restores.ts'
 import { services } from './nemeses/services.ts'
 import { snapshots } from './nemeses/snapshots.ts'
-import { takeover, withVirtualAddress } from './nemeses/takeover.ts'
 import { upgrades } from './nemeses/upgrades.ts'
 import { operators } from './operators/lane.ts'
-import type { Lane } from './part.ts'
 import { powerCuts } from './power/lane.ts'
 import { security } from './security/lane.ts'
-import { subjectLanes } from './subjects.ts'
+
+/** The end-to-end tests, with what `npm test` leaves out: thorough ones, and all moments at which a run can be killed. */
+export const subjectLanes: Lane[] = [...new Set(endToEndTests().map(({ file }) => file))].map(file => ({
+  name: `end to end ${file}`,
+  quick: false,
+  run: suite =>
+    suite.run([
+      {
+        part: 'end to end',
+        id: file,
+        title: 'All tests of this file',
+        run: async () => {
+          const result = await runEndToEnd(file, { KILL_AT: 'all' })
+          if (result.failed) throw new Error(result.output)
+          return { note: result.notes.join('\n') || undefined }
+        },
+      },
+    ]),
+}))
 
 /** Everything the suite does. A new mutating runbook or fault is a line in a lane's own table, not a lane. */
 export const lanes: Lane[] = [

@@ -4,12 +4,12 @@ import { wordsAfter } from '../../lib/cli/argv.ts'
 import { limiter } from '../../lib/util/functions.ts'
 import { asked } from '../asked.ts'
 import { commitTried, whenEnded } from '../tried.ts'
-import { keep, keptBefore } from './keep.ts'
 import { takeDown } from './lab.ts'
 import { lanes } from './lanes.ts'
+import { HELP, optionsOf } from './options.ts'
+import { keep, keptBefore } from './report.ts'
 import { type Kept, keyOf, lastLine } from './results.ts'
 import { runLane } from './suite.ts'
-import { HELP, optionsOf } from './words.ts'
 
 // `npm run reliability`: crashes, cuts, faults and bad input on labs of real hosts, under load.
 

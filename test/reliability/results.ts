@@ -1,4 +1,4 @@
-import type { Outcome, PartName, Seen } from './part.ts'
+import type { Outcome, PartName, Seen } from './case.ts'
 
 /** When a case was tried (UTC, ISO 8601; only the day is kept), at which commit, and from which seed its run chose. */
 export type Tried = { at: string; commit: string; seed: number }

@@ -1,5 +1,5 @@
 import { chalk } from 'zx'
-import type { Case, Lane, Options, Outcome, Suite } from './part.ts'
+import type { Case, Lane, Options, Outcome, Suite } from './case.ts'
 import { hashOf } from './random.ts'
 import { type Kept, keyOf, type Tried } from './results.ts'
 

@@ -1,16 +1,12 @@
 import type { TestLab } from '../../reliability/lab.ts'
 import { ansibleFor } from '../ansible.ts'
-import { bareSsh, floorProbe } from '../floor.ts'
-import { withAnsibleHosts, withHosts } from '../grounds.ts'
-import { derived } from '../inventory.ts'
-import { masterDirectory } from '../masters.ts'
+import { bareSsh, chain, EMPTY, floorProbe, runbook } from '../commands.ts'
+import { masterDirectory } from '../control-masters.ts'
+import { keepPayloadFor } from '../end-state.ts'
+import { derived, settingOf, withAnsibleHosts, withHosts } from '../lab.ts'
 import { type Command, timed, zx } from '../measure.ts'
-import { chain, EMPTY, runbook } from '../ours.ts'
-import type { Bench, Part } from '../part.ts'
-import { keepPayloadFor } from '../payload.ts'
 import { medianOf, type PartResult, runOf, type Sample } from '../results.ts'
-import { type Contestant, interleaved } from '../rounds.ts'
-import { settingOf } from '../setting.ts'
+import { type Bench, type Contestant, interleaved, type Part } from '../rounds.ts'
 
 /**
  * Nothing to do. Ours and Ansible's clusters stand side by side on equal hosts, since neither takes the other's

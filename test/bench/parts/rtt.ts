@@ -1,13 +1,10 @@
 import type { TestLab } from '../../reliability/lab.ts'
-import { atDistance } from '../distance.ts'
-import { bareSsh, floorProbe } from '../floor.ts'
-import { withCluster } from '../grounds.ts'
+import { bareSsh, chain, floorProbe } from '../commands.ts'
+import { settingOf, withCluster } from '../lab.ts'
+import { atDistance } from '../latency.ts'
 import { type Command, timed } from '../measure.ts'
-import { chain } from '../ours.ts'
-import type { Bench, Part } from '../part.ts'
 import { type PartResult, type Run, runOf, type Sample } from '../results.ts'
-import { type Contestant, interleaved } from '../rounds.ts'
-import { settingOf } from '../setting.ts'
+import { type Bench, type Contestant, interleaved, type Part } from '../rounds.ts'
 import { slope } from '../statistics.ts'
 
 const ROUNDS = { quick: 3, full: 10 }

@@ -1,8 +1,7 @@
+import { EMPTY } from '../commands.ts'
 import { timed, zx } from '../measure.ts'
-import { EMPTY } from '../ours.ts'
-import type { Part } from '../part.ts'
 import { medianOf, runOf } from '../results.ts'
-import { interleaved } from '../rounds.ts'
+import { interleaved, type Part } from '../rounds.ts'
 
 const ROUNDS = { quick: 10, full: 40 }
 

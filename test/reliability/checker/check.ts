@@ -1,12 +1,10 @@
 import { erasOf } from './eras.ts'
 import type { History } from './history.ts'
-import { learn, sightingsIn, type Write } from './learn.ts'
-import { checkOrder } from './order.ts'
-import { checkReads } from './reads.ts'
-import { checkSample } from './sampled.ts'
-import { checkSet } from './set.ts'
-import { checkVersions } from './versions.ts'
+import { checkSample } from './linearizability.ts'
+import { checkSet } from './lost-writes.ts'
+import { checkOrder, checkReads, checkVersions } from './revisions.ts'
 import { checkWatches } from './watches.ts'
+import { learn, sightingsIn, type Write } from './writes.ts'
 
 /** So many of one kind are told; the rest is counted. */
 const MOST = 8

@@ -1,6 +1,6 @@
 import { randomFrom } from '../random.ts'
 import { type History, hotKey, type Operation, uniqueKey } from './history.ts'
-import { storeFrom } from './store.ts'
+import { storeFrom } from './model.ts'
 
 /** How the clients of a made-up history are. */
 type Shape = { clients?: number; operations?: number; keys?: number; unknown?: number }

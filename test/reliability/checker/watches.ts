@@ -1,6 +1,6 @@
 import type { Era } from './eras.ts'
 import type { Watch, WatchEvent } from './history.ts'
-import type { Write } from './learn.ts'
+import type { Write } from './writes.ts'
 
 /**
  * A watch of all keys has every event once, in the order of the revisions, and none is missing (etcd docs, "Watch

@@ -1,11 +1,11 @@
 import { dirname, join } from 'node:path'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { program } from '../lab.ts'
-import { eventually, type Stage, shell } from '../nemeses/stage.ts'
 import { runToEnd } from '../run.ts'
+import { eventually, type Stage, shell } from '../testbed.ts'
 import { beside } from './entrance.ts'
 import { type Entry, type OnHosts, onHosts, type Verdict } from './entry.ts'
-import { wordsOf } from './words.ts'
+import { wordsOf } from './output.ts'
 
 type Rest = Omit<OnHosts, 'kind' | 'of' | 'id' | 'title' | 'verdict' | 'says'>
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { program } from '../lab.ts'
-import { type Stage, shell } from '../nemeses/stage.ts'
+import { type Stage, shell } from '../testbed.ts'
 import { type Entry, type OnHosts, onHosts, type Verdict } from './entry.ts'
 
 /** The host that something is wrong with. */

@@ -1,6 +1,7 @@
 import type { Finding } from '../../../lib/preflight/findings.ts'
-import type { Stage } from '../nemeses/stage.ts'
+import type { Case } from '../case.ts'
 import type { Running } from '../run.ts'
+import type { Stage } from '../testbed.ts'
 
 /** What is done about an input: ends the run, says what may go wrong, tells what there is, or just works. */
 export type Verdict = 'refuse' | 'warn' | 'inform' | 'accept'
@@ -90,3 +91,11 @@ export const judged = (
   findings: Judged['findings'],
   ...says: string[]
 ): Judged => ({ kind: 'judged', id, title, verdict, says, findings })
+
+/** The case of an entry, as it is told and kept. */
+export const caseOf = ({ id, title, verdict }: Entry, run: Case['run']): Case => ({
+  part: 'inputs',
+  id,
+  title: `${title}: ${verdict}`,
+  run,
+})

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { load } from '../../../lib/inventory/load.ts'
 import { anyBytes, endsInOrder, loadsOrIsRefused, texts } from '../../unit/inventory/any-inventory.ts'
-import type { Case } from '../part.ts'
+import type { Case } from '../case.ts'
 
 type Size = { quick: boolean; seed: number }
 

@@ -1,10 +1,12 @@
-import { difference } from '../boundaries/describe.ts'
-import { fingerprintOf } from '../boundaries/fingerprint.ts'
-import type { Stage } from '../nemeses/stage.ts'
-import type { Outcome } from '../part.ts'
+import type { Lane, Outcome } from '../case.ts'
+import { difference, fingerprintOf } from '../fingerprint.ts'
+import { withLab } from '../lab.ts'
+import { keyOf } from '../results.ts'
 import { begin, changesOf, type Ended, runToEnd } from '../run.ts'
-import { exitOf, type OnHosts } from './entry.ts'
-import { complaintsAbout, sentenceOf, wordsOf } from './words.ts'
+import { type Stage, stageOf } from '../testbed.ts'
+import { caseOf, type Entry, exitOf, type OnHosts } from './entry.ts'
+import { complaintsAbout, sentenceOf, wordsOf } from './output.ts'
+import { entries } from './table.ts'
 
 const bookOf = ({ book, of }: OnHosts): string => book ?? (of === 'a cluster' ? 'all' : '00-preflight')
 const flagsOf = ({ flags, of }: OnHosts): string[] =>
@@ -56,4 +58,36 @@ export const tryOnHosts = async (entry: OnHosts, stage: Stage): Promise<Omit<Out
   if (entry.meanwhile) complaints.push(...(await finish(entry, stage)))
   if (complaints.length) throw new Error(`${complaints.join('; ')}. It said:\n${words.slice(0, 2000)}`)
   return { exit: exit ?? undefined, said: sentenceOf(words, entry.says) }
+}
+
+const isOnHosts = (entry: Entry): entry is OnHosts => entry.kind === 'hosts'
+
+/** @throws Error when it does not end well */
+const must = async ({ lab }: Stage, book: string): Promise<void> => {
+  const ended = await runToEnd(book, lab.inventory, ['--yes'])
+  if (ended.exit !== 0) throw new Error(`${book} ended with ${ended.exit}:\n${wordsOf(ended)}`)
+}
+
+/** What hosts are like, how they are reached and what the cluster on them is like, one thing after another on one lab. */
+export const hostInputs: Lane = {
+  name: 'inputs hosts',
+  quick: false,
+  run: async suite => {
+    let stage: Stage | undefined
+    const casesOf = (of: OnHosts['of']) =>
+      entries
+        .filter(isOnHosts)
+        .filter(entry => entry.of === of)
+        .map(entry => caseOf(entry, () => tryOnHosts(entry, stage!)))
+    const [empty, cluster] = [casesOf('empty hosts'), casesOf('a cluster')]
+    if (!suite.mine([...empty, ...cluster].map(keyOf))) return suite.run([...empty, ...cluster])
+    await withLab('rel-inputs', ['--members', '3', '--lbs', '1'], async lab => {
+      stage = stageOf(lab)
+      // So that a run of it that finds nothing wrong has nothing to change either.
+      await must(stage, '00-preflight')
+      await suite.run(empty)
+      if (suite.mine(cluster.map(keyOf))) await must(stage, 'all')
+      await suite.run(cluster)
+    })
+  },
 }

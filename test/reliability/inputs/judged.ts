@@ -1,5 +1,5 @@
 import { merged, refusal } from '../../../lib/preflight/findings.ts'
-import type { Outcome } from '../part.ts'
+import type { Outcome } from '../case.ts'
 import { exitOf, type Judged } from './entry.ts'
 
 /** The words of an operator for each verdict, in those of preflight. */

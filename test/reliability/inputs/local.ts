@@ -2,10 +2,10 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { EXIT } from '../../../lib/errors/exit-codes.ts'
-import type { Outcome } from '../part.ts'
+import type { Outcome } from '../case.ts'
 import { runToEnd } from '../run.ts'
 import { exitOf, type Local } from './entry.ts'
-import { complaintsAbout, sentenceOf, wordsOf } from './words.ts'
+import { complaintsAbout, sentenceOf, wordsOf } from './output.ts'
 
 /** An `ssh` that leaves a mark instead of connecting. */
 const markingSsh = (folder: string): { path: string; mark: string } => {

@@ -1,5 +1,5 @@
 import { program } from '../lab.ts'
-import { type Stage, shell } from '../nemeses/stage.ts'
+import { type Stage, shell } from '../testbed.ts'
 import { beside, copiedKey, HOST, hostKeys, knownHosts, login, NOTHING, ssh } from './entrance.ts'
 import type { Entry } from './entry.ts'
 

@@ -1,6 +1,6 @@
 import { firstProcess } from '../../lab/machine.ts'
 import { program } from '../lab.ts'
-import { type Stage, shell } from '../nemeses/stage.ts'
+import { type Stage, shell } from '../testbed.ts'
 import { HOST, hostKeys, NOTHING } from './entrance.ts'
 import { type Entry, type OnHosts, onHosts, type Verdict } from './entry.ts'
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { type Result, resultReader } from '../../../lib/ssh/protocol.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
-import type { Case } from '../part.ts'
+import type { Case } from '../case.ts'
 
 const NONCE = 'c0ffee'
 const AT_ONCE = 250

@@ -7,11 +7,11 @@ import { logins } from './logins.ts'
 import { machines } from './machines.ts'
 import { operations } from './operations.ts'
 import { restores } from './restores.ts'
-import { strangers } from './strangers.ts'
+import { wishes } from './settings.ts'
 import { syntax } from './syntax.ts'
 import { topology } from './topology.ts'
+import { strangers } from './unmanaged.ts'
 import { users } from './users.ts'
-import { wishes } from './wishes.ts'
 
 const numberOf = ({ id }: Entry): number => Number(/^\d+/.exec(id)?.[0])
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import minimist from 'minimist'
 import { selectClusters } from '../../../lib/inventory/cluster.ts'
 import { load as inventoryOf } from '../../../lib/inventory/load.ts'
-import { identityFor } from './identity.ts'
+import { identityFor } from './endpoints.ts'
 import { startLoad } from './load.ts'
 import { mustHold } from './verdict.ts'
 

@@ -1,16 +1,13 @@
+import type { Seen } from '../case.ts'
 import { check } from '../checker/check.ts'
 import type { History } from '../checker/history.ts'
 import type { TestLab } from '../lab.ts'
-import type { Seen } from '../part.ts'
 import { randomFrom } from '../random.ts'
-import type { Shared } from './clients.ts'
-import { readEverywhere } from './final.ts'
-import { differingHashes } from './hashes.ts'
-import { type Contended, contender, reader, writer } from './roles.ts'
-import { surroundingsOf, type Where } from './surroundings.ts'
+import { type Contended, contender, reader, type Shared, writer } from './clients.ts'
+import { surroundingsOf, type Where, wayFrom } from './endpoints.ts'
+import { differingHashes, readEverywhere } from './final-reads.ts'
 import { mustHold, seenIn, type Verdict } from './verdict.ts'
 import { caughtUp, watchers } from './watchers.ts'
-import { wayFrom } from './way.ts'
 
 export type LoadOptions = Omit<Where, 'inventory'> & {
   /** Writes a second that are aimed at, over all clients; a quarter as many reads. */

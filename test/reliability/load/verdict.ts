@@ -1,6 +1,17 @@
-import type { History } from '../checker/history.ts'
-import type { Seen } from '../part.ts'
-import { acknowledged, longestBetween } from './gaps.ts'
+import type { Seen } from '../case.ts'
+import { type History, mayWrite } from '../checker/history.ts'
+
+type Operations = History['operations']
+
+/** The writes that were acknowledged. Pure. */
+export const acknowledged = (operations: Readonly<Operations>): Operations =>
+  operations.filter(operation => operation.outcome === 'ok' && mayWrite(operation))
+
+/** The longest time from one of these moments to the next, ms; 0 where there is but one. Pure. */
+export const longestBetween = (times: readonly number[]): number =>
+  [...times]
+    .sort((a, b) => a - b)
+    .reduce((most, time, at, sorted) => Math.max(most, time - (sorted[at - 1] ?? time)), 0)
 
 /** What a load came to: what its clients saw, and what must not have been, each in words. */
 export type Verdict = { seen: Seen; violations: string[] }

@@ -1,8 +1,9 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { clientCaFile, pair, peerCaFile } from '../../../lib/inventory/paths.ts'
 import { mustRun } from '../run.ts'
+import { eventually, type Stage } from '../testbed.ts'
+import { expire, overwrite, strangersAuthority, swapKey, withAuthority } from './bad-certificates.ts'
 import type { Nemesis } from './nemesis.ts'
-import { expire, overwrite, strangersAuthority, swapKey, withAuthority } from './planted.ts'
-import { eventually, pause, type Stage } from './stage.ts'
 
 const CERTIFICATES = { book: '05-pki', flags: ['--yes', '--wait', '2m'] }
 const CLUSTER = { book: '04-cluster', flags: ['--yes', '--wait', '2m'] }
@@ -146,7 +147,7 @@ export const certificates: Nemesis[] = [
         const state = await stage.inside('etcd2', 'systemctl', 'show', '-p', 'ActiveState,SubState', 'etcd')
         return state.includes('SubState=start')
       })
-      await pause(3000)
+      await sleep(3000)
       await giveBack(stage, 'etcd2')
     },
     exits: [0],

@@ -1,5 +1,5 @@
+import type { Stage } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import type { Stage } from './stage.ts'
 
 const LOOK = { book: '00-preflight', flags: ['--yes'] }
 

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { mustRun, runToEnd, saidBy } from '../run.ts'
+import { eventually, type Stage } from '../testbed.ts'
 import { changing } from './crashes.ts'
 import type { Nemesis } from './nemesis.ts'
-import { eventually, type Stage } from './stage.ts'
 
 const CHANGE = 'a configuration change'
 

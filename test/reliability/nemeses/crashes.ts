@@ -1,6 +1,7 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { readable } from '../run.ts'
+import type { Stage } from '../testbed.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
-import { pause, type Stage } from './stage.ts'
 
 const CHANGE = 'a configuration change'
 
@@ -87,7 +88,7 @@ export const crashes: Nemesis[] = [
     inject: async ({ leader, inside }) => {
       const host = await leader()
       await inside(host, 'systemctl', 'kill', '--signal=STOP', 'etcd')
-      await pause(6000)
+      await sleep(6000)
       await inside(host, 'systemctl', 'kill', '--signal=CONT', 'etcd')
     },
     exits: [0],

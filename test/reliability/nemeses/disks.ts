@@ -3,8 +3,8 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { program } from '../lab.ts'
 import { mustRun, readable, runToEnd, saidBy } from '../run.ts'
+import { eventually, putMegabytes, type Stage, shell } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import { eventually, putMegabytes, type Stage, shell } from './stage.ts'
 
 const FULL = 'etcd2'
 const DATA = `/var/lib/etcd/${FULL}.etcd`

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { labPaths } from '../../lab/paths.ts'
 import { program } from '../lab.ts'
+import type { Stage } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import type { Stage } from './stage.ts'
 
 /** A version that nobody has released; its archive is made here. */
 export const NEXT = '3.5.99'

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'n
 import { firstProcess } from '../../lab/machine.ts'
 import { existing, hostOf } from '../../lab/state.ts'
 import { readable } from '../run.ts'
+import { eventually, putMegabytes, type Stage } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import { eventually, putMegabytes, type Stage } from './stage.ts'
 
 const GROUP = '/sys/fs/cgroup/memory/erlab-oom'
 

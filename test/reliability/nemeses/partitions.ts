@@ -1,5 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually, type Stage, shell } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import { eventually, pause, type Stage, shell } from './stage.ts'
 
 const CHANGE = 'a configuration change'
 const PEERS = ['-p', 'tcp', '-m', 'multiport', '--ports', '2379,2380']
@@ -70,7 +71,7 @@ export const partitions: Nemesis[] = [
       const leader = await stage.leader()
       for (const other of stage.members.filter(host => host !== leader))
         await drop(stage, leader, 'INPUT', ...from(stage, other))
-      await pause(8000)
+      await sleep(8000)
       await open(stage)
     },
     heal: open,
@@ -87,7 +88,7 @@ export const partitions: Nemesis[] = [
     inject: async stage => {
       await drop(stage, 'etcd1', 'INPUT', ...from(stage, 'etcd3'))
       await drop(stage, 'etcd1', 'OUTPUT', ...to(stage, 'etcd3'))
-      await pause(8000)
+      await sleep(8000)
     },
     heal: open,
     exits: [1, 5],

@@ -1,6 +1,6 @@
 import { mustRun } from '../run.ts'
+import { putMegabytes, type Stage, shell } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import { putMegabytes, type Stage, shell } from './stage.ts'
 
 /** Fills the database to its quota, until etcd takes no more. */
 const fillQuota = async (stage: Stage): Promise<void> => {

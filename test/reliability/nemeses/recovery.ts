@@ -1,6 +1,6 @@
 import { mustRun } from '../run.ts'
+import { eventually, type Stage, shell } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import { eventually, type Stage, shell } from './stage.ts'
 
 const LOST = 'etcd2'
 const REJOIN = { book: '11-members', flags: ['--yes', '--wait', '2m'] }

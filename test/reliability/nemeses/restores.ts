@@ -2,9 +2,9 @@ import { copyFileSync, mkdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mustRun, readable, runToEnd, saidBy } from '../run.ts'
+import type { Stage } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 import { manifest, snapshotOf } from './snapshots.ts'
-import type { Stage } from './stage.ts'
 
 const FOLDER = join(tmpdir(), `reliability-restores-${process.pid}`)
 const SNAPSHOT = join(FOLDER, 'snapshot.db')

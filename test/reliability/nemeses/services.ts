@@ -1,5 +1,5 @@
+import { eventually } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import { eventually } from './stage.ts'
 
 /** HAProxy's own page as comma-separated values (HAProxy management guide, 9.1). */
 const STATISTICS = 'http://127.0.0.1:8404/;csv'

@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { clusterOf } from '../../lab/paths.ts'
 import { mustRun } from '../run.ts'
+import type { Stage } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
-import type { Stage } from './stage.ts'
 
 const FOLDER = join(tmpdir(), `reliability-snapshots-${process.pid}`)
 const BAD = join(FOLDER, 'snapshot.db')

@@ -1,9 +1,9 @@
 import { compareVersions } from '../../../lib/inventory/releases.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import { type Release, releasesAtHand } from '../../lab/releases.ts'
+import type { Stage } from '../testbed.ts'
 import { archiveOf, NEXT, publish, saying, withdraw } from './downloads.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
-import type { Stage } from './stage.ts'
 
 const ALL = { book: 'all', flags: ['--yes', '--wait', '2m'] }
 

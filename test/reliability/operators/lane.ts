@@ -1,11 +1,10 @@
+import type { Passed } from '../case.ts'
 import type { TestLab } from '../lab.ts'
-import { labLane } from '../nemeses/stage.ts'
-import type { Passed } from '../part.ts'
 import { mustChangeNothing, mustRun } from '../run.ts'
-import { SILENCES, silenced, vanished } from './holder.ts'
-import { outOfSight } from './sight.ts'
-import { together } from './together.ts'
-import { keeping, logging } from './wish.ts'
+import { labLane } from '../testbed.ts'
+import { SILENCES, silenced, vanished } from './lock-holder.ts'
+import { keeping, logging } from './operator.ts'
+import { outOfSight, together } from './races.ts'
 
 type Act = (lab: TestLab) => Promise<Passed>
 

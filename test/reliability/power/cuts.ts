@@ -1,15 +1,26 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Stamped } from '../../../lib/output/events.ts'
 import { diskOf } from '../../lab/disk.ts'
 import { copyDisk } from '../../lab/power.ts'
 import { existing, hostOf } from '../../lab/state.ts'
 import type { TestLab } from '../lab.ts'
-import { pause } from '../nemeses/stage.ts'
 import { randomFrom } from '../random.ts'
 import { type Ended, runToEnd } from '../run.ts'
-import { begins, doneBy, ends, type Look, type Steps } from './done.ts'
-import { type Examined, examine } from './examine.ts'
-import { managedIn, type Tree } from './files.ts'
-import { type Known, learn, lostIn, tornIn } from './judge.ts'
+import {
+  begins,
+  doneBy,
+  type Examined,
+  ends,
+  examine,
+  type Known,
+  type Look,
+  learn,
+  lostIn,
+  managedIn,
+  type Steps,
+  type Tree,
+  tornIn,
+} from './durability.ts'
 
 /** One cut: where, and what was wrong on that disk. */
 export type Cut = { host: string; at: string; files: number; wrong: string[] }
@@ -53,7 +64,7 @@ export const cutDuring = async (
   let failure: unknown
 
   const cut = async (host: string, at: string, file: string) => {
-    await pause(random() * LONGEST_WAIT_MS)
+    await sleep(random() * LONGEST_WAIT_MS)
     let seen: Tree = new Map()
     let look: Look | undefined
     await copyDisk(now, hostOf(now, host), file, async () => {

@@ -1,10 +1,10 @@
+import type { Case } from '../case.ts'
 import type { TestLab } from '../lab.ts'
 import { underLoad } from '../load/load.ts'
-import { labLane, type Stage } from '../nemeses/stage.ts'
-import type { Case } from '../part.ts'
 import { begin, beginsChange, mustChangeNothing, mustRun } from '../run.ts'
+import { labLane, type Stage } from '../testbed.ts'
 import { type Cut, cutDuring } from './cuts.ts'
-import type { Known } from './judge.ts'
+import type { Known } from './durability.ts'
 
 /** Flags of every run here; one member alone can't be restarted without downtime. */
 export const YES = ['--yes', '--allow-downtime', '--wait', '2m']

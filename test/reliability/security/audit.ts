@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { ROOT } from '../../lab/paths.ts'
-import type { Case } from '../part.ts'
+import type { Case } from '../case.ts'
 
 /** What `npm audit --json` says, in a sentence; a registry that does not answer is no finding. Pure. */
 export const auditNote = (output: string): string => {

@@ -2,11 +2,11 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { diskOf } from '../../lab/disk.ts'
 import { keyFiles } from '../../lab/keys.ts'
 import { existing } from '../../lab/state.ts'
+import type { Case } from '../case.ts'
 import { program } from '../lab.ts'
-import type { Case } from '../part.ts'
 import type { Ended } from '../run.ts'
-import { filesBelow } from './files.ts'
-import { expectExit, inventoryIn, type Setting } from './setting.ts'
+import { expectExit, inventoryIn, type Setting } from './fixture.ts'
+import { filesBelow } from './secret-scan.ts'
 
 /** When each file was changed last that a run could have changed, on all hosts. */
 const touched = ({ lab }: Setting): string => {

@@ -1,14 +1,14 @@
 import { rmSync } from 'node:fs'
+import type { Lane } from '../case.ts'
 import { withLab } from '../lab.ts'
-import type { Lane } from '../part.ts'
 import { auditCase } from './audit.ts'
-import { benchmarkCases } from './benchmark.ts'
-import { exposureCases } from './exposure.ts'
+import { benchmarkCases } from './cis-benchmark.ts'
+import { expectExit, expectNothing, madeUp, type Setting, settingFor } from './fixture.ts'
 import { hostKeyCases } from './host-keys.ts'
+import { exposureCases } from './sandbox.ts'
+import { watchProcesses } from './secret-scan.ts'
 import { secretCases } from './secrets.ts'
-import { expectExit, expectNothing, madeUp, type Setting, settingFor } from './setting.ts'
 import { tlsCases } from './tls.ts'
-import { watchProcesses } from './watch.ts'
 
 /** Every run that handles secrets, and some that fail with them. */
 const runs = async (setting: Setting): Promise<void> => {

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { finder } from './needles.ts'
+import { finder } from './secret-scan.ts'
 
 // Watches every process of this machine, which are those of a lab's hosts as well, for as long as stdin is open. Then
 // it reads secrets from there, `[{ name, forms: [base64] }]`, and tells in which command lines and variables they were.

@@ -3,12 +3,10 @@ import { tmpdir } from 'node:os'
 import { diskOf } from '../../lab/disk.ts'
 import { firstProcess } from '../../lab/machine.ts'
 import { existing } from '../../lab/state.ts'
+import type { Case } from '../case.ts'
 import { program } from '../lab.ts'
-import type { Case } from '../part.ts'
-import { searchFiles } from './files.ts'
-import { finder, formsOf, keyBytes, type Needle } from './needles.ts'
-import { asRoot, madeUp, type Setting } from './setting.ts'
-import type { Watched } from './watch.ts'
+import { asRoot, madeUp, type Setting } from './fixture.ts'
+import { finder, formsOf, keyBytes, type Needle, searchFiles, type Watched } from './secret-scan.ts'
 
 const HOST_KEYS = [
   'etc/etcd/ssl/server/tls.key',

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { longestGap } from '../../bench/measure.ts'
 import { median, rounded, slope } from '../../bench/statistics.ts'
+import type { Operation } from '../../reliability/checker/history.ts'
 
 test('the median is the middle one, or lies between the two in the middle', () => {
   assert.equal(median([9, 1, 5]), 5)
@@ -22,4 +24,14 @@ test('a slope is what each further one costs, whatever the first one did', () =>
 
 test('a ratio has three digits', () => {
   assert.deepEqual([18.456, 0.12345, 1234.5].map(rounded), [18.5, 0.123, 1230])
+})
+
+const at = (time: number, change: Partial<Operation> = {}) =>
+  ({ client: 1, kind: 'put', key: 'k', call: time - 1, return: time, outcome: 'ok', ...change }) as Operation
+
+test('the longest gap is between acknowledged writes, and the window’s ends count', () => {
+  const operations = [at(30), at(10), at(45, { outcome: 'unknown' }), at(50, { kind: 'read' }), at(60)]
+  assert.equal(longestGap(operations, { from: 5, to: 70 }), 30)
+  assert.equal(longestGap(operations, { from: 5, to: 200 }), 140)
+  assert.equal(longestGap([], { from: 5, to: 70 }), 65)
 })

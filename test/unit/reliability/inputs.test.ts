@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { refused, warning } from '../../../lib/errors/problem.ts'
-import { exitOf, judged, local } from '../../reliability/inputs/entry.ts'
+import { exitOf, type Judged, judged, local } from '../../reliability/inputs/entry.ts'
 import { tryJudged } from '../../reliability/inputs/judged.ts'
+import { complaintsAbout, sentenceOf, wordsOf } from '../../reliability/inputs/output.ts'
 import { entries } from '../../reliability/inputs/table.ts'
-import { complaintsAbout, sentenceOf, wordsOf } from '../../reliability/inputs/words.ts'
 
 const numberOf = (id: string) => Number(/^\d+/.exec(id)?.[0])
 
@@ -62,3 +62,6 @@ test('A fixture whose finding is of another weight than the verdict is no succes
   await assert.rejects(tryJudged(judged('1', '', 'accept', async () => [hard])))
   assert.equal((await tryJudged(judged('1', '', 'refuse', async () => [hard], 'it is slow'))).exit, 5)
 })
+
+for (const entry of entries.filter((one): one is Judged => one.kind === 'judged'))
+  test(`${entry.title}: ${entry.verdict}`, () => assert.doesNotReject(tryJudged(entry)))

@@ -2,9 +2,18 @@ import assert from 'node:assert/strict'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { begins, doneBy, ends, type Steps } from '../../reliability/power/done.ts'
-import { brokenPairs, managedIn } from '../../reliability/power/files.ts'
-import { type Known, learn, lostIn, tornIn } from '../../reliability/power/judge.ts'
+import {
+  begins,
+  brokenPairs,
+  doneBy,
+  ends,
+  type Known,
+  learn,
+  lostIn,
+  managedIn,
+  type Steps,
+  tornIn,
+} from '../../reliability/power/durability.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
 const folder = (files: Record<string, string>): string => {

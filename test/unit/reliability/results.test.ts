@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Outcome, PartName } from '../../reliability/part.ts'
+import type { Outcome, PartName } from '../../reliability/case.ts'
 import { type Kept, lastLine, merged, read, totalOf, written } from '../../reliability/results.ts'
 
 const kept = (part: PartName, id: string, outcome?: Outcome): Kept => ({ part, id, title: id, outcome })

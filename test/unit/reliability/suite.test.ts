@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { junit } from '../../reliability/junit.ts'
-import type { Options } from '../../reliability/part.ts'
+import type { Options } from '../../reliability/case.ts'
+import { optionsOf } from '../../reliability/options.ts'
 import { sample } from '../../reliability/random.ts'
+import { junit } from '../../reliability/report.ts'
 import { shardOf, suiteFor, wanted } from '../../reliability/suite.ts'
-import { optionsOf } from '../../reliability/words.ts'
 
 test('every case belongs to exactly one shard, and no shard is empty', () => {
   const names = Array.from({ length: 200 }, (_, n) => `boundaries · chain · ${n}`)

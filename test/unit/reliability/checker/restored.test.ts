@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { check } from '../../../reliability/checker/check.ts'
 import { madeHistory } from '../../../reliability/checker/generate.ts'
 import type { History } from '../../../reliability/checker/history.ts'
-import { replay } from '../../../reliability/checker/replay.ts'
+import { replay } from '../../../reliability/checker/model.ts'
 
 const BUMP = 1_000_000_000
 const SEEDS = Array.from({ length: 10 }, (_, seed) => seed)

@@ -1,0 +1,88 @@
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { createServer, Socket } from 'node:net'
+import { ends } from '../lab/addresses.ts'
+import { existing } from '../lab/state.ts'
+import type { Setting } from './lab.ts'
+
+/** A way to a port that takes longer. */
+type Delayed = { port: number; close: () => Promise<void> }
+
+/** Passes on what one side says, each piece `delay` ms later, and nothing before the other side is `there`. */
+const carry = (from: Socket, to: Socket, delay: number, there: Promise<void>): void => {
+  // One after another, whatever timers do.
+  let before = there
+  const later = (act: () => void) => {
+    const now = before
+    before = new Promise<void>(resolve => setTimeout(resolve, delay)).then(() => now).then(act)
+  }
+  from.on('data', data => later(() => void (to.destroyed || to.write(data))))
+  from.on('end', () => later(() => void to.end()))
+  from.on('close', () => later(() => void to.destroy()))
+  // Closes next, which is passed on.
+  from.on('error', () => {})
+}
+
+/**
+ * Listens on loopback and passes connections on to a host, as if a round trip there took `roundTrip` ms longer. As with
+ * TCP itself, the host has a connection one and a half round trips after it was asked for (RFC 9293, section 3.5).
+ */
+export const delayed = async (host: string, port: number, roundTrip: number): Promise<Delayed> => {
+  const open = new Set<Socket>()
+  const server = createServer({ noDelay: true, allowHalfOpen: true }, near => {
+    const far = new Socket({ allowHalfOpen: true })
+    for (const socket of [near, far]) {
+      open.add(socket)
+      socket.on('close', () => open.delete(socket))
+    }
+    const connected = new Promise<void>(resolve => {
+      for (const event of ['connect', 'error']) far.once(event, () => resolve())
+    })
+    setTimeout(() => far.connect({ host, port, noDelay: true }), 1.5 * roundTrip)
+    carry(near, far, roundTrip / 2, connected)
+    carry(far, near, roundTrip / 2, Promise.resolve())
+  })
+  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
+  const address = server.address()
+  if (address === null || typeof address === 'string') throw new Error('the proxy listens nowhere')
+  return {
+    port: address.port,
+    close: async () => {
+      for (const socket of open) socket.destroy()
+      await new Promise(resolve => server.close(resolve))
+    },
+  }
+}
+
+/** Hosts that are farther away: an ssh configuration for them, and an environment in which `ssh` uses it. */
+type Distance = { sshConfig: string; env: NodeJS.ProcessEnv; close: () => Promise<void> }
+
+/** The same hosts behind proxies that delay, by `roundTrip` ms; addresses of etcd and HAProxy stay as they are. */
+export const atDistance = async (setting: Setting, roundTrip: number): Promise<Distance> => {
+  const { lab, scratch } = setting
+  const { slot, hosts } = existing(lab.name)
+  const ways = await Promise.all(
+    hosts.map(async ({ name, number }) => {
+      const { address } = ends(slot, number)
+      return { name, address, proxy: await delayed(address, 22, roundTrip) }
+    }),
+  )
+  const directory = `${scratch}/distance-${roundTrip}`
+  await mkdir(directory, { recursive: true })
+  const sshConfig = `${directory}/config`
+  const entries = ways.map(({ name, address, proxy }) =>
+    [`Host ${name} ${address}`, 'HostName 127.0.0.1', `Port ${proxy.port}`, `HostKeyAlias ${address}`].join(
+      '\n  ',
+    ),
+  )
+  // The first value counts (ssh_config(5)), so these go before what the lab has for the same hosts.
+  await writeFile(sshConfig, `${entries.join('\n')}\n${await readFile(setting.sshConfig, 'utf8')}`)
+  // The runbooks ask the operator's own configuration, and here the operator has this one.
+  await writeFile(`${directory}/ssh`, `#!/bin/sh\nexec /usr/bin/ssh -F ${sshConfig} "$@"\n`, { mode: 0o755 })
+  return {
+    sshConfig,
+    env: { PATH: `${directory}:${process.env['PATH']}` },
+    close: async () => {
+      await Promise.all(ways.map(({ proxy }) => proxy.close()))
+    },
+  }
+}

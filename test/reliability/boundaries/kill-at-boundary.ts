@@ -1,0 +1,101 @@
+import type { ChildProcess } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { attempt } from '../../../lib/util/functions.ts'
+import type { Case, Passed, Suite } from '../case.ts'
+import type { TestLab } from '../lab.ts'
+import { underLoad } from '../load/load.ts'
+import { signal } from '../operators/lock-holder.ts'
+import { keyOf } from '../results.ts'
+import { endOf, readable, saidBy } from '../run.ts'
+import { type Boundary, boundariesOf, boundaryReader, isAt, NAMES, nameOf } from './boundary.ts'
+import { type Command, converge, loadFor, type Reference, type Row, start } from './reference-run.ts'
+
+/** What is killed: the runbook itself, its connections, or the host that it is changing. */
+export type Target = 'process' | 'ssh' | 'host'
+
+export const TARGETS: Record<Target, string> = {
+  process: 'The runbook is killed',
+  ssh: 'Its connections are killed',
+  host: 'The host it works on loses its power',
+}
+
+const procFile = (path: string): string => attempt(() => readFileSync(path, 'utf8')) ?? ''
+
+/** The pids of the ssh processes that a process has started; man 5 proc, /proc/pid/task/tid/children. */
+const connectionsOf = (pid: number): number[] =>
+  procFile(`/proc/${pid}/task/${pid}/children`)
+    .split(' ')
+    .filter(child => child && procFile(`/proc/${child}/comm`).trim() === 'ssh')
+    .map(Number)
+
+/** Kills at once; what it returns ends when the kill is done. `host` is the one at work, if one is. */
+export const strike = async (
+  target: Target,
+  lab: TestLab,
+  child: ChildProcess,
+  host: string | undefined,
+): Promise<void> => {
+  if (target === 'process') child.kill('SIGKILL')
+  else if (target === 'ssh') signal(connectionsOf(child.pid!), 'SIGKILL')
+  else if (host) await lab.faults.off(host)
+}
+
+const idOf = (row: Row, target: Target, name: string): string => `${row.name} · ${target} · ${name}`
+
+const targets = Object.keys(TARGETS) as Target[]
+
+/** What the cases of a row may be called, before its boundaries are known. */
+export const boundaryKeys = (row: Row): string[] =>
+  targets.flatMap(target => NAMES.map(name => keyOf({ part: 'boundaries', id: idOf(row, target, name) })))
+
+/** A case for each boundary of a row and each target. */
+export const boundaryCases = (reference: Reference, suite: Pick<Suite, 'seed'>): Case[] => {
+  const { lab, row, events, expected, prepare } = reference
+  const boundaries = boundariesOf(events)
+  const of = (target: Target): Boundary[] => boundaries.filter(({ isLocal }) => target !== 'host' || !isLocal)
+  return targets.flatMap(target =>
+    of(target).map(boundary => ({
+      part: 'boundaries' as const,
+      id: idOf(row, target, nameOf(boundary)),
+      title: `${TARGETS[target]} at the ${boundary.phase} of “${boundary.title}” while ${row.says}`,
+      run: async () => {
+        const command = await prepare()
+        return underLoad(lab, loadFor(row, suite.seed), async () => {
+          const came = await killed(lab, command, target, boundary)
+          await converge(lab, command, expected)
+          return came
+        })
+      },
+    })),
+  )
+}
+
+/** What a run may end with that has lost its connections or a host: it was done by then, or it says so (docs/events.md). */
+const SENSIBLE = [0, 1, 3]
+
+const killed = async (
+  lab: TestLab,
+  command: Command,
+  target: Target,
+  boundary: Boundary,
+): Promise<Passed> => {
+  const read = boundaryReader()
+  let host: string | undefined
+  let blow: Promise<void> | undefined
+  const running = start(lab, command, {
+    onEvent: (event, child) => {
+      const reached = read(event)
+      if (blow || !reached || !isAt(reached.boundary, boundary)) return
+      host = reached.host
+      blow = strike(target, lab, child, host)
+    },
+  })
+  const end = await endOf(running).finally(async () => {
+    await blow
+    if (target === 'host' && host) await lab.faults.boot(host)
+  })
+  if (!blow) throw new Error(`the run never came there; it ended with ${end.exit}: ${readable(end)}`)
+  if (end.exit === null) return {}
+  if (!SENSIBLE.includes(end.exit)) throw new Error(`it ended with ${end.exit}: ${readable(end)}`)
+  return { exit: end.exit, said: saidBy(end) }
+}

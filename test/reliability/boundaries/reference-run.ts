@@ -1,0 +1,101 @@
+import type { Stamped } from '../../../lib/output/events.ts'
+import { difference, type Fingerprint, fingerprintOf } from '../fingerprint.ts'
+import type { TestLab } from '../lab.ts'
+import {
+  begin,
+  changesOf,
+  type Ended,
+  endOf,
+  type Running,
+  type RunOptions,
+  readable,
+  saidBy,
+  WAIT,
+} from '../run.ts'
+
+/** What is typed, and what of it only this time has. */
+export type Command = {
+  book: string
+  flags: string[]
+  masked?: string[]
+  /** The flags with which one more run must change nothing, where these always do something. */
+  resting?: string[]
+  /** The refusal that a rerun gets once the work is finished and clients have written since. */
+  refusedWhenDone?: string
+}
+
+/** A runbook that changes something, and how a lab gets to where it has something to do. */
+export type Row = {
+  name: string
+  /** What it does, for titles. */
+  says: string
+  /** Brings the lab, which is as the last run of this row left it, to the state before the next; `turn` counts. */
+  prepare: (lab: TestLab, turn: number) => Promise<Command>
+  /** What clients wrote since a snapshot is gone afterwards. */
+  restores?: boolean
+  /** How often it is killed at random times. */
+  kills?: number
+  /** Such kills follow each other on one way from the beginning, instead of each meeting a change of its own. */
+  onTheWay?: boolean
+}
+
+export const start = (lab: TestLab, { book, flags }: Command, options?: RunOptions): Running =>
+  begin(book, lab.inventory, [...flags, ...WAIT], options)
+
+/** Runs a command that must succeed, or end with the given refusal and no change. @throws Error with what it said */
+export const must = async (lab: TestLab, command: Command, refusal?: string): Promise<Ended> => {
+  const end = await endOf(start(lab, command))
+  if (refusal && end.exit === 5 && saidBy(end) === refusal && changesOf(end) === 0) return end
+  if (end.exit !== 0) throw new Error(`${command.book} ended with ${end.exit}: ${readable(end)}`)
+  return end
+}
+
+/**
+ * What must hold after a run was killed: the same command ends well, the hosts are as after a run that nobody has
+ * disturbed, and one more run changes nothing. @throws Error saying what does not
+ */
+export const converge = async (lab: TestLab, command: Command, expected: Fingerprint): Promise<void> => {
+  await must(lab, command, command.refusedWhenDone)
+  await mustEqual(lab, command, expected)
+  await mustRest(lab, command)
+}
+
+/** @throws Error when one more run changes anything */
+export const mustRest = async (lab: TestLab, command: Command): Promise<void> => {
+  const { resting = command.flags } = command
+  const changes = changesOf(await must(lab, { ...command, flags: resting }, command.refusedWhenDone))
+  if (changes !== 0) throw new Error(`one more run changed ${changes}`)
+}
+
+const mustEqual = async (lab: TestLab, { masked = [] }: Command, expected: Fingerprint): Promise<void> => {
+  const other = difference(expected, await fingerprintOf(lab, masked))
+  if (other.length)
+    throw new Error(`${other.length} lines differ from an undisturbed run:\n${other.slice(0, 12).join('\n')}`)
+}
+
+/** A row on its lab, and what a run of it that nobody disturbs does and comes to. */
+export type Reference = {
+  lab: TestLab
+  row: Row
+  events: Stamped[]
+  expected: Fingerprint
+  /** Brings the lab to where the row has something to do. */
+  prepare: () => Promise<Command>
+}
+
+/** Makes that run. */
+export const referenceOf = async (lab: TestLab, row: Row): Promise<Reference> => {
+  let turn = 0
+  const prepare = () => row.prepare(lab, turn++)
+  const command = await prepare()
+  const { events } = await must(lab, command)
+  const expected = await fingerprintOf(lab, command.masked ?? [])
+  await mustRest(lab, command)
+  return { lab, row, events: events as Stamped[], expected, prepare }
+}
+
+/**
+ * The clients during a kill. The rate leaves enough of two cores for the runs. There are no watchers, because etcd waits
+ * seven seconds for them before it stops. The nemeses test watches.
+ */
+export const loadFor = ({ restores }: Row, seed: number) => ({ rate: 40, watch: false, restores, seed })

@@ -1,0 +1,166 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { checkpoint, rollback } from '../../lab/checkpoint.ts'
+import { labPaths, ROOT } from '../../lab/paths.ts'
+import { existing } from '../../lab/state.ts'
+import { program, type TestLab } from '../lab.ts'
+import { type Command, must, type Row } from './reference-run.ts'
+
+/** Empty hosts, kept: coming back to them costs a boot. */
+export const keepEmpty = (lab: TestLab): Promise<void> => checkpoint(existing(lab.name))
+
+export const freshChain = async (lab: TestLab): Promise<Command> => {
+  await rollback(existing(lab.name))
+  return { book: 'all', flags: ['--yes'] }
+}
+
+/** A cluster that speaks plain http behind its balancer, kept; the certificates lie ready. */
+export const keepPlain = async (lab: TestLab): Promise<void> => {
+  for (const book of ['01-install', '02-unit', '03-datadir', '05-pki'])
+    await must(lab, { book, flags: ['--yes'] })
+  await must(lab, { book: '04-cluster', flags: ['--yes', '--plaintext'] })
+  await must(lab, { book: '07-haproxy', flags: ['--yes'] })
+  await checkpoint(existing(lab.name))
+}
+
+export const freshMigration = async (lab: TestLab): Promise<Command> => {
+  await rollback(existing(lab.name))
+  return { book: '06-tls', flags: ['--yes'] }
+}
+
+/** A cluster of an older minor version, kept. */
+export const keepOld = async (lab: TestLab): Promise<void> => {
+  await must(lab, { book: 'all', flags: ['--yes'] })
+  await checkpoint(existing(lab.name))
+}
+
+export const nextMinor = async (lab: TestLab): Promise<Command> => {
+  await rollback(existing(lab.name))
+  // The inventory names it then.
+  await program(`${ROOT}bin/zx`, [`${ROOT}test/lab/lab.ts`, 'up', '--name', lab.name, '--etcd', '3.5.30'])
+  return { book: '10-upgrade', flags: ['--yes'] }
+}
+
+/** A whole cluster, with two snapshots of it on this machine. */
+export const settle = async (lab: TestLab): Promise<void> => {
+  await must(lab, { book: 'all', flags: ['--yes'] })
+}
+
+/** Another value each time, so that no way back is needed. */
+export const changedSetting = async ({ inventory }: TestLab, turn: number): Promise<Command> => {
+  const value = String(41_000 + turn)
+  const lines = readFileSync(inventory, 'utf8')
+    .split('\n')
+    .filter(line => !line.includes('snapshot-count'))
+  lines.splice(lines.indexOf('    etcd:') + 1, 0, `      config: { snapshot-count: ${value} }`)
+  writeFileSync(inventory, lines.join('\n'))
+  return { book: '04-cluster', flags: ['--yes'], masked: [value] }
+}
+
+export const backup = async (): Promise<Command> => ({
+  book: '08-backup',
+  flags: ['--yes', '--now'],
+  resting: ['--yes'],
+})
+
+const snapshotsOf = ({ name }: TestLab): string[] => {
+  const [, backups] = labPaths(name).leftBehind
+  return readdirSync(backups!)
+    .filter(file => file.endsWith('.db'))
+    .sort()
+    .map(file => `${backups}/${file}`)
+}
+
+/** Two snapshots in turn: what was restored last is not restored again. */
+export const restored = async (lab: TestLab, turn: number): Promise<Command> => {
+  if (turn === 0)
+    for (const _ of [1, 2]) {
+      await must(lab, await backup())
+      // Snapshots of one second and member have one name.
+      await new Promise(resolve => setTimeout(resolve, 1000))
+    }
+  // Disks are not endless, and each restore keeps the data of before.
+  for (const { name, kind } of existing(lab.name).hosts)
+    if (kind === 'member') await lab.on(name, ['sh', '-c', 'rm -rf /var/lib/etcd/*.before-*'])
+  const snapshot = snapshotsOf(lab).slice(-2)[turn % 2]!
+  return {
+    book: '09-restore',
+    flags: ['--yes', '--snapshot', snapshot, '--confirm-cluster', lab.name],
+    refusedWhenDone: 'This snapshot was restored before, but the cluster has changed since',
+  }
+}
+
+/** That of the peers: the clients' old one would stay for as long as those who write here use it. */
+export const rotated = async (lab: TestLab, turn: number): Promise<Command> => {
+  const command = { book: '12-rotate-certificates', flags: ['--yes', '--ca', 'peer'] }
+  // Hosts keep the pair of before, and the very first one differs from all others.
+  if (turn === 0) await must(lab, command)
+  return { ...command, resting: ['--yes', '--finish'] }
+}
+
+/** The last member comes anew each time: it leaves first. */
+export const joining = async (lab: TestLab): Promise<Command> => {
+  const whole = readFileSync(lab.inventory, 'utf8')
+  const flags = ['--yes', '--confirm-cluster', lab.name]
+  writeFileSync(lab.inventory, whole.replace(/^ +etcd4: .*\n/m, ''))
+  await must(lab, { book: '11-members', flags })
+  await lab.on('etcd4', ['sh', '-c', 'rm -rf /var/lib/etcd/*.before-*'])
+  writeFileSync(lab.inventory, whole)
+  return { book: '11-members', flags }
+}
+
+/** Rows that share a lab. */
+export type Ground = {
+  name: string
+  /** As `npm run lab -- up` takes them. */
+  flags: string[]
+  /** From a lab without anything to what the rows begin with. */
+  make: (lab: TestLab) => Promise<void>
+  rows: Row[]
+}
+
+/** Every mutating runbook is a line in here. */
+export const GROUNDS: Ground[] = [
+  {
+    name: 'chain',
+    flags: [],
+    make: keepEmpty,
+    rows: [
+      {
+        name: 'chain',
+        says: 'all runbooks run from nothing',
+        prepare: freshChain,
+        kills: 60,
+        onTheWay: true,
+      },
+    ],
+  },
+  {
+    name: 'migration',
+    flags: [],
+    make: keepPlain,
+    rows: [{ name: 'migration', says: 'http becomes https', prepare: freshMigration }],
+  },
+  {
+    name: 'settled',
+    flags: [],
+    make: settle,
+    rows: [
+      { name: 'config', says: 'a setting is rolled out', prepare: changedSetting, kills: 100 },
+      { name: 'backup', says: 'a backup is taken and fetched', prepare: backup, kills: 40 },
+      { name: 'restore', says: 'a snapshot is restored', prepare: restored, restores: true },
+      { name: 'rotation', says: 'the peer CA is replaced', prepare: rotated },
+    ],
+  },
+  {
+    name: 'members',
+    flags: ['--members', '4'],
+    make: settle,
+    rows: [{ name: 'members', says: 'a member joins', prepare: joining }],
+  },
+  {
+    name: 'upgrade',
+    flags: ['--etcd', '3.4.23'],
+    make: keepOld,
+    rows: [{ name: 'upgrade', says: 'the next minor version comes', prepare: nextMinor }],
+  },
+]

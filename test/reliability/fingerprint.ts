@@ -1,0 +1,183 @@
+import { createHash } from 'node:crypto'
+import { lstat, readdir, readFile, readlink } from 'node:fs/promises'
+import { certificatesIn, inspectCertificate, splitPem } from '../../lib/pki/certificate.ts'
+import { decodeCrl } from '../../lib/pki/crl.ts'
+import { attempt } from '../../lib/util/functions.ts'
+import { diskOf } from '../lab/disk.ts'
+import { entering } from '../lab/login.ts'
+import { existing, type Lab, type LabHost } from '../lab/state.ts'
+import { program, type TestLab } from './lab.ts'
+
+/** One thing on a host's disk. */
+export type Entry = {
+  path: string
+  kind: 'file' | 'directory' | 'link' | 'other'
+  /** Permission bits. */
+  mode: number
+  uid: number
+  gid: number
+  /** Of a file; the target of a link. */
+  content?: Buffer
+}
+
+// What the system writes by itself, and what is data or differs with the moment rather than with what was done.
+const LEFT_OUT =
+  /^\/(?:var\/(?:log|tmp|cache|lib\/(?:apt|dpkg|systemd|dbus|etcd\/[^/]+\/.*))|tmp|root|run)(?:\/|$)|^\/var\/lib\/etcd\/[^/]+\/|^\/etc\/(?:passwd-|group-|g?shadow-?|subuid-?|subgid-?|\.pwd\.lock|ld\.so\.cache|machine-id)$|\/\.sums$|^\/var\/backups\/etcd\/[^/]+\/(?:[^/]+\.(?:db|json)|\.lock)$/
+
+/** Whether a path says anything about what runbooks have done. */
+export const counts = (path: string): boolean => !LEFT_OUT.test(path)
+
+// Certificates lie in directories that are called by their serial, an authority has a number in its name, data that a
+// restore puts aside the time, and what it notes says which snapshot that was.
+const unserialled = (text: string): string =>
+  text
+    .replace(/(^|\/)(\.(?:server|peer|client|check))-[0-9a-f]+/g, '$1$2-SERIAL')
+    .replace(/(etcd (?:client|peer) CA) [0-9a-f]{8}/g, '$1 NUMBER')
+    .replace(/(health checks have the sha256) [0-9a-f]{64}/g, '$1 SUM')
+    .replace(/("(?:again|sha256)":)"[^"]*"/g, '$1SNAPSHOT')
+    .replace(/("(?:bump|revision)":)\d+/g, '$1REVISIONS')
+    .replace(/\d{8}T\d{6}Z/g, 'TIME')
+
+const certificate = (pem: string): string => {
+  const facts = inspectCertificate(pem)
+  if (!facts) return 'unreadable'
+  const [{ issuer } = {}] = certificatesIn(pem)
+  const { commonName, organization, sans, purposes, isAuthority, algorithm } = facts
+  return unserialled(
+    JSON.stringify({ commonName, organization, issuer, sans, purposes, isAuthority, algorithm }),
+  )
+}
+
+// Serial numbers are random, and every renewal or removal adds more of them.
+const SERIAL_LISTS = /^\/etc\/etcd\/ssl\/(?:member-serials|revoked\.crl)$/
+const serialsOf = (path: string, content: Buffer): string =>
+  path.endsWith('.crl')
+    ? (attempt(() => (decodeCrl(content).length ? 'some revoked' : 'none revoked')) ?? 'unreadable')
+    : `serials of ${[...new Set(String(content).match(/^[^#\s]+/gm))].join()}`
+
+const contentOf = (content: Buffer, masked: readonly string[]): string => {
+  const text = content.toString('latin1')
+  const certificates = splitPem(text)
+  if (certificates.length)
+    return `certificates ${certificates.map(certificate).join()}${text.includes('PRIVATE KEY') ? ' and a key' : ''}`
+  if (text.includes('PRIVATE KEY')) return 'key'
+  let plain = text
+  // In a program a number of five digits is somewhere by chance.
+  if (!content.includes(0)) for (const value of masked) plain = plain.replaceAll(value, 'GIVEN')
+  return createHash('sha256').update(unserialled(plain), 'latin1').digest('hex').slice(0, 16)
+}
+
+const TYPES = { file: '-', directory: 'd', link: 'l', other: '?' }
+
+/**
+ * A line about an entry that is the same wherever the same was done: without serials, keys and times, and without the
+ * values that this run was given. Pure.
+ */
+export const describe = ({ path, kind, mode, uid, gid, content }: Entry, masked: readonly string[]): string =>
+  [
+    `${TYPES[kind]}${mode.toString(8).padStart(4, '0')} ${uid}:${gid}`,
+    unserialled(path),
+    content &&
+      (kind === 'link'
+        ? `-> ${unserialled(content.toString())}`
+        : SERIAL_LISTS.test(path)
+          ? serialsOf(path, content)
+          : contentOf(content, masked)),
+  ]
+    .filter(Boolean)
+    .join(' ')
+
+/** What differs between two lists of lines, as a diff without context: `-` was expected, `+` was found. Pure. */
+export const difference = (expected: readonly string[], found: readonly string[]): string[] => {
+  const left = new Map<string, number>()
+  for (const line of expected) left.set(line, (left.get(line) ?? 0) + 1)
+  for (const line of found) left.set(line, (left.get(line) ?? 0) - 1)
+  return [...left]
+    .flatMap(([line, count]) => Array<string>(Math.abs(count)).fill(`${count > 0 ? '-' : '+'} ${line}`))
+    .sort((a, b) => (a.slice(2) < b.slice(2) ? -1 : 1))
+}
+
+/**
+ * Everything on a host's disk that is not as the image, or the last checkpoint, had it, looked at from outside: also what
+ * nobody expects, such as a file that a killed run has left somewhere. The order is that of the paths.
+ */
+export const changedOn = async (
+  lab: string,
+  host: string,
+  since: 'image' | 'checkpoint' = 'image',
+): Promise<Entry[]> => {
+  const { directory, root, place } = diskOf(lab, host)
+  const layers = (await readFile(`${directory}/image`, 'utf8')).split(':').slice(0, -1)
+  const below = since === 'image' ? layers : []
+  const paths = new Set(
+    (await Promise.all([`${place}/changes`, ...below].map(layer => pathsBelow(layer)))).flat(),
+  )
+  const entries = await Promise.all([...paths].sort().map(path => entryOf(root, path)))
+  return entries.filter(entry => entry !== undefined)
+}
+
+const pathsBelow = async (top: string, path = ''): Promise<string[]> => {
+  const entries = await readdir(`${top}${path}`, { withFileTypes: true })
+  const found = await Promise.all(
+    entries.map(async entry => {
+      const here = `${path}/${entry.name}`
+      if (!counts(here)) return []
+      return entry.isDirectory() ? [here, ...(await pathsBelow(top, here))] : [here]
+    }),
+  )
+  return found.flat()
+}
+
+/** Nothing when a layer above has removed it; then it is absent for the host. */
+const entryOf = async (root: string, path: string): Promise<Entry | undefined> => {
+  try {
+    const found = await lstat(`${root}${path}`)
+    const at = { path, mode: found.mode & 0o7777, uid: found.uid, gid: found.gid }
+    if (found.isDirectory()) return { ...at, kind: 'directory' }
+    if (found.isSymbolicLink())
+      return { ...at, kind: 'link', content: Buffer.from(await readlink(`${root}${path}`)) }
+    if (found.isFile()) return { ...at, kind: 'file', content: await readFile(`${root}${path}`) }
+    return { ...at, kind: 'other' }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw error
+  }
+}
+
+// What a disk does not tell: how the units are, what waits for a restart, and, on a member, whom it knows and serves.
+const STATE = `
+while [ "$(systemctl is-active etcd-backup.service)" = activating ]; do sleep 0.5; done
+systemctl show etcd.service etcd-backup.timer etcd-backup.service haproxy.service \\
+  -p Id,LoadState,ActiveState,Result,UnitFileState | paste -sd ' ' | sed 's/  /\\n/g'
+systemctl list-units --failed --plain --no-legend | sed 's/^/failed: /'
+for pending in /run/etcd-runbooks/pending/*; do [ ! -e "$pending" ] || echo "pending: $pending"; done
+[ ! -x /opt/etcd/bin/etcdctls ] || {
+  own=$(sed -n 's/^advertise-client-urls: \\([^,]*\\).*/\\1/p' /etc/etcd/etcd.yaml 2>/dev/null)
+  /opt/etcd/bin/etcdctls \${own:+--endpoints="$own"} member list -w simple | cut -d, -f2- | sort
+  ! /opt/etcd/bin/etcdctls endpoint health >/dev/null 2>&1 || echo healthy
+}
+`
+
+/** How the services of a host are, looked at past ssh; on a member, whom it knows and whether all serve. */
+export const stateOf = async (lab: Lab, host: LabHost): Promise<string[]> => {
+  const [file, ...words] = await entering(lab, host, ['sh', '-c', STATE])
+  return (await program(file!, words, { timeout: 90_000 })).trim().split('\n')
+}
+
+/** What a cluster is like: lines about each host, the same wherever the same was done. */
+export type Fingerprint = string[]
+
+/** Looks at all hosts of a lab; `masked` are values that only this run was given. */
+export const fingerprintOf = async (lab: TestLab, masked: readonly string[]): Promise<Fingerprint> => {
+  const now = existing(lab.name)
+  const lines = await Promise.all(
+    now.hosts.map(async host => {
+      const { name } = host
+      // The state comes first, because it waits for a backup that the hourly timer has started.
+      const state = await stateOf(now, host)
+      const entries = await changedOn(lab.name, name)
+      return [...entries.map(entry => describe(entry, masked)), ...state].map(line => `${name} ${line}`)
+    }),
+  )
+  return lines.flat()
+}

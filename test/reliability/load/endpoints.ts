@@ -1,0 +1,156 @@
+import { statSync } from 'node:fs'
+import { type ClusterSpec, selectClusters } from '../../../lib/inventory/cluster.ts'
+import { type Scheme, url } from '../../../lib/inventory/formats.ts'
+import { load } from '../../../lib/inventory/load.ts'
+import { caPaths, loadCa, trustBundle } from '../../../lib/pki/ca.ts'
+import { issue } from '../../../lib/pki/issue.ts'
+import { revealKey } from '../../../lib/pki/keys.ts'
+import { clientSpec } from '../../../lib/pki/profiles.ts'
+import { type Call, type CallOptions, gateway, type Identity, NotDone } from './gateway.ts'
+
+/**
+ * A client certificate of the cluster's own CA; undefined while there is none. No user's name is in it by default: the
+ * gateway refuses callers whose certificate has one, once authentication is on.
+ */
+export const identityFor = async (
+  cluster: ClusterSpec,
+  user = 'load test',
+): Promise<Identity | undefined> => {
+  try {
+    const authority = loadCa(caPaths(cluster, 'client'), new Date())
+    const { certificate, key } = await issue(clientSpec(cluster, user), authority, new Date())
+    return { ca: trustBundle(authority.files), certificate, key: revealKey(key).toString() }
+  } catch {
+    return undefined
+  }
+}
+
+/** Where a client can connect. */
+export type Place = { name: string; host: string; port: number }
+
+/** What clients know of a cluster, which changes under them: its members, its CA, http or https. */
+export type Surroundings = {
+  /** Members first, then load balancers, unless other places were given. */
+  places: Place[]
+  members: Place[]
+  /** What answered last, whoever asked. */
+  scheme: Scheme
+  /** Undefined while there is no client certificate: https has to wait. */
+  secure: Call | undefined
+  plain: Call
+  /** Reads inventory and CA again if they have changed. */
+  look: () => Promise<void>
+}
+
+export type Where = {
+  inventory: string
+  /** Name of the cluster, where the inventory has several. */
+  cluster?: string
+  /** Instead of a certificate of the cluster's own CA. */
+  identity?: Identity
+  /** Only through these addresses, such as a virtual one, instead of every member and load balancer. */
+  only?: string[]
+}
+
+const changedAt = (path: string): number => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
+
+const placesOf = ({ members, loadBalancers, etcd, haproxy }: ClusterSpec) => ({
+  members: members.map(({ name, address }) => ({ name, host: address, port: etcd.clientPort })),
+  balancers: loadBalancers.map(({ name, address }) => ({ name, host: address, port: haproxy.port })),
+})
+
+/** Not more often than this, ms: reading an inventory holds all clients up. */
+const LOOKS = 300
+
+/** What is there now; with a CA or without one yet. @throws Problem when the inventory is no good at the start */
+export const surroundingsOf = async (where: Where): Promise<Surroundings> => {
+  let files = [where.inventory]
+  let known = ''
+  let looked = performance.now()
+  let looking: Promise<void> | undefined
+  const read = async () => {
+    const cluster = selectClusters(load(where.inventory), where.cluster)[0]!
+    const { certificate, key } = caPaths(cluster, 'client')
+    files = [where.inventory, certificate, key]
+    const now = files.map(changedAt).join()
+    const identity = where.identity ?? (await identityFor(cluster))
+    const { members, balancers } = placesOf(cluster)
+    around.members = members
+    around.places = where.only
+      ? where.only.map(host => ({ name: host, host, port: cluster.haproxy.port }))
+      : [...members, ...balancers]
+    around.secure = identity && gateway(identity)
+    known = now
+  }
+  const look = async () => {
+    if (performance.now() - looked < LOOKS) return
+    looked = performance.now()
+    // An inventory that is being written is read again later.
+    if (files.map(changedAt).join() !== known) await read().catch(() => {})
+  }
+  const around: Surroundings = {
+    places: [],
+    members: [],
+    scheme: 'https',
+    secure: undefined,
+    plain: gateway(),
+    look: () => {
+      looking ??= look().finally(() => {
+        looking = undefined
+      })
+      return looking
+    },
+  }
+  await read()
+  return around
+}
+
+/** One request through one place. @throws NotDone or Error; nothing is tried twice */
+export const through = (
+  around: Surroundings,
+  { host, port }: Place,
+  scheme: Scheme,
+  [path, body]: readonly [string, unknown],
+  options: CallOptions,
+): Promise<unknown> => {
+  const call = scheme === 'https' ? around.secure : around.plain
+  if (!call) throw new NotDone('there is no client certificate yet')
+  return call(url(scheme, host, port), path, body, options)
+}
+
+/** A client's own way to the cluster. */
+export type Way = (request: readonly [string, unknown], options: CallOptions) => Promise<unknown>
+
+/** So long a client stays away from a place that failed it, ms. */
+const AWAY = 3000
+
+/**
+ * The way of a client that prefers one place and goes on to the next after a failure, as clients with several
+ * endpoints do; when all have failed it looks around and tries the other scheme, as one with http and https endpoints.
+ */
+export const wayFrom = (around: Surroundings, home: number): Way => {
+  let at = home
+  let leftHome = 0
+  let failures = 0
+  let scheme = around.scheme
+  return async (request, options) => {
+    if (at !== home && performance.now() - leftHome > AWAY) at = home
+    const place = around.places[at % around.places.length]!
+    try {
+      const answer = await through(around, place, scheme, request, options)
+      failures = 0
+      around.scheme = scheme
+      return answer
+    } catch (error) {
+      if (at === home) leftHome = performance.now()
+      at++
+      failures++
+      if (failures % around.places.length === 0) {
+        // What answers somebody else by now, before what answers nobody.
+        scheme = scheme !== around.scheme ? around.scheme : scheme === 'https' ? 'http' : 'https'
+        await around.look()
+      }
+      throw error
+    }
+  }
+}

@@ -1,0 +1,158 @@
+import type { Stamped } from '../../../lib/output/events.ts'
+import { ends } from '../../lab/addresses.ts'
+import { existing, hostOf } from '../../lab/state.ts'
+import type { Passed } from '../case.ts'
+import type { TestLab } from '../lab.ts'
+import { type Ended, saidBy } from '../run.ts'
+import {
+  cameTrue,
+  flagsOf,
+  footprint,
+  logging,
+  MEMBERS,
+  type Operator,
+  type Setting,
+  same,
+  type Wish,
+  withOperators,
+} from './operator.ts'
+
+/** One of two runs that started together, and who ran it. */
+export type Side = { who: string; book: string; ended: Ended }
+
+/** When a run changed hosts: its first and last moment, ISO 8601; undefined when it changed none. Pure. */
+export const changing = ({ events }: Ended): { from: string; to: string } | undefined => {
+  const at = (events as Stamped[]).flatMap(each => (each.event === 'mutation' ? [each.at] : [])).sort()
+  return at.length ? { from: at[0]!, to: at.at(-1)! } : undefined
+}
+
+/** Seconds that "since" may be older than the round: it is told without its fraction. */
+const WHOLE_SECOND = 1000
+
+/** Whether a refusal names who holds the lock, what that run is and since when: one that began in this round. */
+const names = (said: string, cluster: string, winner: Side, started: Date): boolean => {
+  const [, who, book, of, since] =
+    /^(\S+) is running (\S+) on (\S+) since (\d\d:\d\d:\d\d) UTC \(\d+ s ago\)/.exec(said) ?? []
+  const at = Date.parse(`${started.toISOString().slice(0, 10)}T${since}Z`)
+  return (
+    who === winner.who &&
+    book === winner.book &&
+    of === cluster &&
+    // A round at midnight has a time that seems to be before it.
+    (at >= started.getTime() - WHOLE_SECOND || since!.startsWith('00:00'))
+  )
+}
+
+/**
+ * What two runs that were started together came to: `met` when one was refused because the other held the lock, with the
+ * one that was not; `passed` when one had ended before the other looked. Pure.
+ * @throws Error when they changed hosts at the same time, or the refused one did not name the other
+ */
+export const judged = (
+  sides: readonly [Side, Side],
+  cluster: string,
+  started: Date,
+): { met: false } | { met: true; winner: Side; said: string } => {
+  const told = sides
+    .map(({ who, ended }) => `${who}: exit ${ended.exit}, ${saidBy(ended) ?? 'well'}`)
+    .join('; ')
+  const refused = sides.filter(({ ended }) => ended.exit === 4)
+  const done = sides.filter(({ ended }) => ended.exit === 0)
+  if (refused.length + done.length < 2) throw new Error(`a run ended in another way: ${told}`)
+  if (refused.length === 2) throw new Error(`each held the other up: ${told}`)
+  const [one, other] = done.map(({ ended }) => changing(ended))
+  if (one && other && one.from <= other.to && other.from <= one.to)
+    throw new Error(`both changed hosts at the same time: ${told}`)
+  const [loser] = refused
+  const [winner] = done
+  if (!loser || !winner) return { met: false }
+  if (changing(loser.ended)) throw new Error(`the run that was refused had changed hosts: ${told}`)
+  if (!changing(winner.ended)) throw new Error(`the run that held the lock had changed nothing: ${told}`)
+  const said = saidBy(loser.ended) ?? ''
+  if (!names(said, cluster, winner, started)) throw new Error(`the holder was not named: ${told}`)
+  return { met: true, winner, said }
+}
+
+/** Two starts that do not meet prove nothing; so many of them for each that counts is a slow machine, more is a fault. */
+const MISSES = 3
+
+/** Both start the same runbook at the same moment. @throws Error when it is not exactly one that changes something */
+const round = async (
+  lab: TestLab,
+  operators: readonly [Operator, Operator],
+  wishes: readonly [Wish, Wish],
+): Promise<string | undefined> => {
+  const started = new Date()
+  const begin = async (at: 0 | 1): Promise<Side> => {
+    const { who, wants, run } = operators[at]
+    const { book, setting } = wishes[at]
+    wants(setting)
+    return { who, book, ended: await run(book, ...flagsOf(wishes[at])) }
+  }
+  const found = judged(await Promise.all([begin(0), begin(1)]), lab.name, started)
+  if (!found.met) return undefined
+  await cameTrue(lab, wishes[found.winner.who === operators[0].who ? 0 : 1])
+  return found.said
+}
+
+/**
+ * So many simultaneous starts of a mutating runbook from two folders on two machines; starts where the first had ended
+ * before the second looked are told, and made again. `wishes` is asked with a number that is new each time.
+ */
+export const together = (
+  lab: TestLab,
+  times: number,
+  wishes: (value: number) => readonly [Wish, Wish],
+): Promise<Passed> =>
+  withOperators(lab, async (...operators) => {
+    let said: string | undefined
+    let met = 0
+    let missed = 0
+    for (let value = 1; met < times; value += 2) {
+      const refused = await round(lab, operators, wishes(value))
+      if (refused) met++
+      else if (++missed > MISSES * times)
+        throw new Error(`only ${met} of ${met + missed} pairs of runs ever met`)
+      said = refused ?? said
+    }
+    return {
+      exit: 4,
+      said,
+      note: `${met} times one changed the hosts and the other was refused${missed ? `; ${missed} times the first had ended before the second looked` : ''}`,
+    }
+  })
+
+/** A port where no sshd listens: as if the member were out of this operator's reach (discard, RFC 863). */
+const NOWHERE = 9
+
+/** A member that this operator's machine cannot reach. */
+const hidden = (lab: TestLab, member: string): Setting => {
+  const now = existing(lab.name)
+  const { address } = ends(now.slot, hostOf(now, member).number)
+  return { at: ['members', member], to: { address, ssh: { port: NOWHERE } } }
+}
+
+const refusedBy = ({ exit, ...rest }: Ended): number => {
+  if (exit !== 4 && exit !== 5)
+    throw new Error(`a run that sees two of three members ended with ${exit}: ${saidBy({ exit, ...rest })}`)
+  return exit
+}
+
+/**
+ * Each operator reaches two of three members, not the same two, and is to restart one that the other does not reach.
+ * Neither may: what they can prove healthy is too little to take a member away.
+ */
+export const outOfSight = (lab: TestLab): Promise<Passed> =>
+  withOperators(lab, async (one, other) => {
+    const before = await footprint(lab)
+    const { setting } = logging(30_001)
+    const restart = (operator: Operator, mine: string, notSeen: string) => {
+      operator.wants(setting, hidden(lab, notSeen))
+      return operator.run('04-cluster', '--limit', mine)
+    }
+    const [first = '', , last = ''] = MEMBERS
+    const runs = await Promise.all([restart(one, first, last), restart(other, last, first)])
+    const exits = runs.map(refusedBy)
+    same(before, await footprint(lab))
+    return { exit: Math.max(...exits), said: saidBy(runs[0]!) }
+  })

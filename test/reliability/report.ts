@@ -1,0 +1,110 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { textOf } from '../bats.ts'
+import { ROOT } from '../lab/paths.ts'
+import { withMade } from '../made.ts'
+import { markdownTable } from '../markdown.ts'
+import { type Options, PARTS, type PartName } from './case.ts'
+import { isSummed, type Kept, lastLine, merged, read, rowsOf, totalOf, written } from './results.ts'
+
+const escaped = (text: string): string =>
+  text
+    .replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
+    // What XML 1.0 has no way to write (XML 1.0, section 2.2).
+    .replace(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd]/g, '\ufffd')
+
+/** The cases that were tried, as a JUnit report with a test case each. Pure. */
+export const junit = (cases: Kept[]): string => {
+  const tests = cases.flatMap(({ part, id, title, outcome }) => {
+    if (!outcome) return []
+    const name = `name="${escaped(`${id}: ${title}`)}" classname="${escaped(part)}"`
+    return outcome.ok
+      ? [`  <testcase ${name}/>`]
+      : [`  <testcase ${name}><failure>${escaped(outcome.note ?? '')}</failure></testcase>`]
+  })
+  return `<?xml version="1.0" encoding="UTF-8"?>\n<testsuite name="reliability">\n${tests.join('\n')}\n</testsuite>\n`
+}
+
+const BEGIN = '<!-- Made from test/reliability/results.json by `npm run reliability`. -->'
+
+const count = (number: number): string => number.toLocaleString('en')
+
+const gap = (ms: number): string => (ms ? `${count(ms)} ms` : '')
+
+const summary = (cases: Kept[]): string =>
+  markdownTable(
+    ['what', 'cases', 'tried', 'as expected', 'acknowledged', 'lost', 'longest gap'],
+    [...rowsOf(cases)].map(([group, cases]) => {
+      const { tried, ok, of, seen } = totalOf(cases)
+      return [
+        group,
+        count(of),
+        count(tried),
+        count(ok),
+        count(seen.acknowledged),
+        count(seen.lost),
+        gap(seen.longestGapMs),
+      ]
+    }),
+  )
+
+const each = (cases: Kept[]): string =>
+  markdownTable(
+    ['id', 'what was done', 'longest gap', 'acknowledged', 'lost', 'exit', 'what was said', ''],
+    cases.map(({ id, title, outcome }) => [
+      id,
+      title,
+      gap(outcome?.seen?.longestGapMs ?? 0),
+      outcome?.seen ? count(outcome.seen.acknowledged) : '',
+      outcome?.seen ? count(outcome.seen.lost) : '',
+      outcome?.exit?.toString() ?? '',
+      outcome?.said ?? '',
+      outcome ? (outcome.ok ? 'as expected' : '**failed**') : 'not tried yet',
+    ]),
+  )
+
+const allOf = (values: (string | number | undefined)[]): string =>
+  [...new Set(values.filter(value => value !== undefined && value !== ''))].join(', ')
+
+/** The tables of what was tried last. Pure. */
+const tablesOf = (cases: Kept[]): string => {
+  const parts = (Object.keys(PARTS) as PartName[]).map(part => {
+    const of = cases.filter(each => each.part === part)
+    return of.length ? `### ${PARTS[part]}\n\n${isSummed(part) ? summary(of) : each(of)}\n` : ''
+  })
+  const days = cases.flatMap(({ tried }) => (tried ? [tried.at] : [])).sort()
+  const { tried, ok, of } = totalOf(cases)
+  return `Tried on ${allOf([days[0], days.at(-1)])}, at ${allOf(cases.map(({ tried }) => tried?.commit))}, with the seeds
+${allOf(cases.map(({ tried }) => tried?.seed))}: ${count(tried)} of ${count(of)} cases, ${count(ok)} of them as expected.
+
+**${lastLine(cases)}**
+
+${parts.filter(Boolean).join('\n')}`
+}
+
+/** The page with the tables of these results in the place of those it had. Pure. @throws Error when it has no place */
+export const withTables = (page: string, cases: Kept[]): string =>
+  withMade(page, BEGIN, tablesOf(cases), 'docs/reliability.md has lost the marks between which its tables go')
+
+const RESULTS = `${ROOT}test/reliability/results.json`
+const PAGE = `${ROOT}docs/reliability.md`
+
+/** What was kept before this run. */
+export const keptBefore = (): Kept[] => {
+  const text = textOf(RESULTS)
+  return text ? read(text) : []
+}
+
+/**
+ * Writes the JUnit report and, but for a quick run, the results and the page made from them. Called after each lane, so
+ * that a run which is ended early is not in vain.
+ */
+export const keep = ({ quick, shard, rest, only }: Options, before: Kept[], cases: Kept[]): void => {
+  mkdirSync(`${ROOT}test/results`, { recursive: true })
+  writeFileSync(`${ROOT}test/results/reliability.xml`, junit(cases))
+  if (quick) return
+  const all = merged(before, cases, shard.n === 1 && !rest && !only.length)
+  // Where the repository lies on one machine is no part of a result.
+  const text = written(all).replaceAll(ROOT, '')
+  writeFileSync(RESULTS, text)
+  writeFileSync(PAGE, withTables(readFileSync(PAGE, 'utf8'), read(text)))
+}
