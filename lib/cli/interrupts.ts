@@ -1,5 +1,5 @@
 import { EXIT } from '../errors/exit-codes.ts'
-import { Problem } from '../errors/problem.ts'
+import { interrupted } from '../errors/problem.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 
@@ -31,11 +31,7 @@ export const interrupts = (say: (line: string) => void, end: () => void = () => 
     isAsked: (): boolean => asked > 0,
     /** Call this between changes. @throws Problem exit 130 after a signal */
     checkpoint: (after: string): void => {
-      if (asked)
-        throw new Problem(EXIT.interrupted, `Stopped after ${after}`, {
-          state: 'no later change was started',
-          next: 'run the same command to go on',
-        })
+      if (asked) throw interrupted(`Stopped after ${after}`, { state: 'no later change was started' })
     },
     /** Sets the change that a signal waits for, and its timeout in seconds. */
     busy: (what: string, seconds: number): void => {

@@ -1,8 +1,8 @@
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
-import { EXIT } from '../errors/exit-codes.ts'
-import { Problem, usage } from '../errors/problem.ts'
+import { interrupted, usage } from '../errors/problem.ts'
 import type { Emit } from '../output/events.ts'
+import { limiter } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
 
 type Terminal = { input: NodeJS.ReadableStream; output: NodeJS.WritableStream }
@@ -38,15 +38,7 @@ const line = ({ input, output }: Terminal, question: string, hidden: boolean): P
   })
 
 /** Several clusters can run at the same time, so questions wait in a queue. */
-let last: Promise<unknown> = Promise.resolve()
-const inTurn = <T>(ask: () => Promise<T>): Promise<T> => {
-  const answer = last.then(ask)
-  last = answer.catch(() => {})
-  return answer
-}
-
-const declined = (message: string): Problem =>
-  new Problem(EXIT.interrupted, message, { next: 'run the same command to go on' })
+const inTurn = limiter(1)
 
 /**
  * Asks the operator, unless an option has the answer. Without a terminal, a question is a usage error. @throws Problem
@@ -80,7 +72,7 @@ export const prompter = (
     agree: async (question: string): Promise<void> => {
       if (yes) return
       const answer = await ask(`${question} [y/N] `, 'use --yes')
-      if (!/^y(es)?$/i.test(answer ?? '')) throw declined('Stopped: the answer was no.')
+      if (!/^y(es)?$/i.test(answer ?? '')) throw interrupted('Stopped: the answer was no.')
     },
     /** For --confirm: whether a step is wanted. @throws Problem exit 130 to quit */
     before: async (title: string): Promise<boolean> => {
@@ -89,7 +81,7 @@ export const prompter = (
         const chosen = ['continue', 'skip', 'quit'].find(
           word => answer && word.startsWith(answer.toLowerCase()),
         )
-        if (answer === undefined || chosen === 'quit') throw declined(`Stopped before “${title}”`)
+        if (answer === undefined || chosen === 'quit') throw interrupted(`Stopped before “${title}”`)
         if (chosen) return chosen === 'continue'
       }
     },
@@ -97,7 +89,7 @@ export const prompter = (
     typed: async (question: string): Promise<void> => {
       if (confirmCluster) return
       const answer = await ask(`${question}\nType ${cluster} to go on: `, `use --confirm-cluster ${cluster}`)
-      if (answer !== cluster) throw declined(`Stopped: ${cluster} was not typed.`)
+      if (answer !== cluster) throw interrupted(`Stopped: ${cluster} was not typed.`)
     },
     /** Fails early if `typed` would fail later. @throws Problem exit 2 */
     canType: (because: string): void => {
@@ -110,7 +102,7 @@ export const prompter = (
     /** Reads a line without showing it; `insteadOf` is how to answer without a terminal. @throws Problem exit 130 at ^C or end of input */
     secret: async (question: string, insteadOf: string): Promise<Secret> => {
       const answer = await ask(question, insteadOf, true)
-      if (answer === undefined) throw declined('Stopped: nothing was typed.')
+      if (answer === undefined) throw interrupted('Stopped: nothing was typed.')
       return new Secret(answer)
     },
   }

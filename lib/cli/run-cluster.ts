@@ -7,7 +7,7 @@ import { EXIT, type ExitCode } from '../errors/exit-codes.ts'
 import { type Problem, toProblem } from '../errors/problem.ts'
 import { type ClusterSpec, limitHosts } from '../inventory/cluster.ts'
 import type { ClusterOutput } from '../output/clusters.ts'
-import { EVENT_SCHEMA, emitter, jsonLines, type Sink } from '../output/events.ts'
+import { EVENT_SCHEMA, emitter, jsonLines } from '../output/events.ts'
 import { runRecord } from '../output/run-record.ts'
 import { terminal } from '../output/terminal.ts'
 import { sshConnector } from '../ssh/connection.ts'
@@ -54,14 +54,10 @@ export const runOnCluster = async (run: Invocation, cluster: ClusterSpec): Promi
   const { verbose, timings } = options
   const shown = options.json
     ? jsonLines(process.stdout, shared && { cluster: cluster.name })
-    : terminal({ ...(shared?.place ?? { stream: process.stdout }), verbose, timings })
+    : terminal({ stream: shared?.stream ?? process.stdout, verbose, timings })
   const about = { hosts: options.hosts, cluster: options.cluster && cluster.name }
-  let failedStep: string | undefined
-  const noteFailure: Sink = event => {
-    if (event.event === 'step-end' && event.status === 'failed') failedStep = event.title
-  }
   const emit = emitter(
-    [noteFailure, ...(record ? [record.sink] : []), shown, ...(shared ? [shared.sink] : [])],
+    [record?.sink, shown, shared?.sink].filter(sink => sink !== undefined),
     about,
   )
   const started = performance.now()
@@ -104,12 +100,7 @@ export const runOnCluster = async (run: Invocation, cluster: ClusterSpec): Promi
   const prompts = prompter(options, cluster.name, emit)
   login.sudoPassword ??= sudoPassword(options, prompts)
   const ctrlC = runbook.watches?.(options) ? signals.asAbortSignal() : undefined
-  const outcome = await execute(
-    run,
-    cluster,
-    { options, emit, prompts, interrupts: signals, ctrlC },
-    () => failedStep,
-  )
+  const outcome = await execute(run, cluster, { options, emit, prompts, interrupts: signals, ctrlC })
   signals.dispose()
   finish(outcome)
   return outcome
@@ -124,7 +115,6 @@ const execute = async (
   { runbook, login, problem, shared }: Invocation,
   spec: ClusterSpec,
   terminal: Terminal,
-  failedStep: () => string | undefined,
 ): Promise<Outcome> => {
   const { emit, options, ctrlC } = terminal
   const ssh = sshConnector(spec, { ...login, signal: ctrlC }, emit)
@@ -143,7 +133,7 @@ const execute = async (
     exit = code
     failed = exit === EXIT.interrupted ? 0 : 1
     const state = failed && !options.dryRun ? progress.stateAfter(details.state) : details.state
-    emit({ event: 'error', exit, message, details: { ...details, state }, step: failedStep() })
+    emit({ event: 'error', exit, message, details: { ...details, state }, step: progress.failedStep() })
   }
   if (run && shared) shared.status ??= await readStatus(run.cluster).catch(() => undefined)
   await run?.close()

@@ -33,18 +33,14 @@ export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): P
   const runNext = async (cluster: ClusterSpec) => {
     const shared = screen.one(cluster.name)
     if (stopping.isAsked())
-      return {
-        ...NO_COUNTS,
-        exit: EXIT.interrupted,
-        row: { ...shared.row(EXIT.interrupted), news: ['not begun'] },
-      }
+      return { ...NO_COUNTS, row: { ...shared.row(EXIT.interrupted), news: ['not begun'] } }
     const outcome = await runOnCluster({ ...run, shared, problem: problems.get(cluster) }, cluster)
     return { ...outcome, row: shared.row(outcome.exit) }
   }
   const all = await Promise.all(clusters.map(cluster => turn(() => runNext(cluster))))
   stopping.dispose()
 
-  const exit = worst(all.map(one => one.exit))
+  const exit = worst(all.map(({ row }) => row.exit))
   const sum = (of: keyof typeof NO_COUNTS) => all.reduce((total, one) => total + one[of], 0)
   const [changed, failed, ok, hosts] = [sum('changed'), sum('failed'), sum('ok'), sum('hosts')]
   const ms = Math.round(performance.now() - started)

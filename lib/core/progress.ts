@@ -10,6 +10,7 @@ export const trackProgress = (emit: Emit) => {
   const stack: { runbook: Heading; changedBefore: number }[] = []
   const totals = { changed: 0, ok: 0 }
   let shown: Heading | undefined
+  let failedStep: string | undefined
   let waitedMs = 0
   /** Milliseconds, without the time that the operator took to answer. */
   const clock = () => performance.now() - waitedMs
@@ -34,6 +35,7 @@ export const trackProgress = (emit: Emit) => {
     totals,
     startSection,
     endSection,
+    failedStep: () => failedStep,
     /** Whether the running runbook has changed anything. */
     hasChanged: (): boolean => totals.changed > stack.at(-1)!.changedBefore,
 
@@ -66,6 +68,7 @@ export const trackProgress = (emit: Emit) => {
           sum.changed += changes.length
           if (status === 'ok') sum.ok++
         }
+        if (status === 'failed') failedStep = title
         const affected = [...new Set(changes.length ? changes.map(({ host }) => host) : hosts)]
         const ms = Math.round(clock() - startedAt)
         emit({ event: 'step-end', ...step, status, hosts: affected, changes, ms })

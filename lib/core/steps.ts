@@ -2,7 +2,7 @@ import type { Interrupts } from '../cli/interrupts.ts'
 import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
 import { EXIT } from '../errors/exit-codes.ts'
-import { allProblems, Problem, type Problems } from '../errors/problem.ts'
+import { allProblems, interrupted, Problem, type Problems } from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
 import type { FactCache } from './facts.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
@@ -76,9 +76,7 @@ export const createSteps = (
       requireLock(stepTitle)
       if (options.confirm) isWanted ??= await ask(stepTitle, prompts.before)
       if (isWanted === false && required)
-        throw new Problem(EXIT.interrupted, `Stopped before “${stepTitle}”: later steps depend on it`, {
-          next: 'run the same command to go on',
-        })
+        throw interrupted(`Stopped before “${stepTitle}”: later steps depend on it`)
       return isWanted !== false
     }
 

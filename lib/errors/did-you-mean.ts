@@ -3,16 +3,10 @@ export const nearest = (word: string, known: Iterable<string>): string | undefin
   // Comparing a pasted essay with every word would only take time.
   if (word.length > 80) return undefined
   const limit = Math.max(2, Math.floor(word.length / 3))
-  let best: string | undefined
-  let least = limit + 1
-  for (const candidate of known) {
-    const distance = levenshtein(word.toLowerCase(), candidate.toLowerCase())
-    if (distance < least) {
-      least = distance
-      best = candidate
-    }
-  }
-  return best
+  const candidates = [...known]
+  const distances = candidates.map(candidate => levenshtein(word.toLowerCase(), candidate.toLowerCase()))
+  const least = Math.min(...distances)
+  return least <= limit ? candidates[distances.indexOf(least)] : undefined
 }
 
 const levenshtein = (a: string, b: string): number => {

@@ -49,6 +49,10 @@ export const unreachable = (message: string, details?: More) =>
 export const refused = (message: string, details?: More) =>
   new Problem(EXIT.refused, message, { state: 'nothing was changed', ...details })
 
+/** The operator has stopped the run. Exit 130. */
+export const interrupted = (message: string, details?: More) =>
+  new Problem(EXIT.interrupted, message, { ...details, next: 'run the same command to go on' })
+
 /** The run continues after a warning or a notice. */
 export const warning = (message: string, details?: More) =>
   new Problem(EXIT.refused, message, details, 'warn')

@@ -77,16 +77,13 @@ export const sharedTerminal = (stream: Output, total: number) => {
     const warnings = new Set<string>()
     const self = {
       status: undefined as Status | undefined,
-      place: {
-        stream: {
-          isTTY: stream.isTTY,
-          columns: stream.columns,
-          isHeld: true,
-          write: (text: string) => {
-            held += text
-          },
+      stream: {
+        isTTY: stream.isTTY,
+        columns: stream.columns,
+        isHeld: true,
+        write: (text: string) => {
+          held += text
         },
-        rewrites: false,
       },
       sink: (event: Stamped): void => {
         // The table has no room for the position in the inventory.

@@ -54,7 +54,7 @@ export const terminal = ({
   color = wantsColor(stream),
   verbose = false,
   timings: wantsTimings = false,
-  rewrites = canRewrite(stream),
+  rewrites = canRewrite(stream) && !stream.isHeld,
 }: Options): Sink => {
   const view = () => layout(stream.isTTY ? (stream.columns ?? 80) : undefined, color, verbose)
   const print = (lines: string[]) => {

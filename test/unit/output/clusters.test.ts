@@ -105,7 +105,7 @@ test('what a run prints comes in one piece: before a question, and in the end if
   }
   const screen = sharedTerminal({ write }, 3)
   const [quiet, loud, asking] = ['quiet', 'loud', 'asking'].map(screen.one)
-  for (const one of [quiet, loud, asking]) one!.place.stream.write('first\n')
+  for (const one of [quiet, loud, asking]) one!.stream.write('first\n')
   assert.equal(shown, '')
   asking!.sink({ event: 'question', question: 'Restart?', at: '' })
   assert.equal(shown, 'first\n')
