@@ -4,7 +4,7 @@ import { join } from 'node:path'
 
 const folders: string[] = []
 process.on('exit', () => {
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true })
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 2 })
 })
 
 /** A new, empty folder. It is removed when the process exits. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -19,21 +19,16 @@ const INVENTORY = `clusters:
 `
 
 /** Runs a runbook on clusters whose hosts are this machine, but for one that is away; its exit code, and what it told. */
-const run = async (t: TestContext, ...words: string[]) => {
+const run = async (t: TestContext, name: string, ...words: string[]) => {
   const { folder } = localSsh(t)
   const ssh = readFileSync(`${folder}/ssh`, 'utf8')
   const away = 'case "$*" in *10.0.9.*) echo "connect to host: No route to host" >&2; exit 255 ;; esac'
   writeFileSync(`${folder}/ssh`, ssh.replace('\n', `\n${away}\n`))
   writeFileSync(`${folder}/hosts.yaml`, INVENTORY)
   await ensureCa(selectClusters(load(`${folder}/hosts.yaml`), 'away')[0]!, 'client', new Date())
-  const options = ['--hosts', `${folder}/hosts.yaml`, '--json']
-  const child = spawn(`${root}bin/zx`, [`${root}runbooks/${words[0]}.ts`, ...options, ...words.slice(1)])
-  let said = ''
-  child.stdout.on('data', chunk => {
-    said += chunk
-  })
-  const exit = await new Promise(resolve => child.once('close', resolve))
-  const events = said
+  const options = ['--hosts', `${folder}/hosts.yaml`, '--json', ...words]
+  const { status: exit, stdout } = spawnSync(`${root}bin/zx`, [`${root}runbooks/${name}.ts`, ...options])
+  const events = String(stdout)
     .trimEnd()
     .split('\n')
     .map(line => JSON.parse(line))

@@ -1,16 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseOptions, seconds } from '../../../lib/cli/options.ts'
-import type { Problem } from '../../../lib/errors/problem.ts'
 
-const refusal = (...argv: string[]): Problem => {
-  try {
-    parseOptions(argv, { options: { plaintext: '', now: '' } })
-  } catch (error) {
-    return error as Problem
-  }
-  throw new Error(`${argv.join(' ')} was taken`)
-}
+const runbook = { options: { plaintext: '', now: '' } }
 
 test('without options nothing is asked for, and the inventory is hosts.yaml', () => {
   assert.deepEqual(parseOptions([]), {
@@ -35,23 +27,8 @@ test('without options nothing is asked for, and the inventory is hosts.yaml', ()
 })
 
 test('every option is read, with a space or an equals sign, and short where there is a letter', () => {
-  const read = parseOptions(
-    [
-      '--hosts=lab.yaml',
-      '--cluster',
-      'all',
-      '--limit',
-      'etcd1, etcd2,',
-      '-n',
-      '-y',
-      '--wait',
-      '5m',
-      '--sudo-password-fd',
-      '0',
-      '--now',
-    ],
-    { options: { plaintext: '', now: '' } },
-  )
+  const words = '--hosts=lab.yaml --cluster all -n -y --wait 5m --sudo-password-fd 0 --now'.split(' ')
+  const read = parseOptions([...words, '--limit', 'etcd1, etcd2,'], runbook)
   assert.equal(read.hosts, 'lab.yaml')
   assert.equal(read.cluster, 'all')
   assert.deepEqual(read.limit, ['etcd1', 'etcd2'])
@@ -69,7 +46,7 @@ test('an option of the runbook itself may take a value, once, and only there', (
   assert.throws(() => parseOptions(['--from=a', '--from=b'], { options }), {
     message: '--from was given twice',
   })
-  assert.match(refusal('--from', 'a').message, /--from is not an option of this runbook/)
+  assert.throws(() => parseOptions(['--from', 'a']), /--from is not an option of this runbook/)
 })
 
 test('a value in brackets may be left out', () => {
@@ -87,7 +64,7 @@ test('values that look like numbers stay as they were typed', () => {
   }
 })
 
-const unknown: [string[], string][] = [
+const refused: [string[], string | RegExp][] = [
   [['--dryrun'], '--dryrun is not an option of this runbook; did you mean --dry-run?'],
   [['--dry_run=true'], '--dry_run=true is not an option of this runbook; did you mean --dry-run?'],
   [['-dry-run'], '-dry-run is not an option of this runbook; did you mean --dry-run?'],
@@ -95,32 +72,20 @@ const unknown: [string[], string][] = [
   [['--plain-text'], '--plain-text is not an option of this runbook; did you mean --plaintext?'],
   [['--frobnicate'], '--frobnicate is not an option of this runbook'],
   [['etcd1'], 'etcd1 is not an option of this runbook'],
+  [['--', '--dry-run'], /--dry-run is not an option/],
+  [['--limit'], '--limit needs a value'],
+  [['--hosts', ''], '--hosts needs a value'],
+  [['--wait', '--yes'], '--wait needs a value'],
+  [['--no-hosts'], '--hosts needs a value'],
+  [['--limit', 'a', '--limit', 'b'], '--limit was given twice'],
+  [['--sudo-password-fd', 'three'], /three is not a number/],
 ]
-for (const [argv, message] of unknown)
-  test(`${argv.join(' ')} is refused with the nearest right option, if one is near`, () => {
-    const error = refusal(...argv)
-    assert.equal(error.exit, 2)
-    assert.equal(error.message, message)
-  })
-
-test('nothing after a lone -- is silently dropped', () => {
-  assert.match(refusal('--', '--dry-run').message, /--dry-run is not an option/)
-})
-
-test('a value that is missing, empty, negated or given twice is refused by name', () => {
-  assert.equal(refusal('--limit').message, '--limit needs a value')
-  assert.equal(refusal('--hosts', '').message, '--hosts needs a value')
-  assert.equal(refusal('--wait', '--yes').message, '--wait needs a value')
-  assert.equal(refusal('--no-hosts').message, '--hosts needs a value')
-  assert.equal(refusal('--limit', 'a', '--limit', 'b').message, '--limit was given twice')
-})
+for (const [words, message] of refused)
+  test(`${words.join(' ')} is refused with its reason`, () =>
+    assert.throws(() => parseOptions(words, runbook), { exit: 2, message }))
 
 test('a limit that names nobody never means everybody', () => {
   for (const limit of [',', ' ', ' , ']) assert.deepEqual(parseOptions(['--limit', limit]).limit, [limit])
-})
-
-test('a descriptor is a number', () => {
-  assert.match(refusal('--sudo-password-fd', 'three').message, /three is not a number/)
 })
 
 test('a time is a number with s, m or h, seconds without', () => {

@@ -5,10 +5,9 @@ import fc from 'fast-check'
 import { wrapKeepingCommands } from '../../../lib/output/commands.ts'
 import { type Event, emitter, type Target } from '../../../lib/output/events.ts'
 import { commandLine, quote } from '../../../lib/util/quote.ts'
+import { installed } from '../ssh/far-shell.ts'
 
-const shells = [['dash'], ['bash', '--posix'], ['bash'], ['busybox', 'sh']].filter(
-  ([program = '']) => spawnSync(program, ['-c', ':']).error === undefined,
-)
+const shells = installed('dash', 'bash --posix', 'bash', 'busybox sh')
 /** What a shell passes on for a command line: its words, told apart by NUL. */
 const heard = ([program = '', ...options]: string[], text: string): Buffer => {
   // From node's pipes bash takes itself for a login over the network, and reads ~/.bashrc each time.

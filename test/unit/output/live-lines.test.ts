@@ -4,6 +4,7 @@ import type { Event } from '../../../lib/output/events.ts'
 import { canRewrite, wantsColor } from '../../../lib/output/screen.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
 import { displayWidth } from '../../../lib/util/text.ts'
+import { step, stepEnd } from './recorded.ts'
 
 /** A screen that understands what the live line uses: newline, carriage return, cursor up, erase below. */
 const screen = () => {
@@ -35,24 +36,7 @@ const running = ({ mock }: TestContext, columns?: number) => {
 }
 
 const book: Event = { event: 'runbook', number: '04', title: 'Cluster' }
-const begin: Event = {
-  event: 'step-start',
-  runbook: '04-cluster',
-  n: 1,
-
-  title: 'Start the members',
-  hosts: ['etcd1'],
-}
-const done: Event = {
-  event: 'step-end',
-  runbook: '04-cluster',
-  n: 1,
-  title: 'Start the members',
-  status: 'changed',
-  hosts: ['etcd1'],
-  changes: [],
-  ms: 0,
-}
+const begin: Event = { event: 'step-start', ...step }
 
 test('the running step shows its time and the newest line of each host, and is gone when it ends', t => {
   const { lines, send, wait } = running(t, 60)
@@ -65,7 +49,7 @@ test('the running step shows its time and the newest line of each host, and is g
     lines.slice(0, 2).map(line => line.slice(4)),
     ['04 Cluster › Start the members 1.5 s', '  etcd1  new'],
   )
-  send(done)
+  send(stepEnd)
   wait(1500)
   assert.deepEqual(lines, ['', '04 Cluster', `  ● Start the members                      etcd1`, ''])
 })

@@ -1,15 +1,10 @@
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { Event, Stamped } from '../../../lib/output/events.ts'
 import { report } from '../../../lib/output/report.ts'
+import { recorded, stepEnd } from './recorded.ts'
 
-const recorded = (name: string): Stamped[] =>
-  readFileSync(new URL(`fixtures/${name}.jsonl`, import.meta.url), 'utf8')
-    .trimEnd()
-    .split('\n')
-    .map(line => JSON.parse(line))
 const at = '2026-11-21T06:25:29.000Z'
 const stamped = (events: Event[]): Stamped[] => events.map(event => ({ ...event, at }))
 
@@ -51,14 +46,11 @@ test('whatever text events carry, it adds no tag and no attribute to the page', 
         { event: 'step-start', runbook: '04-cluster', n: 1, title: text, hosts: [text] },
         { event: 'note', message: text },
         {
-          event: 'step-end',
-          runbook: '04-cluster',
-          n: 1,
+          ...stepEnd,
           title: text,
           status: 'failed',
           hosts: [text],
           changes: [{ host: text, what: text, how: text, diff: `+${text}` }],
-          ms: 5,
         },
         { event: 'error', exit: 1, message: 'm', details: { host: text, output: text, next: text } },
         { event: 'table', columns: [text], rows: [[text]] },

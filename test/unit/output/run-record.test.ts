@@ -5,19 +5,11 @@ import { beforeEach, test } from 'node:test'
 import type { Event, Stamped } from '../../../lib/output/events.ts'
 import { runRecord } from '../../../lib/output/run-record.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
+import { stepEnd } from './recorded.ts'
 
 const at = '2026-11-21T06:25:29.123Z'
 const mutation: Event = { event: 'mutation', phase: 'begin', host: 'etcd1', step: 'Start', what: ['start'] }
-const made: Event = {
-  event: 'step-end',
-  runbook: '05-pki',
-  n: 1,
-  title: 'Create the authorities',
-  status: 'skipped',
-  hosts: ['here'],
-  changes: [{ host: 'here', what: 'action', how: 'Create the authorities' }],
-  ms: 5,
-}
+const made: Event = { ...stepEnd, changes: [{ host: 'here', what: 'action', how: 'Create the CAs' }] }
 const clean: Event = { event: 'note', message: 'nothing to do' }
 const end: Stamped = { event: 'end', exit: 0, changed: 0, failed: 0, ok: 0, hosts: 1, ms: 5, at }
 

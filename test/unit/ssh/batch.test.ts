@@ -3,11 +3,11 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { batch } from '../../../lib/ssh/batch.ts'
-import { runFolder } from './far-shell.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 
 const HERE = new URL(import.meta.url).pathname
 
-test('questions are answered by one script, and one that was cut short is no answer', t => {
+test('questions are answered by one script, and one that was cut short is no answer', () => {
   const questions = [
     'file /etc/passwd',
     'unit none.service',
@@ -26,7 +26,7 @@ test('questions are answered by one script, and one that was cut short is no ans
   const printed = execFileSync('sh', {
     input: systemctl + script,
     encoding: 'utf8',
-    env: { ...process.env, SESSION: runFolder(t) },
+    env: { ...process.env, SESSION: temporaryFolder() },
   })
   const answers = read(printed)!
   const [passwd, none, noFile, output, etc, some, noText, here, text, failed, link] = questions.map(

@@ -1,27 +1,15 @@
-import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import type { TestContext } from 'node:test'
 import { type Incoming, type Result, resultReader } from '../../../lib/ssh/protocol.ts'
 
 const NONCE = 'c0ffee'
 const program = readFileSync(new URL('../../../lib/ssh/session.sh', import.meta.url), 'utf8')
 
-/** A folder that stands for /run/etcd-runbooks. */
-export const runFolder = (t: TestContext): string => {
-  const folder = mkdtempSync(join(tmpdir(), 'run-'))
-  // A shell that has just answered writes there once more.
-  const remove = () => rmSync(folder, { recursive: true, force: true })
-  t.after(() => {
-    try {
-      remove()
-    } catch {
-      remove()
-    }
-  })
-  return folder
-}
+/** The shells that this machine has, as commands. */
+export const installed = (...shells: string[]): string[][] =>
+  shells.map(shell => shell.split(' ')).filter(([program]) => !spawnSync(program!, ['-c', ':']).error)
 
 /** The session program with its head, as the controller sends it. */
 const sessionProgram = (folder: string, beat: number): string =>
@@ -33,32 +21,17 @@ export const farShell = (t: TestContext, folder: string, { beat = 20, command = 
   const child = spawn(shell, words, { detached: true })
   child.stdin.write(sessionProgram(folder, beat))
   const heard: Incoming[] = []
-  const waiting = new Set<() => void>()
-  const wake = () => {
-    for (const go of waiting) go()
-    waiting.clear()
-  }
-  let ended = false
   const read = resultReader(NONCE)
-  child.stdout.on('data', (chunk: Buffer) => {
-    heard.push(...read(chunk))
-    wake()
-  })
+  child.stdout.on('data', (chunk: Buffer) => heard.push(...read(chunk)))
   child.stdin.on('error', () => {})
-  const exited = new Promise<number | null>(resolve =>
-    child.on('close', code => {
-      ended = true
-      wake()
-      resolve(code)
-    }),
-  )
+  const exited = once(child, 'close').then(([code]): number | null => code)
   t.after(() => child.kill('SIGKILL'))
   const until = async <T>(find: () => T | undefined): Promise<T> => {
     for (;;) {
       const found = find()
       if (found !== undefined) return found
-      if (ended) throw new Error('the shell has ended')
-      await new Promise<void>(resolve => waiting.add(resolve))
+      if (child.stdout.closed) throw new Error('the shell has ended')
+      await Promise.race([once(child.stdout, 'data'), exited])
     }
   }
   let asked = 0

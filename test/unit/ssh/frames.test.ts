@@ -1,18 +1,16 @@
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { farShell, runFolder } from './far-shell.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+import { farShell, installed } from './far-shell.ts'
 
-const shells = [['dash'], ['bash']].filter(
-  ([program = '']) => spawnSync(program, ['-c', ':']).error === undefined,
-)
+const shells = installed('dash', 'bash')
 
 for (const command of shells)
   test(`300 kB of random bytes arrive whole in ${command[0]}, three times in a row`, async t => {
-    const shell = farShell(t, runFolder(t), { command })
+    const shell = farShell(t, temporaryFolder(), { command })
     for (let time = 0; time < 3; time++) {
       const bytes = randomBytes(300_000)
       shell.put('p0', bytes)
@@ -23,7 +21,7 @@ for (const command of shells)
   })
 
 test('lines of a payload are never run', async t => {
-  const folder = runFolder(t)
+  const folder = temporaryFolder()
   const shell = farShell(t, folder)
   const script = `touch ${folder}/ran\n`
   shell.put('p0', Buffer.from(`run 5 ${script.length}\n${script}exit 1\n$(touch ${folder}/ran)\n`))
@@ -34,7 +32,7 @@ test('lines of a payload are never run', async t => {
 })
 
 test('stdout, stderr and exit code are kept apart and exact', async t => {
-  const shell = farShell(t, runFolder(t))
+  const shell = farShell(t, temporaryFolder())
   const cases: [string, string, string, number][] = [
     ["printf 'no newline'; printf 'nor here' >&2; exit 7", 'no newline', 'nor here', 7],
     ["printf '\\n@c0ffee\\n@c0ffee'; printf '@c0ffee 0 0\\n' >&2", '\n@c0ffee\n@c0ffee', '@c0ffee 0 0\n', 0],
@@ -42,18 +40,14 @@ test('stdout, stderr and exit code are kept apart and exact', async t => {
     ["printf '\\n\\n'; exit 255", '\n\n', '', 255],
     ['cat; echo done', 'done\n', '', 0],
   ]
-  for (const [script, stdout, stderr, code] of cases) {
+  for (const [script, ...expected] of cases) {
     const answer = await shell.run(script)
-    assert.deepEqual(
-      { code: answer.code, stdout: answer.stdout, stderr: answer.stderr },
-      { code, stdout, stderr },
-      script,
-    )
+    assert.deepEqual([answer.stdout, answer.stderr, answer.code], expected, script)
   }
 })
 
 test('of a flood on stderr the end is kept', async t => {
-  const { code, stderr } = await farShell(t, runFolder(t)).run(
+  const { code, stderr } = await farShell(t, temporaryFolder()).run(
     "head -c 200000 /dev/zero | tr '\\0' x >&2; echo last >&2",
   )
   assert.equal(code, 0)
@@ -62,7 +56,7 @@ test('of a flood on stderr the end is kept', async t => {
 })
 
 test('a script that outlives its deadline is ended on the far side with 124, and the shell goes on', async t => {
-  const shell = farShell(t, runFolder(t))
+  const shell = farShell(t, temporaryFolder())
   const late = await shell.run('echo started; sleep 60', 1)
   assert.equal(late.code, 124)
   assert.equal(late.stdout, 'started\n')
@@ -72,12 +66,12 @@ test('a script that outlives its deadline is ended on the far side with 124, and
 test('variables of etcd and etcdctl in the login environment do not reach scripts', async t => {
   process.env.ETCDCTL_ENDPOINTS = 'http://elsewhere'
   t.after(() => delete process.env.ETCDCTL_ENDPOINTS)
-  const { stdout } = await farShell(t, runFolder(t)).run('env | grep ^ETCD || echo none')
+  const { stdout } = await farShell(t, temporaryFolder()).run('env | grep ^ETCD || echo none')
   assert.equal(stdout, 'none\n')
 })
 
 test('a script that was cut short by a lost connection is not run, one that came whole is', async t => {
-  const folder = runFolder(t)
+  const folder = temporaryFolder()
   const ran = async (missing: number) => {
     const shell = farShell(t, folder)
     const script = `touch ${join(folder, `ran-${missing}`)}\n`
@@ -91,7 +85,7 @@ test('a script that was cut short by a lost connection is not run, one that came
 })
 
 test('a session leaves nothing behind, and clears what a killed one left', async t => {
-  const folder = runFolder(t)
+  const folder = temporaryFolder()
   const killed = farShell(t, folder)
   killed.put('p0', Buffer.from('secret'))
   await killed.run(':')

@@ -18,22 +18,15 @@ const refusal = async (options: ConnectOptions = {}): Promise<Problem> => {
   }
   throw new Error('expected a Problem')
 }
-const isRoot = process.getuid?.() === 0
+const asRoot = { skip: process.getuid?.() !== 0 }
 const notRoot = { user: 'nobody' }
 
-test('a session runs scripts with files that it brings, counts what it does, and leaves nothing on the host', {
-  skip: !isRoot,
-}, async t => {
+test('a session runs scripts with uploads, counts round trips, and cleans up', asRoot, async t => {
   const { run } = localSsh(t)
   const session = await connect('etcd1', target)
-  const shown: string[] = []
   session.put('p0', Buffer.from("it's\n$HOME\n"))
   const [first, second] = await Promise.all([
-    session.run({
-      text: 'cat "$SESSION/p0"; echo "$SESSION" >&2; exit 3\n',
-      deadline: 5,
-      onOutput: lines => shown.push(lines),
-    }),
+    session.run({ text: 'cat "$SESSION/p0"; echo "$SESSION" >&2; exit 3\n', deadline: 5 }),
     session.run({ text: 'echo second', deadline: 5 }),
   ])
   assert.deepEqual({ code: first.code, stdout: first.stdout }, { code: 3, stdout: "it's\n$HOME\n" })
@@ -45,29 +38,17 @@ test('a session runs scripts with files that it brings, counts what it does, and
   assert.ok(!readdirSync(run).includes(folder.split('/').at(-1) ?? ''), folder)
 })
 
-test('a connection that breaks in a script is exit 3 and says that the command may still run', {
-  skip: !isRoot,
-}, async t => {
+test('a lost connection is exit 3, and reports that the command may still run', asRoot, async t => {
   localSsh(t)
   const session = await connect('etcd1', target)
-  await assert.rejects(
-    session.run({
-      text: 'runner=$(ps -o ppid= -p $PPID)\nkill -KILL $runner $(ps -o ppid= -p $runner)\n',
-      deadline: 5,
-    }),
-    (error: Problem) => {
-      assert.equal(error.exit, 3)
-      assert.match(error.message, /The connection to etcd1 was lost/)
-      assert.match(error.details.state ?? '', /keeps the lock until then/)
-      return true
-    },
-  )
+  const text = 'runner=$(ps -o ppid= -p $PPID)\nkill -KILL $runner $(ps -o ppid= -p $runner)\n'
+  const { exit, message, details } = await session.run({ text, deadline: 5 }).catch(error => error)
+  assert.deepEqual([exit, message], [3, 'The connection to etcd1 was lost'])
+  assert.match(details.state, /keeps the lock until then/)
   await assert.rejects(session.run({ text: ':', deadline: 5 }), /was lost/)
 })
 
-test('a connection that sshd drops is tried again, one that it refuses is not', {
-  skip: !isRoot,
-}, async t => {
+test('a connection that sshd drops is tried again, one that it refuses is not', asRoot, async t => {
   const { folder } = localSsh(t)
   const ssh = join(folder, 'ssh')
   const [head, rest] = readFileSync(ssh, 'utf8').split('exec unshare')
@@ -99,7 +80,7 @@ for (const [how, words, because, next] of [
   ['ends without a word', '', /sudo asks nobody for a password/, /NOPASSWD/],
   ['wants a terminal', 'sudo: sorry, you must have a tty to run sudo', /wants a terminal/, /!requiretty/],
 ] as const)
-  test(`a login without root is refused with what to do when sudo ${how}`, { skip: !isRoot }, async t => {
+  test(`a login without root is refused with what to do when sudo ${how}`, asRoot, async t => {
     localSsh(t, { sudo: `${words && `echo '${words}' >&2; `}exit 1` }, notRoot)
     const { exit, details } = await refusal()
     assert.equal(exit, 3)
@@ -107,7 +88,7 @@ for (const [how, words, because, next] of [
     assert.match(details.next ?? '', next)
   })
 
-test('a login that is not root where there is no sudo is refused', { skip: !isRoot }, async t => {
+test('a login that is not root where there is no sudo is refused', asRoot, async t => {
   const { folder } = localSsh(t, { id: 'exec /usr/bin/id "$@"' }, notRoot)
   localSsh(t, {}, { ...notRoot, path: folder })
   const error = await refusal()
@@ -121,16 +102,14 @@ shift 3
 while read -r word; do [ "$word" = right ] && exec "$@"; echo 'Sorry, try again.' >&2; done
 echo 'sudo: 1 incorrect password attempt' >&2; exit 1`
 
-test('a sudo password reaches sudo alone, and the session then works', { skip: !isRoot }, async t => {
+test('a sudo password reaches sudo alone, and the session then works', asRoot, async t => {
   localSsh(t, { sudo }, notRoot)
   const session = await connect('etcd1', target, { sudoPassword: async () => new Secret('right') })
   assert.equal((await session.run({ text: 'echo in', deadline: 5 })).stdout, 'in\n')
   await session.close()
 })
 
-test('a wrong sudo password is refused at once instead of waiting for another', {
-  skip: !isRoot,
-}, async t => {
+test('a wrong sudo password is refused at once instead of waiting for another', asRoot, async t => {
   localSsh(t, { sudo }, notRoot)
   const error = await refusal({ sudoPassword: async () => new Secret('wrong') })
   assert.equal(error.exit, 3)
@@ -140,11 +119,7 @@ test('a wrong sudo password is refused at once instead of waiting for another', 
 
 test('an operator without OpenSSH is told to install it', async t => {
   localSsh(t)
-  const before = process.env.PATH
-  process.env.PATH = '/nonexistent'
-  t.after(() => {
-    process.env.PATH = before
-  })
+  process.env.PATH = '/nonexistent' // localSsh restores it
   const error = await refusal()
   assert.equal(error.exit, 3)
   assert.match(error.details.next ?? '', /install the OpenSSH client/)
@@ -160,7 +135,7 @@ test('a host that lets in and then never answers is given up', async t => {
   assert.match(error.details.because ?? '', /no shell of ours came up/)
 })
 
-test('a host that misses the deadline of a command is given up 30 s later', { skip: !isRoot }, async t => {
+test('a host that misses the deadline of a command is given up 30 s later', asRoot, async t => {
   localSsh(t)
   const session = await connect('etcd1', target)
   t.mock.timers.enable({ apis: ['setTimeout'] })

@@ -1,21 +1,19 @@
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { farShell, runFolder } from './far-shell.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
+import { farShell, installed } from './far-shell.ts'
 
 const exists = async (path: string) => {
   while (!existsSync(path)) await new Promise(resolve => setTimeout(resolve, 5))
 }
 
-const shells = [['dash'], ['bash'], ['busybox', 'sh']].filter(
-  ([program = '']) => spawnSync(program, ['true']).error === undefined,
-)
+const shells = installed('dash', 'bash', 'busybox sh')
 
 for (const command of shells)
   test(`without a frame within its beat ${command[0]} ends by itself and frees the lock`, async t => {
-    const folder = runFolder(t)
+    const folder = temporaryFolder()
     const silent = farShell(t, folder, { beat: 1, command })
     assert.equal((await silent.lock('silent')).code, 0)
     // What it is told to do takes longer than that, and counts for nothing.
@@ -25,7 +23,7 @@ for (const command of shells)
   })
 
 test('heartbeats keep the shell beyond its beat', async t => {
-  const shell = farShell(t, runFolder(t), { beat: 1 })
+  const shell = farShell(t, temporaryFolder(), { beat: 1 })
   const heart = setInterval(() => shell.send('ping\n'), 100)
   t.after(() => clearInterval(heart))
   assert.equal((await shell.lock('alive')).code, 0)
@@ -34,7 +32,7 @@ test('heartbeats keep the shell beyond its beat', async t => {
 })
 
 test('of two shells one gets the lock, and the other is told who holds it, by the latest note', async t => {
-  const folder = runFolder(t)
+  const folder = temporaryFolder()
   const first = farShell(t, folder)
   const second = farShell(t, folder)
   assert.equal((await first.lock("it's first")).code, 0)
@@ -52,7 +50,7 @@ test('of two shells one gets the lock, and the other is told who holds it, by th
 })
 
 test('of shells that ask at the same moment, all are told the one that got it, never who held it before', async t => {
-  const folder = runFolder(t)
+  const folder = temporaryFolder()
   for (let round = 0; round < 5; round++) {
     writeFileSync(join(folder, 'holder'), 'before\n')
     const shells = Array.from({ length: 8 }, () => farShell(t, folder))
@@ -67,7 +65,7 @@ test('of shells that ask at the same moment, all are told the one that got it, n
 })
 
 test('the lock dies with its shell, even by SIGKILL and with the connection still open', async t => {
-  const folder = runFolder(t)
+  const folder = temporaryFolder()
   const first = farShell(t, folder)
   assert.equal((await first.lock('first')).code, 0)
   first.child.kill('SIGKILL')
@@ -86,7 +84,7 @@ const lockedCommand = async (shell: ReturnType<typeof farShell>, folder: string)
 }
 
 test('a command whose shell was killed keeps the lock until it has ended', async t => {
-  const folder = runFolder(t)
+  const folder = temporaryFolder()
   const first = farShell(t, folder)
   const finish = await lockedCommand(first, folder)
   first.child.kill('SIGKILL')
@@ -99,7 +97,7 @@ test('a command whose shell was killed keeps the lock until it has ended', async
 
 for (const command of shells)
   test(`in ${command[0]} others are told at once that the holder is gone, while its last command keeps the lock`, async t => {
-    const folder = runFolder(t)
+    const folder = temporaryFolder()
     const first = farShell(t, folder, { command })
     const finish = await lockedCommand(first, folder)
     const second = farShell(t, folder)
