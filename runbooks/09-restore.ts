@@ -1,4 +1,3 @@
-import { listBackups, RESTORE } from '../lib/backup/catalog.ts'
 import type { Snapshot } from '../lib/backup/snapshot.ts'
 import { inspect, inspectMember, leader } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
@@ -19,6 +18,7 @@ import {
 } from '../lib/members/replace-data.ts'
 import { dataDirectories, settingsFiles, tlsPhaseFor } from '../lib/members/settings.ts'
 import { smokeTest } from '../lib/members/smoke-test.ts'
+import { RESTORE } from '../lib/restore/catalog.ts'
 import {
   cannotCopy,
   cannotRestore,
@@ -26,24 +26,26 @@ import {
   differentKeys,
   outdatedPreparation,
 } from '../lib/restore/checks.ts'
-import { chooseSnapshot, findSnapshot, latestBackup } from '../lib/restore/choose-snapshot.ts'
-import { giveUp } from '../lib/restore/give-up.ts'
 import { markerFor, planNewCluster, restoreFlags } from '../lib/restore/new-cluster.ts'
 import { includedMembers, validateOptions } from '../lib/restore/options.ts'
-import { restoreQuestion, showComparison } from '../lib/restore/preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from '../lib/restore/progress.ts'
 import {
-  LONG,
+  QUICK,
+  SLOW,
   snapshotCopy,
   stagedPath,
   stagedPaths,
   staging,
   uploadSnapshot,
 } from '../lib/restore/staging.ts'
-import { snapshotOfSurvivor } from '../lib/restore/survivor.ts'
 import { installedEtcd, versionMismatch } from '../lib/restore/version.ts'
 import { directory } from '../lib/system/files.ts'
+import { chooseSnapshot, findSnapshot, latestBackup } from './restore/choose-snapshot.ts'
+import { snapshotOfSurvivor } from './restore/from-survivor.ts'
+import { giveUp } from './restore/give-up.ts'
+import { listBackups, restoreQuestion, showComparison } from './restore/preview.ts'
 
+// The steps of --give-up and --from-survivor are in the folder restore, next to this file.
 export default runbook(
   import.meta,
   {
@@ -144,10 +146,6 @@ async function resume(run: Run, marker: RestoreMarker) {
   await prepareData(run, marker.newCluster, snapshot)
   await switchData(run, marker)
 }
-
-/** Each step depends on the step before, so --confirm cannot skip any. */
-const QUICK = { required: true, timeout: 120 }
-const SLOW = { required: true, timeout: LONG }
 
 /** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
 async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot) {

@@ -10,7 +10,11 @@ import type { Emit } from '../output/events.ts'
 import { attempt } from '../util/functions.ts'
 
 /** Seconds to hash, copy or restore 8 GiB, the largest database that etcd recommends. */
-export const LONG = 1800
+const LONG = 1800
+
+/** Options for the steps of a restore. Each step depends on the step before, so --confirm cannot skip any. */
+export const QUICK = { required: true, timeout: 120 }
+export const SLOW = { required: true, timeout: LONG }
 
 /** The directory in which a member prepares a restore. It is next to the data directory, so a rename moves the data in. */
 export const staging = (host: Host): string => restoreStaging(host.cluster, host)

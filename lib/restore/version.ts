@@ -1,5 +1,4 @@
 import { posix } from 'node:path'
-import { dataVersion } from '../backup/data-version.ts'
 import type { Snapshot } from '../backup/snapshot.ts'
 import { inspect, inspectMember, serving } from '../cluster/state.ts'
 import { commandOf } from '../config/formats.ts'
@@ -11,6 +10,7 @@ import { binariesOf } from '../install/release.ts'
 import { binary, unitFile } from '../inventory/paths.ts'
 import { compareVersions, minor, minorNumber, newestOf, supports } from '../inventory/releases.ts'
 import { names } from '../util/text.ts'
+import { dataVersion } from './data-version.ts'
 import { includedMembers, leftOut, restoreCommand } from './options.ts'
 
 /** The etcd that the member's unit starts, or else the inventory's. In 3.4, `etcdutl` is the path of etcdctl. */

@@ -15,7 +15,9 @@ test('docs/runbooks say what the runbooks say today', async () => {
 })
 
 test('Every runbook has a page, and no page is left of one that is gone', () => {
-  const scripts = readdirSync(new URL('../../runbooks/', PAGES)).map(file => file.replace(/\.ts$/, '.md'))
+  const scripts = readdirSync(new URL('../../runbooks/', PAGES))
+    .filter(file => file.endsWith('.ts'))
+    .map(file => file.replace(/\.ts$/, '.md'))
   assert.deepEqual(readdirSync(PAGES).sort(), scripts.sort())
 })
 

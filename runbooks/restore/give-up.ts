@@ -1,22 +1,24 @@
-import { inspect, inspectMember, quorum } from '../cluster/state.ts'
-import { type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
-import type { Run } from '../core/run.ts'
-import { sh } from '../core/script.ts'
-import { refused, warning } from '../errors/problem.ts'
-import { backupTimer, dataDirectory, restoreMarker, UNIT, walFilesDirectory } from '../inventory/paths.ts'
-import { untilHealthy } from '../members/etcd-service.ts'
-import { markerOf, writeMarker } from '../members/marker.ts'
-import { dataPaths, oldDataPath, stopMember } from '../members/replace-data.ts'
-import { names } from '../util/text.ts'
-import { interruptedRestore, notYet, peersOf, type RestoreMarker } from './progress.ts'
-import { stagedPath, staging } from './staging.ts'
-
-/** Seconds for a stop or a start. */
-const timeout = 120
-const REQUIRED = { required: true, timeout }
+import { inspect, inspectMember, quorum } from '../../lib/cluster/state.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../lib/core/host.ts'
+import type { Run } from '../../lib/core/run.ts'
+import { sh } from '../../lib/core/script.ts'
+import { refused, warning } from '../../lib/errors/problem.ts'
+import {
+  backupTimer,
+  dataDirectory,
+  restoreMarker,
+  UNIT,
+  walFilesDirectory,
+} from '../../lib/inventory/paths.ts'
+import { untilHealthy } from '../../lib/members/etcd-service.ts'
+import { markerOf, writeMarker } from '../../lib/members/marker.ts'
+import { dataPaths, oldDataPath, stopMember } from '../../lib/members/replace-data.ts'
+import { interruptedRestore, notYet, peersOf, type RestoreMarker } from '../../lib/restore/progress.ts'
+import { QUICK, stagedPath, staging } from '../../lib/restore/staging.ts'
+import { names } from '../../lib/util/text.ts'
 
 /** --give-up: rolls back an unfinished restore, and starts the members with their previous data. */
-export const giveUp = async (run: Run): Promise<void> => {
+export async function giveUp(run: Run): Promise<void> {
   const marker = await interruptedRestore(run.cluster)
   if (marker) await rollBack(run, { ...marker, again: marker.again.replace(' --give-up', '') })
 
@@ -27,7 +29,7 @@ export const giveUp = async (run: Run): Promise<void> => {
   const next = 'zx runbooks/status.ts'
   if (withData.length >= quorum(members.length))
     await run.verify('Wait for the members to serve the previous data', withData, async host => {
-      await host.change({ timeout, state, next })`${untilHealthy(await inspectMember(host))}`
+      await host.change({ ...QUICK, state, next })`${untilHealthy(await inspectMember(host))}`
     })
   if (empty.length)
     await run.report(
@@ -35,11 +37,11 @@ export const giveUp = async (run: Run): Promise<void> => {
     )
 }
 
-const rollBack = async ({ cluster, check, change, agree }: Run, marker: RestoreMarker) => {
+async function rollBack({ cluster, check, change, agree }: Run, marker: RestoreMarker) {
   const { newCluster, timestamp } = marker
   const again = `${marker.again} --give-up`
   const options = {
-    timeout,
+    ...QUICK,
     state: 'the previous data and the restored data are both kept',
     next: `zx runbooks/${again}`,
   }
@@ -58,33 +60,32 @@ const rollBack = async ({ cluster, check, change, agree }: Run, marker: RestoreM
   const stop = (host: Host) => host.change(options)`
     disable_unit ${UNIT}
     ${stopMember(host)}`
-  await change('Stop the members that have the restored data', restored, stop, REQUIRED)
+  await change('Stop the members that have the restored data', restored, stop, QUICK)
   // The answer is final only after the members have stopped.
   await checkForWrites()
 
   // No data moves before every member has the decision. So an interrupted rollback never resumes as a restore.
   const record = (host: Host) =>
     host.change(options)`${writeMarker(host, { ...marker, stage: 'giving-up', again })}`
-  await change('Record that the restore is given up', marked, record, REQUIRED)
+  await change('Record that the restore is given up', marked, record, QUICK)
 
   const undo = (host: Host) => host.change(options)`
     ${dataPaths(host).map(path => undoExchange(host, path, timestamp))}
     remove_staging ${staging(host)}`
-  await change(`Keep the restored data as *.given-up-${timestamp}`, members, undo, REQUIRED)
+  await change(`Keep the restored data as *.given-up-${timestamp}`, members, undo, QUICK)
 
   // No wait for quorum: the previous cluster may be broken, and the marker files must not block another restore.
   const start = (host: Host) =>
     host.change(options)`start_previous ${UNIT} ${dataAndWal(host)} ${cluster.etcd.metricsPort}`
-  for (const host of marked)
-    await change(`Start ${host.name} with the previous data`, [host], start, REQUIRED)
+  for (const host of marked) await change(`Start ${host.name} with the previous data`, [host], start, QUICK)
 
   const finish = (host: Host) => host.change(options)`
     resume_backups ${backupTimer}
     remove_file ${restoreMarker(cluster, host)}`
-  await change('Resume the backups and remove the marker files', marked, finish, REQUIRED)
+  await change('Resume the backups and remove the marker files', marked, finish, QUICK)
 }
 
-const undoExchange = (host: Host, path: string, timestamp: string) => {
+function undoExchange(host: Host, path: string, timestamp: string) {
   const [previous, givenUp] = [oldDataPath(path, timestamp), `${path}.given-up-${timestamp}`]
   return sh`undo_exchange ${staging(host)} ${stagedPath(host, path)} ${path} ${previous} ${givenUp}`
 }
@@ -97,7 +98,7 @@ const dataAndWal = (host: Host) => [dataDirectory(host.cluster, host), walFilesD
 const restoredWal = (host: Host) => host.output(sh`restored_wal ${staging(host)} ${dataAndWal(host)}`)
 
 /** A member that lost its restored write-ahead log or its marker file counts as having written. */
-const mayHaveWritten = async (members: Host[]): Promise<Host[]> => {
+async function mayHaveWritten(members: Host[]): Promise<Host[]> {
   const stages = await onAll(members, stageOf)
   const needsProof = stages.includes('exchanged') && !stages.includes('giving-up')
   return hostsWhere(members, async host => {
@@ -106,7 +107,7 @@ const mayHaveWritten = async (members: Host[]): Promise<Host[]> => {
   })
 }
 
-const cannotGiveUp = async (members: Host[], { newCluster, again }: RestoreMarker) => {
+async function cannotGiveUp(members: Host[], { newCluster, again }: RestoreMarker) {
   const missing = [...peersOf(newCluster).keys()].filter(name => !members.some(host => host.name === name))
   if (missing.length)
     return refused(`The restore cannot be given up without ${missing.join(', ')}`, {

@@ -1,28 +1,26 @@
-import { fetchBackup } from '../backup/fetch.ts'
-import type { Manifest } from '../backup/manifest.ts'
-import { snapshotAt } from '../backup/snapshot.ts'
-import { queryEndpoint } from '../cluster/endpoint.ts'
-import { type ClusterState, inspect, quorum } from '../cluster/state.ts'
-import { type Host, hostsWhere, onAll } from '../core/host.ts'
-import type { Run } from '../core/run.ts'
-import { sh } from '../core/script.ts'
-import { failed, refused } from '../errors/problem.ts'
-import { dataDirectory, UNIT } from '../inventory/paths.ts'
-import { timestampOf } from '../members/marker.ts'
-import { attempt } from '../util/functions.ts'
-import { names } from '../util/text.ts'
+import { fetchBackup } from '../../lib/backup/fetch.ts'
+import type { Manifest } from '../../lib/backup/manifest.ts'
+import { snapshotAt } from '../../lib/backup/snapshot.ts'
+import { queryEndpoint } from '../../lib/cluster/endpoint.ts'
+import { type ClusterState, inspect, quorum } from '../../lib/cluster/state.ts'
+import { type Host, hostsWhere, onAll } from '../../lib/core/host.ts'
+import type { Run } from '../../lib/core/run.ts'
+import { sh } from '../../lib/core/script.ts'
+import { failed, refused } from '../../lib/errors/problem.ts'
+import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
+import { timestampOf } from '../../lib/members/marker.ts'
+import { leftOut } from '../../lib/restore/options.ts'
+import { SLOW, staging } from '../../lib/restore/staging.ts'
+import { installedEtcd, oldestVersionOn } from '../../lib/restore/version.ts'
+import { attempt } from '../../lib/util/functions.ts'
+import { names } from '../../lib/util/text.ts'
 import type { Source } from './choose-snapshot.ts'
-import { leftOut } from './options.ts'
-import { LONG, staging } from './staging.ts'
-import { installedEtcd, oldestVersionOn } from './version.ts'
-
-const SLOW = { required: true, timeout: LONG }
 
 /**
  * --from-survivor: turns the database of each member with data into a snapshot, and fetches the highest revision. Within one
  * cluster, that snapshot contains all the others. Undefined in a dry run.
  */
-export const snapshotOfSurvivor = async (run: Run): Promise<Source | undefined> => {
+export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> {
   const { cluster, check, change } = run
   const checkQuorum = async () =>
     check('Check that quorum is lost for good', quorumNotLost(await inspect(cluster)))
@@ -37,7 +35,7 @@ export const snapshotOfSurvivor = async (run: Run): Promise<Source | undefined> 
   const save = async (host: Host) => {
     const data = dataDirectory(cluster, host)
     const { etcdutl } = await installedEtcd(host)
-    await host.change({ timeout: LONG, state: `the data of ${host.name} is kept` })`
+    await host.change({ ...SLOW, state: `the data of ${host.name} is kept` })`
       replay_wal ${UNIT} ${cluster.etcd.metricsPort}
       stop_member ${UNIT} ${data}
       save_survivor ${data} ${staging(host)} ${etcdutl}`
@@ -59,12 +57,12 @@ export const snapshotOfSurvivor = async (run: Run): Promise<Source | undefined> 
   return path ? { ...snapshotAt(path), member } : undefined
 }
 
-const findSurvivors = async ({ cluster }: Run) => {
+async function findSurvivors({ cluster }: Run) {
   const survivors: Host[] = (await inspect(cluster)).members.filter(member => member.hasData)
   return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
 }
 
-const quorumNotLost = ({ members }: ClusterState) => {
+function quorumNotLost({ members }: ClusterState) {
   const withLeader = members.filter(member => member.status)
   if (withLeader.length)
     return refused('The cluster still has quorum', {
@@ -84,7 +82,7 @@ const quorumNotLost = ({ members }: ClusterState) => {
     })
 }
 
-const question = async ({ options }: Run, survivors: Host[]): Promise<string> => {
+async function question({ options }: Run, survivors: Host[]): Promise<string> {
   const absent = leftOut(options).join(', ')
   const lines = [
     `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
@@ -98,7 +96,7 @@ const question = async ({ options }: Run, survivors: Host[]): Promise<string> =>
 }
 
 /** Undefined if there is no copy, or if etcd has written to its database since. */
-const savedDatabase = async (host: Host) => {
+async function savedDatabase(host: Host) {
   const json = await host.output(sh`saved_survivor ${dataDirectory(host.cluster, host)} ${staging(host)}`)
   return attempt((): Pick<Manifest, 'sha256' | 'size' | 'revision' | 'hash'> => {
     const { sha256, size, status } = JSON.parse(json ?? '')
@@ -106,7 +104,7 @@ const savedDatabase = async (host: Host) => {
   })
 }
 
-const manifestFor = async (host: Host, version: string): Promise<Manifest> => {
+async function manifestFor(host: Host, version: string): Promise<Manifest> {
   const saved = await savedDatabase(host)
   if (!saved)
     throw failed(`The database of ${host.name} changed after it was copied`, {

@@ -1,4 +1,15 @@
 import { join } from 'node:path'
+import { fetchBackup } from '../../lib/backup/fetch.ts'
+import { goodBackups } from '../../lib/backup/manifest.ts'
+import { type Snapshot, snapshotAt } from '../../lib/backup/snapshot.ts'
+import { inspect, inspectMember } from '../../lib/cluster/state.ts'
+import { isFull } from '../../lib/cluster/writes.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../lib/core/host.ts'
+import type { Run } from '../../lib/core/run.ts'
+import { sh } from '../../lib/core/script.ts'
+import { failed, notice, refused, usage } from '../../lib/errors/problem.ts'
+import { backupDirectory } from '../../lib/inventory/paths.ts'
+import { writeJson } from '../../lib/members/marker.ts'
 import {
   type Backup,
   currentContent,
@@ -8,28 +19,17 @@ import {
   memberBackups,
   pickLatest,
   RESTORE,
-} from '../backup/catalog.ts'
-import { fetchBackup } from '../backup/fetch.ts'
-import { goodBackups } from '../backup/manifest.ts'
-import { type Snapshot, snapshotAt } from '../backup/snapshot.ts'
-import { inspect, inspectMember } from '../cluster/state.ts'
-import { isFull } from '../cluster/writes.ts'
-import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
-import type { Run } from '../core/run.ts'
-import { sh } from '../core/script.ts'
-import { failed, notice, refused, usage } from '../errors/problem.ts'
-import { backupDirectory } from '../inventory/paths.ts'
-import { writeJson } from '../members/marker.ts'
-import { includedMembers, restoreCommand, snapshotPath, wantsLatest } from './options.ts'
+} from '../../lib/restore/catalog.ts'
+import { includedMembers, restoreCommand, snapshotPath, wantsLatest } from '../../lib/restore/options.ts'
+import { lastRestore } from '../../lib/restore/progress.ts'
+import { SLOW, snapshotCopy, staging } from '../../lib/restore/staging.ts'
 import { restoreQuestion } from './preview.ts'
-import { lastRestore } from './progress.ts'
-import { LONG, snapshotCopy, staging } from './staging.ts'
 
 /** With `member`, the snapshot comes from that member, and `path` exists only after it is fetched. */
 export type Source = Snapshot & { member?: Host }
 
 /** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */
-export const chooseSnapshot = async (run: Run): Promise<Source | undefined> => {
+export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
   const { cluster, options, check, change } = run
   const snapshot = await findSnapshot(run)
   const repeated = await alreadyRestored(run, snapshot)
@@ -43,17 +43,17 @@ export const chooseSnapshot = async (run: Run): Promise<Source | undefined> => {
   if (!member || !manifest) return snapshot
   await run.agreeByName(await restoreQuestion(run, snapshot))
   const fetch = async () => {
-    await member.change({ timeout: LONG })`
+    await member.change(SLOW)`
       pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
       ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
     snapshotAt(await fetchBackup(member, manifest, run.emit, snapshotCopy(member, manifest)))
   }
-  await change('Fetch the backup to this machine', [member], fetch, { required: true, timeout: LONG })
+  await change('Fetch the backup to this machine', [member], fetch, SLOW)
   return snapshot
 }
 
 /** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */
-export const findSnapshot = async ({ cluster, options }: Run): Promise<Source | undefined> => {
+export async function findSnapshot({ cluster, options }: Run): Promise<Source | undefined> {
   const name = options.own.get('snapshot')
   const { fetchTo } = cluster.backup
   if (name === undefined) return
@@ -81,7 +81,7 @@ const lastRestoreOfLatest = async ({ members }: Cluster) =>
  * What `latest` means: the backup that an interrupted run has chosen, or else the highest revision. After a restore of
  * `latest`, other backups of the replaced cluster do not count, because they can hold the discarded writes.
  */
-export const latestBackup = async (cluster: Cluster): Promise<Backup | undefined> => {
+export async function latestBackup(cluster: Cluster): Promise<Backup | undefined> {
   const [state, last, all, chosen] = await Promise.all([
     inspect(cluster),
     lastRestoreOfLatest(cluster),
@@ -105,7 +105,7 @@ const noSnapshot = ({ options }: Run) =>
       })
 
 /** The member serves, and no client has written since the last restore. The smoke test writes two revisions. */
-const isUnchanged = async (host: Host): Promise<boolean> => {
+async function isUnchanged(host: Host): Promise<boolean> {
   const member = await inspectMember(host)
   const start = (await lastRestore(host))?.revision
   const ownWrites = (await isFull(member.cluster)) ? 0 : 2
@@ -113,7 +113,7 @@ const isUnchanged = async (host: Host): Promise<boolean> => {
 }
 
 /** A second accident looks like a rerun of a finished restore. A rerun must not discard writes, so the operator decides. */
-const alreadyRestored = async (run: Run, snapshot?: Snapshot) => {
+async function alreadyRestored(run: Run, snapshot?: Snapshot) {
   const { cluster, options } = run
   const members = includedMembers(run)
   // The timer may have removed the restored backup by now.

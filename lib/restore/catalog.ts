@@ -1,16 +1,15 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { backupsOn, type Manifest, newestFirst, parseManifest } from '../backup/manifest.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
 import { type ClusterState, inspect, inspectMember, leader, serving } from '../cluster/state.ts'
 import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
-import type { Run } from '../core/run.ts'
 import { sh } from '../core/script.ts'
-import { notice, refused, warning } from '../errors/problem.ts'
+import { refused } from '../errors/problem.ts'
 import { attempt } from '../util/functions.ts'
 import { count } from '../util/text.ts'
-import { backupsOn, type Manifest, newestFirst, parseManifest } from './manifest.ts'
 
-// Lists the backups of a cluster, picks the latest, and compares backups with the running cluster.
+// Finds the backups of a cluster, picks the latest, and compares backups with the running cluster.
 
 export const RESTORE = 'zx runbooks/09-restore.ts --snapshot'
 
@@ -107,36 +106,4 @@ export const doubtAboutLatest = async (cluster: Cluster, latest: Manifest) => {
     other => local.includes(other) && other.clusterId === clusterId && other.revision > revision,
   )
   return higher && refuse('This machine has a backup with a higher revision than the members have', higher)
-}
-
-/** Shows all backups on the members and on this machine, the newest first. */
-export const listBackups = async ({ cluster, report, table }: Run, latest?: Backup): Promise<void> => {
-  const copies = [
-    ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
-    ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
-  ]
-  const unreachable = cluster.members
-    .filter(member => member.unreachable)
-    .map(({ name }) => warning(`${name} is unreachable, so its backups are not listed`))
-  if (!copies.length)
-    return report(warning(`No backup was found on the members or in ${cluster.backup.fetchTo}`), unreachable)
-  const now = await currentContent(cluster)
-  const rows = [...new Map(copies.map(({ manifest }) => [manifest.file, manifest])).values()]
-    .toSorted(newestFirst)
-    .map(backup => [
-      backup.file,
-      utcMinute(backup.at),
-      String(backup.revision),
-      String(backup.keys ?? 'unknown'),
-      copies.flatMap(({ place, manifest }) => (manifest.file === backup.file ? place : [])).join(', '),
-      backup.clusterId,
-      difference(backup, now),
-    ])
-  await report(
-    notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
-    latest && notice(`latest is ${latest.manifest.file}`),
-  )
-  const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
-  table({ columns, rows, optional: ['CLUSTER ID', 'SAVED'] })
-  await report(unreachable)
 }

@@ -1,0 +1,103 @@
+import { newestFirst } from '../../lib/backup/manifest.ts'
+import type { Snapshot } from '../../lib/backup/snapshot.ts'
+import type { Run } from '../../lib/core/run.ts'
+import { notice, warning } from '../../lib/errors/problem.ts'
+import {
+  type Backup,
+  type Content,
+  currentContent,
+  describeContent,
+  difference,
+  localBackups,
+  memberBackups,
+  utcMinute,
+} from '../../lib/restore/catalog.ts'
+import { snapshotRevision } from '../../lib/restore/new-cluster.ts'
+import { includedMembers, leftOut } from '../../lib/restore/options.ts'
+import { canBumpRevision, oldestVersionOn } from '../../lib/restore/version.ts'
+import { names } from '../../lib/util/text.ts'
+
+// What the operator reads before a restore. Nothing here changes a host.
+
+/** --snapshot list: shows all backups on the members and on this machine, the newest first. */
+export async function listBackups({ cluster, report, table }: Run, latest?: Backup): Promise<void> {
+  const copies = [
+    ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
+    ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
+  ]
+  const unreachable = cluster.members
+    .filter(member => member.unreachable)
+    .map(({ name }) => warning(`${name} is unreachable, so its backups are not listed`))
+  if (!copies.length)
+    return report(warning(`No backup was found on the members or in ${cluster.backup.fetchTo}`), unreachable)
+  const now = await currentContent(cluster)
+  const rows = [...new Map(copies.map(({ manifest }) => [manifest.file, manifest])).values()]
+    .toSorted(newestFirst)
+    .map(backup => [
+      backup.file,
+      utcMinute(backup.at),
+      String(backup.revision),
+      String(backup.keys ?? 'unknown'),
+      copies.flatMap(({ place, manifest }) => (manifest.file === backup.file ? place : [])).join(', '),
+      backup.clusterId,
+      difference(backup, now),
+    ])
+  await report(
+    notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
+    latest && notice(`latest is ${latest.manifest.file}`),
+  )
+  const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
+  table({ columns, rows, optional: ['CLUSTER ID', 'SAVED'] })
+  await report(unreachable)
+}
+
+async function compare(run: Run, snapshot: Snapshot) {
+  const { path, modified, sha256, manifest } = snapshot
+  const saved: Content = { revision: await snapshotRevision(run, snapshot), keys: manifest?.keys }
+  const time = utcMinute(manifest?.at ?? modified)
+  const description = manifest
+    ? `${manifest.file}, saved ${time}, ${describeContent(saved)}, hash ${manifest.hash}`
+    : `${path}, written ${time}, ${describeContent(saved)}, sha256 ${sha256}`
+  return { saved, time, description, now: await currentContent(run.cluster) }
+}
+
+/** Shows the cluster now, the snapshot, and the cluster after the restore. */
+export async function showComparison(run: Run, snapshot: Snapshot, newRevision?: number): Promise<void> {
+  const { cluster, report, table } = run
+  const { saved, time, description, now } = await compare(run, snapshot)
+  const asOf = snapshot.manifest ? time : `${time}, the file's time`
+  const rows = [
+    ['now', now.revision ?? 'no member answers', now.keys, 'now', cluster.name],
+    ['snapshot', saved.revision, saved.keys, asOf, snapshot.manifest?.cluster ?? 'unknown: no manifest'],
+    ['afterwards', newRevision, saved.keys, asOf, cluster.name],
+  ].map(row => row.map(cell => String(cell ?? 'unknown')))
+  await report(notice(`the snapshot is ${description}`))
+  table({ columns: ['', 'REVISION', 'KEYS', 'AS OF', 'CLUSTER'], rows })
+
+  if (await canBumpRevision(includedMembers(run))) return
+  const version = await oldestVersionOn(includedMembers(run))
+  await report(
+    warning(
+      `etcd ${version} cannot bump the revision. After the restore, restart every client that uses watches`,
+    ),
+  )
+}
+
+/** What the operator confirms with the cluster's name. */
+export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<string> {
+  const { saved, description, now } = await compare(run, snapshot)
+  const absent = leftOut(run.options).join(', ')
+  const lines = [
+    `The snapshot is ${description}.`,
+    now.revision
+      ? `The cluster now has ${describeContent(now)}. Change after the restore: ${difference(saved, now)}.`
+      : 'No member answers, so the snapshot cannot be compared with the cluster.',
+    now.revision &&
+      now.revision === saved.revision &&
+      'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
+    `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
+    'The cluster loses all later writes. They stay in the old data, which is renamed.',
+    absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
+  ]
+  return lines.filter(Boolean).join('\n')
+}
