@@ -6,6 +6,7 @@ import type { Host } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
+import { type Problems, stopIf } from '../lib/errors/problem.ts'
 import { etcdDirectory, startupFiles, UNIT } from '../lib/inventory/paths.ts'
 import { untilHealthy } from '../lib/members/etcd-service.ts'
 import { type NewCluster, writeJson, writeMarker } from '../lib/members/marker.ts'
@@ -41,9 +42,9 @@ import {
 import { installedEtcd, versionMismatch } from '../lib/restore/version.ts'
 import { directory } from '../lib/system/files.ts'
 import { chooseSnapshot, findSnapshot, latestBackup } from './restore/choose-snapshot.ts'
-import { snapshotOfSurvivor } from './restore/from-survivor.ts'
+import { snapshotOfSurvivor, uncopiedSurvivors } from './restore/from-survivor.ts'
 import { giveUp } from './restore/give-up.ts'
-import { listBackups, restoreQuestion, showComparison } from './restore/preview.ts'
+import { listBackups, restoreQuestion, showComparison, showOldData } from './restore/preview.ts'
 
 // The steps of --give-up and --from-survivor are in the folder restore, next to this file.
 export default runbook(
@@ -129,14 +130,14 @@ async function restore(run: Run) {
   await showComparison(run, snapshot, marker.revision)
   // A snapshot from a member was confirmed before it was fetched.
   if (!snapshot.member) await agreeByName(await restoreQuestion(run, snapshot))
-  if (!options.dryRun)
-    await check(
-      'Check that the members are still ready',
-      cannotRestore(run),
-      versionMismatch(run, snapshot),
-      outdatedPreparation(run, newCluster),
-    )
-  await switchData(run, marker)
+  const notReady = () => [
+    cannotRestore(run),
+    versionMismatch(run, snapshot),
+    outdatedPreparation(run, newCluster),
+    options.own.has('from-survivor') && uncopiedSurvivors(run),
+  ]
+  if (!options.dryRun) await check('Check that the members are still ready', notReady())
+  await switchData(run, marker, notReady)
 }
 
 /** The operator has already confirmed this restore. The snapshot file is needed only if a member lost its copy. */
@@ -144,7 +145,7 @@ async function resume(run: Run, marker: RestoreMarker) {
   const snapshot = await findSnapshot(run)
   await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
   await prepareData(run, marker.newCluster, snapshot)
-  await switchData(run, marker)
+  await switchData(run, marker, () => cannotRestore(run))
 }
 
 /** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
@@ -194,13 +195,13 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
 }
 
 /** Clients get no answer from the stop of the followers until a majority has started. */
-async function switchData(run: Run, marker: RestoreMarker) {
+async function switchData(run: Run, marker: RestoreMarker, notReady: () => Problems) {
   const members = membersIn(run, marker.newCluster)
   const withOldData = await notYet('exchanged', members, marker.newCluster)
   const notStarted = await notYet('started', members, marker.newCluster)
   const unfinished = await notYet('finished', members, marker.newCluster)
 
-  await stopOldCluster(run, withOldData, marker)
+  await stopOldCluster(run, withOldData, marker, notReady)
   await exchangeData(run, withOldData, marker)
   showOldData(run, unfinished, marker)
   await startNewCluster(run, notStarted, marker)
@@ -215,13 +216,19 @@ async function switchData(run: Run, marker: RestoreMarker) {
   )
 }
 
-async function stopOldCluster({ cluster, change }: Run, members: Host[], marker: RestoreMarker) {
+async function stopOldCluster(run: Run, members: Host[], marker: RestoreMarker, notReady: () => Problems) {
+  const { cluster, change } = run
   const onFailure = {
     state: 'the old data is unchanged. Some members may be stopped',
     next: `zx runbooks/${marker.again}`,
   }
-  const disable = (member: Host) =>
-    member.change({ ...QUICK, ...onFailure })`${disableMember(member, { ...marker, stage: 'stopping' })}`
+  const disable = async (member: Host) => {
+    await stopIf(notReady())
+    await member.change({
+      ...QUICK,
+      ...onFailure,
+    })`${disableMember(member, { ...marker, stage: 'stopping' })}`
+  }
   const stop = (member: Host) => member.change({ ...QUICK, ...onFailure })`${stopMember(member)}`
 
   await change('Disable etcd and pause the backups', members, disable, QUICK)
@@ -234,13 +241,18 @@ async function stopOldCluster({ cluster, change }: Run, members: Host[], marker:
   await change('Stop the leader', leaders, stop, QUICK)
 }
 
+const resumeOrGiveUp = ({ again }: RestoreMarker) => `fix the cause and resume:
+  zx runbooks/${again}
+or go back to the previous data:
+  zx runbooks/${again} --give-up`
+
 async function exchangeData({ change }: Run, members: Host[], marker: RestoreMarker) {
   const onFailure = {
-    state: 'all members are stopped. The old data and the restored data are both kept',
-    next: `zx runbooks/${marker.again}`,
+    state: 'all members are stopped. No data was deleted',
+    next: resumeOrGiveUp(marker),
   }
   const exchange = (member: Host, path: string) =>
-    sh`exchange_data ${stagedPath(member, path)} ${path} ${oldDataPath(path, marker.timestamp)} ${UNIT}`
+    sh`exchange_data ${stagedPath(member, path)} ${path} ${oldDataPath(path, marker.timestamp)} ${UNIT} ${staging(member)}`
   await change(
     'Rename the old data and move the restored data in',
     members,
@@ -251,22 +263,12 @@ async function exchangeData({ change }: Run, members: Host[], marker: RestoreMar
   )
 }
 
-function showOldData({ table }: Run, members: Host[], { timestamp }: RestoreMarker) {
-  const rows = members.flatMap(member =>
-    dataPaths(member).map(path => [member.name, oldDataPath(path, timestamp)]),
-  )
-  table({ columns: ['MEMBER', 'OLD DATA'], rows })
-}
-
-async function startNewCluster({ cluster, change, verify }: Run, members: Host[], { again }: RestoreMarker) {
+async function startNewCluster({ cluster, change, verify }: Run, members: Host[], marker: RestoreMarker) {
   const onFailure = {
     state: 'the restored data is in place. Members that started keep running',
     next: `read the log on the host:
   journalctl -u etcd -n 50
-fix the cause and resume:
-  zx runbooks/${again}
-or go back to the previous data:
-  zx runbooks/${again} --give-up`,
+${resumeOrGiveUp(marker)}`,
   }
   // One at a time: etcd's initial corruption check waits 7 s for each peer that listens but does not answer yet.
   for (const member of members)

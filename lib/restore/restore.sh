@@ -49,7 +49,7 @@ seal_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]
   sync -f "$@"
 }
 
-exchange_data() { # STAGED PATH OLD_DATA UNIT: renames PATH to OLD_DATA, then STAGED to PATH. Can be repeated
+exchange_data() { # STAGED PATH OLD_DATA UNIT STAGING: renames PATH to OLD_DATA, then STAGED to PATH. Can be repeated
   case $(systemctl show -p ActiveState --value "$4") in
     inactive | failed) ;;
     *) die "$4 still runs" ;;
@@ -61,6 +61,7 @@ exchange_data() { # STAGED PATH OLD_DATA UNIT: renames PATH to OLD_DATA, then ST
     flush_name "$2"
   fi
   [ -e "$2" ] || die "neither $1 nor $2 exists"
+  [ -e "$3" ] || is_restored "$5/${1##*/}.inode" "$2" || die "$1 is missing, and $2 still holds the old data. Give up the restore"
 }
 
 remove_staging() { # STAGING

@@ -6,7 +6,7 @@ import { type ClusterState, inspect, quorum } from '../../lib/cluster/state.ts'
 import { type Host, hostsWhere, onAll } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { sh } from '../../lib/core/script.ts'
-import { failed, refused } from '../../lib/errors/problem.ts'
+import { failed, refused, stopIf } from '../../lib/errors/problem.ts'
 import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
 import { timestampOf } from '../../lib/members/marker.ts'
 import { leftOut } from '../../lib/restore/options.ts'
@@ -33,6 +33,7 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
   const { survivors, unsaved } = await findSurvivors(run)
 
   const save = async (host: Host) => {
+    await stopIf(quorumNotLost(await inspect(cluster)))
     const data = dataDirectory(cluster, host)
     const { etcdutl } = await installedEtcd(host)
     await host.change({ ...SLOW, state: `the data of ${host.name} is kept` })`
@@ -55,6 +56,17 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
   }
   await change(`Fetch the data of ${member.name}, revision ${manifest.revision}`, [member], fetch, SLOW)
   return path ? { ...snapshotAt(path), member } : undefined
+}
+
+/** A survivor that started again, or a disk that came back, can hold writes that the snapshot lacks. */
+export async function uncopiedSurvivors(run: Run) {
+  const { unsaved } = await findSurvivors(run)
+  if (unsaved.length)
+    return refused(`The data on ${names(unsaved)} may be newer than the snapshot`, {
+      because: 'that data appeared or changed during this run',
+      state: 'no data was replaced. The survivors may be stopped',
+      next: 'run the same command again',
+    })
 }
 
 async function findSurvivors({ cluster }: Run) {

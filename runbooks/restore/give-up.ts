@@ -2,7 +2,7 @@ import { inspect, inspectMember, quorum } from '../../lib/cluster/state.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { sh } from '../../lib/core/script.ts'
-import { refused, warning } from '../../lib/errors/problem.ts'
+import { refused, stopIf, warning } from '../../lib/errors/problem.ts'
 import {
   backupTimer,
   dataDirectory,
@@ -47,31 +47,37 @@ async function rollBack({ cluster, check, change, agree }: Run, marker: RestoreM
   }
   const members = reachable(cluster.members).filter(({ name }) => peersOf(newCluster).has(name))
   const marked = await hostsWhere(members, stageOf)
-  const checkForWrites = () => check('Check that the restore can be given up', cannotGiveUp(members, marker))
 
-  await checkForWrites()
+  await check('Check that the restore can be given up', cannotGiveUp(members, marker))
   await agree(`The data from before the restore comes back on ${names(marked)}. Give up the restore?`)
-  await checkForWrites()
+  // The restored cluster can start while a question is open. So each step checks again, until the data has moved.
+  const stopIfWritten = () => stopIf(cannotGiveUp(members, marker))
 
   const restored = await hostsWhere(
     marked,
     async host => (await restoredWal(host)) || (await stageOf(host)) === 'exchanged',
   )
-  const stop = (host: Host) => host.change(options)`
-    disable_unit ${UNIT}
-    ${stopMember(host)}`
+  const stop = async (host: Host) => {
+    await stopIfWritten()
+    await host.change(options)`
+      disable_unit ${UNIT}
+      ${stopMember(host)}`
+  }
   await change('Stop the members that have the restored data', restored, stop, QUICK)
-  // The answer is final only after the members have stopped.
-  await checkForWrites()
 
   // No data moves before every member has the decision. So an interrupted rollback never resumes as a restore.
-  const record = (host: Host) =>
-    host.change(options)`${writeMarker(host, { ...marker, stage: 'giving-up', again })}`
+  const record = async (host: Host) => {
+    await stopIfWritten()
+    await host.change(options)`${writeMarker(host, { ...marker, stage: 'giving-up', again })}`
+  }
   await change('Record that the restore is given up', marked, record, QUICK)
 
-  const undo = (host: Host) => host.change(options)`
-    ${dataPaths(host).map(path => undoExchange(host, path, timestamp))}
-    remove_staging ${staging(host)}`
+  const undo = async (host: Host) => {
+    await stopIfWritten()
+    await host.change(options)`
+      ${dataPaths(host).map(path => undoExchange(host, path, timestamp))}
+      remove_staging ${staging(host)}`
+  }
   await change(`Keep the restored data as *.given-up-${timestamp}`, members, undo, QUICK)
 
   // No wait for quorum: the previous cluster may be broken, and the marker files must not block another restore.

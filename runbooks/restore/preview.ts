@@ -1,7 +1,9 @@
 import { newestFirst } from '../../lib/backup/manifest.ts'
 import type { Snapshot } from '../../lib/backup/snapshot.ts'
+import type { Host } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { notice, warning } from '../../lib/errors/problem.ts'
+import { dataPaths, oldDataPath } from '../../lib/members/replace-data.ts'
 import {
   type Backup,
   type Content,
@@ -14,10 +16,11 @@ import {
 } from '../../lib/restore/catalog.ts'
 import { snapshotRevision } from '../../lib/restore/new-cluster.ts'
 import { includedMembers, leftOut } from '../../lib/restore/options.ts'
+import type { RestoreMarker } from '../../lib/restore/progress.ts'
 import { canBumpRevision, oldestVersionOn } from '../../lib/restore/version.ts'
 import { names } from '../../lib/util/text.ts'
 
-// What the operator reads before a restore. Nothing here changes a host.
+// What the operator reads about a restore. Nothing here changes a host.
 
 /** --snapshot list: shows all backups on the members and on this machine, the newest first. */
 export async function listBackups({ cluster, report, table }: Run, latest?: Backup): Promise<void> {
@@ -100,4 +103,12 @@ export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<str
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]
   return lines.filter(Boolean).join('\n')
+}
+
+/** Shows the new names of the old data. */
+export function showOldData({ table }: Run, members: Host[], { timestamp }: RestoreMarker) {
+  const rows = members.flatMap(member =>
+    dataPaths(member).map(path => [member.name, oldDataPath(path, timestamp)]),
+  )
+  table({ columns: ['MEMBER', 'OLD DATA'], rows })
 }

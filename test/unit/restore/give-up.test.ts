@@ -85,3 +85,14 @@ test('members that had no data stay stopped after giving up', async () => {
   for (const left of w.left()) assert.doesNotMatch(left, /restoring|enabled|runs: true/)
   assert.match(JSON.stringify(w.events), /no previous data on etcd1, etcd2, etcd3/)
 })
+
+for (const step of ['Stop the members', 'Record that', 'Keep the restored data'])
+  test(`giving up is refused if a majority runs while --confirm asks “${step}”`, async () => {
+    const w = await failedRestore(['etcd2', 'etcd3'])
+    w.onConfirm(step, () => {
+      w.write('etcd2', '/var/lib/etcd/etcd2.etcd/member/written', '')
+      w.log.length = 0
+    })
+    await assert.rejects(w.restore([...GIVE_UP, '--confirm']), { exit: 5, message: /acknowledged writes/ })
+    assert.deepEqual(w.log, [])
+  })

@@ -360,6 +360,11 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
           .join('\n')
           .replaceAll(/\d{8}T\d{6}Z/g, 'TIME')
       }),
+    /** Calls `happen` while --confirm asks about the step whose title starts with these words. */
+    onConfirm: (title: string, happen: () => void) =>
+      w.onAsked(() => {
+        if (w.events.findLast(event => event.event === 'step-start')?.title.startsWith(title)) happen()
+      }),
     /** Reboots all machines. Enabled units start again. */
     reboot: () => {
       for (const m of w.machines.values()) m.runs = false

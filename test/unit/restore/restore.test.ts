@@ -177,14 +177,16 @@ test('no member stops if the prepared data is lost or outdated while the questio
   for (const happen of [
     (w: World) => w.machines.get('etcd2')!.files.delete('/var/lib/etcd/etcd2.etcd.restore/data/member'),
     (w: World) => Object.assign(w, { writes: 1e9 }),
-  ]) {
-    const w = restorable()
-    w.onAsked(() => happen(w))
-    await assert.rejects(w.restore(['--snapshot', path]), { exit: 5 })
-    assert.doesNotMatch(w.log.join(), /stop_member|disable_unit/)
-    w.onAsked(() => {})
-    await w.restore(['--snapshot', path])
-  }
+  ])
+    for (const confirm of [[], ['--confirm']]) {
+      const w = restorable()
+      if (confirm.length) w.onConfirm('Disable etcd', () => happen(w))
+      else w.onAsked(() => happen(w))
+      await assert.rejects(w.restore(['--snapshot', path, ...confirm]), { exit: 5 })
+      assert.doesNotMatch(w.log.join(), /stop_member|disable_unit/)
+      w.onAsked(() => {})
+      await w.restore(['--snapshot', path])
+    }
 })
 
 test('latest stays the confirmed backup while the timers add and remove backups', async t => {
@@ -269,14 +271,34 @@ test('every shell function that a restore calls exists', async () => {
   )
 })
 
-test('a member whose data returns while the question is open counts as a survivor', async () => {
-  const w = restorable(5)
-  const lost = w.cluster.members.slice(1)
-  for (const host of lost) {
+const oneSurvivorOf = (size: number) => {
+  const w = restorable(size)
+  for (const host of w.cluster.members.slice(1)) {
     w.wipe(host.name)
     w.furnish(host, false)
   }
-  w.onAsked(() => w.furnish(lost[0]!, true))
+  return { w, dataReturns: () => w.furnish(w.cluster.members[1]!, true) }
+}
+
+test('a member whose data returns while the question is open counts as a survivor', async () => {
+  const { w, dataReturns } = oneSurvivorOf(5)
+  w.onAsked(dataReturns)
   await w.restore(['--from-survivor'])
   assert.match(w.log.join(), /etcd2: save_survivor/)
 })
+
+test('no survivor stops if quorum returns while --confirm asks', async () => {
+  const { w, dataReturns } = oneSurvivorOf(3)
+  w.onConfirm('Stop the survivors', dataReturns)
+  await assert.rejects(w.restore(['--from-survivor', '--confirm']), { exit: 5, message: /still has quorum/ })
+  assert.deepEqual(w.log, [])
+})
+
+for (const step of ['Stop the survivors', 'Copy the snapshot', 'Disable etcd'])
+  test(`data that returns while --confirm asks “${step}” is copied by the next run`, async () => {
+    const { w, dataReturns } = oneSurvivorOf(5)
+    w.onConfirm(step, dataReturns)
+    await assert.rejects(w.restore(['--from-survivor', '--confirm']), { exit: 5, message: /data on etcd2/ })
+    await w.restore(['--from-survivor'])
+    assert.match(w.log.join(), /etcd2: save_survivor/)
+  })

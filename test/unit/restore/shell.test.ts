@@ -17,9 +17,17 @@ const prepare = (t: Parameters<typeof sandbox>[0]) => {
     for (const name of ['work', 'work/data', 'work/restore', 'work/restore/data']) mkdirSync(at(name))
     write('work/data/keys', 'old')
     write('work/restore/data/keys', 'new')
+    write('work/restore/data.inode', String(statSync(at('work/restore/data'), { bigint: true }).ino))
   }
   const exchange = [
-    call(['exchange_data', at('work/restore/data'), at('work/data'), at('work/data.before'), UNIT]),
+    call([
+      'exchange_data',
+      at('work/restore/data'),
+      at('work/data'),
+      at('work/data.before'),
+      UNIT,
+      at('work/restore'),
+    ]),
   ]
   return { ...box, reset, exchange }
 }
@@ -52,6 +60,7 @@ test('an empty or missing data directory is not kept', async t => {
     rmSync(at('work/data'), { recursive: true })
     if (keep) mkdirSync(at('work/data'))
     assert.equal((await run(exchange)).code, 0)
+    assert.equal((await run(exchange)).code, 0, 'again')
     assert.equal(read('work/data/keys'), 'new')
     assert.deepEqual(readdirSync(at('work')).sort(), ['data', 'restore'])
   }
@@ -64,6 +73,7 @@ test('nothing is renamed while the unit runs, if the new name exists, or if the 
   assert.match((await run(exchange)).stderr, /already exists/)
   reset()
   rmSync(at('work/restore/data'), { recursive: true })
+  assert.match((await run(exchange)).stderr, /still holds the old data/)
   rmSync(at('work/data'), { recursive: true })
   assert.match((await run(exchange)).stderr, /neither .* nor .* exists/)
   reset()
@@ -126,13 +136,12 @@ test('etcd is killed only if it does not stop in time', async t => {
 
 for (const hadData of [true, false])
   test(`an exchange is undone from any point and after a kill, ${hadData ? 'with' : 'without'} previous data`, async t => {
-    const { run, at, read, write, reset, killedAnywhere } = prepare(t)
+    const { run, at, read, reset, killedAnywhere } = prepare(t)
     const places = ['restore', 'restore/data', 'data', 'data.before', 'data.given-up']
     const undo = [call(['undo_exchange', ...places.map(name => at(`work/${name}`))])]
     for (const renames of [0, 1, 2]) {
       const arrange = () => {
         reset()
-        write('work/restore/data.inode', String(statSync(at('work/restore/data'), { bigint: true }).ino))
         if (!hadData) rmSync(at('work/data'), { recursive: true })
         else if (renames > 0) renameSync(at('work/data'), at('work/data.before'))
         if (renames > 1) renameSync(at('work/restore/data'), at('work/data'))
