@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Manifest } from '../../../lib/backup/manifest.ts'
 import { renderProgram } from '../../../lib/backup/service.ts'
@@ -31,14 +31,25 @@ export const manifestAt = (
 
 const root = temporaryFolder()
 
+/** Writes a valid snapshot with its manifest. Each minute after 10:00 gives different content. */
+export const snapshotOf = (minute: number, more: Partial<Manifest> = {}, directory = root) => {
+  const database = Buffer.alloc(4096, `minute ${minute}`)
+  const bytes = Buffer.concat([database, Buffer.from(sha256(database), 'hex')])
+  const time = `10:${String(minute).padStart(2, '0')}`
+  const manifest = manifestAt(time, { clusterId: '1a', revision: 5, ...more }, bytes)
+  const path = join(directory, manifest.file)
+  writeFileSync(path, bytes)
+  writeFileSync(path.replace(/db$/, 'json'), JSON.stringify(manifest))
+  return { path, bytes, manifest }
+}
+
 export const SHELLS = [['dash'], ['busybox', 'sh'], ['bash', '--posix']].filter(
   ([program, ...words]) => spawnSync(program!, [...words, '-c', ':']).status === 0,
 )
 
 const executable = (path: string, text: string) => {
   mkdirSync(join(path, '..'), { recursive: true })
-  writeFileSync(path, text)
-  chmodSync(path, 0o700)
+  writeFileSync(path, text, { mode: 0o700 })
 }
 
 // Prints what etcd 3.5 prints; a snapshot of it is 4096 bytes and their SHA-256, and only a whole one can be restored.
@@ -94,8 +105,8 @@ export const host = (
     script,
     /** Puts a program in front of the host's own. */
     tool: (name: string, text: string) => executable(join(tools, name), `#!/bin/sh\n${text}\n`),
-    /** Makes etcd's stand-ins behave in a way they know. */
-    mode: (name: string) => writeFileSync(join(bin, name), ''),
+    /** Switches on a behaviour of the fake etcdctl, such as `down`. */
+    behave: (name: string) => writeFileSync(join(bin, name), ''),
     /** Puts both halves of a backup there, by its time such as 20261121T062529Z. */
     seed: (stamp: string, name = 'demo-etcd1') => {
       for (const suffix of ['db', 'json']) writeFileSync(join(directory, `${name}-${stamp}.${suffix}`), '{}')

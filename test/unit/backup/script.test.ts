@@ -17,6 +17,7 @@ import { parseManifest } from '../../../lib/backup/manifest.ts'
 import { renderProgram } from '../../../lib/backup/service.ts'
 import { cluster } from '../cluster-spec.ts'
 import { openssl } from '../pki/workshop.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 import { host, SHELLS } from './fixture.ts'
 
 const NAME = /^demo-etcd1-\d{8}T\d{6}Z\.(db|json)$/
@@ -84,7 +85,7 @@ const refusals: [string, string, number, RegExp][] = [
 ]
 for (const [what, name, code, words] of refusals)
   test(`${what} is detected, leaves nothing behind and costs no older backup`, () => {
-    const { run, files, mode: behave, seed } = host({ keepHourly: 1, keepDaily: 1 })
+    const { run, files, behave, seed } = host({ keepHourly: 1, keepDaily: 1 })
     for (const stamp of ['20200101T000000Z', '20200101T000001Z', '20200301T000000Z', '20200401T000000Z'])
       seed(stamp)
     const before = files()
@@ -105,18 +106,11 @@ test('too little space is refused before anything is saved', () => {
   assert.deepEqual(files(), [])
 })
 
-test('where node_exporter is, Prometheus learns how old backups and certificates are, also by a backup that fails', () => {
-  const {
-    run,
-    ssl,
-    place,
-    files,
-    directory,
-    mode: behave,
-  } = host({}, of => {
-    of.monitoring.textfiles = join(of.install.directory, 'textfiles')
+test('even a failed backup exports the backup age and certificate expiry for node_exporter', () => {
+  const textfiles = join(temporaryFolder(), 'textfiles')
+  const { run, ssl, files, directory, behave } = host({}, of => {
+    of.monitoring.textfiles = textfiles
   })
-  const textfiles = join(place, 'opt', 'textfiles')
   assert.equal(run().status, 0)
   assert.equal(existsSync(textfiles), false)
 
@@ -161,7 +155,7 @@ test('two backups never run at the same time', async () => {
   assert.equal(run().status, 0)
 })
 
-test('the copy command sees both files and leaves nobody the lock; its failure keeps the snapshot', () => {
+test('the copy command gets both files but not the lock, and its failure keeps the snapshot', () => {
   const good = host({
     copy: `cp "$SNAPSHOT" "$MANIFEST" .. && echo "it's" copied && { sleep 5 >/dev/null 2>&1 & }`,
   })
@@ -178,21 +172,21 @@ test('the copy command sees both files and leaves nobody the lock; its failure k
   assert.ok(manifestIn(bad.directory, bad.files()))
 })
 
-test('TLS is used where the member speaks it, and plain http as long as it only has certificates', () => {
+test('the backup uses TLS only if the member does, even if certificates exist', () => {
   const tls = host()
   mkdirSync(join(tls.ssl, 'client'), { recursive: true })
   writeFileSync(join(tls.ssl, 'client', 'tls.key'), '')
   const calls = () => readFileSync(join(tls.bin, 'calls'), 'utf8')
   assert.equal(tls.run().status, 0)
   assert.match(calls(), /--endpoints=http:.* snapshot save/)
-  tls.mode('tls')
+  tls.behave('tls')
   writeFileSync(join(tls.bin, 'calls'), '')
   assert.equal(tls.run().status, 0)
   assert.match(calls(), /--endpoints=https:.* --cacert=\S+client-ca\.crt --cert=\S+ --key=\S+ snapshot save/)
   assert.doesNotMatch(calls(), /--endpoints=http:/)
 })
 
-test('what the caller has exported for etcdctl does not reach it', () => {
+test('ETCDCTL variables of the caller are ignored', () => {
   const { run, bin } = host()
   writeFileSync(
     join(bin, 'etcdutl'),
@@ -205,7 +199,7 @@ test('what the caller has exported for etcdctl does not reach it', () => {
   assert.doesNotMatch(env, /ENDPOINTS|secret/)
 })
 
-test('wrong use and a host that is not set up are told apart from failures', () => {
+test('bad usage and a missing backup directory exit with code 2', () => {
   const { run, directory } = host()
   assert.equal(run(['--now']).status, 2)
   spawnSync('rm', ['-r', directory])
@@ -214,7 +208,7 @@ test('wrong use and a host that is not set up are told apart from failures', () 
   assert.match(result.stderr, /cannot enter .* Run this as root, after runbook 08/)
 })
 
-test('etcd 3.4 restores with etcdctl, which has no etcdutl beside it', () => {
+test('etcd 3.4 restores with etcdctl, because it has no etcdutl', () => {
   const of = cluster({ version: '3.4.37' })
   assert.match(renderProgram(of, of.members[0]!), /^RESTORER=\S+\/3\.4\.37\/etcdctl$/m)
 })

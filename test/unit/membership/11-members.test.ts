@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { cannotJoin } from '../../../lib/membership/joining.ts'
 import { leavingHosts } from '../../../lib/membership/leaving.ts'
+import { snapshotOf } from '../backup/fixture.ts'
 import { cluster, member as host } from '../cluster-spec.ts'
 import { asked, listOf, serving, withData } from '../fake-members.ts'
 import { killedRuns, moments } from '../kill.ts'
-import { restorable, snapshotOf } from '../restore/restorable.ts'
+import { restorable } from '../restore/restorable.ts'
 
 const { path } = snapshotOf(0)
 type World = ReturnType<typeof restorable>

@@ -1,30 +1,23 @@
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Manifest } from '../../../lib/backup/manifest.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
-import { restorable, snapshotOf } from './restorable.ts'
+import { snapshotOf } from '../backup/fixture.ts'
+import { restorable } from './restorable.ts'
 
 type World = ReturnType<typeof restorable>
 const LATEST = ['--snapshot', 'latest']
 
 /** Puts a backup on a member or on this machine. The running cluster has id 1 and revision 7. */
 const backup = (w: World, place: string, minute: number, more: Partial<Manifest>) => {
-  const { manifest, bytes } = snapshotOf(minute, { clusterId: '1', ...more })
-  if (place === 'local') {
-    const path = join(w.cluster.backup.fetchTo, manifest.file)
-    writeFileSync(path, bytes)
-    writeFileSync(path.replace(/db$/, 'json'), JSON.stringify(manifest))
-  } else w.backups.set(place, [...(w.backups.get(place) ?? []), manifest])
-  w.contents.set(`${manifest.sha256}.db`, bytes)
-  return manifest
+  const directory = place === 'local' ? w.cluster.backup.fetchTo : undefined
+  const snapshot = snapshotOf(minute, { clusterId: '1', ...more }, directory)
+  if (!directory) w.addBackup(place, snapshot)
+  return snapshot.manifest
 }
 const stopAll = (w: World) => {
   for (const machine of w.machines.values()) machine.runs = false
-}
-const assertRestored = (w: World, { sha256 }: Manifest) => {
-  for (const host of w.cluster.members) assert.match(w.keysOf(host)!, new RegExp(sha256))
 }
 /** Expects a refusal that changes nothing. Returns the options of the last command in its advice. */
 const advice = async (w: World, words: string[]) => {
@@ -54,7 +47,7 @@ test('latest skips the newer backup of a partitioned member, and the question sh
   backup(w, 'etcd3', 21, { revision: 4, keys: 3 })
   w.keys = 0
   await w.restore(LATEST)
-  assertRestored(w, good)
+  assert.ok(w.holds(good))
   assert.match(w.asked.join(), /10:20 UTC, revision 6, 5 keys.*revision 7, 0 keys.*\+5 keys, -1 revision\./s)
 })
 
@@ -66,7 +59,7 @@ for (const isDown of [false, true])
     const good = backup(w, 'etcd1', 21, {})
     if (isDown) stopAll(w)
     await w.restore(LATEST)
-    assertRestored(w, good)
+    assert.ok(w.holds(good))
   })
 
 for (const [reason, place, latest] of [
@@ -79,7 +72,7 @@ for (const [reason, place, latest] of [
     const good = backup(w, place, 20, { keys: 10 })
     backup(w, 'etcd2', 21, latest)
     await w.restore(await advice(w, LATEST))
-    assertRestored(w, good)
+    assert.ok(w.holds(good))
     assert.equal(w.asked.length, 1)
   })
 

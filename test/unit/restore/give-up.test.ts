@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
+import { snapshotOf } from '../backup/fixture.ts'
 import { killedRuns, moments } from '../kill.ts'
-import { restorable, snapshotOf } from './restorable.ts'
+import { restorable } from './restorable.ts'
 
 type World = ReturnType<typeof restorable>
 const RESTORE = ['--snapshot', snapshotOf(0).path]
@@ -30,7 +31,7 @@ test('giving up brings the previous data back, and another snapshot can be resto
   w.refusing = []
   const { path, manifest } = snapshotOf(1)
   await w.restore(['--snapshot', path])
-  assert.ok(w.cluster.members.every(host => w.keysOf(host)?.includes(manifest.sha256)))
+  assert.ok(w.holds(manifest))
 })
 
 test('giving up resumes after a kill or a reboot, and never turns back into a restore', async () => {

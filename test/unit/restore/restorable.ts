@@ -1,16 +1,17 @@
-import { createHash } from 'node:crypto'
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename } from 'node:path'
 import { listManifests, type Manifest } from '../../../lib/backup/manifest.ts'
 import { renderConfig } from '../../../lib/config/formats.ts'
 import { renderUnit } from '../../../lib/config/unit.ts'
 import type { ClusterSpec, HostSpec } from '../../../lib/inventory/cluster.ts'
 import * as paths from '../../../lib/inventory/paths.ts'
+import { sha256 } from '../../../lib/system/files.ts'
 import book from '../../../runbooks/09-restore.ts'
 import memberBook from '../../../runbooks/11-members.ts'
+import { snapshotOf } from '../backup/fixture.ts'
 import { cluster } from '../cluster-spec.ts'
 import { type Machine, type More, simulate } from '../simulation.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
+import { dataFunctions, entry, has, rename } from './data-functions.ts'
 
 const onlyMembers: typeof memberBook = {
   ...memberBook,
@@ -20,36 +21,6 @@ const onlyMembers: typeof memberBook = {
       include: async () => {},
       connect: host => run.connect({ ...host, machine: host.name }),
     }),
-}
-
-const folder = temporaryFolder()
-
-const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex')
-
-/** Writes a valid snapshot with its manifest. Each minute gives different content. */
-export const snapshotOf = (minute: number, more: Partial<Manifest> = {}) => {
-  const database = Buffer.alloc(4096, `minute ${minute}`)
-  const bytes = Buffer.concat([database, Buffer.from(sha256(database), 'hex')])
-  const time = `T10${String(minute).padStart(2, '0')}00Z`
-  const manifest: Manifest = {
-    format: 1,
-    file: `demo-etcd1-20261121${time}.db`,
-    at: `2026-11-21T10:${String(minute).padStart(2, '0')}:00Z`,
-    cluster: 'demo',
-    clusterId: '1a',
-    member: 'etcd1',
-    version: '3.5.33',
-    revision: 5,
-    hash: 'bc5096d7',
-    size: bytes.length,
-    sha256: sha256(bytes),
-    restored: true,
-    ...more,
-  }
-  const path = join(folder, manifest.file)
-  writeFileSync(path, bytes)
-  writeFileSync(path.replace(/db$/, 'json'), JSON.stringify(manifest))
-  return { path, bytes, manifest }
 }
 
 /** A serving cluster whose simulation follows each member's data, for 09-restore and 11-members. */
@@ -65,7 +36,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       peerAddress: `10.0.0.${at + 11}`,
     }),
   )
-  demo.backup.fetchTo = mkdtempSync(join(folder, 'fetched-'))
+  demo.backup.fetchTo = temporaryFolder()
   change(demo)
   /** The backups of each member, and the content of files that can be fetched. */
   const backups = new Map<string, Manifest[]>()
@@ -92,26 +63,6 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   const up = () => demo.members.filter(host => machineOf(host).runs)
   /** The running members of this host's cluster. */
   const runningPeers = (host: HostSpec) => up().filter(other => keysOf(other) === keysOf(host))
-  const entry = (text?: string) => ({
-    type: 'file' as const,
-    mode: '0600',
-    owner: 'root',
-    group: 'root',
-    size: 0,
-    modified: 0,
-    text,
-  })
-  const within = ({ files }: Machine, path: string) =>
-    [...files].filter(([name]) => paths.isInDirectory(name, path))
-  const has = (m: Machine, path: string) => within(m, path).length > 0
-  const remove = (m: Machine, path: string) => {
-    for (const [name] of within(m, path)) m.files.delete(name)
-  }
-  const rename = (m: Machine, from: string, to: string) => {
-    const all = within(m, from)
-    remove(m, from)
-    for (const [path, file] of all) m.files.set(to + path.slice(from.length), file)
-  }
 
   const start = (m: Machine, host: HostSpec) => {
     const member = `${dataOf(host)}/member`
@@ -158,43 +109,16 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   }
 
   const functions: More['functions'] = {
+    ...dataFunctions,
     start_unit: (m, [unit], host) => (unit === paths.UNIT ? start(m, host) : undefined),
     start_or_restart: (m, _, host) => start(m, host),
-    until_answering: () => {},
-    receive_chunk: (m, [staging, sum]) => void m.files.set(`${staging}/${sum}.part`, entry()),
-    complete_copy: (m, [staging, sum]) => rename(m, `${staging}/${sum}.part`, `${staging}/${sum}.db`),
     pin_backup: (m, [from, staging, sum], { name }) => {
       const copy = `${staging}/${sum}.db`
       const isThere = m.files.has(copy) || backups.get(name)?.some(({ sha256 }) => sha256 === sum)
       return isThere ? void m.files.set(copy, entry()) : `${from} is not there any more`
     },
-    clear_staged_data: (m, [staging]) => {
-      m.files.delete(`${staging}/prepared`)
-      remove(m, `${staging}/data`)
-    },
     [paths.binary(demo, 'etcdutl')]: etcdutl,
     [paths.binary(demo, 'etcdctl')]: etcdutl,
-    unset: () => {},
-    chown: () => {},
-    seal_staged_data: () => {},
-    replay_wal: () => {},
-    disable_unit: (m, [unit]) => void m.files.delete(`enabled ${unit}`),
-    pause_backups: m => void m.files.set('paused', entry()),
-    resume_backups: m => void m.files.delete('paused'),
-    stop_member: m => {
-      m.runs = false
-    },
-    rename_data: (m, [from = '', to = '']) => {
-      if (!has(m, `${from}/member`)) return
-      return has(m, to) ? `${to} is there already` : rename(m, from, to)
-    },
-    exchange_data: (m, [staged = '', data = '', aside = '']) => {
-      if (m.runs) return 'it runs'
-      if (has(m, staged) && has(m, aside)) return `${aside} is there already`
-      if (has(m, staged)) rename(m, data, aside)
-      rename(m, staged, data)
-      return has(m, data) ? undefined : 'neither is there'
-    },
     undo_exchange: (m, [, staged = '', data = '', aside = '', givenUp = ''], host) => {
       if (has(m, aside) || keysOf(host)?.startsWith('restored')) {
         if (m.runs) return `${data} is in use`
@@ -208,9 +132,6 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       w.write(host.name, `enabled ${unit}`, '')
       start(m, host)
     },
-    remove_staging: (m, [staging = '']) =>
-      has(m, `${staging}/data`) ? 'it was not put into its place' : remove(m, staging),
-    switch_in: (m, [from = '', to = '']) => rename(m, from, to),
     save_survivor: (m, [, staging], { name }) => {
       const { bytes, manifest } = snapshotOf(50, { revision: 9 })
       const { sha256, size } = manifest
@@ -327,7 +248,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       ...entry(text),
       mode: '0640',
       group: paths.ETCD_USER,
-      sha256: sha256(Buffer.from(text)),
+      sha256: sha256(text),
     })
     if (!runs) return
     w.write(name, `enabled ${paths.UNIT}`, '')
@@ -343,7 +264,6 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     ...w,
     cluster: demo,
     backups,
-    contents,
     wrong,
     listed,
     learners,
@@ -365,6 +285,13 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       w.onAsked(() => {
         if (w.events.findLast(event => event.event === 'step-start')?.title.startsWith(title)) happen()
       }),
+    /** Adds a backup that can be fetched from this member. */
+    addBackup: (name: string, { manifest, bytes }: ReturnType<typeof snapshotOf>) => {
+      backups.set(name, [...(backups.get(name) ?? []), manifest])
+      contents.set(`${manifest.sha256}.db`, bytes)
+    },
+    /** Whether all members have the keys of this snapshot. */
+    holds: ({ sha256 }: Manifest) => demo.members.every(host => keysOf(host)?.includes(sha256)),
     /** Reboots all machines. Enabled units start again. */
     reboot: () => {
       for (const m of w.machines.values()) m.runs = false

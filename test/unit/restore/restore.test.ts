@@ -1,21 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Problem } from '../../../lib/errors/problem.ts'
 import { shellFunctions } from '../../../lib/ssh/connection.ts'
+import { snapshotOf } from '../backup/fixture.ts'
 import { killed, moments } from '../kill.ts'
 import { Killed } from '../simulation.ts'
-import { restorable, snapshotOf } from './restorable.ts'
+import { restorable } from './restorable.ts'
 
 const { path, manifest } = snapshotOf(0)
+const RESTORE = ['--snapshot', path]
 type World = ReturnType<typeof restorable>
 
 /** The hosts and functions of a run, in order. */
 const calls = ({ log }: World) => log.map(line => line.split(' ').slice(0, 2).join(' '))
-const refusal = async (run: Promise<unknown>): Promise<Problem> => {
-  const [result] = await Promise.allSettled([run])
-  assert.equal(result.status, 'rejected')
-  return result.reason as Problem
-}
 
 /** Kills a run after each command. A second run must reach the same state as an undisturbed run. */
 const killedAnywhere = async (
@@ -41,7 +37,7 @@ const killedAnywhere = async (
 
 test('all members get the keys of the snapshot in a new cluster, and keep their old data', async () => {
   const w = restorable()
-  await w.restore(['--snapshot', path])
+  await w.restore(RESTORE)
   assert.deepEqual(w.wrong, [])
   const [keys] = w.cluster.members.map(w.keysOf)
   assert.match(keys!, new RegExp(`^restored ${manifest.sha256} demo-1-\\d{8}T\\d{6}Z$`))
@@ -56,13 +52,13 @@ test('all members get the keys of the snapshot in a new cluster, and keep their 
 test('a snapshot that is over its space quota is restored without a test write', async () => {
   const w = restorable()
   w.fill()
-  await w.restore(['--snapshot', path])
+  await w.restore(RESTORE)
   for (const left of w.left()) assert.doesNotMatch(left, /restoring|\.restore\/|paused/)
 })
 
 test('each step is done on every member before the next begins, and the leader is stopped last', async () => {
   const w = restorable()
-  await w.restore(['--snapshot', path])
+  await w.restore(RESTORE)
   const all = calls(w)
   const phases = [
     'seal_staged_data',
@@ -83,12 +79,12 @@ test('each step is done on every member before the next begins, and the leader i
 })
 
 test('a restore resumes after a kill at any command, also after a reboot', () =>
-  killedAnywhere(async () => restorable(), ['--snapshot', path]))
+  killedAnywhere(async () => restorable(), RESTORE))
 
 test('a restore that is interrupted twice never takes old data for restored data', async () => {
   const w = restorable()
   w.skip('Rename the old data and move the restored data in')
-  await assert.rejects(w.restore(['--snapshot', path, '--confirm']), { exit: 130 })
+  await assert.rejects(w.restore([...RESTORE, '--confirm']), { exit: 130 })
   // The exchange works on etcd1 and etcd2, but not on etcd3.
   const { files } = w.machines.get('etcd3')!
   const { timestamp } = JSON.parse(files.get('/var/lib/etcd/etcd3.etcd.restoring')!.text!)
@@ -104,7 +100,7 @@ test('a restore that is interrupted twice never takes old data for restored data
 test('a dry run shows all steps and changes nothing', async () => {
   const w = restorable()
   const before = w.left()
-  await w.restore(['--snapshot', path, '--dry-run'])
+  await w.restore([...RESTORE, '--dry-run'])
   assert.deepEqual([w.left(), w.log], [before, []])
   const titles = w.events.flatMap(event =>
     event.event === 'step-end' ? event.changes.map(({ how }) => how) : [],
@@ -118,30 +114,31 @@ test('a dry run shows all steps and changes nothing', async () => {
 test('an interrupted restore resumes without a question or a file, and refuses another snapshot', async () => {
   const w = restorable()
   w.onAsked(() => w.killAfter(1))
-  await assert.rejects(w.restore(['--snapshot', path]), Killed)
+  await assert.rejects(w.restore(RESTORE), Killed)
   assert.equal(w.asked.length, 1)
   w.asked.length = 0
   const { path: other } = snapshotOf(1)
   w.killAfter(Number.POSITIVE_INFINITY)
-  const error = await refusal(w.restore(['--snapshot', other]))
-  assert.equal(error.exit, 5)
-  assert.match(error.message, /^The restore of another snapshot is not finished/)
+  await assert.rejects(w.restore(['--snapshot', other]), {
+    exit: 5,
+    message: /another snapshot is not finished/,
+  })
   await w.restore([])
   assert.deepEqual([w.asked, w.wrong], [[], []])
-  assert.ok(w.cluster.members.every(host => w.keysOf(host)?.includes(manifest.sha256)))
+  assert.ok(w.holds(manifest))
 })
 
 test('the same snapshot is restored a second time only with --again', async t => {
   const w = restorable()
-  await w.restore(['--snapshot', path])
-  assert.equal(await w.restore(['--snapshot', path]), 0)
+  await w.restore(RESTORE)
+  assert.equal(await w.restore(RESTORE), 0)
   assert.match(JSON.stringify(w.events), /is already restored.*--again/)
   w.log.length = 0
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 1000 })
-  await w.restore(['--snapshot', path, '--again'])
+  await w.restore([...RESTORE, '--again'])
   // Beyond every revision that clients have seen.
   assert.match(w.log.join('\n'), /snapshot restore.* --bump-revision=2000000000 --mark-compacted=true/)
-  assert.equal((await refusal(w.restore([]))).exit, 2)
+  await assert.rejects(w.restore([]), { exit: 2 })
 })
 
 test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate WAL directory', async () => {
@@ -164,12 +161,12 @@ test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate
 
 test('skipping any step with --confirm stops the restore there', async () => {
   const planned = restorable()
-  await planned.restore(['--snapshot', path, '--dry-run'])
+  await planned.restore([...RESTORE, '--dry-run'])
   for (const step of planned.events) {
     if (step.event !== 'step-end' || !step.changes.length) continue
     const w = restorable()
     w.skip(step.title)
-    await assert.rejects(w.restore(['--snapshot', path, '--confirm']), { exit: 130 }, step.title)
+    await assert.rejects(w.restore([...RESTORE, '--confirm']), { exit: 130 }, step.title)
   }
 })
 
@@ -182,10 +179,10 @@ test('no member stops if the prepared data is lost or outdated while the questio
       const w = restorable()
       if (confirm.length) w.onConfirm('Disable etcd', () => happen(w))
       else w.onAsked(() => happen(w))
-      await assert.rejects(w.restore(['--snapshot', path, ...confirm]), { exit: 5 })
+      await assert.rejects(w.restore([...RESTORE, ...confirm]), { exit: 5 })
       assert.doesNotMatch(w.log.join(), /stop_member|disable_unit/)
       w.onAsked(() => {})
-      await w.restore(['--snapshot', path])
+      await w.restore(RESTORE)
     }
 })
 
@@ -194,8 +191,7 @@ test('latest stays the confirmed backup while the timers add and remove backups'
   const fresh = snapshotOf(11)
   const make = async () => {
     const w = restorable()
-    w.backups.set('etcd2', [old.manifest])
-    w.contents.set(`${old.manifest.sha256}.db`, old.bytes)
+    w.addBackup('etcd2', old)
     return w
   }
   const w = await make()
@@ -205,46 +201,43 @@ test('latest stays the confirmed backup while the timers add and remove backups'
     w.asked.join(),
     /The snapshot is demo-etcd1-20261121T101000Z\.db, saved 2026-11-21 10:10 UTC, revision 5/,
   )
-  assert.ok(w.cluster.members.every(host => w.keysOf(host)?.includes(old.manifest.sha256)))
+  assert.ok(w.holds(old.manifest))
   // Only backups of the restored cluster count as later backups.
   w.backups.set('etcd2', [])
   assert.equal(await w.restore(['--snapshot', 'latest']), 0)
   const own = snapshotOf(12, { clusterId: '2b' })
-  w.backups.set('etcd1', [own.manifest])
-  w.contents.set(`${own.manifest.sha256}.db`, own.bytes)
+  w.addBackup('etcd1', own)
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 1000 })
   await w.restore(['--snapshot', 'latest'])
-  assert.ok(w.cluster.members.every(host => w.keysOf(host)?.includes(own.manifest.sha256)))
+  assert.ok(w.holds(own.manifest))
   const isChosen = (w: World) => w.left().some(left => left.includes('/chosen'))
   // The choice also holds for a resumed run.
   const replace = (w: World) => void (isChosen(w) && w.backups.set('etcd2', [fresh.manifest]))
   await killedAnywhere(make, ['--snapshot', 'latest'], replace, 10)
-  assert.match(
-    (await refusal(restorable().restore(['--snapshot', 'latest']))).message,
-    /^No reachable member has a good backup$/,
+  await assert.rejects(
+    restorable().restore(['--snapshot', 'latest']),
+    /No reachable member has a good backup$/,
   )
 })
 
 test('a survivor’s data becomes a new cluster only if quorum is lost for good', async () => {
   const words = ['--from-survivor', '--without', 'etcd2,etcd3']
-  assert.match(
-    (await refusal(restorable().restore(['--from-survivor']))).message,
-    /^The cluster still has quorum$/,
-  )
+  await assert.rejects(restorable().restore(['--from-survivor']), /The cluster still has quorum$/)
   const lost = async () => {
     const w = restorable()
     for (const name of ['etcd2', 'etcd3']) {
       w.switchOff(name)
-      w.machines.get(name)!.runs = false
-      w.machines.get(name)!.files.clear()
+      w.wipe(name)
     }
     return w
   }
   const two = restorable()
   for (const m of two.machines.values()) m.runs = false
   two.switchOff('etcd3')
-  const error = await refusal(two.restore(['--from-survivor', '--without', 'etcd3']))
-  assert.match(error.message, /^etcd1, etcd2 still have their data, and together they are a majority$/)
+  await assert.rejects(
+    two.restore(['--from-survivor', '--without', 'etcd3']),
+    /etcd1, etcd2 still have their data, and together they are a majority$/,
+  )
   const w = await lost()
   await w.restore(words)
   assert.deepEqual(w.wrong, [])
@@ -256,14 +249,16 @@ test('a survivor’s data becomes a new cluster only if quorum is lost for good'
 test('a lack of disk space is reported before anything is copied', async () => {
   const w = restorable()
   w.free = 10_000_000
-  const error = await refusal(w.restore(['--snapshot', path]))
-  assert.match(error.message, /^\/var\/lib\/etcd on etcd1 has 9 MiB free, and 129 MiB are needed$/)
+  await assert.rejects(
+    w.restore(RESTORE),
+    /\/var\/lib\/etcd on etcd1 has 9 MiB free, and 129 MiB are needed$/,
+  )
   assert.deepEqual(w.log, [])
 })
 
 test('every shell function that a restore calls exists', async () => {
   const w = restorable()
-  await w.restore(['--snapshot', path])
+  await w.restore(RESTORE)
   const known = new Set([...shellFunctions().matchAll(/^(\w+)\(\)/gm)].map(([, name]) => name))
   assert.deepEqual(
     calls(w).filter(call => call.includes('_') && !known.has(call.split(' ')[1])),

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
-import { restorable, snapshotOf } from './restorable.ts'
+import { snapshotOf } from '../backup/fixture.ts'
+import { restorable } from './restorable.ts'
 
 let minute = 30
 const savedBy = (version: string) => snapshotOf(minute++, { version })
@@ -38,10 +39,9 @@ test('a cluster that is down gets advice that needs no quorum', async () => {
 
 test('the latest backup is checked too, and the advice names the fetched file', async () => {
   const w = running('3.6.17')
-  const { manifest, bytes } = savedBy('3.7.1')
-  w.backups.set('etcd1', [manifest])
-  w.contents.set(`${manifest.sha256}.db`, bytes)
-  assert.ok((await advice(w, 'latest')).endsWith(`${w.cluster.backup.fetchTo}/${manifest.file}`))
+  const backup = savedBy('3.7.1')
+  w.addBackup('etcd1', backup)
+  assert.ok((await advice(w, 'latest')).endsWith(`${w.cluster.backup.fetchTo}/${backup.manifest.file}`))
 })
 
 test('the version of a packaged etcd is read from the program', async () => {
