@@ -1,16 +1,40 @@
 import { dirname } from 'node:path'
-import { type Cluster, type Host, onAll } from '../core/host.ts'
+import { backupsOn } from '../backup/manifest.ts'
+import type { Cluster, Host } from '../core/host.ts'
 import { hasUnverifiedChange } from '../core/rolling-restart.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
-import { inspect } from './state.ts'
+import { backends } from '../load-balancer/haproxy.ts'
+import { etcdUser } from '../members/settings.ts'
+import { revokedOnMembers } from '../pki/revocation.ts'
+import { serialsOf } from '../pki/serial-record.ts'
+import { systemTrust } from '../pki/trusted-cas.ts'
+import { findingsOn } from '../preflight/findings.ts'
+import { osPackage } from '../system/packages.ts'
+import { conflictingSettings } from './conflicting-settings.ts'
+import { inspect, leader } from './state.ts'
+import { refusesWrites } from './writes.ts'
 
 /**
- * Reads the files that runbooks 00 to 08 compare, in one round trip. That halves the round trips of a run with nothing to do.
- * It only fills the cache: a path that is missing here is read when a step needs it.
+ * Reads what runbooks 00 to 08 compare, in two round trips instead of twelve.
+ * It only fills the cache. A step reads a fact that is missing here, and reports its own errors.
  */
-export const prefetch = (cluster: Cluster) =>
-  Promise.all([inspect(cluster), onAll(hostsOf(cluster), readFiles)])
+export const prefetch = async (cluster: Cluster): Promise<void> => {
+  const { members, loadBalancers } = cluster
+  await Promise.allSettled([
+    ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host)]),
+    ...members.flatMap(host => [etcdUser(host)(host), serialsOf(host), backupsOn(host)]),
+    ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), backends(host)]),
+    revokedOnMembers(cluster),
+    inspect(cluster).then(state =>
+      Promise.all([
+        findingsOn([...state.members, ...loadBalancers], { dryRun: true }),
+        conflictingSettings(state.members),
+        leader(state) && refusesWrites(state),
+      ]),
+    ),
+  ])
+}
 
 const readFiles = (host: Host) => {
   const { texts, files, units } = host.role === 'member' ? onMember(host.cluster) : ON_LOAD_BALANCER
@@ -50,7 +74,12 @@ const onMember = (cluster: Cluster) => {
 }
 
 const ON_LOAD_BALANCER = {
-  texts: [paths.balancerSsl.ca, paths.haproxyConfig, paths.keepalivedConfig],
-  files: [paths.haproxyDropIn],
+  texts: [
+    paths.balancerSsl.ca,
+    paths.haproxyConfig,
+    paths.keepalivedConfig,
+    ...['tls.crt', '.sums'].map(name => `${paths.balancerSsl.pairDirectory}/${name}`),
+  ],
+  files: [paths.haproxyDropIn, paths.balancerSsl.check],
   units: [paths.haproxyUnit],
 }

@@ -44,7 +44,7 @@ teardown_file() {
   run -0 tail -n 1 "$BATS_TEST_TMPDIR/events"
   [[ $output == *'"event":"end","exit":0,"changed":0,"failed":0,"hosts":4,'* ]]
   [[ $output != *'"record"'* ]]
-  [ "$(grep -cE '"sshProcesses":1,"roundTrips":([1-9]|1[0-2]),' "$BATS_TEST_TMPDIR/events")" = 4 ]
+  [ "$(grep -cE '"sshProcesses":1,"roundTrips":3,' "$BATS_TEST_TMPDIR/events")" = 4 ]
   diff "$BATS_TEST_TMPDIR/before" "$BATS_TEST_TMPDIR/after"
 }
 
