@@ -3,13 +3,12 @@ import { clusters } from './clusters.ts'
 import { disks } from './disks.ts'
 import type { Entry } from './entry.ts'
 import { environment } from './environment.ts'
+import { inventory } from './inventory.ts'
 import { logins } from './logins.ts'
 import { machines } from './machines.ts'
 import { operations } from './operations.ts'
 import { restores } from './restores.ts'
 import { wishes } from './settings.ts'
-import { syntax } from './syntax.ts'
-import { topology } from './topology.ts'
 import { strangers } from './unmanaged.ts'
 import { users } from './users.ts'
 
@@ -17,8 +16,7 @@ const numberOf = ({ id }: Entry): number => Number(/^\d+/.exec(id)?.[0])
 
 /** Every bad input there is, in the order of their numbers. */
 export const entries: Entry[] = [
-  ...syntax,
-  ...topology,
+  ...inventory,
   ...logins,
   ...users,
   ...machines,

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, symlinkSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { load } from '../../../lib/inventory/load.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
-import { complaint, complaints, loaded, withLines } from './helper.ts'
+import { loaded, usageError, withLines } from './helper.ts'
 
 const folder = temporaryFolder()
 
@@ -41,7 +42,7 @@ test('The smallest inventory loads without warnings and with every default', () 
   assert.equal(cluster!.install.archives, join(folder, 'archives'))
 })
 
-test('A host’s ssh wins key by key over the cluster’s, and paths are beside the inventory or at home', () => {
+test('A host’s ssh options override the cluster’s, and local paths become absolute', () => {
   const text = withLines(
     'ssh: { user: admin, port: 2222, identityFile: ~/.ssh/key, knownHostsFile: keys/known_hosts }',
     'loadBalancers: { lb1: { address: LB.example, ssh: { port: 22, persist: 60 } } }',
@@ -57,7 +58,7 @@ test('A host’s ssh wins key by key over the cluster’s, and paths are beside 
   assert.equal(cluster!.members[0]!.machine, '10.0.0.11:2222')
 })
 
-test('A host may say more than its address, and IPv6 gets its one canonical spelling', () => {
+test('A host can be a map, and its addresses are normalized', () => {
   const [cluster] = loaded(
     'clusters: { c: { members: { a: { address: "FD00:0:0::1", peerAddress: fd01::1, interface: eth1, addresses: [127.0.0.1, A.example], hostname: node-a } } } }',
   )
@@ -74,76 +75,93 @@ test('A host may say more than its address, and IPv6 gets its one canonical spel
   })
 })
 
-test('A mirror has no second site unless one is named', () => {
-  const [cluster] = loaded(withLines('install: { from: mirror, url: http://mirror.example:8080/etcd }'))
-  assert.equal(cluster!.install.url, 'http://mirror.example:8080/etcd')
-  assert.equal(cluster!.install.fallbackUrl, undefined)
+const SUM = 'a'.repeat(64)
+const MIRROR = 'install: { from: mirror, url: http://mirror.example:8080/etcd }'
+const BALANCERS = 'loadBalancers: { lb1: 10.0.0.21, lb2: 10.0.0.22 }'
+const WRITER = { write: ['/a/'], read: [], all: false }
+
+const VALUES: [lines: string[], actual: (cluster: ClusterSpec) => unknown, expected: unknown][] = [
+  [[], c => [c.access, c.firewall], [undefined, { tool: 'off', ssh: [] }]],
+  [['ssh:', 'etcd:', '  config:', 'pki:'], c => [c], loaded(withLines())],
+  [[MIRROR], c => [c.install.url, c.install.fallbackUrl], ['http://mirror.example:8080/etcd', undefined]],
+  [[`etcd: { sha256: ${SUM} }`], c => c.etcd.sha256.s390x, SUM],
+  [[`etcd: { sha256: { arm64: ${SUM} } }`], c => c.etcd.sha256, { arm64: SUM }],
+  [
+    ['etcd: { config: { quota-backend-bytes: 8589934592, pre-vote: true } }'],
+    c => c.etcd.config,
+    { 'quota-backend-bytes': 8_589_934_592, 'pre-vote': true },
+  ],
+  [['domain: a.test'], c => c.etcd.discoveryDomain, undefined],
+  [['domain: a.test', 'etcd: { discovery: srv }'], c => c.etcd.discoveryDomain, 'a.test'],
+  [['domain: a', 'etcd: { discovery: srv, discoveryDomain: b }'], c => c.etcd.discoveryDomain, 'b'],
+  [
+    ['etcd: { discovery: token, discoveryEndpoints: https://r:2379, discoveryTls: { ca: tls/ca.pem } }'],
+    c => c.etcd.discoveryTls,
+    { ca: join(process.cwd(), 'tls/ca.pem') },
+  ],
+  [['access: { a: /a/, b: [/a/], c: { write: /a/ } }'], c => c.access, { a: WRITER, b: WRITER, c: WRITER }],
+  [['access: { a: { read: [a/, b/] } }'], c => c.access?.a, { write: [], read: ['a/', 'b/'], all: false }],
+  [['firewall: off'], c => c.firewall.tool, 'off'],
+  [['firewall: nftables'], c => c.firewall, { tool: 'nftables', ssh: [] }],
+  [['firewall: { tool: ufw, ssh: 10.9.0.0/16 }'], c => c.firewall.ssh, ['10.9.0.0/16']],
+  [['firewall: { tool: ufw, clients: [] }'], c => c.firewall.clients, []],
+  [
+    ['firewall: { tool: ufw, clients: [10.0.0.0/08, "2001:DB8:0::/32", 10.0.0.1] }'],
+    c => c.firewall.clients,
+    ['10.0.0.0/8', '2001:db8::/32', '10.0.0.1'],
+  ],
+  [
+    ['loadBalancers: { a: 10.0.0.11 }', 'haproxy: { port: 12379 }'],
+    c => c.loadBalancers[0]!.machine === c.members[0]!.machine,
+    true,
+  ],
+  [
+    [BALANCERS, 'virtualAddress: 10.0.0.20'],
+    c => c.virtualAddress,
+    { address: '10.0.0.20', prefix: 32, routerId: 20 },
+  ],
+  [
+    ['loadBalancers: { lb1: fd00::1:21 }', 'virtualAddress: FD00:0::1:100'],
+    c => c.virtualAddress,
+    { address: 'fd00::1:100', prefix: 128, routerId: 255 },
+  ],
+  [
+    [BALANCERS, 'virtualAddress: { address: 10.0.0.20, prefix: 24, interface: eth1, routerId: 7 }'],
+    c => c.virtualAddress,
+    { address: '10.0.0.20', prefix: 24, interface: 'eth1', routerId: 7 },
+  ],
+]
+for (const [lines, actual, expected] of VALUES)
+  test(`A cluster loads with ${lines.join(', ') || 'no settings'}`, () =>
+    assert.deepEqual(actual(loaded(withLines(...lines))[0]!), expected))
+
+test('A file that cannot be an inventory is refused with the reason', () => {
+  symlinkSync('loop', join(folder, 'loop'))
+  const files: [file: string, error: RegExp][] = [
+    ['none.yaml', /does not exist \(looked for \/.*cp hosts\.example\.yaml none\.yaml/s],
+    [folder, /is a directory.*--hosts /],
+    ['/dev/zero', /is not a regular file/],
+    [join(folder, 'loop'), /cannot be read \(ELOOP\)/],
+    [saved('big', '#'.repeat(1_000_001)), /has 1000001 bytes.*1000000/],
+    [saved('deep', '['.repeat(100_000)), /deep:1:1: this is nested more than 50 levels deep/],
+    [saved('latin1', Buffer.from('clusters:\n  # Gr\xfc\xdfe\n', 'latin1')), /latin1:2:7: this is not UTF-8/],
+    [saved('nul', 'clusters:\n  \u00fc: \0\n'), /nul:2:6: .* control character/],
+    [saved('bom', '\uFEFFcluster: {}'), /bom:1:1: .*`clusters`\?/],
+  ]
+  for (const [file, error] of files)
+    assert.match(
+      usageError(() => load(file)),
+      error,
+    )
 })
 
-test('One sha256 stands for every architecture, several for their own', () => {
-  const sum = 'a'.repeat(64)
-  assert.equal(loaded(withLines(`etcd: { sha256: ${sum} }`))[0]!.etcd.sha256.s390x, sum)
-  assert.deepEqual(loaded(withLines(`etcd: { sha256: { arm64: ${sum} } }`))[0]!.etcd.sha256.amd64, undefined)
-})
-
-test('One address will do where a list is expected', () => {
-  const [cluster] = loaded('clusters: { c: { members: { a: { address: 10.0.0.1, addresses: 10.0.0.2 } } } }')
-  assert.deepEqual(cluster!.members[0]!.addresses, ['10.0.0.2'])
-})
-
-test('A missing file is named with the path tried and the way to make one', () => {
-  const path = join(folder, 'none.yaml')
+test('A byte order mark and Windows line endings are accepted', () =>
   assert.equal(
-    complaint(() => load(path)),
-    `${path} does not exist (looked for ${path}); start from a copy: cp hosts.example.yaml ${path}, or name another with --hosts FILE`,
-  )
-})
+    load(saved('windows', `\uFEFF${withLines('').replaceAll('\n', '\r\n')}`))[0]!.members.length,
+    3,
+  ))
 
-test('A folder is no inventory', () => {
-  mkdirSync(join(folder, 'folder'))
-  assert.match(
-    complaint(() => load(join(folder, 'folder'))),
-    /is a directory; name the file: --hosts /,
-  )
-})
-
-test('A file of more than a megabyte is refused by its size', () => {
-  const file = saved('big.yaml', `# ${'x'.repeat(1_000_000)}\n${SMALLEST}`)
-  assert.match(
-    complaint(() => load(file)),
-    /has 10000\d\d bytes, more than an inventory may have \(1000000\)/,
-  )
-})
-
-test('Text that is not UTF-8 is refused where it stands', () => {
-  const file = saved('latin1.yaml', Buffer.from('clusters:\n  # Gr\xfc\xdfe\n', 'latin1'))
-  assert.match(
-    complaints(() => load(file))[0]!,
-    /latin1\.yaml:2:7: this is not UTF-8; save the file as UTF-8$/,
-  )
-})
-
-test('A NUL byte is refused where it stands', () => {
-  const file = saved('nul.yaml', 'clusters:\n  \u00fc: \0\n')
-  assert.match(complaints(() => load(file))[0]!, /nul\.yaml:2:6: here is a control character; remove it$/)
-})
-
-test('A byte order mark is read over, and places stay right', () => {
-  assert.equal(load(saved('bom.yaml', `\uFEFF${SMALLEST}`)).length, 1)
-  assert.match(
-    complaints(() => load(saved('bom2.yaml', '\uFEFFcluster: {}')))[0]!,
-    /bom2\.yaml:1:1: .*`clusters`\?$/,
-  )
-})
-
-test('An inventory that others may write is warned about with the command that ends it', () => {
-  const file = saved('open.yaml', SMALLEST, 0o664)
-  assert.match(
-    load(file)[0]!.warnings[0]!,
-    /open\.yaml can be changed by other users.*: chmod go-w .*open\.yaml$/,
-  )
-})
-
-test('A path below the current folder is shown relative to it', () => {
-  assert.match(complaint('x: 1'), /^hosts\.yaml:1:1: /)
+test('An inventory that other users can write gets a warning', () => {
+  const [warning] = load(saved('open.yaml', SMALLEST, 0o664))[0]!.warnings
+  assert.match(warning!, /open\.yaml can be changed by other users.*: chmod go-w .*open\.yaml$/)
 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { limitHosts, selectClusters } from '../../../lib/inventory/cluster.ts'
-import { complaint, loaded, withLines } from './helper.ts'
+import { loaded, usageError, withLines } from './helper.ts'
 
 const one = loaded(withLines('loadBalancers: { lb1: 10.0.0.21 }'))
 const two = loaded(`${withLines()}\n  prod: { members: { p1: 10.1.0.1 } }`)
@@ -16,28 +16,28 @@ test('A name picks its cluster, and all picks every one', () => {
 
 test('With several clusters and none named, the names are listed', () =>
   assert.equal(
-    complaint(() => selectClusters(two)),
+    usageError(() => selectClusters(two)),
     'there are several clusters (demo, prod); name one with --cluster NAME, or --cluster all',
   ))
 
-test('A mistyped cluster gets the nearest right name', () =>
+test('A mistyped cluster gets the most similar name', () =>
   assert.equal(
-    complaint(() => selectClusters(two, 'prood')),
+    usageError(() => selectClusters(two, 'prood')),
     '--cluster `prood` is not in the inventory; did you mean `prod`?',
   ))
 
-test('Limited hosts come in inventory order, each once, whatever their role', () =>
+test('Limited hosts come in inventory order, each once', () =>
   assert.deepEqual(names(limitHosts(one[0]!, ['lb1', 'etcd2', 'lb1'])), ['etcd2', 'lb1']))
 
-test('A mistyped host gets the nearest right name', () =>
+test('A mistyped host gets the most similar name', () =>
   assert.equal(
-    complaint(() => limitHosts(one[0]!, ['ectd2'])),
+    usageError(() => limitHosts(one[0]!, ['ectd2'])),
     '--limit `ectd2` is not a host of cluster demo; did you mean `etcd2`?',
   ))
 
-test('A host like none gets the list', () =>
+test('An unknown host gets the list of hosts', () =>
   assert.equal(
-    complaint(() => limitHosts(one[0]!, ['zebra-stripes'])),
+    usageError(() => limitHosts(one[0]!, ['zebra-stripes'])),
     '--limit `zebra-stripes` is not a host of cluster demo; it has: etcd1, etcd2, etcd3, lb1',
   ))
 
@@ -48,19 +48,19 @@ const many = loaded(
 test('Some names pick their clusters, in the order of the inventory', () => {
   assert.deepEqual(names(selectClusters(many, 'c3, c0')), ['c0', 'c3'])
   assert.match(
-    complaint(() => selectClusters(many, 'c0,zebra')),
+    usageError(() => selectClusters(many, 'c0,zebra')),
     /--cluster `zebra` is not in/,
   )
 })
 
-test('Shares have every cluster once, also where there are more shares than clusters', () => {
+test('Shards have every cluster once, also where there are more shards than clusters', () => {
   for (const of of [1, 2, 5, 7]) {
-    const shares = Array.from({ length: of }, (_, at) => names(selectClusters(many, `${at + 1}/${of}`)))
-    assert.deepEqual(shares.flat().sort(), ['c0', 'c1', 'c2', 'c3', 'c4'])
+    const shards = Array.from({ length: of }, (_, at) => names(selectClusters(many, `${at + 1}/${of}`)))
+    assert.deepEqual(shards.flat().sort(), ['c0', 'c1', 'c2', 'c3', 'c4'])
   }
   for (const wrong of ['0/3', '4/3', '1/0'])
     assert.match(
-      complaint(() => selectClusters(many, wrong)),
+      usageError(() => selectClusters(many, wrong)),
       /`\d\/\d`/,
     )
 })
