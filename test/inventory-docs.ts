@@ -1,16 +1,17 @@
 import { stringify } from 'yaml'
-import type { Key, Keys, Section } from '../lib/inventory/kinds.ts'
-import { inventory } from '../lib/inventory/schema.ts'
+import { inventory } from '../lib/inventory/schema/inventory.ts'
+import type { Key, Keys, Section } from '../lib/inventory/value-types.ts'
 import { wrap } from '../lib/util/text.ts'
 
 const HEAD = `# yaml-language-server: $schema=docs/hosts.schema.json
 #
-# The inventory: which machines form which etcd cluster, and how. Copy it to hosts.yaml and keep only what differs:
+# The inventory lists the hosts and settings of each etcd cluster. This is a complete inventory:
 #
 #   clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }
 #
-# is a whole inventory. Every key stands below with what it means. A key with a value shows its default; a key
-# behind # has none, or one that depends on others, and shows an example. Made from lib/inventory/schema.ts.
+# Copy this file to hosts.yaml, and keep only the keys that you change. Each setting shows its default.
+# A key that is commented out shows an example. Local paths are relative to this file, and may start with ~/.
+# Generated from lib/inventory/schema.
 `
 
 const WIDTH = 100
@@ -30,12 +31,12 @@ const valueLines = (name: string, value: unknown, indent: string): string[] =>
 
 const keyLines = (
   name: string,
-  { about, kind, example, required, ...key }: Key,
+  { about, type, example, required, ...key }: Key,
   indent: string,
 ): string[] => {
   const head = comment(about, indent)
-  if (isSection(kind) && !example) return ['', ...head, ...valueLines(name, kind, indent)]
-  if (!isSection(kind) && key.default && example instanceof Object && !Array.isArray(example)) {
+  if (isSection(type) && !example) return ['', ...head, ...valueLines(name, type, indent)]
+  if (!isSection(type) && key.default && example instanceof Object && !Array.isArray(example)) {
     const entries = Object.entries(example).flatMap(([own, value]) => valueLines(own, value, `${indent}  `))
     return ['', ...head, `${indent}${name}:`, ...entries]
   }

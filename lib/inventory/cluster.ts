@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { didYouMean } from '../errors/did-you-mean.ts'
 import { usage } from '../errors/problem.ts'
 import { addressBits } from './formats.ts'
-import type { ClusterInput } from './schema.ts'
+import type { ClusterInput } from './schema/inventory.ts'
 
 export type Role = 'member' | 'loadBalancer'
 
@@ -73,17 +73,27 @@ export const clusterOf = (
 }
 
 /** Every host of a cluster, members first, in inventory order. */
-export const hostsOf = <One extends HostSpec>({
+export const hostsOf = <Host extends HostSpec>({
   members,
   loadBalancers,
 }: {
-  members: One[]
-  loadBalancers: One[]
-}): One[] => [...members, ...loadBalancers]
+  members: Host[]
+  loadBalancers: Host[]
+}): Host[] => [...members, ...loadBalancers]
 
 /** The IP addresses of a host, without loopback and DNS names. */
 export const ipAddressesOf = ({ peerAddress, address, addresses }: HostSpec): string[] =>
   [...new Set([peerAddress, address, ...addresses])].filter(one => isIP(one) && !/^(127\.|::1$)/.test(one))
+
+export type Port = [key: string, port: number]
+/** The ports of etcd or HAProxy on a host, with their inventory keys. */
+export const portsOf = (
+  { etcd, haproxy }: Pick<ClusterSpec, 'etcd' | 'haproxy'>,
+  { role }: HostSpec,
+): Port[] =>
+  role === 'member'
+    ? (['clientPort', 'peerPort', 'metricsPort'] as const).map(key => [`etcd.${key}`, etcd[key]])
+    : (['port', 'statsPort'] as const).map(key => [`haproxy.${key}`, haproxy[key]])
 
 /** The target of a member's SRV record. A separate peer address gets a separate name. */
 export const srvTarget = (

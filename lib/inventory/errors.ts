@@ -11,7 +11,7 @@ export type Source = {
   directory: string
   text: string
   /** The positions of keys and scalar values, by `pathKey`. */
-  places: Map<string, { key: Range; value: Range }>
+  ranges: Map<string, { key: Range; value: Range }>
   errors: { range: Range; message: string }[]
 }
 
@@ -35,7 +35,7 @@ export const label = (path: Path): string => {
   return (/^(members|loadBalancers)$/.test(first) && rest.length ? rest : [first, ...rest]).join('.')
 }
 
-/** The key of a path in `Source.places`. */
+/** The key of a path in `Source.ranges`. */
 export const pathKey = (path: Path) => path.join('\0')
 
 /** The position of a YAML node. */
@@ -44,19 +44,19 @@ export const rangeOf = (node: unknown): Range => {
   return [start, end]
 }
 
-export type Place = { source: Source; path: Path }
+export type Location = { source: Source; path: Path }
 
 /** Whether the file sets a key. Otherwise its value is a default. */
-export const has = ({ source, path }: Place): boolean => source.places.has(pathKey(path))
+export const has = ({ source, path }: Location): boolean => source.ranges.has(pathKey(path))
 
 /** The position of a key or its value. A missing key gets the position of its parent. */
-const rangeAt = ({ source, path }: Place, part: 'key' | 'value'): Range =>
-  source.places.get(pathKey(path))?.[part] ??
+const rangeAt = ({ source, path }: Location, part: 'key' | 'value'): Range =>
+  source.ranges.get(pathKey(path))?.[part] ??
   (path.length ? rangeAt({ source, path: path.slice(0, -1) }, part) : [0, 1])
 
 /** Records an error at a value, or at its key. */
-export const addError = (place: Place, message: string, part: 'key' | 'value' = 'value') =>
-  void place.source.errors.push({ range: rangeAt(place, part), message })
+export const addError = (location: Location, message: string, part: 'key' | 'value' = 'value') =>
+  void location.source.errors.push({ range: rangeAt(location, part), message })
 
 /** Line and column of an offset, counted from 1. */
 export const position = (text: string, offset: number): [line: number, column: number] => {
@@ -69,8 +69,8 @@ const withPosition = ({ name, text }: Source, start: number, message: string): s
   `${name}:${position(text, start).join(':')}: ${sanitize(message)}`
 
 /** A warning with its file, line and column. */
-export const warningAt = (place: Place, message: string): string =>
-  withPosition(place.source, rangeAt(place, 'value')[0], message)
+export const warningAt = (location: Location, message: string): string =>
+  withPosition(location.source, rangeAt(location, 'value')[0], message)
 
 const WIDTH = 110
 

@@ -96,40 +96,40 @@ export const SECTION_FLAGS: Record<string, Record<string, string>> = {
 
 /** Keys that `etcd.config` must not set, by their error message. */
 const RESERVED = {
-  "is the member's name in the inventory: leave it out": 'name',
-  'follows from `etcd.dataBase`: set that instead': 'data-dir',
-  'follows from `etcd.walBase`: set that instead': 'wal-dir',
-  "follows from the member's `address` and `etcd.clientPort`: set those instead":
+  "is the member's name in the inventory. Remove it": 'name',
+  'is derived from `etcd.dataBase`. Set that instead': 'data-dir',
+  'is derived from `etcd.walBase`. Set that instead': 'wal-dir',
+  "is derived from the member's `address` and `etcd.clientPort`. Set those instead":
     'listen-client-urls advertise-client-urls',
-  "follows from the member's `peerAddress` and `etcd.peerPort`: set those instead":
+  "is derived from the member's `peerAddress` and `etcd.peerPort`. Set those instead":
     'listen-peer-urls initial-advertise-peer-urls',
-  'follows from `etcd.metricsPort` and `monitoring.from`: set those instead': 'listen-metrics-urls',
-  'would open a second client port that no runbook guards: leave it out': 'listen-client-http-urls',
-  'follows from `members`: leave it out': 'initial-cluster',
-  'is decided from what lies in the data directories: leave it out': 'initial-cluster-state',
-  'is `etcd.token`: set that instead': 'initial-cluster-token',
-  'is made from `etcd.discoveryUrl`: set that instead': 'discovery',
-  'is always exit, or one member too many would become a proxy: leave it out': 'discovery-fallback',
-  'is chosen with `etcd.discovery`: leave it out': 'discovery-proxy',
-  'is `etcd.discoveryDomain`: set that instead': 'discovery-srv',
-  'is `etcd.discoverySrvName`: set that instead': 'discovery-srv-name',
-  'is made from `etcd.discoveryEndpoints`: set that instead': 'discovery-config',
-  'throws every other member out at each start: a lost quorum has a runbook of its own': 'force-new-cluster',
-  'guards quorum when members change, and is always on: leave it out': 'strict-reconfig-check',
-  'loses acknowledged writes when a machine stops: leave it out': 'unsafe-no-fsync',
-  'opens an interface without the guards of this one, gone in 3.6: leave it out':
-    'enable-v2 experimental-enable-v2v3',
-  'is placed by the TLS runbooks: leave it out': 'cert-file key-file client-cert-file client-key-file',
-  'is kept by the runbooks: what lies in pki/<cluster>/revoked is on it, so move such certificates there':
+  'is derived from `etcd.metricsPort` and `monitoring.from`. Set those instead': 'listen-metrics-urls',
+  'would open a second client port that is unmanaged. Remove it': 'listen-client-http-urls',
+  'is derived from `members`. Remove it': 'initial-cluster',
+  'depends on the data directories. Remove it': 'initial-cluster-state',
+  'is `etcd.token`. Set that instead': 'initial-cluster-token',
+  'is derived from `etcd.discoveryUrl`. Set that instead': 'discovery',
+  'is always exit, so that an extra member cannot become a proxy. Remove it': 'discovery-fallback',
+  'is chosen with `etcd.discovery`. Remove it': 'discovery-proxy',
+  'is `etcd.discoveryDomain`. Set that instead': 'discovery-srv',
+  'is `etcd.discoverySrvName`. Set that instead': 'discovery-srv-name',
+  'is derived from `etcd.discoveryEndpoints`. Set that instead': 'discovery-config',
+  'removes all other members at each start. If quorum is lost, use 09-restore --from-survivor':
+    'force-new-cluster',
+  'protects quorum when members change, and is always on. Remove it': 'strict-reconfig-check',
+  'loses acknowledged writes when a machine stops. Remove it': 'unsafe-no-fsync',
+  'enables the v2 API, which v3 permissions do not protect. Remove it': 'enable-v2 experimental-enable-v2v3',
+  'is managed by the TLS runbooks. Remove it': 'cert-file key-file client-cert-file client-key-file',
+  'is managed by the runbooks. To revoke a certificate, move it to pki/<cluster>/revoked':
     'client-crl-file ClientTLSInfo PeerTLSInfo',
-  'is placed by the TLS runbooks: name a CA of your own under `pki`': 'trusted-ca-file',
-  'is always on once there is TLS: leave it out': 'client-cert-auth',
-  'makes certificates nobody can verify: leave it out, the TLS runbooks make real ones': 'auto-tls',
+  'is managed by the TLS runbooks. Set your own CA under `pki`': 'trusted-ca-file',
+  'is always on with TLS. Remove it': 'client-cert-auth',
+  'creates certificates that cannot be verified. Remove it, and use 05-pki': 'auto-tls',
 }
 
 type Settings = Record<string, unknown>
 /** These two settings decide which keys etcd reads. */
-type Reader = Pick<ClusterSpec['etcd'], 'version' | 'style'>
+type Etcd = Pick<ClusterSpec['etcd'], 'version' | 'style'>
 
 const words = memoize(text => text.split(/\s+/))
 /** The headings under which a table lists a key. */
@@ -138,11 +138,11 @@ const headingsOf = (table: Record<string, string>, key: string): string[] =>
 const releasesOf = (table: Record<string, string>, key: string) => headingsOf(table, key).flatMap(words)
 
 /** The first release of this version's minor that reads a key. */
-const firstWith = (key: string, version: string): string | undefined =>
+const firstReleaseWith = (key: string, version: string): string | undefined =>
   releasesOf(KEYS, key).find(first => minor(first) === minor(version))
 
 const isInFile = (key: string, version: string): boolean =>
-  compareVersions(version, firstWith(key, version) ?? '9.9.9') >= 0
+  compareVersions(version, firstReleaseWith(key, version) ?? '9.9.9') >= 0
 
 /** All top-level keys of a version's configuration file, including the managed keys. */
 export const keysOf = (version: string): string[] =>
@@ -158,48 +158,48 @@ export const isDuration = (key: string): boolean =>
 const currentName = (key: string) => key.replace('experimental-', '').replace('catch-up', 'catchup')
 
 /** Returns an error that continues the key's name. */
-const keyProblem = (key: string, { version, style }: Reader, section?: string): string | undefined => {
+const keyProblem = (key: string, { version, style }: Etcd, section?: string): string | undefined => {
   const [reserved] = headingsOf(RESERVED, key)
   if (reserved) return reserved
   const release = minor(version)
   const flags = section && SECTION_FLAGS[section]
   // etcd does not read a dotted key as a nested key.
   const path = section ? `${section}.${key}` : key.replaceAll('.', ' ')
-  const first = firstWith(path, version)
+  const first = firstReleaseWith(path, version)
   if (isInFile(path, version))
     return style === 'file' || !flags || flags[key]
       ? undefined
-      : `has neither flag nor variable in etcd ${version}: set \`etcd.style\` to file, or leave it out`
+      : `has neither flag nor variable in etcd ${version}. Set \`etcd.style\` to file, or remove it`
   if (releasesOf(FLAG_ONLY, path).includes(release))
     return style === 'file'
-      ? `is not read in a file by etcd ${first ? version : release}, only as a flag or variable: set \`etcd.style\` to env or flags, or leave it out`
+      ? `is not read in a file by etcd ${first ? version : release}, only as a flag or variable. Set \`etcd.style\` to env or flags, or remove it`
       : undefined
-  if (first) return `is not read by etcd ${version} yet, only from ${first} on: leave it out or upgrade`
+  if (first) return `is not read by etcd ${version} yet, only from ${first} on. Remove it or upgrade`
   const keys = flags ? Object.keys(flags) : keysOf(version)
   const renamed = keys.find(other => other !== key && currentName(other) === currentName(key))
-  if (renamed) return `is called \`${renamed}\` in etcd ${release}: write that instead`
+  if (renamed) return `is called \`${renamed}\` in etcd ${release}. Write that instead`
   if (Object.hasOwn(GATES, key) && supports(version, 'featureGates'))
-    return `is the gate ${GATES[key]} of \`feature-gates\` in etcd ${release}: set it there instead`
+    return `is the gate ${GATES[key]} of \`feature-gates\` in etcd ${release}. Set it there instead`
   const minors = releasesOf(KEYS, path).map(minor)
-  if (minors.length) return `does not exist in etcd ${release}, only in ${minors.join(' and ')}: leave it out`
+  if (minors.length) return `does not exist in etcd ${release}, only in ${minors.join(' and ')}. Remove it`
   // It may be written as a flag or variable.
   const suggestion = nearest(key.replace(/^(--|ETCD_)/i, '').replaceAll('_', '-'), keys)
   return `is not a key of etcd ${release}${suggestion ? `: did you mean \`${suggestion}\`?` : ', which would ignore it'}`
 }
 
 /** Finds values that etcd would silently misread. etcd rejects other invalid values at startup. */
-const valueProblem = (key: string, value: unknown, { version, style }: Reader): string | undefined => {
-  if (value === null) return 'has no value: give one or leave the key out'
+const valueProblem = (key: string, value: unknown, { version, style }: Etcd): string | undefined => {
+  if (value === null) return 'has no value. Set a value, or remove the key'
   if (style === 'file') return undefined
   const form = style === 'env' ? 'a variable' : 'a flag'
   const items = Array.isArray(value) ? value : [value]
-  if (!items.length || items.includes(''))
-    return `is empty, which etcd takes for none as ${form}: leave the key out`
-  if (items.some(item => item instanceof Object)) return `holds a map or list, which ${form} can't carry`
+  if (!items.length || items.includes('')) return `is empty, which etcd ignores in ${form}. Remove the key`
+  if (items.some(item => item instanceof Object))
+    return `contains a map or list, which ${form} cannot contain`
   if (items.some(item => /\p{Cc}/u.test(item)))
-    return `has a line end or control character, which ${form} can't carry: set \`etcd.style\` to file`
+    return `has a newline or control character, which ${form} cannot contain. Set \`etcd.style\` to file`
   if (Array.isArray(value) && items.some(item => String(item).includes(',')))
-    return `has a comma inside an item, where ${form} would split it: set \`etcd.style\` to file`
+    return `has a comma inside an item, where ${form} would split it. Set \`etcd.style\` to file`
   return items.length > 1 && key.startsWith('allowed-') && !supports(version, 'allowedCnList')
     ? `takes one item as ${form} in this release of etcd`
     : undefined
@@ -217,17 +217,17 @@ const compactionProblem = (config: Settings): string | undefined => {
 /** The entries of `etcd.config` that are managed, or that etcd would silently ignore or misread. */
 export const configProblems = ({
   config,
-  ...reader
+  ...etcd
 }: ClusterSpec['etcd']): { key: string; problem: string }[] =>
   Object.entries(config).flatMap(([key, value]) => {
     const report = (problem: string | undefined, path = key) => (problem ? [{ key: path, problem }] : [])
-    const error = keyProblem(key, reader)
+    const error = keyProblem(key, etcd)
     if (error) return report(error)
     if (key === 'auto-compaction-mode')
-      return report(valueProblem(key, value, reader) ?? compactionProblem(config))
-    if (!Object.hasOwn(SECTION_FLAGS, key)) return report(valueProblem(key, value, reader))
+      return report(valueProblem(key, value, etcd) ?? compactionProblem(config))
+    if (!Object.hasOwn(SECTION_FLAGS, key)) return report(valueProblem(key, value, etcd))
     if (!(value instanceof Object) || Array.isArray(value)) return report('needs keys below it')
     return Object.entries(value).flatMap(([name, inner]) =>
-      report(keyProblem(name, reader, key) ?? valueProblem(name, inner, reader), `${key}.${name}`),
+      report(keyProblem(name, etcd, key) ?? valueProblem(name, inner, etcd), `${key}.${name}`),
     )
   })

@@ -2,8 +2,10 @@ import { readFileSync, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { isAlias, isMap, isNode, isScalar, isSeq, parseDocument, type ScalarTag, type Tags } from 'yaml'
 import { usage } from '../errors/problem.ts'
+import { reporterFor } from './checks/reporter.ts'
+import { SETTINGS_CHECKS } from './checks/settings.ts'
+import { TOPOLOGY_CHECKS } from './checks/topology.ts'
 import { type ClusterSpec, clusterOf } from './cluster.ts'
-import { checkConsistency } from './consistency.ts'
 import {
   addError,
   type Path,
@@ -14,7 +16,7 @@ import {
   type Source,
   throwIfInvalid,
 } from './errors.ts'
-import { inventory } from './schema.ts'
+import { inventory } from './schema/inventory.ts'
 
 // Only decimal integers are numbers. 0600, 3.10 and 1e3 stay strings.
 const wholeNumber: ScalarTag = {
@@ -35,49 +37,49 @@ const customTags = (tags: Tags): Tags => [
 const TOO_DEEP = /^(?: {200}|[ \t]*(?:[-?:][ \t]+){50})|(?:[[{][^[\]{}]*){50}[[{]/m
 
 const FORBIDDEN: [RegExp, string][] = [
-  [/\uFFFD/, 'this is not UTF-8; save the file as UTF-8'],
-  [/[\0-\x08\x0b\x0c\x0e-\x1f\x7f]/, 'here is a control character; remove it'],
-  [/^%YAML (?!1\.2\s)/m, 'the inventory is YAML 1.2; remove the %YAML line'],
+  [/\uFFFD/, 'this is not UTF-8. Save the file as UTF-8'],
+  [/[\0-\x08\x0b\x0c\x0e-\x1f\x7f]/, 'this is a control character. Remove it'],
+  [/^%YAML (?!1\.2\s)/m, 'the inventory is YAML 1.2. Remove the %YAML line'],
   [
     /-----BEGIN [A-Z ]*PRIVATE KEY-----/,
-    'a private key does not belong in the inventory; put it in a file of mode 600 and name that',
+    'a private key does not belong in the inventory. Move it to a file of mode 600, and write its path',
   ],
-  [TOO_DEEP, 'this is nested more than 50 levels deep, which no inventory needs; remove it'],
+  [TOO_DEEP, 'this is nested more than 50 levels deep. Remove it'],
 ]
 
 const YAML_ERRORS: Record<string, string> = {
-  TAB_AS_INDENT: 'a tab is used as indentation, which YAML does not allow; use spaces',
-  BLOCK_AS_IMPLICIT_KEY: 'a second `key:` on this line; start a new line, or put the text in quotes',
-  MULTIPLE_ANCHORS: 'anchors are not allowed in an inventory; write the value out',
-  BAD_ALIAS: 'aliases are not allowed in an inventory; write the value out',
-  MULTIPLE_DOCS: 'a second YAML document starts here; one file is one inventory',
+  TAB_AS_INDENT: 'a tab is used as indentation, which YAML does not allow. Use spaces',
+  BLOCK_AS_IMPLICIT_KEY: 'a second `key:` on this line. Start a new line, or put the text in quotes',
+  MULTIPLE_ANCHORS: 'anchors are not allowed in an inventory. Repeat the value',
+  BAD_ALIAS: 'aliases are not allowed in an inventory. Repeat the value',
+  MULTIPLE_DOCS: 'a second YAML document starts here. Use one document in each file',
 }
 
 /** Records the position of each key and value. Rejects anchors, aliases, tags and duplicate keys. */
 const indexNodes = (source: Source, node: unknown, path: Path = []): void => {
-  const { text, places, errors } = source
+  const { text, ranges, errors } = source
   const reject = (node: unknown, message: string) => void errors.push({ range: rangeOf(node), message })
   if (!isNode(node)) return
   if (isAlias(node)) reject(node, YAML_ERRORS.BAD_ALIAS!)
   else if (node.anchor) reject(node, YAML_ERRORS.MULTIPLE_ANCHORS!)
   const tag = node.tag?.replace('tag:yaml.org,2002:', '!!')
-  if (tag) reject(node, `the tag ${quoted(tag)} is not allowed in an inventory; remove it`)
+  if (tag) reject(node, `the tag ${quoted(tag)} is not allowed in an inventory. Remove it`)
 
   const record = (own: Path, key: unknown, value: unknown) => {
     const hasValue = isScalar(value) && value.value !== null
-    places.set(pathKey(own), { key: rangeOf(key), value: rangeOf(hasValue ? value : key) })
+    ranges.set(pathKey(own), { key: rangeOf(key), value: rangeOf(hasValue ? value : key) })
     indexNodes(source, value, own)
   }
   if (isSeq(node)) for (const [at, item] of node.items.entries()) record([...path, at], item, item)
   if (!isMap(node)) return
   for (const { key, value } of node.items) {
     const own = [...path, String(key)]
-    const first = places.get(pathKey(own))
+    const first = ranges.get(pathKey(own))
     indexNodes(source, key)
-    if (!isScalar(key) || key.value === null) reject(key, 'a key must be one word; write `name: value`')
+    if (!isScalar(key) || key.value === null) reject(key, 'a key must be one word. Write `name: value`')
     else if (first) {
       const [line] = position(text, first.key[0])
-      reject(key, `${quoted(key.value)} stands here twice (first in line ${line}); remove one of them`)
+      reject(key, `${quoted(key.value)} is a duplicate key (first in line ${line}). Remove one of them`)
     } else record(own, key, value)
   }
 }
@@ -113,15 +115,17 @@ export const read = (text: string, file: string): ClusterSpec[] => {
   const directory = dirname(path)
   const relativePath = relative(process.cwd(), path)
   const name = relativePath.startsWith('../../') || relativePath.length > path.length ? path : relativePath
-  const source: Source = { name, directory, text, places: new Map(), errors: [] }
+  const source: Source = { name, directory, text, ranges: new Map(), errors: [] }
   const input = inventory.read(parse(source), { source, path: [] })
   throwIfInvalid(source)
   const all = Object.entries(input.clusters).map(([name, cluster]) =>
     clusterOf(name, cluster, { file: path, directory }),
   )
   if (!all.length)
-    addError({ source, path: [] }, 'there are no clusters; start from a copy of hosts.example.yaml')
-  checkConsistency(all, source)
+    addError({ source, path: [] }, 'there are no clusters. Start from a copy of hosts.example.yaml')
+  for (const cluster of all)
+    for (const check of [...TOPOLOGY_CHECKS, ...SETTINGS_CHECKS])
+      check(cluster, reporterFor(cluster, source), all)
   throwIfInvalid(source)
   return all
 }
@@ -131,17 +135,16 @@ const MAX_BYTES = 1_000_000
 const readText = (file: string): string => {
   try {
     const status = statSync(file)
-    if (status.isDirectory()) throw usage(`${file} is a directory; name the file: --hosts ${file}/hosts.yaml`)
-    if (!status.isFile()) throw usage(`${file} is not a regular file; save the inventory and name that`)
-    if (status.size > MAX_BYTES)
-      throw usage(`${file} has ${status.size} bytes, more than an inventory may have (${MAX_BYTES})`)
+    if (status.isDirectory()) throw usage(`${file} is a directory. Name the file: --hosts ${file}/hosts.yaml`)
+    if (!status.isFile()) throw usage(`${file} is not a regular file. Save the inventory to a file`)
+    if (status.size > MAX_BYTES) throw usage(`${file} has ${status.size} bytes. The limit is ${MAX_BYTES}`)
     return new TextDecoder().decode(readFileSync(file))
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (!code) throw error
     throw usage(
       code === 'ENOENT'
-        ? `${file} does not exist (looked for ${resolve(file)}); start from a copy: cp hosts.example.yaml ${file}, or name another with --hosts FILE`
+        ? `${file} does not exist (looked for ${resolve(file)}). Use --hosts FILE, or copy the example:\ncp hosts.example.yaml ${file}`
         : `${file} cannot be read (${code}): check its owner and mode`,
     )
   }
@@ -156,7 +159,7 @@ export const load = (file: string): ClusterSpec[] => {
   if (statSync(file).mode & 0o022)
     for (const { warnings } of clusters)
       warnings.unshift(
-        `${file} can be changed by other users, who could so run commands on the hosts: chmod go-w ${file}`,
+        `${file} can be changed by other users, who could then run commands on the hosts: chmod go-w ${file}`,
       )
   return clusters
 }

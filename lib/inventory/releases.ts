@@ -31,7 +31,7 @@ const SINCE = {
 /** Serious bugs, with the first fixed release of each minor version, in the order of their fixes. */
 const KNOWN_BUGS = [
   { fixed: ['3.5.3'], text: 'a crash under load can leave members with different data' },
-  { fixed: ['3.5.5'], text: 'one member alone can lose an acknowledged write in a crash' },
+  { fixed: ['3.5.5'], text: 'a one-member cluster can lose an acknowledged write in a crash' },
   { fixed: ['3.5.6'], text: 'a crash during defrag can corrupt the member' },
   { fixed: ['3.4.38', '3.5.23', '3.6.5'], text: 'a defrag while a member catches up can corrupt it' },
   { fixed: ['3.4.42', '3.5.28', '3.6.9'], text: 'some calls skip authorisation (CVE-2026-33413)' },
@@ -79,7 +79,7 @@ export const checkVersion = (version: string): { refuse?: string; warn?: string 
   if (!newest) {
     const age = compareVersions(version, '3.4.0') < 0 ? 'too old for' : 'newer than'
     return {
-      refuse: `etcd ${version} is ${age} these runbooks, which know 3.4 to 3.7: use ${DEFAULT_VERSION}`,
+      refuse: `etcd ${version} is ${age} these runbooks, which support 3.4 to 3.7: use ${DEFAULT_VERSION}`,
     }
   }
   const unfixed = KNOWN_BUGS.map(({ fixed, text }) => ({ fix: withSameMinor(fixed, version), text })).filter(
@@ -90,7 +90,7 @@ export const checkVersion = (version: string): { refuse?: string; warn?: string 
     return { refuse: `etcd ${version} can corrupt data: ${bugs[0]}: use ${newest}` }
   const warnings = [
     minor(version) === '3.4' &&
-      `etcd 3.4 gets no more fixes (its last release was ${newest}): plan the step to 3.5`,
+      `etcd 3.4 gets no more fixes (its last release was ${newest}): plan the upgrade to 3.5`,
     bugs.length && `etcd ${version} is below ${unfixed.at(-1)?.fix}: ${bugs.join('; ')}: use ${newest}`,
   ].filter(Boolean)
   return warnings.length ? { warn: warnings.join('. ') } : {}

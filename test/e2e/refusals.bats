@@ -47,14 +47,14 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   inventory '    etcd:' '      versoin: 3.5.33'
   uncontacted 'hosts.yaml:6:7: etcd has the unknown key `versoin`; did you mean `version`?' 04-cluster
   inventory '      etcd1: 10.0.0.12'
-  uncontacted 'hosts.yaml:5:7: `etcd1` stands here twice (first in line 4); remove one of them' 04-cluster
+  uncontacted 'hosts.yaml:5:7: `etcd1` is a duplicate key (first in line 4). Remove one of them' 04-cluster
   inventory '    loadBalancers: *members'
-  uncontacted 'hosts.yaml:5:20: aliases are not allowed in an inventory; write the value out' 04-cluster
+  uncontacted 'hosts.yaml:5:20: aliases are not allowed in an inventory. Repeat the value' 04-cluster
   inventory '    etcd:' '      config: { snapshot-cuont: 5 }'
   uncontacted 'hosts.yaml:6:17: etcd.config: `snapshot-cuont` is not a key of etcd 3.6: did you mean `snapshot-count`?' all
   rm hosts.yaml
   run -2 watched 04-cluster
-  [[ ${lines[0]} == 'hosts.yaml does not exist'*'start from a copy: cp hosts.example.yaml hosts.yaml, or name another with --hosts FILE' ]]
+  [[ $output == 'hosts.yaml does not exist'*'--hosts FILE'*'cp hosts.example.yaml hosts.yaml'* ]]
   [ ! -e "$CONTACTS" ]
 }
 

@@ -144,7 +144,7 @@ rest() {
   alter 's/version: .*/version: 3.4.45/'
   # Refused, too: what runs is a later minor version, and there is no way back.
   run -5 runbook 00-preflight
-  [[ $output == *'etcd 3.4 gets no more fixes'*'plan the step to 3.5'*'runs etcd 3.5.'*'another minor version'* ]]
+  [[ $output == *'etcd 3.4 gets no more fixes'*'plan the upgrade to 3.5'*'runs etcd 3.5.'*'another minor version'* ]]
 }
 
 @test "A5: a rerun never empties a data directory" {

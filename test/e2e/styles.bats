@@ -40,10 +40,10 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
 @test 'what a style can’t say is exit 2 with its line and the cure, and no host is asked' {
   in_style file 'raft-read-timeout: 9000000000'
   run -2 runbook all --dry-run
-  [[ $output == *.hosts.yaml:*': etcd.config: `raft-read-timeout` is not read in a file by etcd 3.5, only as a flag or variable: set `etcd.style` to env or flags'* ]]
+  [[ $output == *.hosts.yaml:*': etcd.config: `raft-read-timeout` is not read in a file by etcd 3.5, only as a flag or variable. Set `etcd.style` to env or flags'* ]]
   in_style flags 'client-transport-security: { allowed-cn: [a] }'
   run -2 runbook all --dry-run
-  [[ $output == *'`client-transport-security.allowed-cn` has neither flag nor variable'*'set `etcd.style` to file'* ]]
+  [[ $output == *'`client-transport-security.allowed-cn` has neither flag nor variable'*'Set `etcd.style` to file'* ]]
 }
 
 @test 'somebody’s own /etc/default/etcd is exit 5, and stays' {

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import type { Keys, Section } from '../../../lib/inventory/kinds.ts'
 import { load } from '../../../lib/inventory/load.ts'
-import { inventory } from '../../../lib/inventory/schema.ts'
+import { inventory } from '../../../lib/inventory/schema/inventory.ts'
+import type { Keys, Section } from '../../../lib/inventory/value-types.ts'
 import { example, jsonSchema } from '../../inventory-docs.ts'
 import { loaded } from './helper.ts'
 
@@ -13,10 +13,9 @@ const file = (name: string) => readFileSync(new URL(name, root), 'utf8')
 const uncommented = example().replace(/^( *)#(?=\w+:)/gm, '$1')
 const STALE = 'run: npm run docs'
 
-test('hosts.example.yaml is what the schema makes of it today', () =>
-  assert.equal(file('hosts.example.yaml'), example(), STALE))
+test('hosts.example.yaml is up to date', () => assert.equal(file('hosts.example.yaml'), example(), STALE))
 
-test('docs/hosts.schema.json is what the schema makes of it today', () =>
+test('docs/hosts.schema.json is up to date', () =>
   assert.equal(file('docs/hosts.schema.json'), jsonSchema(), STALE))
 
 test('The example loads as it stands, without warnings', () => {
@@ -47,10 +46,10 @@ type Tree = Record<string, unknown>
 
 /** The keys of the schema that a parsed example lacks. */
 const missing = (keys: Keys, tree: Tree): string[] =>
-  Object.entries(keys).flatMap(([name, { kind, example }]) => {
+  Object.entries(keys).flatMap(([name, { type, example }]) => {
     if (!Object.hasOwn(tree, name)) return [name]
     const below = tree[name] as Tree
-    if ('keys' in kind) return example ? [] : missing(kind.keys as Keys, below)
+    if ('keys' in type) return example ? [] : missing(type.keys as Keys, below)
     return Object.entries(example ?? {}).flatMap(([own, value]) =>
       value instanceof Object && 'keys' in value
         ? missing((value as Section<Keys>).keys, below[own] as Tree)
@@ -58,7 +57,7 @@ const missing = (keys: Keys, tree: Tree): string[] =>
     )
   })
 
-test('Every key of the schema stands in the example, with words above it', () => {
+test('The example has every key of the schema, with a comment', () => {
   assert.deepEqual(missing(inventory.keys, parse(uncommented) as Tree), [])
   const lines = example().split('\n')
   const bare = lines.filter((line, n) => /^\s*#?\w+:/.test(line) && !/^\s*# /.test(lines[n - 1]!))

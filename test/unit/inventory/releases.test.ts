@@ -6,7 +6,7 @@ import { expectedSha256, SHA256SUMS } from '../../../lib/install/checksums.ts'
 import { checkVersion, compareVersions, minor, supports } from '../../../lib/inventory/releases.ts'
 import { loaded, withLines } from './helper.ts'
 
-test('the newest patches of supported minors with fixes are installed without a word', () => {
+test('the newest patch releases have no warning', () => {
   assert.deepEqual(checkVersion('3.5.33'), {})
   assert.deepEqual(checkVersion('3.6.14'), {})
   assert.deepEqual(checkVersion('3.6.17'), {})
@@ -82,7 +82,7 @@ test('versions are compared as numbers, not as text', () => {
   )
 })
 
-test('no text whatever makes the check throw or pass unnoticed', () => {
+test('random text is refused as a version', () => {
   fc.assert(
     fc.property(fc.string(), text => {
       assert.ok(checkVersion(text).refuse || /^3\.[4567]\.\d+$/.test(text))

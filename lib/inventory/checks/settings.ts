@@ -1,0 +1,107 @@
+import { configProblems } from '../etcd-keys.ts'
+import { isInDirectory } from '../paths.ts'
+import { checkVersion, minor, releaseOf, supports } from '../releases.ts'
+import type { Check } from './reporter.ts'
+
+const version: Check = ({ etcd }, { error, keyError, warn }) => {
+  const { refuse, warn: warning } = checkVersion(etcd.version)
+  if (refuse) return error(`etcd.version: ${refuse}`, 'etcd.version')
+  if (warning) warn(`etcd.version: ${warning}`, 'etcd.version')
+  for (const { key, problem } of configProblems(etcd))
+    keyError(`etcd.config: \`${key}\` ${problem}`, `etcd.config.${key}`)
+}
+
+/** The keys that only one discovery method reads. */
+const DISCOVERY = {
+  srv: ['discoveryDomain', 'discoverySrvName'],
+  token: ['discoveryUrl', 'discoveryEndpoints', 'discoveryTls'],
+}
+
+const discovery: Check = ({ etcd }, { has, error, keyError, warn }) => {
+  const { discovery: method, discoveryUrl, discoveryEndpoints: endpoints, discoveryTls: tls } = etcd
+  const keyProblem = (key: string, message: string) => keyError(`etcd.${key} ${message}`, `etcd.${key}`)
+  const missing = (key: string) =>
+    error(`etcd.discovery is ${method}, but etcd.${key}. Add it`, 'etcd.discovery')
+  for (const [other, keys] of Object.entries(DISCOVERY))
+    for (const key of keys.filter(key => method !== other && has(`etcd.${key}`)))
+      keyProblem(key, `belongs to discovery: ${other}, but it is ${method}. Remove it, or choose ${other}`)
+  if (method === 'srv' && !etcd.discoveryDomain) missing('discoveryDomain is missing, and so is domain')
+  if (method !== 'token') return
+
+  const release = minor(etcd.version)
+  const hasV3 = supports(etcd.version, 'v3Discovery')
+  const httpsCount = endpoints.filter(one => one.startsWith('https:')).length
+  if (!discoveryUrl && !endpoints.length)
+    missing(`${hasV3 ? 'discoveryEndpoints' : 'discoveryUrl'} is missing`)
+  if (discoveryUrl && endpoints.length)
+    keyProblem('discoveryEndpoints', 'and etcd.discoveryUrl are both set. Remove one of them')
+  if (discoveryUrl && supports(etcd.version, 'onlyV3Discovery'))
+    keyProblem(
+      'discoveryUrl',
+      `is ignored by etcd ${release}, and each member would start its own cluster. Use etcd.discoveryEndpoints, or remove the discovery settings if the cluster exists`,
+    )
+  if (endpoints.length && !hasV3)
+    keyProblem('discoveryEndpoints', `needs etcd 3.6. With ${release}, use etcd.discoveryUrl`)
+  if (httpsCount && httpsCount < endpoints.length)
+    keyProblem('discoveryEndpoints', 'mixes http and https. Use https for all')
+  if (tls && !httpsCount) keyProblem('discoveryTls', 'applies only to https discoveryEndpoints. Remove it')
+  if (tls && !tls.certificate !== !tls.key)
+    keyProblem('discoveryTls', 'needs both `certificate` and `key`, or neither')
+  if (discoveryUrl && hasV3)
+    warn(
+      `etcd.discoveryUrl is deprecated in etcd ${release}. Use etcd.discoveryEndpoints`,
+      'etcd.discoveryUrl',
+    )
+}
+
+/** Old backups and releases are deleted, so their directories must not overlap with the data. */
+const directories: Check = ({ etcd, backup, install }, { error }) => {
+  const others = { 'backup.directory': backup.directory, 'install.directory': install.directory }
+  for (const [key, directory] of Object.entries(others))
+    for (const dataKey of ['dataBase', 'walBase'] as const) {
+      const data = etcd[dataKey]
+      if (data && (isInDirectory(data, directory) || isInDirectory(directory, data)))
+        error(
+          `${key} ${directory} and etcd.${dataKey} ${data} overlap. Choose two separate directories`,
+          key,
+          `etcd.${dataKey}`,
+        )
+    }
+}
+
+const install: Check = ({ etcd, install }, { has, error, warn }) => {
+  const { from, packageVersion, directory } = install
+  if (from === 'mirror' && !has('install.url'))
+    error('install.from is mirror, but install.url is missing. Add it', 'install.from')
+  if (from !== 'package') return
+  const packaged = packageVersion && releaseOf(packageVersion)
+  if (packaged && packaged !== etcd.version)
+    error(
+      `install.packageVersion ${packageVersion} is etcd ${packaged}, but etcd.version is ${etcd.version}. Change one of them`,
+      'install.packageVersion',
+    )
+  if (has('install.directory'))
+    warn(
+      `install.directory: packages install etcd in /usr/bin. Only the backup program goes to ${directory}`,
+      'install.directory',
+    )
+}
+
+const cas: Check = ({ pki }, { error }) => {
+  for (const name of ['clientCa', 'peerCa'] as const)
+    if (pki[name] && !pki[name].key && !pki.from)
+      error(
+        `pki.${name} has no \`key\`, so it cannot issue certificates. Add its private key, or set pki.from to a directory of issued certificates`,
+        `pki.${name}`,
+      )
+  // A certificate is not valid after its CA expires (RFC 5280 section 6.1.3).
+  if (pki.leafDays >= pki.caDays)
+    error(
+      `pki.leafDays is ${pki.leafDays}, but it must be less than pki.caDays (${pki.caDays})`,
+      'pki.leafDays',
+      'pki.caDays',
+    )
+}
+
+/** Finds settings that conflict with each other, or with the etcd version. */
+export const SETTINGS_CHECKS = [version, discovery, directories, install, cas]

@@ -1,0 +1,196 @@
+import {
+  directory,
+  domain,
+  LOGIN,
+  localPath,
+  nameRule,
+  network,
+  persistentDirectory,
+  port,
+  prefixRule,
+  seconds,
+  userRule,
+} from '../formats.ts'
+import { boolean, choice, integer, list, mapOf, section, shorthand, text } from '../value-types.ts'
+import { etcd, install } from './etcd.ts'
+import { host, hosts, ssh, virtualAddress } from './hosts.ts'
+import { pki } from './pki.ts'
+
+// This folder defines every key of hosts.yaml. After a change, run: npm run docs
+
+const haproxy = section({
+  port: {
+    about: 'Port for clients. It must differ from etcd’s ports if the machine is also a member.',
+    type: port,
+    default: 2379,
+  },
+  balance: {
+    about: 'Algorithm that chooses the member for a new connection: roundrobin or leastconn.',
+    type: choice('roundrobin', 'leastconn'),
+    default: 'roundrobin',
+  },
+  statsPort: {
+    about: 'Port of the statistics page, on loopback only. 0 disables the page.',
+    type: integer('a port or 0', 0, 65_535),
+    default: 8404,
+  },
+  timeoutSeconds: {
+    about: 'Timeout for idle connections. Keep it long, because watches are often idle.',
+    type: seconds(10, 604_800),
+    default: 3600,
+  },
+})
+
+const snapshots = integer('a number of snapshots to keep', 1, 10_000)
+const backup = section({
+  directory: {
+    about: 'Directory for snapshots on each member, in <directory>/<cluster>. Only root can read it.',
+    type: persistentDirectory,
+    default: '/var/backups/etcd',
+  },
+  schedule: {
+    about: 'Schedule in systemd’s OnCalendar format: hourly, daily, *-*-* 02:30 (man systemd.time).',
+    type: text('a systemd calendar expression such as hourly', /^[A-Za-z0-9*][A-Za-z0-9*:,./~_+ -]{0,127}$/),
+    default: 'hourly',
+  },
+  keepHourly: {
+    about:
+      'Number of hourly snapshots to keep. As many of the newest snapshots also stay, even within one hour.',
+    type: snapshots,
+    default: 24,
+  },
+  keepDaily: { about: 'Number of daily snapshots to keep in addition.', type: snapshots, default: 7 },
+  copy: {
+    about:
+      'Command that copies each verified snapshot off the member. The variables SNAPSHOT and MANIFEST have the paths. Default: none.',
+    type: text('a command line'),
+    example: 'rclone copy "$SNAPSHOT" offsite:etcd/',
+  },
+  fetchTo: {
+    about: 'Local directory for snapshots that 08-backup --now downloads, in <fetchTo>/<cluster>.',
+    type: localPath,
+    default: 'backups',
+  },
+})
+
+const firewall = section({
+  tool: {
+    about:
+      'Firewall tool. nftables: a separate table filters only the ports of etcd and HAProxy. ufw: enables ufw and allows these ports and ssh. ufw then blocks other incoming traffic. off: removes the managed rules, and keeps all other rules.',
+    type: choice('off', 'nftables', 'ufw'),
+    default: 'off',
+  },
+  clients: {
+    about:
+      'Addresses and networks that may connect to etcd and HAProxy, in addition to the cluster’s hosts. Write [] for none. Default: all. Clients still need a certificate.',
+    type: list(network),
+    example: ['10.0.0.0/8', '192.0.2.7'],
+  },
+  ssh: {
+    about: 'For ufw: addresses and networks that may use ssh, in addition to this machine. Default: all.',
+    type: list(network),
+    default: [],
+    example: ['10.9.0.0/16'],
+  },
+})
+
+const prefixes = list(text('a key prefix such as /team-a/', prefixRule))
+const access = section({
+  write: { about: 'Key prefixes that the client may read and write.', type: prefixes, default: [] },
+  read: { about: 'Key prefixes that the client may only read.', type: prefixes, default: [] },
+  all: {
+    about: 'Whether the client has the root role. A kube-apiserver needs it to compact.',
+    type: boolean,
+    default: false,
+  },
+})
+
+const monitoring = section({
+  from: {
+    about:
+      'Addresses and networks of your Prometheus servers. etcd then also serves metrics on each member’s `address`. Needs `firewall: nftables` or ufw. Default: metrics are on loopback only.',
+    type: list(network),
+    default: [],
+    example: ['10.0.0.5'],
+  },
+  textfiles: {
+    about:
+      'Textfile directory of node_exporter. If it exists, the backup service writes metrics about backups and certificates there.',
+    type: directory,
+    default: '/var/lib/prometheus/node-exporter',
+  },
+})
+
+const cluster = section({
+  members: {
+    about:
+      'Hosts that run etcd, by member name: 1, 3, 5 or 7. The name may differ from the host name. Each value is an address or a map.',
+    type: hosts,
+    default: {},
+    example: { etcd1: '10.0.0.11', etcd2: '10.0.0.12', etcd3: host },
+  },
+  loadBalancers: {
+    about:
+      'Optional hosts that run HAProxy, in the same form as `members`. A member’s machine can also be a load balancer, with another name and other ports.',
+    type: hosts,
+    default: {},
+    example: { lb1: '10.0.0.21' },
+  },
+  virtualAddress: {
+    about:
+      'Virtual IP that keepalived keeps on a healthy load balancer. The certificates include it. Write an address or a map. `interface` defaults to the interface in its network, or else the interface with the host’s address. `prefix` is needed only if the load balancers have no address in that network. `routerId` is the VRRP virtual_router_id, and defaults to the last byte of the address. Default: none.',
+    type: shorthand('address', virtualAddress),
+    example: { address: '10.0.0.20', prefix: 24, interface: 'eth0', routerId: 20 },
+  },
+  ssh: { about: 'ssh options for all hosts. Your ~/.ssh/config also applies.', type: ssh, default: {} },
+  etcd: { about: 'Version and settings of etcd.', type: etcd, default: {} },
+  install: { about: 'Source and location of the etcd binaries.', type: install, default: {} },
+  pki: { about: 'Certificates.', type: pki, default: {} },
+  haproxy: { about: 'HAProxy on the load balancers.', type: haproxy, default: {} },
+  backup: { about: 'Snapshots that a timer takes on every member.', type: backup, default: {} },
+  firewall: {
+    about:
+      'Firewall of the hosts: `firewall: nftables`, or a map. To confirm a change, type the cluster’s name or use --confirm-cluster.',
+    type: shorthand('tool', firewall),
+    default: {},
+  },
+  access: {
+    about:
+      'Clients by name, each with its writable key prefixes or a map of `write`, `read` and `all`. 13-client-access issues their certificates, and revokes clients that you remove. Default: every client certificate has full access.',
+    type: mapOf('client', userRule, shorthand('write', access)),
+    example: {
+      'team-a': '/team-a/',
+      reports: { read: ['/team-a/', '/team-b/'] },
+      'kube-apiserver-etcd-client': { all: true },
+    },
+  },
+  monitoring: { about: 'Prometheus metrics. See 15-monitoring.', type: monitoring, default: {} },
+  adminGroup: {
+    about: 'Group that may use etcdctl with the admin certificate on members. Default: root only.',
+    type: text('a group', LOGIN),
+    example: 'etcd-admin',
+  },
+  hostsFile: {
+    about: 'Whether 00-preflight keeps the hosts’ names and addresses in a block in /etc/hosts.',
+    type: boolean,
+    default: true,
+  },
+  domain: {
+    about: 'Domain appended to the names in /etc/hosts. Default: none.',
+    type: domain,
+    example: 'example.com',
+  },
+})
+
+/** The whole file. */
+export const inventory = section({
+  clusters: {
+    about: 'Clusters by name. Select them with --cluster NAME or --cluster all.',
+    type: mapOf('cluster', nameRule, cluster),
+    default: {},
+    example: { demo: cluster },
+  },
+})
+
+/** A cluster as written in the file, with only the constant defaults. */
+export type ClusterInput = ReturnType<typeof cluster.read>
