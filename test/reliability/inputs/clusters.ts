@@ -1,22 +1,10 @@
 import { dirname, join } from 'node:path'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { program } from '../lab.ts'
-import { runToEnd } from '../run.ts'
+import { mustRun } from '../run.ts'
 import { eventually, type Stage, shell } from '../testbed.ts'
-import { beside } from './entrance.ts'
-import { type Entry, type OnHosts, onHosts, type Verdict } from './entry.ts'
-import { wordsOf } from './output.ts'
-
-type Rest = Omit<OnHosts, 'kind' | 'of' | 'id' | 'title' | 'verdict' | 'says'>
-
-/** Something wrong about a cluster that lives. */
-export const onCluster = (
-  id: string,
-  title: string,
-  verdict: Verdict,
-  rest: Rest,
-  ...says: string[]
-): Entry => onHosts(id, title, verdict, { of: 'a cluster', ...rest }, ...says)
+import { type Entry, type OnHosts, onCluster } from './entry.ts'
+import { beside } from './ssh-setup.ts'
 
 /** The lab's inventory after one replacement; nothing on the hosts. */
 const text = (pattern: RegExp, by: string): Pick<OnHosts, 'arrange'> => ({
@@ -111,8 +99,7 @@ export const clusters: Entry[] = [
         )
       },
       undo: async stage => {
-        const back = await runToEnd('11-members', stage.lab.inventory, ['--yes'])
-        if (back.exit !== 0) throw new Error(`etcd3 did not come back: ${wordsOf(back)}`)
+        await mustRun(stage.lab, '11-members')
         await serves(stage, 'etcd3')
       },
     },

@@ -1,4 +1,3 @@
-import type { Finding } from '../../../lib/preflight/findings.ts'
 import type { Case } from '../case.ts'
 import type { Running } from '../run.ts'
 import type { Stage } from '../testbed.ts'
@@ -51,14 +50,11 @@ export type OnHosts = Common &
     meanwhile?: (stage: Stage, running: Running) => unknown
   }
 
-/** What no host of a lab can have: what a look at such a host prints, given to the judge of preflight. */
-export type Judged = Common & { kind: 'judged'; findings: () => Promise<Finding[]> }
-
-export type Entry = Local | OnHosts | Judged
+export type Entry = Local | OnHosts
 
 /** The exit code that is expected. Pure. */
 export const exitOf = (entry: Entry): number => {
-  if (entry.kind !== 'judged' && entry.exit !== undefined) return entry.exit
+  if (entry.exit !== undefined) return entry.exit
   if (entry.verdict !== 'refuse') return 0
   return entry.kind === 'local' ? 2 : 5
 }
@@ -74,26 +70,28 @@ export const local = (
   ...says: string[]
 ): Local => ({ kind: 'local', id, title, verdict, says, ...rest })
 
-/** An entry that is tried on hosts of a lab. */
-export const onHosts = (
-  id: string,
-  title: string,
-  verdict: Verdict,
-  rest: Rest<OnHosts>,
-  ...says: string[]
-): OnHosts => ({ kind: 'hosts', id, title, verdict, says, ...rest })
+const onHosts =
+  (of: OnHosts['of']) =>
+  (
+    id: string,
+    title: string,
+    verdict: Verdict,
+    rest: Omit<Rest<OnHosts>, 'of'>,
+    ...says: string[]
+  ): OnHosts => ({ kind: 'hosts', of, id, title, verdict, says, ...rest })
 
-/** An entry about hosts that no lab has. */
-export const judged = (
-  id: string,
-  title: string,
-  verdict: Verdict,
-  findings: Judged['findings'],
-  ...says: string[]
-): Judged => ({ kind: 'judged', id, title, verdict, says, findings })
+/** An entry for hosts without etcd. */
+export const machine = onHosts('empty hosts')
+
+/** An entry for a running cluster. */
+export const onCluster = onHosts('a cluster')
+
+/** An entry about ssh or sudo. A refusal has exit code 3. */
+export const login: typeof machine = (id, title, verdict, rest, ...says) =>
+  machine(id, title, verdict, { ...(verdict === 'refuse' && { exit: 3 }), ...rest }, ...says)
 
 /** The case of an entry, as it is told and kept. */
-export const caseOf = ({ id, title, verdict }: Entry, run: Case['run']): Case => ({
+export const caseOf = <C = void>({ id, title, verdict }: Entry, run: Case<C>['run']): Case<C> => ({
   part: 'inputs',
   id,
   title: `${title}: ${verdict}`,

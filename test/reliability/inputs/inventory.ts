@@ -1,8 +1,7 @@
 import { chmodSync } from 'node:fs'
 import { join } from 'node:path'
 import { withLines, withMembers } from '../../unit/inventory/helper.ts'
-import { foundWith } from '../../unit/preflight/machines.ts'
-import { type Entry, judged, local } from './entry.ts'
+import { type Entry, local } from './entry.ts'
 
 /** How a run reports problems with the inventory. test/unit/inventory tests each message. */
 export const inventory: Entry[] = [
@@ -28,13 +27,5 @@ export const inventory: Entry[] = [
     { inventory: withLines(), arrange: folder => chmodSync(join(folder, 'hosts.yaml'), 0o666) },
     'hosts.yaml can be changed by other users',
     'chmod go-w hosts.yaml',
-  ),
-  judged(
-    '41',
-    'A machine with another host name',
-    'inform',
-    () => foundWith({ etcd1: { texts: { '/proc/sys/kernel/hostname': 'db-17' } } }),
-    'etcd1: its host name is db-17',
-    'set hostname of etcd1',
   ),
 ]

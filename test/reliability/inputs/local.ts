@@ -2,7 +2,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { EXIT } from '../../../lib/errors/exit-codes.ts'
-import type { Outcome } from '../case.ts'
+import type { Passed } from '../case.ts'
 import { runToEnd } from '../run.ts'
 import { exitOf, type Local } from './entry.ts'
 import { complaintsAbout, sentenceOf, wordsOf } from './output.ts'
@@ -17,7 +17,7 @@ const markingSsh = (folder: string): { path: string; mark: string } => {
 }
 
 /** Tries an input on this machine alone. @throws Error with all that was not as expected */
-export const tryLocal = async (entry: Local): Promise<Omit<Outcome, 'ok'>> => {
+export const tryLocal = async (entry: Local): Promise<Passed> => {
   const folder = mkdtempSync(join(tmpdir(), 'input-'))
   try {
     const { path, mark } = markingSsh(folder)

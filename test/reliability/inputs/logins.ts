@@ -1,7 +1,7 @@
 import { program } from '../lab.ts'
 import { type Stage, shell } from '../testbed.ts'
-import { beside, copiedKey, HOST, hostKeys, knownHosts, login, NOTHING, ssh } from './entrance.ts'
-import type { Entry } from './entry.ts'
+import { type Entry, login } from './entry.ts'
+import { beside, copiedKey, HOST, hostKeys, knownHosts, NOTHING, ssh } from './ssh-setup.ts'
 
 const ONE_LOGIN = `echo 'MaxStartups 1:100:1' >/etc/ssh/sshd_config.d/input.conf; systemctl restart ssh`
 

@@ -1,14 +1,8 @@
 import { firstProcess } from '../../lab/machine.ts'
 import { program } from '../lab.ts'
 import { type Stage, shell } from '../testbed.ts'
-import { HOST, hostKeys, NOTHING } from './entrance.ts'
-import { type Entry, type OnHosts, onHosts, type Verdict } from './entry.ts'
-
-type Rest = Omit<OnHosts, 'kind' | 'of' | 'id' | 'title' | 'verdict' | 'says'>
-
-/** Something wrong with a host where nothing lives yet. */
-export const machine = (id: string, title: string, verdict: Verdict, rest: Rest, ...says: string[]): Entry =>
-  onHosts(id, title, verdict, { of: 'empty hosts', ...rest }, ...says)
+import { type Entry, machine, type OnHosts } from './entry.ts'
+import { HOST, hostKeys, NOTHING } from './ssh-setup.ts'
 
 /** One script that does it on the host, and one that takes it back. */
 export const by = (does: string, undoes: string): Pick<OnHosts, 'arrange' | 'undo'> => ({

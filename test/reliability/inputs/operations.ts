@@ -5,44 +5,47 @@ import { type Entry, local } from './entry.ts'
 export const asked = (id: string, title: string, book: string, flags: string[], ...says: string[]): Entry =>
   local(id, title, 'refuse', { inventory: withLines(), book, flags }, ...says)
 
-/** Operations: 97, but for what takes a cluster. */
+/** An inventory with these lines. */
+const said = (id: string, title: string, lines: string[], ...says: string[]): Entry =>
+  local(id, title, 'refuse', { inventory: withLines(...lines) }, ...says)
+
+/** Wrong options and settings that are refused before any host is contacted. */
 export const operations: Entry[] = [
-  local(
-    '97d',
-    'A version whose sha256 nobody knows',
-    'refuse',
-    { inventory: withLines('etcd: { version: 3.5.98 }'), book: '01-install' },
-    'no sha256 is known for etcd 3.5.98 on amd64',
-    'SHA256SUMS | grep etcd-v3.5.98-linux-amd64.tar.gz',
-  ),
   asked(
-    '97i',
-    'A destructive runbook with --yes and nobody at a terminal',
+    '96a',
+    'A restore to fewer members than a majority',
     '09-restore',
-    ['--snapshot', 'latest', '--yes'],
-    'The name demo must be typed, and there is no terminal to type it on',
-    '--confirm-cluster demo',
+    ['--snapshot', 'latest', '--without', 'etcd1,etcd2', '--confirm-cluster', 'demo'],
+    'Without etcd1, etcd2 there would be no majority',
+    '--from-survivor',
   ),
   asked(
-    '97j',
-    'The name of another cluster to confirm with',
+    '96b',
+    'A restore without a member there is not',
     '09-restore',
-    ['--snapshot', 'latest', '--confirm-cluster', 'prod'],
-    'names another cluster',
+    ['--snapshot', 'latest', '--without', 'etcd9', '--confirm-cluster', 'demo'],
+    '--without etcd9: there is no such member',
+    'one of etcd1, etcd2, etcd3',
   ),
   asked(
-    '97k',
-    'An option that there is not',
-    'all',
-    ['--dry-rum'],
-    '--dry-rum is not an option of this runbook; did you mean --dry-run?',
+    '96c',
+    'A restore of some hosts',
+    '09-restore',
+    ['--snapshot', 'latest', '--limit', 'etcd1', '--confirm-cluster', 'demo'],
+    '--limit',
   ),
   asked(
-    '97l',
-    'A host that there is not',
-    '04-cluster',
-    ['--limit', 'etcd4'],
-    '--limit `etcd4` is not a host of cluster demo',
+    '96d',
+    'A restore from two places at once',
+    '09-restore',
+    ['--snapshot', 'latest', '--from-survivor'],
+    '--snapshot cannot be combined with --from-survivor',
+  ),
+  said(
+    '97g',
+    'Backups where a reboot clears them',
+    ['backup: { directory: /tmp/etcd }'],
+    'backup.directory `/tmp/etcd` does not outlive a reboot',
   ),
   asked(
     '97m',
@@ -51,12 +54,5 @@ export const operations: Entry[] = [
     ['--wait', 'soon'],
     '--wait soon is not a time',
     '30s, 5m or 1h',
-  ),
-  local(
-    '97n',
-    'No cluster chosen of several',
-    'refuse',
-    { inventory: `${withLines()}\n  other: { members: { x: 10.0.1.1 } }` },
-    'there are several clusters (demo, other); name one with --cluster NAME',
   ),
 ]

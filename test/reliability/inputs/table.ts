@@ -1,14 +1,11 @@
 import { authorities } from './authorities.ts'
 import { clusters } from './clusters.ts'
-import { disks } from './disks.ts'
 import type { Entry } from './entry.ts'
-import { environment } from './environment.ts'
 import { inventory } from './inventory.ts'
 import { logins } from './logins.ts'
 import { machines } from './machines.ts'
 import { operations } from './operations.ts'
-import { restores } from './restores.ts'
-import { wishes } from './settings.ts'
+import { wishes } from './requests.ts'
 import { strangers } from './unmanaged.ts'
 import { users } from './users.ts'
 
@@ -23,9 +20,6 @@ export const entries: Entry[] = [
   ...strangers,
   ...clusters,
   ...wishes,
-  ...environment,
-  ...disks,
   ...authorities,
-  ...restores,
   ...operations,
 ].sort((a, b) => numberOf(a) - numberOf(b) || a.id.localeCompare(b.id))

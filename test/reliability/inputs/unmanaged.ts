@@ -1,6 +1,6 @@
-import { NOTHING } from './entrance.ts'
-import type { Entry } from './entry.ts'
-import { by, machine } from './machines.ts'
+import { type Entry, machine } from './entry.ts'
+import { by } from './machines.ts'
+import { NOTHING } from './ssh-setup.ts'
 
 const DATA = '/var/lib/etcd/etcd2.etcd'
 /** A mount on a directory that may have to be made for it. */

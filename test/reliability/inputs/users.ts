@@ -1,5 +1,5 @@
-import { bob, login, NOTHING, noBob } from './entrance.ts'
-import type { Entry } from './entry.ts'
+import { type Entry, login } from './entry.ts'
+import { bob, NOTHING, noBob } from './ssh-setup.ts'
 
 /** Who comes to a host, and how it becomes root: 51 to 56. */
 export const users: Entry[] = [

@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { refused, warning } from '../../../lib/errors/problem.ts'
-import { exitOf, type Judged, judged, local } from '../../reliability/inputs/entry.ts'
-import { tryJudged } from '../../reliability/inputs/judged.ts'
+import { exitOf, local, machine } from '../../reliability/inputs/entry.ts'
 import { complaintsAbout, sentenceOf, wordsOf } from '../../reliability/inputs/output.ts'
 import { entries } from '../../reliability/inputs/table.ts'
 
@@ -22,7 +20,7 @@ test('A refusal ends with 2 before any host is contacted and with 5 on hosts, un
   assert.equal(exitOf(local('1', '', 'refuse', {})), 2)
   assert.equal(exitOf(local('1', '', 'refuse', { exit: 5 })), 5)
   assert.equal(exitOf(local('1', '', 'warn', {})), 0)
-  assert.equal(exitOf(judged('1', '', 'refuse', async () => [])), 5)
+  assert.equal(exitOf(machine('1', '', 'refuse', { arrange: () => {} })), 5)
 })
 
 test('Another exit code, a missing word and a stack trace are all complained about', () => {
@@ -48,20 +46,3 @@ test('What a run said is its error with all details, its warnings and what it wr
   assert.equal(sentenceOf(words, ['b']), 'b')
   assert.equal(sentenceOf(words, []), 'w')
 })
-
-test('A fixture whose finding is of another weight than the verdict is no success', async () => {
-  const found = (say: typeof warning) => ({
-    host: 'etcd1',
-    problem: say('it is slow', { because: 'why', next: 'do' }),
-  })
-  const finding = found(warning)
-  assert.equal((await tryJudged(judged('1', '', 'warn', async () => [finding], 'etcd1: it is slow'))).exit, 0)
-  await assert.rejects(tryJudged(judged('1', '', 'refuse', async () => [finding], 'it is slow')))
-  await assert.rejects(tryJudged(judged('1', '', 'warn', async () => [finding], 'it is fast')))
-  const hard = found(refused)
-  await assert.rejects(tryJudged(judged('1', '', 'accept', async () => [hard])))
-  assert.equal((await tryJudged(judged('1', '', 'refuse', async () => [hard], 'it is slow'))).exit, 5)
-})
-
-for (const entry of entries.filter((one): one is Judged => one.kind === 'judged'))
-  test(`${entry.title}: ${entry.verdict}`, () => assert.doesNotReject(tryJudged(entry)))

@@ -1,8 +1,6 @@
 import { type Stage, shell } from '../testbed.ts'
-import { onCluster } from './clusters.ts'
-import { NOTHING } from './entrance.ts'
-import type { Entry, OnHosts } from './entry.ts'
-import { machine } from './machines.ts'
+import { type Entry, machine, type OnHosts, onCluster } from './entry.ts'
+import { NOTHING } from './ssh-setup.ts'
 
 const asked = (book: string, ...flags: string[]): Pick<OnHosts, 'arrange' | 'book' | 'flags'> => ({
   arrange: () => undefined,

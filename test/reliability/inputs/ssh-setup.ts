@@ -2,7 +2,6 @@ import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { program } from '../lab.ts'
 import { type Stage, shell } from '../testbed.ts'
-import { type Entry, type OnHosts, onHosts, type Verdict } from './entry.ts'
 
 /** The host that something is wrong with. */
 export const HOST = 'etcd2'
@@ -59,22 +58,6 @@ export const bob = async (
 /** The user of before is gone. */
 export const noBob = (stage: Stage) =>
   shell(stage, HOST, 'rm -f /etc/sudoers.d/bob; ! id bob >/dev/null 2>&1 || userdel -rf bob 2>/dev/null || :')
-
-/** A login that goes wrong on hosts where nothing lives yet. */
-export const login = (
-  id: string,
-  title: string,
-  verdict: Verdict,
-  rest: Omit<OnHosts, 'kind' | 'of' | 'id' | 'title' | 'verdict' | 'says'>,
-  ...says: string[]
-): Entry =>
-  onHosts(
-    id,
-    title,
-    verdict,
-    { of: 'empty hosts', ...(verdict === 'refuse' && { exit: 3 }), ...rest },
-    ...says,
-  )
 
 /** What a run says that has ended before any change. */
 export const NOTHING = 'nothing was changed on any host'

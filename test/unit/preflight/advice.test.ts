@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { cluster, foundWith, type Machine, mounts, ROOM, rooms } from './machines.ts'
+
+const noexec = { prints: rooms(ROOM, '78377132 0 0 /opt'), texts: mounts('sdb /opt ext4 rw,noexec 0 0\n') }
+const clone = { texts: { '/etc/machine-id': 'id-of-etcd1' } }
+const alias = { ...clone, prints: { 'ip -o addr': '1: eth0    inet 10.0.0.11/24' } }
+const docker = { 'ns/net': 'net:1\n814 net:1 /usr/local/bin/etcd 0::/system.slice/docker-0a1b.scope' }
+
+const ADVICE: [string, Machine, RegExp][] = [
+  ['noexec', noexec, /fail: \/opt is mounted noexec.*set install.directory/],
+  ['a full disk', { prints: rooms('48828 1000000 900000 /') }, /df -h \/ +# on etcd2/],
+  ['few inodes', { prints: rooms('78377132 100000 12 /') }, /df -i/],
+  ['tmpfs', { texts: mounts('none / tmpfs rw 0 0\n') }, /set etcd.dataBase/],
+  ['a missing mount', { texts: { '/etc/fstab': 'sdb /var/lib/etcd ext4\n' } }, /mount \/var\/lib\/etcd +#/],
+  ['a clone', clone, /systemd-machine-id-setup/],
+  ['another host name', { texts: { '/proc/sys/kernel/hostname': 'db-17' } }, /set hostname of etcd2/],
+  ['two names of one machine', alias, /give etcd2 its own machine/],
+  ['another init', { texts: { '/proc/1/comm': 'openrc-init\n' } }, /boots with systemd/],
+  ['riscv64', { prints: { 'uname -m': 'riscv64' } }, /amd64, arm64, ppc64le, s390x/],
+  ['etcd in a container', { prints: docker }, /fail: another etcd.*docker-0a1b.scope/],
+  ['SELinux', { prints: { getenforce: 'Enforcing' } }, /restorecon -Rv \/opt\/etcd \/var\/lib\/etcd /],
+  ['a firewall', { prints: { filtered_ports: '10.0.0.11/2380' } }, /nft list ruleset +# on etcd1/],
+  ['the year 1970', { clock: { offsetMs: -1.79e12, uncertaintyMs: 2 } }, /fail: its clock.*set-ntp true/],
+]
+
+for (const [fault, etcd2, expected] of ADVICE)
+  test(`preflight explains ${fault}`, async () => {
+    const problems = (await foundWith({ etcd2 })).map(({ problem }) => problem)
+    const lines = problems.map(({ level, message, details }) => `${level}: ${message} ${JSON.stringify(details)}`)
+    assert.match(lines.join('\n'), expected)
+  })
+
+test('a cluster may mix architectures whose checksums are known', async () => {
+  const etcd = { ...cluster().etcd, sha256: { amd64: 'a'.repeat(64), arm64: 'b'.repeat(64) } }
+  assert.deepEqual(await foundWith({ etcd2: { prints: { 'uname -m': 'aarch64' } } }, cluster({ etcd })), [])
+})
