@@ -1,7 +1,7 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { ROOT } from '../lab/paths.ts'
 import { masterDirectory } from './control-masters.ts'
-import type { Setting } from './lab.ts'
+import type { BenchCluster } from './lab.ts'
 import { type Command, type Timed, timed } from './measure.ts'
 
 /** `careful` changes nothing when it is run again; `guide` is typed once. */
@@ -21,7 +21,7 @@ export type Ansible = {
 }
 
 /** Makes Ansible's inventory of a lab. */
-export const ansibleFor = async (setting: Setting): Promise<Ansible> => {
+export const ansibleFor = async (setting: BenchCluster): Promise<Ansible> => {
   const { cluster, etcd, scratch, files, sshConfig } = setting
   const pki = `${scratch}/pki`
   const inventory = `${scratch}/inventory.ini`

@@ -12,7 +12,7 @@ import { rolls } from './parts/rolls.ts'
 import { rtt } from './parts/rtt.ts'
 import { scale } from './parts/scale.ts'
 import { startup } from './parts/startup.ts'
-import { keep, keptBefore } from './report.ts'
+import { loadResults, saveResults } from './report.ts'
 import { merged, type Results } from './results.ts'
 import type { Part } from './rounds.ts'
 import { aimOf, TARGETS, verdict } from './targets.ts'
@@ -27,7 +27,7 @@ const { quick, parts } = asked(HELP, () => optionsOf(wordsAfter(import.meta.url)
 $.quiet = true
 const started = performance.now()
 const commit = await commitTried()
-let results: Results = keptBefore()
+let results: Results = loadResults()
 let failures = 0
 let ended = false
 
@@ -52,7 +52,7 @@ for (const part of parts) {
     const cores = availableParallelism()
     const at = new Date().toISOString()
     results = merged(results, part, result, { at, commit, quick, cores, seconds: seconds(begun) })
-    keep(results)
+    saveResults(results)
   } catch (error) {
     // What ran was ended by the same ^C; the process ends once the labs are down.
     if (ended) await new Promise(() => {})

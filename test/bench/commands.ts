@@ -1,5 +1,5 @@
 import { ROOT } from '../lab/paths.ts'
-import type { Setting } from './lab.ts'
+import type { BenchCluster } from './lab.ts'
 import { type Command, zx } from './measure.ts'
 
 /** A script without a word in it: what starting zx costs. */
@@ -25,7 +25,7 @@ const sh = (script: string, ...words: string[]): Command => ({
 const names = (hosts: { name: string }[]): string => hosts.map(({ name }) => name).join(' ')
 
 /** A cluster from nothing by plain sh over parallel ssh, without a look or a check. */
-export const floorFresh = ({ cluster, etcd, sshConfig, files }: Setting): Command => {
+export const floorFresh = ({ cluster, etcd, sshConfig, files }: BenchCluster): Command => {
   const told = (hosts: { name: string; address: string }[]) =>
     hosts.map(({ name, address }) => `${name}=${address}`).join(' ')
   const roles = [told(cluster.members), told(cluster.loadBalancers)]
@@ -33,7 +33,7 @@ export const floorFresh = ({ cluster, etcd, sshConfig, files }: Setting): Comman
 }
 
 /** One look at each host for everything, by parallel ssh. */
-export const floorProbe = ({ cluster, sshConfig }: Setting): Command =>
+export const floorProbe = ({ cluster, sshConfig }: BenchCluster): Command =>
   sh('probe.sh', sshConfig, names(cluster.members), names(cluster.loadBalancers))
 
 /** A login to each host. */

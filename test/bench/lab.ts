@@ -39,13 +39,13 @@ export const withAnsibleHosts = <T>(
   })
 
 /** Keeps the hosts of a lab as they are now; what is returned brings them back to that in seconds. */
-export const kept = async (lab: TestLab): Promise<() => Promise<void>> => {
+export const checkpointed = async (lab: TestLab): Promise<() => Promise<void>> => {
   await checkpoint(existing(lab.name))
   return () => rollback(existing(lab.name))
 }
 
 /** Where something is measured. */
-export type Place = {
+export type BenchLab = {
   lab: TestLab
   etcd: { version: string; sha256: string; url: string }
   /** `ssh -F`. */
@@ -55,14 +55,14 @@ export type Place = {
 }
 
 /** What everybody who sets up the cluster of a lab is told. */
-export type Setting = Place & {
+export type BenchCluster = BenchLab & {
   cluster: ClusterSpec
   /** Files to copy, by host: files/HOST/PATH. */
   files: string
 }
 
 /** The place that a lab is, whatever its inventory says. */
-export const placeOf = async (lab: TestLab): Promise<Place> => {
+export const benchLab = async (lab: TestLab): Promise<BenchLab> => {
   const { version, sha256, architecture } = await release()
   const scratch = `${labPaths(lab.name).directory}/bench`
   await mkdir(scratch, { recursive: true })
@@ -75,8 +75,8 @@ export const placeOf = async (lab: TestLab): Promise<Place> => {
 }
 
 /** The setting that a lab of one cluster is. */
-export const settingOf = async (lab: TestLab): Promise<Setting> => {
-  const place = await placeOf(lab)
+export const benchCluster = async (lab: TestLab): Promise<BenchCluster> => {
+  const place = await benchLab(lab)
   const cluster = selectClusters(load(lab.inventory), undefined)[0]!
   return { ...place, cluster, files: `${place.scratch}/files` }
 }
@@ -94,7 +94,7 @@ type ClusterText = {
 let written = 0
 
 /** An inventory of the same hosts with something else in it, in a directory that goes with the lab; its path. */
-export const derived = async (
+export const inventoryWith = async (
   { name, inventory }: TestLab,
   directory: string,
   change: (cluster: ClusterText) => void,

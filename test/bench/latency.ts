@@ -2,7 +2,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createServer, Socket } from 'node:net'
 import { ends } from '../lab/addresses.ts'
 import { existing } from '../lab/state.ts'
-import type { Setting } from './lab.ts'
+import type { BenchCluster } from './lab.ts'
 
 /** A way to a port that takes longer. */
 type Delayed = { port: number; close: () => Promise<void> }
@@ -57,7 +57,7 @@ export const delayed = async (host: string, port: number, roundTrip: number): Pr
 type Distance = { sshConfig: string; env: NodeJS.ProcessEnv; close: () => Promise<void> }
 
 /** The same hosts behind proxies that delay, by `roundTrip` ms; addresses of etcd and HAProxy stay as they are. */
-export const atDistance = async (setting: Setting, roundTrip: number): Promise<Distance> => {
+export const atDistance = async (setting: BenchCluster, roundTrip: number): Promise<Distance> => {
   const { lab, scratch } = setting
   const { slot, hosts } = existing(lab.name)
   const ways = await Promise.all(

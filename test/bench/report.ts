@@ -6,7 +6,7 @@ import { markdownTable } from '../markdown.ts'
 import type { PartName } from './options.ts'
 import { plotsOf } from './plots.ts'
 import { NOTHING, type Results, type Run } from './results.ts'
-import { spoken } from './svg.ts'
+import { formatDuration } from './svg.ts'
 import { aimOf, TARGETS, verdict } from './targets.ts'
 
 const begin = (name: string): string =>
@@ -41,9 +41,9 @@ const times = (results: Results, part: PartName): string => {
   const rows = runs.map(run => [
     run.name,
     ...sizeOf(run, unit ?? ''),
-    spoken(run.median),
-    `${spoken(run.min)} – ${spoken(run.max)}`,
-    run.cpuMs === undefined ? '' : spoken(run.cpuMs),
+    formatDuration(run.median),
+    `${formatDuration(run.min)} – ${formatDuration(run.max)}`,
+    run.cpuMs === undefined ? '' : formatDuration(run.cpuMs),
     String(run.samples.length),
   ])
   const columns = [
@@ -107,7 +107,7 @@ const PAGE = `${ROOT}docs/performance.md`
 const PLOTS = `${ROOT}docs/performance`
 
 /** What was measured before this run. */
-export const keptBefore = (): Results => {
+export const loadResults = (): Results => {
   const text = textOf(RESULTS)
   return text ? (JSON.parse(text) as Results) : NOTHING
 }
@@ -116,7 +116,7 @@ export const keptBefore = (): Results => {
  * Writes the results, and the page and pictures made from them; called after each part, so that a run which is ended
  * early is not in vain.
  */
-export const keep = (results: Results): void => {
+export const saveResults = (results: Results): void => {
   writeFileSync(RESULTS, `${JSON.stringify(results, undefined, 1)}\n`)
   mkdirSync(PLOTS, { recursive: true })
   for (const [file, svg] of plotsOf(results)) writeFileSync(`${PLOTS}/${file}`, svg)

@@ -19,7 +19,7 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 const escaped = (text: string): string => text.replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
 
 /** Some words at a place; `anchor` as in SVG. Pure. */
-export const words = (x: number, y: number, text: string, look = '', anchor = 'start'): string =>
+export const label = (x: number, y: number, text: string, look = '', anchor = 'start'): string =>
   `<text x="${x}" y="${y}"${look && ` class="${look}"`}${anchor === 'start' ? '' : ` text-anchor="${anchor}"`}>${escaped(text)}</text>`
 
 /** A whole picture with its title for those who cannot see it. Pure. */
@@ -27,13 +27,13 @@ export const frame = (title: string, height: number, parts: string[]): string =>
   [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${escaped(title)}">`,
     `<style>${STYLE}\n</style>`,
-    words(0, 16, title),
+    label(0, 16, title),
     ...parts,
     '</svg>\n',
   ].join('\n')
 
 /** A time as people say it: `0.27 s`, `26.5 s`, `812 ms`. Pure. */
-export const spoken = (ms: number): string =>
+export const formatDuration = (ms: number): string =>
   ms < 100
     ? `${Math.round(ms)} ms`
     : ms < 10_000
@@ -54,9 +54,9 @@ export const bars = (title: string, rows: Bar[]): string => {
     const y = 32 + at * ROW
     const width = Math.max(1, Math.round(((WIDTH - LEFT - RIGHT) * ms) / longest))
     return [
-      words(LEFT - 10, y + 15, name, '', 'end'),
+      label(LEFT - 10, y + 15, name, '', 'end'),
       `<rect x="${LEFT}" y="${y}" width="${width}" height="20" rx="2" class="${ours ? 'c0' : 'c1'}"/>`,
-      words(LEFT + width + 8, y + 15, spoken(ms), 'quiet'),
+      label(LEFT + width + 8, y + 15, formatDuration(ms), 'quiet'),
     ]
   })
   return frame(title, 40 + rows.length * ROW, parts)
@@ -87,16 +87,16 @@ export const lines = (title: string, x: string, y: string, ticks: number[], all:
   return frame(title, HEIGHT, [
     ...rules.flatMap(value => [
       `<line x1="${PLOT.left}" x2="${PLOT.right}" y1="${atY(value)}" y2="${atY(value)}" class="rule"/>`,
-      words(PLOT.left - 8, atY(value) + 4, String(Number(value.toPrecision(3))), 'quiet', 'end'),
+      label(PLOT.left - 8, atY(value) + 4, String(Number(value.toPrecision(3))), 'quiet', 'end'),
     ]),
-    ...ticks.map(value => words(atX(value), PLOT.bottom + 18, String(value), 'quiet', 'middle')),
-    words(PLOT.right, HEIGHT - 6, x, 'quiet', 'end'),
-    words(PLOT.left, PLOT.top - 8, y, 'quiet'),
+    ...ticks.map(value => label(atX(value), PLOT.bottom + 18, String(value), 'quiet', 'middle')),
+    label(PLOT.right, HEIGHT - 6, x, 'quiet', 'end'),
+    label(PLOT.left, PLOT.top - 8, y, 'quiet'),
     ...all.flatMap(({ name, points }, at) => [
       `<polyline class="line c${at}" style="fill: none" points="${points.map(point => `${atX(point[0])},${atY(point[1])}`).join(' ')}"/>`,
       ...points.map(point => `<circle cx="${atX(point[0])}" cy="${atY(point[1])}" r="3" class="c${at}"/>`),
       `<rect x="${PLOT.left + 90 + at * 210}" y="${PLOT.top - 19}" width="12" height="12" class="c${at}"/>`,
-      words(PLOT.left + 108 + at * 210, PLOT.top - 8, name),
+      label(PLOT.left + 108 + at * 210, PLOT.top - 8, name),
     ]),
   ])
 }

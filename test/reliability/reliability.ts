@@ -7,13 +7,13 @@ import { commitTried, whenEnded } from '../tried.ts'
 import { takeDown } from './lab.ts'
 import { lanes } from './lanes.ts'
 import { HELP, optionsOf } from './options.ts'
-import { keep, keptBefore } from './report.ts'
-import { type Kept, keyOf, lastLine } from './results.ts'
+import { loadResults, saveResults } from './report.ts'
+import { type CaseResult, keyOf, lastLine } from './results.ts'
 import { runLane } from './suite.ts'
 
 // `npm run reliability`: crashes, cuts, faults and bad input on labs of real hosts, under load.
 
-const kept = new Map<string, Kept>()
+const kept = new Map<string, CaseResult>()
 
 const options = asked(HELP, () =>
   optionsOf(wordsAfter(import.meta.url), Math.floor(Math.random() * 1_000_000)),
@@ -26,10 +26,10 @@ console.log(
 )
 const turn = limiter(Math.max(1, Math.floor(availableParallelism() / 2) + 1))
 const chosen = lanes.filter(({ quick }) => quick || !options.quick)
-const before = keptBefore()
+const before = loadResults()
 const good = before.filter(({ outcome }) => outcome?.ok)
 const done = new Set(rest ? good.map(keyOf) : [])
-const save = () => keep(options, before, [...kept.values()])
+const save = () => saveResults(options, before, [...kept.values()])
 
 whenEnded(() => {
   save()

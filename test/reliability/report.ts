@@ -4,7 +4,7 @@ import { ROOT } from '../lab/paths.ts'
 import { withMade } from '../made.ts'
 import { markdownTable } from '../markdown.ts'
 import { type Options, PARTS, type PartName } from './case.ts'
-import { isSummed, type Kept, lastLine, merged, read, rowsOf, totalOf, written } from './results.ts'
+import { type CaseResult, isSummed, lastLine, merged, read, rowsOf, totalOf, written } from './results.ts'
 
 const escaped = (text: string): string =>
   text
@@ -13,7 +13,7 @@ const escaped = (text: string): string =>
     .replace(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd]/g, '\ufffd')
 
 /** The cases that were tried, as a JUnit report with a test case each. Pure. */
-export const junit = (cases: Kept[]): string => {
+export const junit = (cases: CaseResult[]): string => {
   const tests = cases.flatMap(({ part, id, title, outcome }) => {
     if (!outcome) return []
     const name = `name="${escaped(`${id}: ${title}`)}" classname="${escaped(part)}"`
@@ -30,7 +30,7 @@ const count = (number: number): string => number.toLocaleString('en')
 
 const gap = (ms: number): string => (ms ? `${count(ms)} ms` : '')
 
-const summary = (cases: Kept[]): string =>
+const summary = (cases: CaseResult[]): string =>
   markdownTable(
     ['what', 'cases', 'tried', 'as expected', 'acknowledged', 'lost', 'longest gap'],
     [...rowsOf(cases)].map(([group, cases]) => {
@@ -47,7 +47,7 @@ const summary = (cases: Kept[]): string =>
     }),
   )
 
-const each = (cases: Kept[]): string =>
+const each = (cases: CaseResult[]): string =>
   markdownTable(
     ['id', 'what was done', 'longest gap', 'acknowledged', 'lost', 'exit', 'what was said', ''],
     cases.map(({ id, title, outcome }) => [
@@ -66,7 +66,7 @@ const allOf = (values: (string | number | undefined)[]): string =>
   [...new Set(values.filter(value => value !== undefined && value !== ''))].join(', ')
 
 /** The tables of what was tried last. Pure. */
-const tablesOf = (cases: Kept[]): string => {
+const tablesOf = (cases: CaseResult[]): string => {
   const parts = (Object.keys(PARTS) as PartName[]).map(part => {
     const of = cases.filter(each => each.part === part)
     return of.length ? `### ${PARTS[part]}\n\n${isSummed(part) ? summary(of) : each(of)}\n` : ''
@@ -82,14 +82,14 @@ ${parts.filter(Boolean).join('\n')}`
 }
 
 /** The page with the tables of these results in the place of those it had. Pure. @throws Error when it has no place */
-export const withTables = (page: string, cases: Kept[]): string =>
+export const withTables = (page: string, cases: CaseResult[]): string =>
   withMade(page, BEGIN, tablesOf(cases), 'docs/reliability.md has lost the marks between which its tables go')
 
 const RESULTS = `${ROOT}test/reliability/results.json`
 const PAGE = `${ROOT}docs/reliability.md`
 
 /** What was kept before this run. */
-export const keptBefore = (): Kept[] => {
+export const loadResults = (): CaseResult[] => {
   const text = textOf(RESULTS)
   return text ? read(text) : []
 }
@@ -98,7 +98,11 @@ export const keptBefore = (): Kept[] => {
  * Writes the JUnit report and, but for a quick run, the results and the page made from them. Called after each lane, so
  * that a run which is ended early is not in vain.
  */
-export const keep = ({ quick, shard, rest, only }: Options, before: Kept[], cases: Kept[]): void => {
+export const saveResults = (
+  { quick, shard, rest, only }: Options,
+  before: CaseResult[],
+  cases: CaseResult[],
+): void => {
   mkdirSync(`${ROOT}test/results`, { recursive: true })
   writeFileSync(`${ROOT}test/results/reliability.xml`, junit(cases))
   if (quick) return

@@ -4,7 +4,7 @@ import type { Outcome, PartName, Seen } from './case.ts'
 export type Tried = { at: string; commit: string; seed: number }
 
 /** A case as it is kept: what it came to the last time; without an outcome it has not been tried yet. */
-export type Kept = { part: PartName; id: string; title: string; outcome?: Outcome; tried?: Tried }
+export type CaseResult = { part: PartName; id: string; title: string; outcome?: Outcome; tried?: Tried }
 
 export const keyOf = ({ part, id }: { part: PartName; id: string }): string => `${part} · ${id}`
 
@@ -12,9 +12,9 @@ export const keyOf = ({ part, id }: { part: PartName; id: string }): string => `
  * Cases of this run put into those of before, so that shards and runs of a few cases add up; the last outcome counts.
  * A run of everything leaves nothing of before, and one that knows a row knows all cases there are in it. Pure.
  */
-export const merged = (before: Kept[], now: Kept[], everything: boolean): Kept[] => {
+export const merged = (before: CaseResult[], now: CaseResult[], everything: boolean): CaseResult[] => {
   if (everything) return now
-  const place = (each: Kept) => `${each.part} · ${rowOf(each)}`
+  const place = (each: CaseResult) => `${each.part} · ${rowOf(each)}`
   const [rows, keys] = [new Set(now.map(place)), new Set(now.map(keyOf))]
   const still = before.filter(each => !rows.has(place(each)) || keys.has(keyOf(each)))
   const cases = new Map(still.map(each => [keyOf(each), each]))
@@ -29,12 +29,12 @@ export const merged = (before: Kept[], now: Kept[], everything: boolean): Kept[]
 const SUMMED: PartName[] = ['boundaries', 'inside', 'power cuts']
 export const isSummed = (part: PartName): boolean => SUMMED.includes(part)
 
-const rowOf = ({ part, id }: Kept): string =>
+const rowOf = ({ part, id }: CaseResult): string =>
   isSummed(part) ? id.split(' · ').slice(0, -1).join(' · ') || id : id
 
 /** Cases by the row of the page that tells of them. Pure. */
-export const rowsOf = (cases: Kept[]): Map<string, Kept[]> => {
-  const rows = new Map<string, Kept[]>()
+export const rowsOf = (cases: CaseResult[]): Map<string, CaseResult[]> => {
+  const rows = new Map<string, CaseResult[]>()
   for (const each of cases) rows.set(rowOf(each), [...(rows.get(rowOf(each)) ?? []), each])
   return rows
 }
@@ -45,7 +45,7 @@ const oneLine = (text: string): string => {
 }
 
 /** Of a case, what the page tells, and what adds up with other runs. Pure. */
-const forPage = ({ part, id, title, outcome, tried }: Kept): Kept => {
+const forPage = ({ part, id, title, outcome, tried }: CaseResult): CaseResult => {
   const { ok = false, seen, exit, said, note } = outcome ?? {}
   const words = said ?? note
   const told = isSummed(part) ? {} : { exit, said: words && oneLine(words) }
@@ -59,14 +59,14 @@ const forPage = ({ part, id, title, outcome, tried }: Kept): Kept => {
 }
 
 /** The results as they are kept: JSON with a line for each row of the page. Pure. */
-export const written = (cases: Kept[]): string => {
+export const written = (cases: CaseResult[]): string => {
   const parts = [...new Set(cases.map(({ part }) => part))]
   const rows = parts.flatMap(part => [...rowsOf(cases.filter(each => each.part === part)).values()])
   return `[\n${rows.map(row => JSON.stringify(row.map(forPage))).join(',\n')}\n]\n`
 }
 
 /** What `written` wrote. Pure. */
-export const read = (text: string): Kept[] => (JSON.parse(text) as Kept[][]).flat()
+export const read = (text: string): CaseResult[] => (JSON.parse(text) as CaseResult[][]).flat()
 
 /** What clients saw in all. Pure. */
 export const sumOf = (all: Seen[]): Seen => ({
@@ -80,7 +80,7 @@ export const sumOf = (all: Seen[]): Seen => ({
 type Total = { tried: number; ok: number; of: number; seen: Seen }
 
 /** The total of some cases. Pure. */
-export const totalOf = (cases: Kept[]): Total => ({
+export const totalOf = (cases: CaseResult[]): Total => ({
   tried: cases.filter(({ outcome }) => outcome).length,
   ok: cases.filter(({ outcome }) => outcome?.ok).length,
   of: cases.length,
@@ -90,7 +90,7 @@ export const totalOf = (cases: Kept[]): Total => ({
 const BOUNDARIES: PartName[] = ['boundaries', 'inside']
 
 /** The last line of a run. Pure. */
-export const lastLine = (cases: Kept[]): string => {
+export const lastLine = (cases: CaseResult[]): string => {
   const { seen } = totalOf(cases)
   const boundaries = totalOf(cases.filter(({ part }) => BOUNDARIES.includes(part)))
   const nemeses = totalOf(cases.filter(({ part }) => part === 'nemeses'))

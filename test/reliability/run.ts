@@ -7,7 +7,7 @@ import { ROOT } from '../lab/paths.ts'
 import type { TestLab } from './lab.ts'
 
 /** A run that has come to its end; `exit` is null when a signal ended it. */
-export type Ended = { exit: number | null; events: Event[]; stderr: string }
+export type RunResult = { exit: number | null; events: Event[]; stderr: string }
 
 /** A run of a runbook that goes on by itself. */
 export type Running = {
@@ -16,7 +16,7 @@ export type Running = {
   events: Event[]
   /** The next event that fits, or one that has come already; undefined when the run ends without. */
   until: (fits: (event: Event) => boolean) => Promise<Event | undefined>
-  ended: Promise<Ended>
+  ended: Promise<RunResult>
 }
 
 export type RunOptions = {
@@ -35,7 +35,7 @@ export type RunOptions = {
 const asMachine = (name: string) => ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', name]
 
 /** Starts `zx runbooks/BOOK.ts --hosts INVENTORY --json …` and reads its events. */
-export const begin = (
+export const startRun = (
   book: string,
   inventory: string,
   flags: string[] = [],
@@ -94,19 +94,19 @@ export const runToEnd = (
   inventory: string,
   flags?: string[],
   options?: RunOptions,
-): Promise<Ended> => begin(book, inventory, flags, options).ended
+): Promise<RunResult> => startRun(book, inventory, flags, options).ended
 
 /** How many changes a run reported. */
-export const changesOf = ({ events }: Ended): number | undefined =>
+export const changesOf = ({ events }: RunResult): number | undefined =>
   events.flatMap(event => (event.event === 'end' ? [event.changed] : []))[0]
 
 /** The sentence with which a run ended: its error, or nothing when it ended well. */
-export const saidBy = ({ events, stderr }: Ended): string | undefined =>
+export const errorOf = ({ events, stderr }: RunResult): string | undefined =>
   events.flatMap(event => (event.event === 'error' ? [event.message] : []))[0] ??
   (stderr.trim().split('\n')[0] || undefined)
 
 /** The errors, warnings, notes and findings of a run, as text. */
-export const readable = ({ events, stderr }: Pick<Ended, 'events' | 'stderr'>): string =>
+export const outputOf = ({ events, stderr }: Pick<RunResult, 'events' | 'stderr'>): string =>
   [
     ...events.flatMap(event => {
       switch (event.event) {
@@ -127,7 +127,7 @@ export const readable = ({ events, stderr }: Pick<Ended, 'events' | 'stderr'>): 
     .join('\n')
 
 /** Waits for a run to exit. @throws Error after `timeoutMs`; the run is then killed */
-export const endOf = async ({ child, ended, events }: Running, timeoutMs = 300_000): Promise<Ended> => {
+export const endOf = async ({ child, ended, events }: Running, timeoutMs = 300_000): Promise<RunResult> => {
   let timedOut = false
   const timer = setTimeout(() => {
     timedOut = true
@@ -143,9 +143,9 @@ export const endOf = async ({ child, ended, events }: Running, timeoutMs = 300_0
 export const WAIT = ['--wait', '2m']
 
 /** Runs a runbook. @throws Error with its output, unless it exits with code 0 */
-export const mustRun = async (lab: TestLab, book: string, flags = ['--yes']): Promise<Ended> => {
+export const mustRun = async (lab: TestLab, book: string, flags = ['--yes']): Promise<RunResult> => {
   const ended = await runToEnd(book, lab.inventory, flags)
-  if (ended.exit !== 0) throw new Error(`${book} exited with code ${ended.exit}: ${readable(ended)}`)
+  if (ended.exit !== 0) throw new Error(`${book} exited with code ${ended.exit}: ${outputOf(ended)}`)
   return ended
 }
 

@@ -1,7 +1,7 @@
 import { chalk } from 'zx'
 import type { Case, Lane, Options, Outcome, Suite } from './case.ts'
 import { hashOf } from './random.ts'
-import { type Kept, keyOf, type Tried } from './results.ts'
+import { type CaseResult, keyOf, type Tried } from './results.ts'
 
 /** Which shard does a case: its place follows from its own name, so that new cases do not move old ones. Pure. */
 export const shardOf = (key: string, n: number): number => (hashOf(key) % n) + 1
@@ -37,7 +37,7 @@ type Round = {
   commit: string
   /** Cases that need no trying, as a run before has. */
   done: Set<string>
-  kept: Map<string, Kept>
+  kept: Map<string, CaseResult>
 }
 
 /** A suite for one lane: it keeps every case, and tells each that it has tried. */

@@ -9,7 +9,7 @@ import { program, type TestLab, withLab } from './lab.ts'
 import { keyOf } from './results.ts'
 
 /** What a nemesis has to do with: a lab with a running cluster. */
-export type Stage = {
+export type Testbed = {
   lab: TestLab
   members: string[]
   balancers: string[]
@@ -56,14 +56,14 @@ export const withSettings = (inventory: string, lines: string[]): string => {
   return inventory.replace(place, found => found + lines.map(line => `      ${line}\n`).join(''))
 }
 
-/** The stage that a lab is; its inventory is as the lab made it. */
-export const stageOf = (lab: TestLab): Stage => {
+/** The testbed that a lab is; its inventory is as the lab made it. */
+export const testbedOf = (lab: TestLab): Testbed => {
   const original = readFileSync(lab.inventory, 'utf8')
   const now = existing(lab.name)
   const named = (kind: string) => now.hosts.filter(host => host.kind === kind).map(({ name }) => name)
   const members = named('member')
   const end = (host: string) => ends(now.slot, hostOf(now, host).number)
-  const network: Stage['network'] = (host, ...words) =>
+  const network: Testbed['network'] = (host, ...words) =>
     program('ip', ['netns', 'exec', end(host).namespace, ...words])
   const leads = async (host: string): Promise<boolean> => {
     const metrics = await network(host, 'curl', '-s', '-m', '2', 'http://127.0.0.1:2381/metrics')
@@ -76,7 +76,7 @@ export const stageOf = (lab: TestLab): Stage => {
       return found.length === 1 && found[0]
     })
   let changes = 0
-  const inventory: Stage['inventory'] = change => writeFileSync(lab.inventory, change(original))
+  const inventory: Testbed['inventory'] = change => writeFileSync(lab.inventory, change(original))
   const settings = (...lines: string[]) => inventory(text => withSettings(text, lines))
   return {
     lab,
@@ -101,14 +101,14 @@ export const stageOf = (lab: TestLab): Stage => {
 }
 
 /** Runs a script as root in a host; its first failing command ends it. @throws Error with what it said */
-export const shell = ({ inside }: Stage, host: string, script: string): Promise<string> =>
+export const shell = ({ inside }: Testbed, host: string, script: string): Promise<string> =>
   inside(host, 'sh', '-ec', script)
 
 /** Writes so many megabytes; tells how many etcd took. */
-export const putMegabytes = async (stage: Stage, count: number): Promise<number> => {
+export const putMegabytes = async (testbed: Testbed, count: number): Promise<number> => {
   const put = 'head -c 1000000 /dev/zero | tr "\\0" x | /opt/etcd/bin/etcdctls put /filler'
   const said = await shell(
-    stage,
+    testbed,
     'etcd1',
     `n=0; while [ $n -lt ${count} ] && ${put}/$n >/dev/null 2>&1; do n=$((n + 1)); done; echo $n`,
   )
@@ -122,7 +122,7 @@ export type LabLane = {
   /** Edits the inventory that all cases start from. */
   inventory?: (text: string) => string
   before?: (lab: TestLab) => Promise<unknown>
-  cases: (seed: number) => Case<Stage>[]
+  cases: (seed: number) => Case<Testbed>[]
   after?: (lab: TestLab) => Promise<unknown>
 }
 
@@ -131,13 +131,13 @@ export const labLane = ({ name, flags = [], inventory, before, cases, after }: L
   name,
   quick: false,
   run: async suite => {
-    let stage: Stage
-    const bound = cases(suite.seed).map(each => ({ ...each, run: () => each.run(stage) }))
+    let testbed: Testbed
+    const bound = cases(suite.seed).map(each => ({ ...each, run: () => each.run(testbed) }))
     if (!suite.mine(bound.map(keyOf))) return suite.run(bound)
     await withLab(`rel-${name.split(' ')[0]}`, flags, async lab => {
       if (inventory) writeFileSync(lab.inventory, inventory(readFileSync(lab.inventory, 'utf8')))
       await before?.(lab)
-      stage = stageOf(lab)
+      testbed = testbedOf(lab)
       await suite.run(bound)
       await after?.(lab)
     })

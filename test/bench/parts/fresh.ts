@@ -4,7 +4,7 @@ import { ansibleFor, type Playbook } from '../ansible.ts'
 import { chain, connecting, floorFresh } from '../commands.ts'
 import { masterDirectory } from '../control-masters.ts'
 import { endState, keepPayload } from '../end-state.ts'
-import { derived, kept, settingOf, withAnsibleHosts } from '../lab.ts'
+import { benchCluster, checkpointed, inventoryWith, withAnsibleHosts } from '../lab.ts'
 import { timed } from '../measure.ts'
 import { medianOf, type PartResult, runOf, type Sample } from '../results.ts'
 import { type Bench, type Contestant, interleaved, type Part } from '../rounds.ts'
@@ -15,12 +15,12 @@ const WARM = 'ours, connections kept open'
 
 /** A cluster from nothing: everybody begins with the same empty hosts and must end with the same cluster. */
 export const fresh: Part = bench =>
-  withAnsibleHosts(bench.say, async lab => measured(bench, lab, await kept(lab)))
+  withAnsibleHosts(bench.say, async lab => measured(bench, lab, await checkpointed(lab)))
 
 const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>): Promise<PartResult> => {
-  const setting = await settingOf(lab)
+  const setting = await benchCluster(lab)
   const ansible = await ansibleFor(setting)
-  const warm = await derived(lab, setting.scratch, ({ ssh }) => {
+  const warm = await inventoryWith(lab, setting.scratch, ({ ssh }) => {
     ssh.persist = 600
   })
   const differs: Record<string, string[]> = {}

@@ -3,7 +3,7 @@ import { ansibleFor } from '../ansible.ts'
 import { bareSsh, chain, EMPTY, floorProbe, runbook } from '../commands.ts'
 import { masterDirectory } from '../control-masters.ts'
 import { keepPayloadFor } from '../end-state.ts'
-import { derived, settingOf, withAnsibleHosts, withHosts } from '../lab.ts'
+import { benchCluster, inventoryWith, withAnsibleHosts, withHosts } from '../lab.ts'
 import { type Command, timed, zx } from '../measure.ts'
 import { medianOf, type PartResult, runOf, type Sample } from '../results.ts'
 import { type Bench, type Contestant, interleaved, type Part } from '../rounds.ts'
@@ -23,7 +23,7 @@ const MITOGEN = 'Ansible, careful, with Mitogen'
 const ROUNDS = { quick: 5, full: 15 }
 
 const measured = async (bench: Bench, lab: TestLab, other: TestLab): Promise<PartResult> => {
-  const [setting, otherSetting] = await Promise.all([settingOf(lab), settingOf(other)])
+  const [setting, otherSetting] = await Promise.all([benchCluster(lab), benchCluster(other)])
   const [, ansible] = await Promise.all([
     timed(chain(lab.inventory)),
     ansibleFor({
@@ -34,7 +34,7 @@ const measured = async (bench: Bench, lab: TestLab, other: TestLab): Promise<Par
   await keepPayloadFor(lab, other, otherSetting.files)
   await ansible.begin()
   await ansible.run('careful')
-  const warm = await derived(lab, setting.scratch, ({ ssh }) => {
+  const warm = await inventoryWith(lab, setting.scratch, ({ ssh }) => {
     ssh.persist = 600
   })
   // Where ours puts the sockets of connections that stay open (lib/ssh/arguments.ts).

@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestLab } from '../../reliability/lab.ts'
 import { startLoad } from '../../reliability/load/load.ts'
 import { mustHold } from '../../reliability/load/verdict.ts'
-import { begin } from '../../reliability/run.ts'
-import { derived, type Setting, settingOf, withCluster } from '../lab.ts'
+import { startRun } from '../../reliability/run.ts'
+import { type BenchCluster, benchCluster, inventoryWith, withCluster } from '../lab.ts'
 import { longestGap, type Window } from '../measure.ts'
 import { medianOf, type PartResult, runOf } from '../results.ts'
 import type { Bench, Part } from '../rounds.ts'
@@ -20,13 +20,13 @@ export const rolls: Part = bench => withCluster(lab => measured(bench, lab))
 /** A stretch of time, and what of it is told: the whole run, or the step that rolls alone; ms. */
 type Rolled = { window: Window; runMs: number }
 
-const rolled = async ({ lab, scratch }: Setting, round: number): Promise<Rolled> => {
-  const inventory = await derived(lab, scratch, ({ etcd }) => {
+const rolled = async ({ lab, scratch }: BenchCluster, round: number): Promise<Rolled> => {
+  const inventory = await inventoryWith(lab, scratch, ({ etcd }) => {
     etcd.config = { 'max-request-bytes': requestBytes(round) }
   })
   const started = performance.now()
   const window = { from: Number.NaN, to: Number.NaN }
-  const run = begin('04-cluster', inventory, ['--yes'], {
+  const run = startRun('04-cluster', inventory, ['--yes'], {
     onEvent: event => {
       if (event.event !== 'mutation') return
       if (event.phase === 'end') window.to = performance.now()
@@ -43,13 +43,13 @@ const RESTART = `eval "$(systemctl show -p ActiveExitTimestampMonotonic,ActiveEn
 echo $((ActiveEnterTimestampMonotonic - ActiveExitTimestampMonotonic))`
 
 /** What the restarts of that roll themselves took on each member; the sum, ms. */
-const restarts = async ({ lab, cluster }: Setting): Promise<number> => {
+const restarts = async ({ lab, cluster }: BenchCluster): Promise<number> => {
   const each = await Promise.all(cluster.members.map(({ name }) => lab.on(name, ['sh', '-c', RESTART])))
   return each.reduce((sum, said) => sum + Number(said) / 1000, 0)
 }
 
 const measured = async (bench: Bench, lab: TestLab): Promise<PartResult> => {
-  const setting = await settingOf(lab)
+  const setting = await benchCluster(lab)
   // etcd waits for watchers before it stops.
   const load = await startLoad(lab, { watch: false })
   const seen: { steady: Window; rolled: Rolled; restartsMs: number }[] = []

@@ -1,6 +1,6 @@
 import type { TestLab } from '../../reliability/lab.ts'
 import { bareSsh, chain, floorProbe } from '../commands.ts'
-import { settingOf, withCluster } from '../lab.ts'
+import { benchCluster, withCluster } from '../lab.ts'
 import { atDistance } from '../latency.ts'
 import { type Command, timed } from '../measure.ts'
 import { type PartResult, type Run, runOf, type Sample } from '../results.ts'
@@ -16,7 +16,7 @@ const DISTANCES = [0, 10, 40, 100]
 export const rtt: Part = bench => withCluster(lab => measured(bench, lab))
 
 const measured = async (bench: Bench, lab: TestLab): Promise<PartResult> => {
-  const setting = await settingOf(lab)
+  const setting = await benchCluster(lab)
   const hosts = [...setting.cluster.members, ...setting.cluster.loadBalancers]
   const distances = await Promise.all(DISTANCES.map(async ms => ({ ms, ...(await atDistance(setting, ms)) })))
   const each = (who: string, command: (at: (typeof distances)[number]) => Command): Contestant<Sample>[] =>

@@ -7,7 +7,7 @@ import { ROOT } from '../../lab/paths.ts'
 import { existing } from '../../lab/state.ts'
 import { program, type TestLab, withLab } from '../../reliability/lab.ts'
 import { bareSsh, runbook } from '../commands.ts'
-import { type Place, placeOf } from '../lab.ts'
+import { type BenchLab, benchLab } from '../lab.ts'
 import { peakOf, timed } from '../measure.ts'
 import { type PartResult, type Run, runOf, type Sample } from '../results.ts'
 import { type Bench, type Contestant, interleaved, type Part } from '../rounds.ts'
@@ -45,7 +45,7 @@ export const scale: Part = bench => {
 }
 
 /** An inventory of the hosts of a lab up to one of them, in clusters of three, from another on. */
-const inventoryOf = async ({ lab, scratch, etcd }: Place, size: number, from = 0): Promise<string> => {
+const inventoryOf = async ({ lab, scratch, etcd }: BenchLab, size: number, from = 0): Promise<string> => {
   const { slot, hosts } = existing(lab.name)
   const { identity, knownHosts } = keyFiles(lab.name)
   const clusters = Object.fromEntries(
@@ -69,7 +69,7 @@ const inventoryOf = async ({ lab, scratch, etcd }: Place, size: number, from = 0
 }
 
 /** Sets so many hosts up, and stops etcd on those beyond the first cluster. */
-const setUp = async (place: Place, size: number): Promise<void> => {
+const setUp = async (place: BenchLab, size: number): Promise<void> => {
   const { hosts } = existing(place.lab.name)
   for (let from = 0; from < size; from += AT_ONCE) {
     const end = Math.min(size, from + AT_ONCE)
@@ -84,7 +84,7 @@ const setUp = async (place: Place, size: number): Promise<void> => {
 }
 
 const measured = async (bench: Bench, lab: TestLab, sizes: number[]): Promise<PartResult> => {
-  const place = await placeOf(lab)
+  const place = await benchLab(lab)
   const { hosts } = existing(lab.name)
   await setUp(place, sizes.at(-1)!)
   const looks = new Map(

@@ -6,9 +6,9 @@ import type { TestLab } from '../lab.ts'
 import { underLoad } from '../load/load.ts'
 import { signal } from '../operators/lock-holder.ts'
 import { keyOf } from '../results.ts'
-import { endOf, readable, saidBy } from '../run.ts'
+import { endOf, errorOf, outputOf } from '../run.ts'
 import { type Boundary, boundariesOf, boundaryReader, isAt, NAMES, nameOf } from './boundary.ts'
-import { type Command, converge, loadFor, type Reference, type Row, start } from './reference-run.ts'
+import { type Command, converge, loadFor, type Reference, type Scenario, start } from './reference-run.ts'
 
 /** What is killed: the runbook itself, its connections, or the host that it is changing. */
 export type Target = 'process' | 'ssh' | 'host'
@@ -40,27 +40,30 @@ export const strike = async (
   else if (host) await lab.faults.off(host)
 }
 
-const idOf = (row: Row, target: Target, name: string): string => `${row.name} · ${target} · ${name}`
+const idOf = (scenario: Scenario, target: Target, name: string): string =>
+  `${scenario.name} · ${target} · ${name}`
 
 const targets = Object.keys(TARGETS) as Target[]
 
-/** What the cases of a row may be called, before its boundaries are known. */
-export const boundaryKeys = (row: Row): string[] =>
-  targets.flatMap(target => NAMES.map(name => keyOf({ part: 'boundaries', id: idOf(row, target, name) })))
+/** What the cases of a scenario may be called, before its boundaries are known. */
+export const boundaryKeys = (scenario: Scenario): string[] =>
+  targets.flatMap(target =>
+    NAMES.map(name => keyOf({ part: 'boundaries', id: idOf(scenario, target, name) })),
+  )
 
-/** A case for each boundary of a row and each target. */
+/** A case for each boundary of a scenario and each target. */
 export const boundaryCases = (reference: Reference, suite: Pick<Suite, 'seed'>): Case[] => {
-  const { lab, row, events, expected, prepare } = reference
+  const { lab, scenario, events, expected, prepare } = reference
   const boundaries = boundariesOf(events)
   const of = (target: Target): Boundary[] => boundaries.filter(({ isLocal }) => target !== 'host' || !isLocal)
   return targets.flatMap(target =>
     of(target).map(boundary => ({
       part: 'boundaries' as const,
-      id: idOf(row, target, nameOf(boundary)),
-      title: `${TARGETS[target]} at the ${boundary.phase} of “${boundary.title}” while ${row.says}`,
+      id: idOf(scenario, target, nameOf(boundary)),
+      title: `${TARGETS[target]} at the ${boundary.phase} of “${boundary.title}” while ${scenario.says}`,
       run: async () => {
         const command = await prepare()
-        return underLoad(lab, loadFor(row, suite.seed), async () => {
+        return underLoad(lab, loadFor(scenario, suite.seed), async () => {
           const came = await killed(lab, command, target, boundary)
           await converge(lab, command, expected)
           return came
@@ -94,8 +97,8 @@ const killed = async (
     await blow
     if (target === 'host' && host) await lab.faults.boot(host)
   })
-  if (!blow) throw new Error(`the run never came there; it ended with ${end.exit}: ${readable(end)}`)
+  if (!blow) throw new Error(`the run never came there; it ended with ${end.exit}: ${outputOf(end)}`)
   if (end.exit === null) return {}
-  if (!SENSIBLE.includes(end.exit)) throw new Error(`it ended with ${end.exit}: ${readable(end)}`)
-  return { exit: end.exit, said: saidBy(end) }
+  if (!SENSIBLE.includes(end.exit)) throw new Error(`it ended with ${end.exit}: ${outputOf(end)}`)
+  return { exit: end.exit, said: errorOf(end) }
 }

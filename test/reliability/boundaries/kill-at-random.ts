@@ -4,7 +4,7 @@ import { underLoad } from '../load/load.ts'
 import { hashOf, randomFrom } from '../random.ts'
 import { keyOf, sumOf } from '../results.ts'
 import { beginsChange, endOf } from '../run.ts'
-import { type Command, converge, loadFor, type Reference, type Row, start } from './reference-run.ts'
+import { type Command, converge, loadFor, type Reference, type Scenario, start } from './reference-run.ts'
 
 /** When a run is killed: `delay` ms after its `nth` change of a host began, counted from 1. */
 export type Moment = { nth: number; delay: number }
@@ -28,23 +28,23 @@ export const momentOf = (events: readonly Stamped[], random: () => number, of = 
 /** So many kills follow each other before it is looked whether the same command converges. */
 const IN_A_ROW = 5
 
-const idsOf = ({ name, kills = 0 }: Row): string[] =>
+const idsOf = ({ name, kills = 0 }: Scenario): string[] =>
   Array.from({ length: kills }, (_, at) => `${name} · ${String(at + 1).padStart(3, '0')}`)
 
 const keyFor = (id: string): string => keyOf({ part: 'inside', id })
 
-export const insideKeys = (row: Row): string[] => idsOf(row).map(keyFor)
+export const insideKeys = (scenario: Scenario): string[] => idsOf(scenario).map(keyFor)
 
 /**
  * Kills of the runbook at random times inside what it does on hosts. Several follow each other, and none of them counts
  * unless the same command converges afterwards; which these are follows from what this run of the suite does.
  */
 export const insideCases = (reference: Reference, suite: Suite): Case[] => {
-  const { row, events } = reference
-  const ids = idsOf(row)
+  const { scenario, events } = reference
+  const ids = idsOf(scenario)
   const mine = ids.filter(id => suite.mine([keyFor(id)]))
   const momentFor = (id: string): Moment =>
-    momentOf(events, randomFrom(suite.seed ^ hashOf(id)), row.onTheWay ? IN_A_ROW : 1)
+    momentOf(events, randomFrom(suite.seed ^ hashOf(id)), scenario.onTheWay ? IN_A_ROW : 1)
   const groups = new Map<string, Promise<Passed>>()
   const run = async (id: string): Promise<Passed> => {
     const first = Math.floor(mine.indexOf(id) / IN_A_ROW) * IN_A_ROW
@@ -60,7 +60,7 @@ export const insideCases = (reference: Reference, suite: Suite): Case[] => {
   }
   return ids.map(id => {
     const { nth, delay } = momentFor(id)
-    const title = `The runbook is killed ${delay} ms after change ${nth} began while ${row.says}`
+    const title = `The runbook is killed ${delay} ms after change ${nth} began while ${scenario.says}`
     return { part: 'inside', id, title, run: () => run(id) }
   })
 }
@@ -71,11 +71,11 @@ const killInARow = async (
   moments: Moment[],
   suite: Pick<Suite, 'seed'>,
 ): Promise<Passed> => {
-  const { lab, row, prepare } = reference
+  const { lab, scenario, prepare } = reference
   const seen: Seen[] = []
   for (let left = moments; left.length; ) {
     const command = await prepare()
-    const result = await underLoad(lab, loadFor(row, suite.seed), async () => ({
+    const result = await underLoad(lab, loadFor(scenario, suite.seed), async () => ({
       left: await killOnTheWay(reference, command, left),
     }))
     left = result.left
@@ -86,7 +86,7 @@ const killInARow = async (
 
 /** Kills until a run comes to its end, or all is done; then the same command converges. What is left to kill. */
 const killOnTheWay = async (
-  { lab, row, expected, prepare }: Reference,
+  { lab, scenario, expected, prepare }: Reference,
   first: Command,
   [moment, ...others]: Moment[],
 ): Promise<Moment[]> => {
@@ -98,7 +98,7 @@ const killOnTheWay = async (
     left = [{ ...moment!, delay: moment!.delay / 2 }, ...others]
   } else
     while (left[0]) {
-      if (!row.onTheWay) command = await prepare()
+      if (!scenario.onTheWay) command = await prepare()
       // On the way there is less to do each time, and its moment may come no more.
       if (!(await killAfter(lab, command, left[0]))) break
       left = left.slice(1)

@@ -2,19 +2,20 @@ import type { Lane, Suite } from '../case.ts'
 import { withLab } from '../lab.ts'
 import { boundaryCases, boundaryKeys } from './kill-at-boundary.ts'
 import { insideCases, insideKeys } from './kill-at-random.ts'
-import { type Row, referenceOf } from './reference-run.ts'
-import { GROUNDS, type Ground } from './scenarios.ts'
+import { referenceOf, type Scenario } from './reference-run.ts'
+import { SCENARIOS, type ScenarioGroup } from './scenarios.ts'
 
-const isMine = (suite: Suite, row: Row) => suite.mine([...boundaryKeys(row), ...insideKeys(row)])
+const isMine = (suite: Suite, scenario: Scenario) =>
+  suite.mine([...boundaryKeys(scenario), ...insideKeys(scenario)])
 
-/** Kills runs of a ground's rows everywhere. */
-const runOn = async (suite: Suite, { name, flags, make, rows }: Ground): Promise<void> => {
-  const mine = rows.filter(row => isMine(suite, row))
+/** Kills runs of a group's scenarios everywhere. */
+const runOn = async (suite: Suite, { name, flags, make, scenarios }: ScenarioGroup): Promise<void> => {
+  const mine = scenarios.filter(scenario => isMine(suite, scenario))
   if (!mine.length) return
   await withLab(`rel-kill-${name}`, flags, async lab => {
     await make(lab)
-    for (const row of mine) {
-      const reference = await referenceOf(lab, row)
+    for (const scenario of mine) {
+      const reference = await referenceOf(lab, scenario)
       await suite.run(insideCases(reference, suite))
       await suite.run(boundaryCases(reference, suite))
     }
@@ -22,8 +23,8 @@ const runOn = async (suite: Suite, { name, flags, make, rows }: Ground): Promise
 }
 
 /** A lane for each lab that is needed. */
-export const boundaryLanes: Lane[] = GROUNDS.map(ground => ({
-  name: `boundaries ${ground.name}`,
+export const boundaryLanes: Lane[] = SCENARIOS.map(group => ({
+  name: `boundaries ${group.name}`,
   quick: false,
-  run: suite => runOn(suite, ground),
+  run: suite => runOn(suite, group),
 }))

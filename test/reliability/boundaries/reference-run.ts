@@ -2,14 +2,14 @@ import type { Stamped } from '../../../lib/output/events.ts'
 import { difference, type Fingerprint, fingerprintOf } from '../fingerprint.ts'
 import type { TestLab } from '../lab.ts'
 import {
-  begin,
   changesOf,
-  type Ended,
   endOf,
+  errorOf,
+  outputOf,
   type Running,
   type RunOptions,
-  readable,
-  saidBy,
+  type RunResult,
+  startRun,
   WAIT,
 } from '../run.ts'
 
@@ -25,11 +25,11 @@ export type Command = {
 }
 
 /** A runbook that changes something, and how a lab gets to where it has something to do. */
-export type Row = {
+export type Scenario = {
   name: string
   /** What it does, for titles. */
   says: string
-  /** Brings the lab, which is as the last run of this row left it, to the state before the next; `turn` counts. */
+  /** Brings the lab, which is as the last run of this scenario left it, to the state before the next; `turn` counts. */
   prepare: (lab: TestLab, turn: number) => Promise<Command>
   /** What clients wrote since a snapshot is gone afterwards. */
   restores?: boolean
@@ -40,13 +40,13 @@ export type Row = {
 }
 
 export const start = (lab: TestLab, { book, flags }: Command, options?: RunOptions): Running =>
-  begin(book, lab.inventory, [...flags, ...WAIT], options)
+  startRun(book, lab.inventory, [...flags, ...WAIT], options)
 
 /** Runs a command that must succeed, or end with the given refusal and no change. @throws Error with what it said */
-export const must = async (lab: TestLab, command: Command, refusal?: string): Promise<Ended> => {
+export const must = async (lab: TestLab, command: Command, refusal?: string): Promise<RunResult> => {
   const end = await endOf(start(lab, command))
-  if (refusal && end.exit === 5 && saidBy(end) === refusal && changesOf(end) === 0) return end
-  if (end.exit !== 0) throw new Error(`${command.book} ended with ${end.exit}: ${readable(end)}`)
+  if (refusal && end.exit === 5 && errorOf(end) === refusal && changesOf(end) === 0) return end
+  if (end.exit !== 0) throw new Error(`${command.book} ended with ${end.exit}: ${outputOf(end)}`)
   return end
 }
 
@@ -73,29 +73,29 @@ const mustEqual = async (lab: TestLab, { masked = [] }: Command, expected: Finge
     throw new Error(`${other.length} lines differ from an undisturbed run:\n${other.slice(0, 12).join('\n')}`)
 }
 
-/** A row on its lab, and what a run of it that nobody disturbs does and comes to. */
+/** A scenario on its lab, and what a run of it that nobody disturbs does and comes to. */
 export type Reference = {
   lab: TestLab
-  row: Row
+  scenario: Scenario
   events: Stamped[]
   expected: Fingerprint
-  /** Brings the lab to where the row has something to do. */
+  /** Brings the lab to where the scenario has something to do. */
   prepare: () => Promise<Command>
 }
 
 /** Makes that run. */
-export const referenceOf = async (lab: TestLab, row: Row): Promise<Reference> => {
+export const referenceOf = async (lab: TestLab, scenario: Scenario): Promise<Reference> => {
   let turn = 0
-  const prepare = () => row.prepare(lab, turn++)
+  const prepare = () => scenario.prepare(lab, turn++)
   const command = await prepare()
   const { events } = await must(lab, command)
   const expected = await fingerprintOf(lab, command.masked ?? [])
   await mustRest(lab, command)
-  return { lab, row, events: events as Stamped[], expected, prepare }
+  return { lab, scenario, events: events as Stamped[], expected, prepare }
 }
 
 /**
  * The clients during a kill. The rate leaves enough of two cores for the runs. There are no watchers, because etcd waits
  * seven seconds for them before it stops. The nemeses test watches.
  */
-export const loadFor = ({ restores }: Row, seed: number) => ({ rate: 40, watch: false, restores, seed })
+export const loadFor = ({ restores }: Scenario, seed: number) => ({ rate: 40, watch: false, restores, seed })

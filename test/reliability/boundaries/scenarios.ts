@@ -3,7 +3,7 @@ import { checkpoint, rollback } from '../../lab/checkpoint.ts'
 import { labPaths, ROOT } from '../../lab/paths.ts'
 import { existing } from '../../lab/state.ts'
 import { program, type TestLab } from '../lab.ts'
-import { type Command, must, type Row } from './reference-run.ts'
+import { type Command, must, type Scenario } from './reference-run.ts'
 
 /** Empty hosts, kept: coming back to them costs a boot. */
 export const keepEmpty = (lab: TestLab): Promise<void> => checkpoint(existing(lab.name))
@@ -109,22 +109,22 @@ export const joining = async (lab: TestLab): Promise<Command> => {
 }
 
 /** Rows that share a lab. */
-export type Ground = {
+export type ScenarioGroup = {
   name: string
   /** As `npm run lab -- up` takes them. */
   flags: string[]
-  /** From a lab without anything to what the rows begin with. */
+  /** From a lab without anything to what the scenarios begin with. */
   make: (lab: TestLab) => Promise<void>
-  rows: Row[]
+  scenarios: Scenario[]
 }
 
 /** Every mutating runbook is a line in here. */
-export const GROUNDS: Ground[] = [
+export const SCENARIOS: ScenarioGroup[] = [
   {
     name: 'chain',
     flags: [],
     make: keepEmpty,
-    rows: [
+    scenarios: [
       {
         name: 'chain',
         says: 'all runbooks run from nothing',
@@ -138,13 +138,13 @@ export const GROUNDS: Ground[] = [
     name: 'migration',
     flags: [],
     make: keepPlain,
-    rows: [{ name: 'migration', says: 'http becomes https', prepare: freshMigration }],
+    scenarios: [{ name: 'migration', says: 'http becomes https', prepare: freshMigration }],
   },
   {
     name: 'settled',
     flags: [],
     make: settle,
-    rows: [
+    scenarios: [
       { name: 'config', says: 'a setting is rolled out', prepare: changedSetting, kills: 100 },
       { name: 'backup', says: 'a backup is taken and fetched', prepare: backup, kills: 40 },
       { name: 'restore', says: 'a snapshot is restored', prepare: restored, restores: true },
@@ -155,12 +155,12 @@ export const GROUNDS: Ground[] = [
     name: 'members',
     flags: ['--members', '4'],
     make: settle,
-    rows: [{ name: 'members', says: 'a member joins', prepare: joining }],
+    scenarios: [{ name: 'members', says: 'a member joins', prepare: joining }],
   },
   {
     name: 'upgrade',
     flags: ['--etcd', '3.4.23'],
     make: keepOld,
-    rows: [{ name: 'upgrade', says: 'the next minor version comes', prepare: nextMinor }],
+    scenarios: [{ name: 'upgrade', says: 'the next minor version comes', prepare: nextMinor }],
   },
 ]

@@ -2,7 +2,7 @@ import { type History, isUnique, mayWrite, type Operation } from './history.ts'
 import { type Fault, replay, type Step, type Store, stepsOf } from './model.ts'
 
 /** A fault as a store could have it, and how to put one into a history at a place that `random` chooses. */
-type Plant = {
+type Anomaly = {
   title: string
   /** Undefined when the history has no place for it. Pure. */
   into: (history: History, random: () => number) => History | undefined
@@ -39,7 +39,7 @@ const staleReads = (steps: Step[]): { read: Step; old: number }[] => {
   })
 }
 
-const staleRead = (revision: (store: Store, old: number) => number): Plant['into'] => {
+const staleRead = (revision: (store: Store, old: number) => number): Anomaly['into'] => {
   return (history, random) => {
     const stale = chosen(staleReads(stepsOf(history)), random)
     if (!stale) return undefined
@@ -54,7 +54,7 @@ const staleRead = (revision: (store: Store, old: number) => number): Plant['into
 }
 
 /** Values of keys that several write, with a later step at which something else is there. */
-const doubleApply: Plant['into'] = (history, random) => {
+const doubleApply: Anomaly['into'] = (history, random) => {
   const steps = stepsOf(history)
   const contended = steps.filter(
     ({ operation, writes }) => writes && operation && !isUnique(history.prefix, operation.key),
@@ -74,7 +74,7 @@ const isLost = (operation: Operation, history: History): boolean =>
   operation.outcome === 'ok' && mayWrite(operation) && isUnique(history.prefix, operation.key)
 
 /** Gone without a trace, and nobody reads it again: only the last read of everything can tell. */
-const lostUnread: Plant['into'] = (history, random) => {
+const lostUnread: Anomaly['into'] = (history, random) => {
   const read = new Set(history.operations.flatMap(({ kind, key }) => (kind === 'read' ? [key] : [])))
   const lost = chosen(
     history.operations.filter(operation => isLost(operation, history) && !read.has(operation.key)),
@@ -93,7 +93,7 @@ const lostUnread: Plant['into'] = (history, random) => {
   })
 }
 
-const missedEvent: Plant['into'] = (history, random) => {
+const missedEvent: Anomaly['into'] = (history, random) => {
   const missed = chosen(history.watches[0]?.events.slice(1, -1) ?? [], random)
   if (!missed) return undefined
   return {
@@ -105,7 +105,7 @@ const missedEvent: Plant['into'] = (history, random) => {
 }
 
 /** What the checker must find, each time; the first five are the faults that etcd and its tools have had. */
-export const plants: Record<string, Plant> = {
+export const anomalies: Record<string, Anomaly> = {
   'rolled-back ack': {
     title: 'A crash takes back the last three acknowledged writes, and their revisions are given again',
     into: rewinding(3),

@@ -4,8 +4,8 @@ import { withLab } from '../lab.ts'
 import { startLoad } from '../load/load.ts'
 import { mustHold, type Verdict } from '../load/verdict.ts'
 import { randomFrom } from '../random.ts'
-import { runToEnd, saidBy } from '../run.ts'
-import { plants } from './anomalies.ts'
+import { errorOf, runToEnd } from '../run.ts'
+import { anomalies } from './anomalies.ts'
 import { check } from './check.ts'
 import { madeHistory } from './generate.ts'
 import type { History } from './history.ts'
@@ -18,7 +18,7 @@ export const recordOn = async (seed: number): Promise<Recorded> => {
   const records: Recorded[] = []
   await withLab('rel-recorded', ['--members', '3', '--lbs', '1'], async lab => {
     const up = await runToEnd('all', lab.inventory, ['--yes'])
-    if (up.exit !== 0) throw new Error(`the cluster did not come up: ${saidBy(up)}`)
+    if (up.exit !== 0) throw new Error(`the cluster did not come up: ${errorOf(up)}`)
     const load = await startLoad(lab, { seed })
     for (const member of ['etcd1', 'etcd2', 'etcd3']) {
       await sleep(2000)
@@ -45,7 +45,7 @@ const planted = async (name: string, seed: number, historyOf: HistoryOf): Promis
   const missed: number[] = []
   let tried = 0
   for (let at = seed; at < seed + TRIES; at++) {
-    const history = plants[name]!.into(await historyOf(at), randomFrom(at))
+    const history = anomalies[name]!.into(await historyOf(at), randomFrom(at))
     if (!history) continue
     tried++
     if (!check(history, at).violations.length) missed.push(at)
@@ -58,7 +58,7 @@ const planted = async (name: string, seed: number, historyOf: HistoryOf): Promis
 }
 
 const plantCases = (kind: string, seed: number, historyOf: HistoryOf): Case[] =>
-  Object.entries(plants).map(([name, { title }]) => ({
+  Object.entries(anomalies).map(([name, { title }]) => ({
     part: 'checker',
     id: `${kind} · ${name}`,
     title,

@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { program } from '../lab.ts'
 import { mustRun } from '../run.ts'
-import { eventually, type Stage, shell } from '../testbed.ts'
+import { eventually, shell, type Testbed } from '../testbed.ts'
 import { type Entry, type OnHosts, onCluster } from './entry.ts'
 import { beside } from './ssh-setup.ts'
 
@@ -11,24 +11,30 @@ const text = (pattern: RegExp, by: string): Pick<OnHosts, 'arrange'> => ({
   arrange: ({ inventory }) => inventory(found => found.replace(pattern, by)),
 })
 const DATA = '/var/lib/etcd/etcd3.etcd'
-const serves = (stage: Stage, host: string) =>
+const serves = (testbed: Testbed, host: string) =>
   eventually(`${host} serves`, () =>
-    stage.inside(host, '/opt/etcd/bin/etcdctls', '--endpoints=https://127.0.0.1:2379', 'endpoint', 'health'),
+    testbed.inside(
+      host,
+      '/opt/etcd/bin/etcdctls',
+      '--endpoints=https://127.0.0.1:2379',
+      'endpoint',
+      'health',
+    ),
   )
 
 /** Another cluster's data under etcd3: one that it forms alone, by our own configuration but for the others. */
-const ofAnother = (stage: Stage) =>
+const ofAnother = (testbed: Testbed) =>
   shell(
-    stage,
+    testbed,
     'etcd3',
     `systemctl stop etcd; mv ${DATA} ${DATA}.kept; cp /etc/etcd/etcd.yaml /root/kept.yaml
      sed -E 's/^(initial-cluster:).*(etcd3=[^,"]*).*/\\1 \\2/; s/^(initial-cluster-token:).*/\\1 another/' /root/kept.yaml >/etc/etcd/etcd.yaml
      install -d -o etcd -g etcd -m 700 ${DATA}; touch ${DATA}.bootstrapping; systemctl start etcd; rm ${DATA}.bootstrapping
      cp /root/kept.yaml /etc/etcd/etcd.yaml; systemctl restart etcd`,
   )
-const ownAgain = (stage: Stage) =>
+const ownAgain = (testbed: Testbed) =>
   shell(
-    stage,
+    testbed,
     'etcd3',
     `systemctl stop etcd; rm -rf ${DATA}; mv ${DATA}.kept ${DATA}; rm /root/kept.yaml; systemctl start etcd`,
   )
@@ -59,9 +65,9 @@ export const clusters: Entry[] = [
     {
       arrange: ({ change }) => change(),
       meanwhile: ({ lab }) => lab.faults.off('etcd2'),
-      undo: async stage => {
-        await stage.lab.faults.boot('etcd2')
-        await serves(stage, 'etcd2')
+      undo: async testbed => {
+        await testbed.lab.faults.boot('etcd2')
+        await serves(testbed, 'etcd2')
       },
       book: '04-cluster',
       exit: 3,
@@ -73,13 +79,13 @@ export const clusters: Entry[] = [
     'A member has the data of another cluster',
     'refuse',
     {
-      arrange: async stage => {
-        await ofAnother(stage)
-        await serves(stage, 'etcd3')
+      arrange: async testbed => {
+        await ofAnother(testbed)
+        await serves(testbed, 'etcd3')
       },
-      undo: async stage => {
-        await ownAgain(stage)
-        await serves(stage, 'etcd3')
+      undo: async testbed => {
+        await ownAgain(testbed)
+        await serves(testbed, 'etcd3')
       },
     },
     'The members belong to different clusters',
@@ -90,17 +96,17 @@ export const clusters: Entry[] = [
     'The data of a member that the cluster has removed',
     'refuse',
     {
-      arrange: async stage => {
-        await shell(stage, 'etcd3', 'systemctl stop etcd')
+      arrange: async testbed => {
+        await shell(testbed, 'etcd3', 'systemctl stop etcd')
         await shell(
-          stage,
+          testbed,
           'etcd1',
           "/opt/etcd/bin/etcdctls member remove $(/opt/etcd/bin/etcdctls member list | sed -n 's/,.* etcd3,.*//p')",
         )
       },
-      undo: async stage => {
-        await mustRun(stage.lab, '11-members')
-        await serves(stage, 'etcd3')
+      undo: async testbed => {
+        await mustRun(testbed.lab, '11-members')
+        await serves(testbed, 'etcd3')
       },
     },
     'etcd3 is not a member of the cluster that the inventory describes',
@@ -111,14 +117,14 @@ export const clusters: Entry[] = [
     'A drop-in that gives etcd few open files',
     'warn',
     {
-      arrange: stage =>
+      arrange: testbed =>
         shell(
-          stage,
+          testbed,
           'etcd2',
           'mkdir /etc/systemd/system/etcd.service.d; printf "[Service]\\nLimitNOFILE=1024\\n" >/etc/systemd/system/etcd.service.d/files.conf; systemctl daemon-reload',
         ),
-      undo: stage =>
-        shell(stage, 'etcd2', 'rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload'),
+      undo: testbed =>
+        shell(testbed, 'etcd2', 'rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload'),
     },
     'etcd2: etcd can open only 1024 files',
     'systemctl cat etcd.service   # on etcd2',
@@ -128,14 +134,14 @@ export const clusters: Entry[] = [
     'A drop-in that starts etcd otherwise',
     'refuse',
     {
-      arrange: stage =>
+      arrange: testbed =>
         shell(
-          stage,
+          testbed,
           'etcd2',
           'mkdir /etc/systemd/system/etcd.service.d; printf "[Service]\\nExecStart=\\nExecStart=/bin/false\\n" >/etc/systemd/system/etcd.service.d/start.conf; systemctl daemon-reload',
         ),
-      undo: stage =>
-        shell(stage, 'etcd2', 'rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload'),
+      undo: testbed =>
+        shell(testbed, 'etcd2', 'rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload'),
     },
     'etcd2 has conflicting settings in /etc/systemd/system/etcd.service.d/start.conf',
   ),
@@ -144,13 +150,13 @@ export const clusters: Entry[] = [
     'An upgrade holds the lock of packages where none is needed',
     'accept',
     {
-      arrange: stage =>
+      arrange: testbed =>
         shell(
-          stage,
+          testbed,
           'lb1',
           `systemd-run -q --unit=upgrade perl -e ${commandLine(['use Fcntl; open F, "+>>/var/lib/dpkg/lock-frontend"; fcntl F, F_SETLK, pack("s s l! l! i", F_WRLCK, 0, 0, 0, 0) or die; sleep 600'])}`,
         ),
-      undo: stage => shell(stage, 'lb1', 'systemctl stop upgrade'),
+      undo: testbed => shell(testbed, 'lb1', 'systemctl stop upgrade'),
     },
     '',
   ),
@@ -169,12 +175,12 @@ export const clusters: Entry[] = [
     'The folder of the authorities as somebody copied it when they were made: nothing else is kept there',
     'accept',
     {
-      arrange: async stage => {
-        const copy = beside(stage, 'pki')
+      arrange: async testbed => {
+        const copy = beside(testbed, 'pki')
         await program('rm', ['-rf', copy])
         await program('mkdir', [copy])
-        await program('cp', ['-a', join(dirname(stage.lab.inventory), 'pki', stage.lab.name), copy])
-        stage.inventory(found => found.replace(/^ {4}install:\n/m, `    pki: { directory: ${copy} }\n$&`))
+        await program('cp', ['-a', join(dirname(testbed.lab.inventory), 'pki', testbed.lab.name), copy])
+        testbed.inventory(found => found.replace(/^ {4}install:\n/m, `    pki: { directory: ${copy} }\n$&`))
       },
     },
     '',

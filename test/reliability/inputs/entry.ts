@@ -1,6 +1,6 @@
 import type { Case } from '../case.ts'
 import type { Running } from '../run.ts'
-import type { Stage } from '../testbed.ts'
+import type { Testbed } from '../testbed.ts'
 
 /** What is done about an input: ends the run, says what may go wrong, tells what there is, or just works. */
 export type Verdict = 'refuse' | 'warn' | 'inform' | 'accept'
@@ -42,12 +42,12 @@ export type OnHosts = Common &
     /** What is there before: hosts where nothing lives yet, or the cluster that the chain makes. */
     of: 'empty hosts' | 'a cluster'
     /** Does what is wrong; `undo` takes it back, also when this came to half of it. */
-    arrange: (stage: Stage) => unknown
-    undo?: (stage: Stage) => unknown
+    arrange: (testbed: Testbed) => unknown
+    undo?: (testbed: Testbed) => unknown
     /** What its run finds on the descriptors 3, 4 and so on. */
     descriptors?: string[]
     /** What happens once the run changes its first host. Then hosts do change; the same run must end well after it. */
-    meanwhile?: (stage: Stage, running: Running) => unknown
+    meanwhile?: (testbed: Testbed, running: Running) => unknown
   }
 
 export type Entry = Local | OnHosts

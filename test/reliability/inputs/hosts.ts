@@ -1,7 +1,7 @@
 import type { Passed } from '../case.ts'
 import { difference, fingerprintOf } from '../fingerprint.ts'
-import { begin, beginsChange, type Ended, mustChangeNothing, mustRun } from '../run.ts'
-import { labLane, type Stage } from '../testbed.ts'
+import { beginsChange, mustChangeNothing, mustRun, type RunResult, startRun } from '../run.ts'
+import { labLane, type Testbed } from '../testbed.ts'
 import { caseOf, exitOf, type OnHosts } from './entry.ts'
 import { complaintsAbout, sentenceOf, wordsOf } from './output.ts'
 import { entries } from './table.ts'
@@ -11,14 +11,17 @@ const flagsOf = ({ flags, of }: OnHosts): string[] =>
   flags ?? (of === 'a cluster' ? ['--yes'] : ['--verbose'])
 
 /** The run that meets it, and what differs on the hosts after it. */
-const runEntry = async (entry: OnHosts, stage: Stage): Promise<{ ended: Ended; differs: string[] }> => {
-  const { lab } = stage
+const runEntry = async (
+  entry: OnHosts,
+  testbed: Testbed,
+): Promise<{ ended: RunResult; differs: string[] }> => {
+  const { lab } = testbed
   const { env, descriptors, meanwhile } = entry
   const before = meanwhile ? [] : await fingerprintOf(lab, [])
-  const running = begin(bookOf(entry), lab.inventory, flagsOf(entry), { env, descriptors })
+  const running = startRun(bookOf(entry), lab.inventory, flagsOf(entry), { env, descriptors })
   if (meanwhile) {
     const found = await running.until(beginsChange)
-    if (found) await meanwhile(stage, running)
+    if (found) await meanwhile(testbed, running)
   }
   const ended = await running.ended
   return { ended, differs: meanwhile ? [] : difference(before, await fingerprintOf(lab, [])) }
@@ -28,24 +31,24 @@ const runEntry = async (entry: OnHosts, stage: Stage): Promise<{ ended: Ended; d
  * Tries an input on the hosts of a lab, and takes it back.
  * @throws Error with all that was not as expected, and what differs on the hosts after the run
  */
-export const tryOnHosts = async (entry: OnHosts, stage: Stage): Promise<Passed> => {
+export const tryOnHosts = async (entry: OnHosts, testbed: Testbed): Promise<Passed> => {
   const complaints: string[] = []
   let words = ''
   let exit: number | null = null
   try {
-    await entry.arrange(stage)
-    const { ended, differs } = await runEntry(entry, stage)
+    await entry.arrange(testbed)
+    const { ended, differs } = await runEntry(entry, testbed)
     words = wordsOf(ended)
     exit = ended.exit
     complaints.push(...complaintsAbout({ exit, words }, { exit: exitOf(entry), says: entry.says }))
     if (differs.length) complaints.push(`the run changed hosts:\n${differs.slice(0, 12).join('\n')}\n`)
   } finally {
-    await entry.undo?.(stage)
-    stage.inventory(text => text)
+    await entry.undo?.(testbed)
+    testbed.inventory(text => text)
   }
   if (entry.meanwhile)
-    await mustRun(stage.lab, bookOf(entry), flagsOf(entry))
-      .then(() => mustChangeNothing(stage.lab, bookOf(entry), flagsOf(entry)))
+    await mustRun(testbed.lab, bookOf(entry), flagsOf(entry))
+      .then(() => mustChangeNothing(testbed.lab, bookOf(entry), flagsOf(entry)))
       .catch(error => complaints.push(error.message))
   if (complaints.length) throw new Error(`${complaints.join('; ')}. It said:\n${words.slice(0, 2000)}`)
   return { exit: exit ?? undefined, said: sentenceOf(words, entry.says) }
@@ -62,10 +65,10 @@ export const hostInputs = labLane({
   cases: () => {
     let cluster: Promise<unknown> | undefined
     return [...entriesFor('empty hosts'), ...entriesFor('a cluster')].map(entry =>
-      caseOf(entry, async (stage: Stage) => {
-        if (entry.of === 'a cluster') cluster ??= mustRun(stage.lab, 'all')
+      caseOf(entry, async (testbed: Testbed) => {
+        if (entry.of === 'a cluster') cluster ??= mustRun(testbed.lab, 'all')
         await cluster
-        return tryOnHosts(entry, stage)
+        return tryOnHosts(entry, testbed)
       }),
     )
   },

@@ -1,20 +1,20 @@
 import { program } from '../lab.ts'
-import { type Stage, shell } from '../testbed.ts'
+import { shell, type Testbed } from '../testbed.ts'
 import { type Entry, login } from './entry.ts'
 import { beside, copiedKey, HOST, hostKeys, knownHosts, NOTHING, ssh } from './ssh-setup.ts'
 
 const ONE_LOGIN = `echo 'MaxStartups 1:100:1' >/etc/ssh/sshd_config.d/input.conf; systemctl restart ssh`
 
 /** sshd lets only one connection log in at a time, and one waits to do so for that many seconds. */
-const occupied = async (stage: Stage, seconds: number): Promise<void> => {
-  await shell(stage, HOST, ONE_LOGIN)
-  const waiting = `exec 3<>/dev/tcp/${stage.address(HOST)}/22; sleep ${seconds}`
+const occupied = async (testbed: Testbed, seconds: number): Promise<void> => {
+  await shell(testbed, HOST, ONE_LOGIN)
+  const waiting = `exec 3<>/dev/tcp/${testbed.address(HOST)}/22; sleep ${seconds}`
   void program('timeout', [String(seconds), 'bash', '-c', waiting]).catch(() => {})
   await new Promise(resolve => setTimeout(resolve, 300))
 }
 
-const ownSshd = (stage: Stage) =>
-  shell(stage, HOST, 'rm -f /etc/ssh/sshd_config.d/input.conf; systemctl restart ssh')
+const ownSshd = (testbed: Testbed) =>
+  shell(testbed, HOST, 'rm -f /etc/ssh/sshd_config.d/input.conf; systemctl restart ssh')
 
 /** Ways to a host: 42 to 60, but for who comes there. */
 export const logins: Entry[] = [
@@ -22,14 +22,14 @@ export const logins: Entry[] = [
     '42',
     'The private key is not there',
     'refuse',
-    { arrange: stage => ssh(stage, 'identityFile', '/nowhere/id_ed25519') },
+    { arrange: testbed => ssh(testbed, 'identityFile', '/nowhere/id_ed25519') },
     '/nowhere/id_ed25519',
   ),
   login(
     '43',
     'The private key can be read by others',
     'refuse',
-    { arrange: stage => copiedKey(stage, '644') },
+    { arrange: testbed => copiedKey(testbed, '644') },
     'ssh does not use a private key that others can read',
     'chmod 600',
     NOTHING,
@@ -38,7 +38,7 @@ export const logins: Entry[] = [
     '44',
     'The private key has a passphrase, and no agent holds it',
     'refuse',
-    { arrange: stage => copiedKey(stage, '600', 'right'), env: { SSH_AUTH_SOCK: '' } },
+    { arrange: testbed => copiedKey(testbed, '600', 'right'), env: { SSH_AUTH_SOCK: '' } },
     'its private key has a passphrase, and no agent holds it',
     'ssh-add ',
     NOTHING,
@@ -47,7 +47,7 @@ export const logins: Entry[] = [
     '45',
     'A host key that is not known',
     'refuse',
-    { arrange: stage => knownHosts(stage, `/^${stage.address(HOST)} /d`) },
+    { arrange: testbed => knownHosts(testbed, `/^${testbed.address(HOST)} /d`) },
     'etcd2 (',
     'its host key is not known yet',
     'compare the fingerprint, say yes',
@@ -58,15 +58,15 @@ export const logins: Entry[] = [
     'A host key that is another than before',
     'refuse',
     {
-      arrange: async stage => {
+      arrange: async testbed => {
         const lines = await program('ssh-keygen', [
           '-F',
-          stage.address('etcd1'),
+          testbed.address('etcd1'),
           '-f',
-          beside(stage, 'known_hosts'),
+          beside(testbed, 'known_hosts'),
         ])
         const [, type, key] = /^\S+ (ssh-ed25519) (\S+)/m.exec(lines)!
-        await knownHosts(stage, `/^${stage.address(HOST)} .*${type}/s|${type} .*|${type} ${key}|`)
+        await knownHosts(testbed, `/^${testbed.address(HOST)} .*${type}/s|${type} .*|${type} ${key}|`)
       },
     },
     'its host key is not the one we know: a rebuilt machine, or somebody in between',
@@ -94,7 +94,7 @@ export const logins: Entry[] = [
     '49',
     'A user who has no login there',
     'refuse',
-    { arrange: stage => hostKeys(stage, HOST, 'ssh: { user: nobody-here }') },
+    { arrange: testbed => hostKeys(testbed, HOST, 'ssh: { user: nobody-here }') },
     'it does not accept our key for this user',
     'check ssh.user',
     NOTHING,
@@ -103,7 +103,7 @@ export const logins: Entry[] = [
     '50',
     'A port that no sshd listens on',
     'refuse',
-    { arrange: stage => hostKeys(stage, HOST, 'ssh: { port: 2222 }') },
+    { arrange: testbed => hostKeys(testbed, HOST, 'ssh: { port: 2222 }') },
     'etcd2 (',
     'the machine is up but no sshd listens on that port',
     'check ssh.port',
@@ -114,13 +114,13 @@ export const logins: Entry[] = [
     'A shell that talks at each login',
     'accept',
     {
-      arrange: stage =>
+      arrange: testbed =>
         shell(
-          stage,
+          testbed,
           HOST,
           'cp /root/.bashrc /root/kept; printf "echo hello; echo @1 ready; printf nothing" >>/root/.bashrc',
         ),
-      undo: stage => shell(stage, HOST, 'mv /root/kept /root/.bashrc'),
+      undo: testbed => shell(testbed, HOST, 'mv /root/kept /root/.bashrc'),
     },
     '',
   ),
@@ -129,7 +129,7 @@ export const logins: Entry[] = [
     'Another connection waits to log in, and sshd lets only one do so',
     'accept',
     {
-      arrange: stage => occupied(stage, 2),
+      arrange: testbed => occupied(testbed, 2),
       undo: ownSshd,
     },
     '',
@@ -139,7 +139,7 @@ export const logins: Entry[] = [
     'sshd drops connections again and again',
     'refuse',
     {
-      arrange: stage => occupied(stage, 12),
+      arrange: testbed => occupied(testbed, 12),
       undo: ownSshd,
     },
     'sshd closed the connection before we were in; it does so with more than MaxStartups at once',
@@ -151,13 +151,13 @@ export const logins: Entry[] = [
     'Other languages here and there',
     'accept',
     {
-      arrange: stage =>
+      arrange: testbed =>
         shell(
-          stage,
+          testbed,
           HOST,
           'touch /etc/environment; cp -a /etc/environment /root/kept; printf "LC_ALL=tr_TR.UTF-8\\nLANG=de_DE\\n" >>/etc/environment',
         ),
-      undo: stage => shell(stage, HOST, 'mv /root/kept /etc/environment'),
+      undo: testbed => shell(testbed, HOST, 'mv /root/kept /etc/environment'),
       env: { LC_ALL: 'tr_TR.UTF-8', LANG: 'xx_YY' },
     },
     '',
@@ -167,8 +167,8 @@ export const logins: Entry[] = [
     'A jump host that is not there',
     'refuse',
     {
-      arrange: stage =>
-        hostKeys(stage, HOST, `ssh: { proxyJump: "${stage.address('etcd1').replace(/\d+$/, '250')}" }`),
+      arrange: testbed =>
+        hostKeys(testbed, HOST, `ssh: { proxyJump: "${testbed.address('etcd1').replace(/\d+$/, '250')}" }`),
     },
     'etcd2 (',
     'does not let us through',
@@ -180,7 +180,7 @@ export const logins: Entry[] = [
     'No directory for sockets has a short path',
     'accept',
     {
-      arrange: stage => ssh(stage, 'persist', '5'),
+      arrange: testbed => ssh(testbed, 'persist', '5'),
       env: { XDG_RUNTIME_DIR: `/tmp/${'d'.repeat(90)}`, HOME: `/tmp/${'h'.repeat(90)}` },
     },
     '',

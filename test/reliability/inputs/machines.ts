@@ -1,13 +1,13 @@
 import { firstProcess } from '../../lab/machine.ts'
 import { program } from '../lab.ts'
-import { type Stage, shell } from '../testbed.ts'
+import { shell, type Testbed } from '../testbed.ts'
 import { type Entry, machine, type OnHosts } from './entry.ts'
 import { HOST, hostKeys, NOTHING } from './ssh-setup.ts'
 
 /** One script that does it on the host, and one that takes it back. */
 export const by = (does: string, undoes: string): Pick<OnHosts, 'arrange' | 'undo'> => ({
-  arrange: stage => shell(stage, HOST, does),
-  undo: stage => shell(stage, HOST, undoes),
+  arrange: testbed => shell(testbed, HOST, does),
+  undo: testbed => shell(testbed, HOST, undoes),
 })
 
 const away = (path: string) => by(`mv ${path} ${path}.away`, `mv ${path}.away ${path}`)
@@ -22,7 +22,7 @@ export const machines: Entry[] = [
     '24h',
     'A host that has not the address of the inventory',
     'refuse',
-    { arrange: stage => hostKeys(stage, HOST, 'peerAddress: 10.9.9.9') },
+    { arrange: testbed => hostKeys(testbed, HOST, 'peerAddress: 10.9.9.9') },
     'etcd2: it does not have 10.9.9.9, its peerAddress',
     'correct peerAddress of etcd2 in the inventory',
     NOTHING,
@@ -31,7 +31,7 @@ export const machines: Entry[] = [
     '33h',
     'A name of a member that no host can resolve',
     'refuse',
-    { arrange: stage => hostKeys(stage, HOST, 'peerAddress: etcd2.nowhere.example') },
+    { arrange: testbed => hostKeys(testbed, HOST, 'peerAddress: etcd2.nowhere.example') },
     "can't resolve etcd2.nowhere.example",
     'correct its resolver, or write the member',
     NOTHING,
@@ -95,11 +95,11 @@ export const machines: Entry[] = [
     'A host that was cloned',
     'warn',
     {
-      arrange: async stage => {
-        const id = await stage.inside('etcd1', 'cat', '/etc/machine-id')
-        await shell(stage, HOST, `cp -a /etc/machine-id /root/kept; echo ${id.trim()} >/etc/machine-id`)
+      arrange: async testbed => {
+        const id = await testbed.inside('etcd1', 'cat', '/etc/machine-id')
+        await shell(testbed, HOST, `cp -a /etc/machine-id /root/kept; echo ${id.trim()} >/etc/machine-id`)
       },
-      undo: stage => shell(stage, HOST, 'cat /root/kept >/etc/machine-id; rm /root/kept'),
+      undo: testbed => shell(testbed, HOST, 'cat /root/kept >/etc/machine-id; rm /root/kept'),
     },
     'etcd2: it has the machine-id of etcd1',
     'systemd-machine-id-setup',
@@ -109,7 +109,7 @@ export const machines: Entry[] = [
     'A host that grants few open files',
     'warn',
     {
-      arrange: stage => files(stage, '1024'),
+      arrange: testbed => files(testbed, '1024'),
       // What was granted less can't be raised from here.
       undo: ({ lab }) => lab.faults.cycle(HOST),
     },
@@ -126,7 +126,7 @@ export const machines: Entry[] = [
 ]
 
 /** How many files process 1 of the host may have open, and may let others have. */
-const files = async ({ lab }: Stage, most: string): Promise<void> => {
+const files = async ({ lab }: Testbed, most: string): Promise<void> => {
   const pid = await firstProcess(lab.name, HOST)
   await program('prlimit', ['--pid', `${pid}`, `--nofile=${most}:${most}`])
 }

@@ -1,7 +1,7 @@
-import type { Ended } from '../run.ts'
+import type { RunResult } from '../run.ts'
 
 /** All that an operator would read of a run: what was wrong with all its details, the warnings, what (would have) changed, and what went by. */
-export const wordsOf = ({ events, stderr }: Ended): string =>
+export const wordsOf = ({ events, stderr }: RunResult): string =>
   [
     ...events.flatMap(event => {
       if (event.event === 'error')

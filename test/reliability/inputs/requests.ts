@@ -1,4 +1,4 @@
-import { type Stage, shell } from '../testbed.ts'
+import { shell, type Testbed } from '../testbed.ts'
 import { type Entry, machine, type OnHosts, onCluster } from './entry.ts'
 import { NOTHING } from './ssh-setup.ts'
 
@@ -8,14 +8,14 @@ const asked = (book: string, ...flags: string[]): Pick<OnHosts, 'arrange' | 'boo
   flags,
 })
 const SSH = ['INPUT', '-p', 'tcp', '--dport', '22', '-j', 'DROP']
-const outOfReach: Pick<OnHosts, 'undo'> & { cut: (stage: Stage) => Promise<unknown> } = {
+const outOfReach: Pick<OnHosts, 'undo'> & { cut: (testbed: Testbed) => Promise<unknown> } = {
   cut: ({ network }) => network('etcd3', 'iptables', '-I', ...SSH),
   undo: ({ network }) => network('etcd3', 'iptables', '-D', ...SSH),
 }
 const RESTORE = ['--snapshot', 'latest', '--confirm-cluster', 'rel-inputs']
 
 /** What is asked of hosts and clusters that can't be done: 96 and 97, but for what this machine knows by itself. */
-export const wishes: Entry[] = [
+export const requests: Entry[] = [
   onCluster(
     '96e',
     'A restore while a member is out of reach',
@@ -39,9 +39,9 @@ export const wishes: Entry[] = [
     'refuse',
     {
       ...asked('09-restore', ...RESTORE),
-      arrange: stage =>
-        shell(stage, 'etcd2', 'mount --bind /var/lib/etcd/etcd2.etcd /var/lib/etcd/etcd2.etcd'),
-      undo: stage => shell(stage, 'etcd2', 'umount -l /var/lib/etcd/etcd2.etcd'),
+      arrange: testbed =>
+        shell(testbed, 'etcd2', 'mount --bind /var/lib/etcd/etcd2.etcd /var/lib/etcd/etcd2.etcd'),
+      undo: testbed => shell(testbed, 'etcd2', 'umount -l /var/lib/etcd/etcd2.etcd'),
     },
     'The data directory of etcd2 is a mount point, so it cannot be renamed',
     'mount the disk one directory higher',
@@ -89,17 +89,17 @@ export const wishes: Entry[] = [
     'A change while another run holds the lock',
     'refuse',
     {
-      arrange: async stage => {
-        stage.change()
+      arrange: async testbed => {
+        testbed.change()
         const since = new Date().toISOString()
         const record = `ann@ops-2 is running 04-cluster on rel-inputs since ${since}`
         await shell(
-          stage,
+          testbed,
           'etcd1',
           `mkdir -p /run/etcd-runbooks; echo '${record}' >/run/etcd-runbooks/holder; systemd-run -q --unit=other flock /run/etcd-runbooks/lock sleep 600; sleep 0.3`,
         )
       },
-      undo: stage => shell(stage, 'etcd1', 'systemctl stop other'),
+      undo: testbed => shell(testbed, 'etcd1', 'systemctl stop other'),
       book: '04-cluster',
       exit: 4,
     },
@@ -111,9 +111,9 @@ export const wishes: Entry[] = [
     'A change that would leave no majority',
     'refuse',
     {
-      arrange: async stage => {
-        stage.change()
-        await stage.lab.faults.partition('etcd3')
+      arrange: async testbed => {
+        testbed.change()
+        await testbed.lab.faults.partition('etcd3')
       },
       undo: ({ lab }) => lab.faults.heal('etcd3'),
       book: '04-cluster',

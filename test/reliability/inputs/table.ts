@@ -5,8 +5,8 @@ import { inventory } from './inventory.ts'
 import { logins } from './logins.ts'
 import { machines } from './machines.ts'
 import { operations } from './operations.ts'
-import { wishes } from './requests.ts'
-import { strangers } from './unmanaged.ts'
+import { requests } from './requests.ts'
+import { unmanaged } from './unmanaged.ts'
 import { users } from './users.ts'
 
 const numberOf = ({ id }: Entry): number => Number(/^\d+/.exec(id)?.[0])
@@ -17,9 +17,9 @@ export const entries: Entry[] = [
   ...logins,
   ...users,
   ...machines,
-  ...strangers,
+  ...unmanaged,
   ...clusters,
-  ...wishes,
+  ...requests,
   ...authorities,
   ...operations,
 ].sort((a, b) => numberOf(a) - numberOf(b) || a.id.localeCompare(b.id))

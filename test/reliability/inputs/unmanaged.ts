@@ -27,7 +27,7 @@ const unit = (after: string) =>
   )
 
 /** Disks, ports and what lives on hosts already: 66 to 76, 84. */
-export const strangers: Entry[] = [
+export const unmanaged: Entry[] = [
   machine(
     '66h',
     'Programs on a mount from which none starts',

@@ -7,7 +7,7 @@ export const users: Entry[] = [
     '51',
     'sudo asks for a password',
     'refuse',
-    { arrange: stage => bob(stage, 'bob ALL=(ALL) ALL'), undo: noBob },
+    { arrange: testbed => bob(testbed, 'bob ALL=(ALL) ALL'), undo: noBob },
     "Root can't be had on etcd2",
     'sudo asks bob for a password',
     NOTHING,
@@ -17,7 +17,7 @@ export const users: Entry[] = [
     'sudo gets the password it asks for',
     'accept',
     {
-      arrange: stage => bob(stage, 'bob ALL=(ALL) ALL'),
+      arrange: testbed => bob(testbed, 'bob ALL=(ALL) ALL'),
       undo: noBob,
       flags: ['--sudo-password-fd', '3'],
       descriptors: ['right\n'],
@@ -28,7 +28,7 @@ export const users: Entry[] = [
     '52',
     'sudo wants a terminal',
     'refuse',
-    { arrange: stage => bob(stage, 'Defaults:bob requiretty\nbob ALL=(ALL) NOPASSWD: ALL'), undo: noBob },
+    { arrange: testbed => bob(testbed, 'Defaults:bob requiretty\nbob ALL=(ALL) NOPASSWD: ALL'), undo: noBob },
     "Root can't be had on etcd2",
     'sudo wants a terminal there (requiretty in sudoers), which no run has',
     'visudo there: Defaults:bob !requiretty',
@@ -38,7 +38,7 @@ export const users: Entry[] = [
     'A user whom sudo does not know',
     'refuse',
     {
-      arrange: stage => bob(stage, '# not bob'),
+      arrange: testbed => bob(testbed, '# not bob'),
       undo: noBob,
       flags: ['--sudo-password-fd', '3'],
       descriptors: ['right\n'],
@@ -52,7 +52,7 @@ export const users: Entry[] = [
     'A user without a shell',
     'refuse',
     {
-      arrange: stage => bob(stage, 'bob ALL=(ALL) NOPASSWD: ALL', { shell: '/usr/sbin/nologin' }),
+      arrange: testbed => bob(testbed, 'bob ALL=(ALL) NOPASSWD: ALL', { shell: '/usr/sbin/nologin' }),
       undo: noBob,
     },
     'it let us in, but no shell of ours came up',
@@ -64,7 +64,8 @@ export const users: Entry[] = [
     'A key with a command of its own',
     'refuse',
     {
-      arrange: stage => bob(stage, 'bob ALL=(ALL) NOPASSWD: ALL', { before: 'command="echo only backups" ' }),
+      arrange: testbed =>
+        bob(testbed, 'bob ALL=(ALL) NOPASSWD: ALL', { before: 'command="echo only backups" ' }),
       undo: noBob,
     },
     'it let us in, but no shell of ours came up',

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hotKey, type Operation, uniqueKey } from '../checker/history.ts'
-import type { Way } from './endpoints.ts'
+import type { Client } from './endpoints.ts'
 import { NotDone } from './gateway.ts'
 import { compareAndSwap, firstOf, put, type RangeAnswer, range, revisionOf, type TxnAnswer } from './kv.ts'
 
@@ -41,7 +41,7 @@ const attempt = async (
 /** One thing a client does next. */
 type Act = (client: number) => Promise<Operation>
 
-export const putting = (shared: Shared, way: Way, key: string, value: string): Act => {
+export const putting = (shared: Shared, way: Client, key: string, value: string): Act => {
   const options = { timeout: shared.timeout }
   return client =>
     attempt(shared, { client, kind: 'put', key, value }, async () => ({
@@ -49,7 +49,7 @@ export const putting = (shared: Shared, way: Way, key: string, value: string): A
     }))
 }
 
-export const reading = (shared: Shared, way: Way, key: string): Act => {
+export const reading = (shared: Shared, way: Client, key: string): Act => {
   const options = { timeout: shared.timeout }
   return client =>
     attempt(shared, { client, kind: 'read', key }, async () => {
@@ -58,7 +58,7 @@ export const reading = (shared: Shared, way: Way, key: string): Act => {
     })
 }
 
-export const swapping = (shared: Shared, way: Way, key: string, expected: string, value: string): Act => {
+export const swapping = (shared: Shared, way: Client, key: string, expected: string, value: string): Act => {
   const options = { timeout: shared.timeout }
   return client =>
     attempt(shared, { client, kind: 'cas', key, expected, value }, async () => {
@@ -89,14 +89,14 @@ export const keepOn = async (shared: Shared, perSecond: number, choose: () => Ac
 }
 
 /** Writes one unique key after another; each try has its own, so that trying again never hides a loss. */
-export const writer = (shared: Shared, way: Way, perSecond: number): Promise<void> =>
+export const writer = (shared: Shared, way: Client, perSecond: number): Promise<void> =>
   keepOn(shared, perSecond, () => {
     const n = shared.next()
     return putting(shared, way, uniqueKey(shared.prefix, n), `v${n}`)
   })
 
 /** Reads keys whose writes were acknowledged of late. */
-export const reader = (shared: Shared, way: Way, perSecond: number): Promise<void> =>
+export const reader = (shared: Shared, way: Client, perSecond: number): Promise<void> =>
   keepOn(shared, perSecond, () => {
     const { operations, random } = shared
     const late = operations.slice(-40).filter(({ kind }) => kind === 'put')
@@ -114,7 +114,7 @@ export type Contended = { key: string; last: string; count: number }[]
 /** One client of several that write, compare-and-swap and read the same few keys. */
 export const contender = (
   shared: Shared,
-  way: Way,
+  way: Client,
   perSecond: number,
   contended: Contended,
 ): Promise<void> => {

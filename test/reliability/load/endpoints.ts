@@ -26,13 +26,13 @@ export const identityFor = async (
 }
 
 /** Where a client can connect. */
-export type Place = { name: string; host: string; port: number }
+export type Endpoint = { name: string; host: string; port: number }
 
 /** What clients know of a cluster, which changes under them: its members, its CA, http or https. */
-export type Surroundings = {
+export type Endpoints = {
   /** Members first, then load balancers, unless other places were given. */
-  places: Place[]
-  members: Place[]
+  places: Endpoint[]
+  members: Endpoint[]
   /** What answered last, whoever asked. */
   scheme: Scheme
   /** Undefined while there is no client certificate: https has to wait. */
@@ -63,7 +63,7 @@ const placesOf = ({ members, loadBalancers, etcd, haproxy }: ClusterSpec) => ({
 const LOOKS = 300
 
 /** What is there now; with a CA or without one yet. @throws Problem when the inventory is no good at the start */
-export const surroundingsOf = async (where: Where): Promise<Surroundings> => {
+export const endpointsOf = async (where: Where): Promise<Endpoints> => {
   let files = [where.inventory]
   let known = ''
   let looked = performance.now()
@@ -88,7 +88,7 @@ export const surroundingsOf = async (where: Where): Promise<Surroundings> => {
     // An inventory that is being written is read again later.
     if (files.map(changedAt).join() !== known) await read().catch(() => {})
   }
-  const around: Surroundings = {
+  const around: Endpoints = {
     places: [],
     members: [],
     scheme: 'https',
@@ -107,8 +107,8 @@ export const surroundingsOf = async (where: Where): Promise<Surroundings> => {
 
 /** One request through one place. @throws NotDone or Error; nothing is tried twice */
 export const through = (
-  around: Surroundings,
-  { host, port }: Place,
+  around: Endpoints,
+  { host, port }: Endpoint,
   scheme: Scheme,
   [path, body]: readonly [string, unknown],
   options: CallOptions,
@@ -119,7 +119,7 @@ export const through = (
 }
 
 /** A client's own way to the cluster. */
-export type Way = (request: readonly [string, unknown], options: CallOptions) => Promise<unknown>
+export type Client = (request: readonly [string, unknown], options: CallOptions) => Promise<unknown>
 
 /** So long a client stays away from a place that failed it, ms. */
 const AWAY = 3000
@@ -128,7 +128,7 @@ const AWAY = 3000
  * The way of a client that prefers one place and goes on to the next after a failure, as clients with several
  * endpoints do; when all have failed it looks around and tries the other scheme, as one with http and https endpoints.
  */
-export const wayFrom = (around: Surroundings, home: number): Way => {
+export const failoverClient = (around: Endpoints, home: number): Client => {
   let at = home
   let leftHome = 0
   let failures = 0

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Scheme } from '../../../lib/inventory/formats.ts'
 import type { FinalRead, Found } from '../checker/history.ts'
-import { type Place, type Surroundings, through } from './endpoints.ts'
+import { type Endpoint, type Endpoints, through } from './endpoints.ts'
 import { NotDone } from './gateway.ts'
 import { base64, behind, foundOf, type RangeAnswer, revisionOf, unbase64 } from './kv.ts'
 
@@ -13,7 +13,7 @@ export const TIMEOUT = 10_000
 const PAGE = 2000
 
 /** Tries until it succeeds or `until` (of performance.now()) has passed. @throws the last error */
-export const insisting = async <T>(until: number, attempt: () => Promise<T>): Promise<T> => {
+export const retry = async <T>(until: number, attempt: () => Promise<T>): Promise<T> => {
   for (;;)
     try {
       return await attempt()
@@ -25,8 +25,8 @@ export const insisting = async <T>(until: number, attempt: () => Promise<T>): Pr
 
 /** All keys below a prefix as one member has them, at one revision, the first page read linearizably. */
 const readAll = async (
-  around: Surroundings,
-  place: Place,
+  around: Endpoints,
+  place: Endpoint,
   scheme: Scheme,
   prefix: string,
 ): Promise<FinalRead> => {
@@ -53,7 +53,7 @@ const readAll = async (
 
 /** What each member has in the end, and who could not be asked: callers heal first, a member may need a while yet. */
 export const readEverywhere = async (
-  around: Surroundings,
+  around: Endpoints,
   prefix: string,
   patience: number,
 ): Promise<{ finals: FinalRead[]; silent: string[] }> => {
@@ -63,9 +63,9 @@ export const readEverywhere = async (
   for (const member of around.members)
     try {
       finals.push(
-        await insisting(until, async () => {
+        await retry(until, async () => {
           await around.look()
-          return eitherWay(around, scheme => readAll(around, member, scheme, prefix))
+          return withEitherScheme(around, scheme => readAll(around, member, scheme, prefix))
         }),
       )
     } catch (error) {
@@ -75,7 +75,10 @@ export const readEverywhere = async (
 }
 
 /** With the scheme that worked last, and the other where that certainly came to nothing. */
-export const eitherWay = async <T>(around: Surroundings, ask: (scheme: Scheme) => Promise<T>): Promise<T> => {
+export const withEitherScheme = async <T>(
+  around: Endpoints,
+  ask: (scheme: Scheme) => Promise<T>,
+): Promise<T> => {
   try {
     return await ask(around.scheme)
   } catch (error) {
@@ -87,8 +90,8 @@ export const eitherWay = async <T>(around: Surroundings, ask: (scheme: Scheme) =
 type Hash = { hash: number; compact_revision?: string }
 
 /** HashKV of one member up to a revision; undefined where its version does not have the request: 3.4. */
-const hashOf = (around: Surroundings, place: Place, revision: number): Promise<Hash | undefined> =>
-  eitherWay(around, scheme =>
+const hashOf = (around: Endpoints, place: Endpoint, revision: number): Promise<Hash | undefined> =>
+  withEitherScheme(around, scheme =>
     through(around, place, scheme, ['/v3/maintenance/hashkv', { revision: String(revision) }], {
       timeout: TIMEOUT,
     }),
@@ -102,12 +105,12 @@ const hashOf = (around: Surroundings, place: Place, revision: number): Promise<H
  * compare only at the same compaction, which each member finishes on its own.
  */
 export const differingHashes = async (
-  around: Surroundings,
+  around: Endpoints,
   revision: number,
   patience: number,
 ): Promise<string[]> => {
   try {
-    return await insisting(performance.now() + patience, async () => {
+    return await retry(performance.now() + patience, async () => {
       const hashes = await Promise.all(around.members.map(member => hashOf(around, member, revision)))
       if (new Set(hashes.map(hash => hash?.compact_revision)).size > 1)
         throw new Error('they are not compacted to the same revision')

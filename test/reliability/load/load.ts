@@ -4,7 +4,7 @@ import type { History } from '../checker/history.ts'
 import type { TestLab } from '../lab.ts'
 import { randomFrom } from '../random.ts'
 import { type Contended, contender, reader, type Shared, writer } from './clients.ts'
-import { surroundingsOf, type Where, wayFrom } from './endpoints.ts'
+import { endpointsOf, failoverClient, type Where } from './endpoints.ts'
 import { differingHashes, readEverywhere } from './final-reads.ts'
 import { mustHold, seenIn, type Verdict } from './verdict.ts'
 import { caughtUp, watchers } from './watchers.ts'
@@ -51,7 +51,7 @@ export const startLoad = async (
   options: LoadOptions = {},
 ): Promise<Load> => {
   const { rate = 100, timeout = 800, seed = Date.now(), watch = true, patience = 30_000 } = options
-  const around = await surroundingsOf({ ...options, inventory: lab.inventory })
+  const around = await endpointsOf({ ...options, inventory: lab.inventory })
   const prefix = `/load/${Date.now().toString(36)}-${process.pid}/`
   const history: History = { prefix, operations: [], watches: [], finals: [], restores: 0 }
   const stopping = new AbortController()
@@ -66,7 +66,7 @@ export const startLoad = async (
     next: () => ++numbers,
   }
   let home = 0
-  const way = () => wayFrom(around, home++)
+  const way = () => failoverClient(around, home++)
   const many = (count: number, start: () => Promise<void>) => Array.from({ length: count }, start)
   const contended: Contended = []
   const clients = [

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Watch, WatchEvent } from '../checker/history.ts'
-import { type Surroundings, type Way, wayFrom } from './endpoints.ts'
+import { type Client, type Endpoints, failoverClient } from './endpoints.ts'
 import { type KeyValue, type RangeAnswer, range, revisionOf, unbase64 } from './kv.ts'
 
 type WatchLine = {
@@ -32,7 +32,7 @@ const eventOf = ({ type, kv }: { type?: string; kv: KeyValue }): WatchEvent => (
  * revision not seen yet, as etcd's own client does. What was compacted meanwhile begins another watch behind it.
  */
 export const watcher = async (
-  way: Way,
+  way: Client,
   name: string,
   from: number,
   watches: Watch[],
@@ -62,14 +62,14 @@ export const watcher = async (
 const AGAIN = 100
 
 /** One watcher with its home at each member and load balancer, from the first revision that anybody saw. */
-export const watchers = async (around: Surroundings, watches: Watch[], stop: AbortSignal): Promise<void> => {
-  const way = wayFrom(around, 0)
+export const watchers = async (around: Endpoints, watches: Watch[], stop: AbortSignal): Promise<void> => {
+  const way = failoverClient(around, 0)
   while (!stop.aborted) {
     const seen = await way(range('none'), { timeout: 1000 }).catch(() => undefined)
     if (seen) {
       const from = revisionOf(seen as RangeAnswer) + 1
       const each = around.places.map(({ name }, home) =>
-        watcher(wayFrom(around, home), name, from, watches, stop),
+        watcher(failoverClient(around, home), name, from, watches, stop),
       )
       await Promise.all(each)
       return

@@ -8,14 +8,14 @@ import type { CertificateSpec } from '../../../lib/pki/certificate.ts'
 import { serialAndDates, signCertificate } from '../../../lib/pki/issue.ts'
 import { newKey, revealKey } from '../../../lib/pki/keys.ts'
 import { ADMIN_USER, caSpec, clientSpec, peerSpec, serverSpec } from '../../../lib/pki/profiles.ts'
-import type { Stage } from '../testbed.ts'
+import type { Testbed } from '../testbed.ts'
 
 const DAY = 86_400_000
 
 /** Which pair of a member; `client` is the admin's. */
 type Which = 'server' | 'peer' | 'client'
 
-const clusterOf = (stage: Stage): ClusterSpec => load(stage.lab.inventory)[0]!
+const clusterOf = (testbed: Testbed): ClusterSpec => load(testbed.lab.inventory)[0]!
 
 const specOf = (cluster: ClusterSpec, member: string, which: Which): CertificateSpec => {
   const host = cluster.members.find(({ name }) => name === member)!
@@ -34,38 +34,43 @@ const ended = async (cluster: ClusterSpec, member: string, which: Which) => {
 }
 
 /** Writes over a file of a host, which keeps its mode and owner. */
-export const overwrite = async (stage: Stage, host: string, path: string, text: string): Promise<void> => {
-  await stage.lab.on(host, ['sh', '-c', 'cat >"$1"', 'sh', path], { input: text })
+export const overwrite = async (
+  testbed: Testbed,
+  host: string,
+  path: string,
+  text: string,
+): Promise<void> => {
+  await testbed.lab.on(host, ['sh', '-c', 'cat >"$1"', 'sh', path], { input: text })
 }
 
 /** Gives a member pairs that ended yesterday, each as if it had been installed properly. */
-export const expire = async (stage: Stage, member: string, ...pairs: Which[]): Promise<void> => {
-  const cluster = clusterOf(stage)
+export const expire = async (testbed: Testbed, member: string, ...pairs: Which[]): Promise<void> => {
+  const cluster = clusterOf(testbed)
   for (const which of pairs) {
     const { certificate, key } = await ended(cluster, member, which)
     const { directory } = pair(which)
-    await overwrite(stage, member, `${directory}/tls.crt`, certificate)
-    await overwrite(stage, member, `${directory}/tls.key`, key)
-    await stage.lab.on(member, ['sh', '-c', `cd ${directory} && sha256sum tls.crt tls.key >.sums`])
+    await overwrite(testbed, member, `${directory}/tls.crt`, certificate)
+    await overwrite(testbed, member, `${directory}/tls.key`, key)
+    await testbed.lab.on(member, ['sh', '-c', `cd ${directory} && sha256sum tls.crt tls.key >.sums`])
   }
 }
 
 /** Gives a member's pair the key of another one, and nothing that says so. */
-export const swapKey = async (stage: Stage, member: string, which: Which): Promise<void> => {
+export const swapKey = async (testbed: Testbed, member: string, which: Which): Promise<void> => {
   const key = await newKey('ecdsa-p256')
-  await overwrite(stage, member, `${pair(which).directory}/tls.key`, revealKey(key).toString())
+  await overwrite(testbed, member, `${pair(which).directory}/tls.key`, revealKey(key).toString())
 }
 
 /** The certificate of an authority that nobody here knows. PEM. */
-export const strangersAuthority = async (stage: Stage, kind: CaKind): Promise<string> => {
+export const strangersAuthority = async (testbed: Testbed, kind: CaKind): Promise<string> => {
   const key = await newKey('ecdsa-p256')
-  const spec = caSpec(clusterOf(stage), kind, createPublicKey(key))
+  const spec = caSpec(clusterOf(testbed), kind, createPublicKey(key))
   return signCertificate(spec, createPublicKey(key), { key }, serialAndDates(spec.days, new Date()))
 }
 
 /** Lets the client CA have ended yesterday, with the same key and name, here and wherever it is trusted; or puts it back. */
-export const withAuthority = async (stage: Stage, how: 'ended' | 'as it was'): Promise<void> => {
-  const cluster = clusterOf(stage)
+export const withAuthority = async (testbed: Testbed, how: 'ended' | 'as it was'): Promise<void> => {
+  const cluster = clusterOf(testbed)
   const files = caPaths(cluster, 'client')
   const kept = `${files.certificate}.kept`
   if (how === 'as it was') renameSync(kept, files.certificate)
@@ -77,6 +82,6 @@ export const withAuthority = async (stage: Stage, how: 'ended' | 'as it was'): P
     writeFileSync(files.certificate, signCertificate(spec, createPublicKey(key), { key }, when))
   }
   const text = readFileSync(files.certificate, 'utf8')
-  for (const member of stage.members) await overwrite(stage, member, clientCaFile, text)
-  for (const balancer of stage.balancers) await overwrite(stage, balancer, balancerSsl.ca, text)
+  for (const member of testbed.members) await overwrite(testbed, member, clientCaFile, text)
+  for (const balancer of testbed.balancers) await overwrite(testbed, balancer, balancerSsl.ca, text)
 }

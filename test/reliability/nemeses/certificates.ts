@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { clientCaFile, pair, peerCaFile } from '../../../lib/inventory/paths.ts'
 import { mustRun } from '../run.ts'
-import { eventually, type Stage } from '../testbed.ts'
+import { eventually, type Testbed } from '../testbed.ts'
 import { expire, overwrite, strangersAuthority, swapKey, withAuthority } from './bad-certificates.ts'
 import type { Nemesis } from './nemesis.ts'
 
@@ -9,10 +9,15 @@ const CERTIFICATES = { book: '05-pki', flags: ['--yes', '--wait', '2m'] }
 const CLUSTER = { book: '04-cluster', flags: ['--yes', '--wait', '2m'] }
 
 /** Keeps the authorities that a member trusts. */
-const keep = (stage: Stage, host: string) =>
-  stage.inside(host, 'sh', '-c', 'cd /etc/etcd/ssl && tar -cf /run/authorities.tar client-ca.crt peer-ca.crt')
-const giveBack = async (stage: Stage, host: string): Promise<void> => {
-  await stage.inside(
+const keep = (testbed: Testbed, host: string) =>
+  testbed.inside(
+    host,
+    'sh',
+    '-c',
+    'cd /etc/etcd/ssl && tar -cf /run/authorities.tar client-ca.crt peer-ca.crt',
+  )
+const giveBack = async (testbed: Testbed, host: string): Promise<void> => {
+  await testbed.inside(
     host,
     'sh',
     '-c',
@@ -20,12 +25,12 @@ const giveBack = async (stage: Stage, host: string): Promise<void> => {
   )
 }
 
-const restartAll = async ({ members, inside }: Stage): Promise<void> => {
+const restartAll = async ({ members, inside }: Testbed): Promise<void> => {
   await Promise.all(members.map(member => inside(member, 'systemctl', 'restart', '--no-block', 'etcd')))
 }
 
 /** @throws Error when the members don't all serve again by themselves */
-const allServe = async ({ members, inside }: Stage): Promise<undefined> => {
+const allServe = async ({ members, inside }: Testbed): Promise<undefined> => {
   for (const member of members)
     await eventually(`${member} serves`, async () => {
       await inside(
@@ -48,7 +53,7 @@ export const certificates: Nemesis[] = [
     title: 'The server certificate of a member has ended',
     run: CERTIFICATES,
     when: 'before',
-    inject: stage => expire(stage, 'etcd2', 'server'),
+    inject: testbed => expire(testbed, 'etcd2', 'server'),
     exits: [0],
     check: allServe,
     gapMs: 10_000,
@@ -58,7 +63,7 @@ export const certificates: Nemesis[] = [
     title: 'The server certificate of a member has ended, and somebody looks at the cluster',
     run: { book: 'status' },
     when: 'before',
-    inject: stage => expire(stage, 'etcd2', 'server'),
+    inject: testbed => expire(testbed, 'etcd2', 'server'),
     heal: async ({ lab }) => {
       await mustRun(lab, '05-pki')
     },
@@ -71,9 +76,9 @@ export const certificates: Nemesis[] = [
     title: 'All certificates of all members have ended, and every member restarts: nothing is served',
     run: CERTIFICATES,
     when: 'before',
-    inject: async stage => {
-      for (const member of stage.members) await expire(stage, member, 'server', 'peer', 'client')
-      await restartAll(stage)
+    inject: async testbed => {
+      for (const member of testbed.members) await expire(testbed, member, 'server', 'peer', 'client')
+      await restartAll(testbed)
     },
     exits: [0],
     check: allServe,
@@ -84,11 +89,11 @@ export const certificates: Nemesis[] = [
     title: 'The client CA has ended, and a certificate is due',
     run: CERTIFICATES,
     when: 'before',
-    inject: async stage => {
-      await expire(stage, 'etcd2', 'server')
-      await withAuthority(stage, 'ended')
+    inject: async testbed => {
+      await expire(testbed, 'etcd2', 'server')
+      await withAuthority(testbed, 'ended')
     },
-    heal: stage => withAuthority(stage, 'as it was'),
+    heal: testbed => withAuthority(testbed, 'as it was'),
     exits: [2],
     says: [/client-ca\.crt expired on/],
     gapMs: 10_000,
@@ -98,11 +103,11 @@ export const certificates: Nemesis[] = [
     title: 'A member has been given the client CA of somebody else',
     run: CERTIFICATES,
     when: 'before',
-    inject: async stage => {
-      await keep(stage, 'etcd2')
-      await overwrite(stage, 'etcd2', clientCaFile, await strangersAuthority(stage, 'client'))
+    inject: async testbed => {
+      await keep(testbed, 'etcd2')
+      await overwrite(testbed, 'etcd2', clientCaFile, await strangersAuthority(testbed, 'client'))
     },
-    heal: stage => giveBack(stage, 'etcd2'),
+    heal: testbed => giveBack(testbed, 'etcd2'),
     exits: [5],
     says: [/etcd2 trusts another client CA/],
     gapMs: 10_000,
@@ -112,12 +117,12 @@ export const certificates: Nemesis[] = [
     title: 'A member has been given the peer CA of somebody else, and a change is about to restart it',
     run: CLUSTER,
     when: 'before',
-    prepare: async stage => stage.change(),
-    inject: async stage => {
-      await keep(stage, 'etcd2')
-      await overwrite(stage, 'etcd2', peerCaFile, await strangersAuthority(stage, 'peer'))
+    prepare: async testbed => testbed.change(),
+    inject: async testbed => {
+      await keep(testbed, 'etcd2')
+      await overwrite(testbed, 'etcd2', peerCaFile, await strangersAuthority(testbed, 'peer'))
     },
-    heal: stage => giveBack(stage, 'etcd2'),
+    heal: testbed => giveBack(testbed, 'etcd2'),
     exits: [5],
     says: [/Not restarting etcd2: its peer certificate was issued by/, /05-pki/],
     check: allServe,
@@ -128,7 +133,7 @@ export const certificates: Nemesis[] = [
     title: 'The key of a member’s server certificate is another’s',
     run: CERTIFICATES,
     when: 'before',
-    inject: stage => swapKey(stage, 'etcd2', 'server'),
+    inject: testbed => swapKey(testbed, 'etcd2', 'server'),
     exits: [0],
     check: allServe,
     gapMs: 10_000,
@@ -139,16 +144,16 @@ export const certificates: Nemesis[] = [
       'A member started with the peer CA of somebody else and waits; the right one is back, and it still waits',
     run: CLUSTER,
     when: 'before',
-    inject: async stage => {
-      await keep(stage, 'etcd2')
-      await overwrite(stage, 'etcd2', peerCaFile, await strangersAuthority(stage, 'peer'))
-      await stage.inside('etcd2', 'systemctl', 'restart', '--no-block', 'etcd')
+    inject: async testbed => {
+      await keep(testbed, 'etcd2')
+      await overwrite(testbed, 'etcd2', peerCaFile, await strangersAuthority(testbed, 'peer'))
+      await testbed.inside('etcd2', 'systemctl', 'restart', '--no-block', 'etcd')
       await eventually('etcd2 waits for the others', async () => {
-        const state = await stage.inside('etcd2', 'systemctl', 'show', '-p', 'ActiveState,SubState', 'etcd')
+        const state = await testbed.inside('etcd2', 'systemctl', 'show', '-p', 'ActiveState,SubState', 'etcd')
         return state.includes('SubState=start')
       })
       await sleep(3000)
-      await giveBack(stage, 'etcd2')
+      await giveBack(testbed, 'etcd2')
     },
     exits: [0],
     check: allServe,

@@ -1,4 +1,4 @@
-import type { Stage } from '../testbed.ts'
+import type { Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 const LOOK = { book: '00-preflight', flags: ['--yes'] }
@@ -7,11 +7,11 @@ const LOOK = { book: '00-preflight', flags: ['--yes'] }
 const FAKE = '/usr/local/sbin/date'
 const shift =
   (by: string) =>
-  async ({ inside }: Stage): Promise<void> => {
+  async ({ inside }: Testbed): Promise<void> => {
     const fake = `#!/bin/sh\nexec /bin/date -d 'now ${by}' "$@"\n`
     await inside('etcd2', 'sh', '-c', 'printf %s "$1" >"$2" && chmod 755 "$2"', 'sh', fake, FAKE)
   }
-const right = async ({ inside }: Stage): Promise<void> => {
+const right = async ({ inside }: Testbed): Promise<void> => {
   await inside('etcd2', 'rm', '-f', FAKE)
 }
 

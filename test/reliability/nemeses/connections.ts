@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
-import { mustRun, runToEnd, saidBy } from '../run.ts'
-import { eventually, type Stage } from '../testbed.ts'
+import { errorOf, mustRun, runToEnd } from '../run.ts'
+import { eventually, type Testbed } from '../testbed.ts'
 import { changing } from './crashes.ts'
 import type { Nemesis } from './nemesis.ts'
 
@@ -18,7 +18,7 @@ const connectionsOf = (pid: number, address = '.'): number[] => {
   }
 }
 
-const isFree = async ({ lab }: Stage, host: string): Promise<boolean> =>
+const isFree = async ({ lab }: Testbed, host: string): Promise<boolean> =>
   (
     await lab.on(host, ['sh', '-c', 'flock -n /run/etcd-runbooks/lock true && echo free || echo held'])
   ).includes('free')
@@ -30,14 +30,14 @@ export const connections: Nemesis[] = [
   {
     id: 'N7',
     title: `The run hangs in ${CHANGE} until its lock is free, another one makes a change of its own, then it goes on`,
-    inject: async (stage, struck) => {
+    inject: async (testbed, struck) => {
       const { child } = struck!.running
       process.kill(child.pid!, 'SIGSTOP')
       try {
-        for (const host of stage.members)
-          await eventually(`the lock of ${host} is free`, () => isFree(stage, host), 90)
-        stage.change()
-        await mustRun(stage.lab, '04-cluster', ['--yes', '--wait', '2m'])
+        for (const host of testbed.members)
+          await eventually(`the lock of ${host} is free`, () => isFree(testbed, host), 90)
+        testbed.change()
+        await mustRun(testbed.lab, '04-cluster', ['--yes', '--wait', '2m'])
       } finally {
         process.kill(child.pid!, 'SIGCONT')
       }
@@ -95,10 +95,10 @@ export const connections: Nemesis[] = [
     says: [/connection to etcd\d was lost/, /keeps the lock/, /same command again/],
     check: async ({ lab }) => {
       const at = await runToEnd('04-cluster', lab.inventory, ['--yes'])
-      if (at.exit === 4 && !/is running 04-cluster/.test(saidBy(at) ?? ''))
-        throw new Error(`it does not say who holds the lock: ${saidBy(at)}`)
+      if (at.exit === 4 && !/is running 04-cluster/.test(errorOf(at) ?? ''))
+        throw new Error(`it does not say who holds the lock: ${errorOf(at)}`)
       if (at.exit !== 0 && at.exit !== 4)
-        throw new Error(`a run right after it ended with ${at.exit}: ${saidBy(at)}`)
+        throw new Error(`a run right after it ended with ${at.exit}: ${errorOf(at)}`)
     },
     gapMs: 3000,
     withinMs: 20_000,

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readable } from '../run.ts'
-import type { Stage } from '../testbed.ts'
+import { outputOf } from '../run.ts'
+import type { Testbed } from '../testbed.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
 
 const CHANGE = 'a configuration change'
@@ -9,7 +9,7 @@ const CHANGE = 'a configuration change'
 export const changing = (struck: Struck | undefined): string =>
   struck?.event.event === 'mutation' ? struck.event.host : ''
 
-const killEtcd = (inside: Stage['inside'], host: string) =>
+const killEtcd = (inside: Testbed['inside'], host: string) =>
   inside(host, 'systemctl', 'kill', '--signal=KILL', 'etcd')
 
 let other = ''
@@ -76,7 +76,7 @@ export const crashes: Nemesis[] = [
     exits: [1, 3],
     says: [/cannot connect to each other|connection to etcd\d was lost/],
     check: async (_, ended) => {
-      if (!readable(ended).includes(other)) throw new Error(`${other} is not named: ${readable(ended)}`)
+      if (!outputOf(ended).includes(other)) throw new Error(`${other} is not named: ${outputOf(ended)}`)
       return undefined
     },
     // Two of three are away until the one that restarts is back.

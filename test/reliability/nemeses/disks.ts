@@ -2,36 +2,36 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { program } from '../lab.ts'
-import { mustRun, readable, runToEnd, saidBy } from '../run.ts'
-import { eventually, putMegabytes, type Stage, shell } from '../testbed.ts'
+import { errorOf, mustRun, outputOf, runToEnd } from '../run.ts'
+import { eventually, putMegabytes, shell, type Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 const FULL = 'etcd2'
 const DATA = `/var/lib/etcd/${FULL}.etcd`
 
 /** Puts a member's data on a small file system of its own, as it was. */
-const ontoSmallDisk = (stage: Stage) =>
+const ontoSmallDisk = (testbed: Testbed) =>
   shell(
-    stage,
+    testbed,
     FULL,
     `systemctl stop etcd; cp -a ${DATA} /root/kept
      mount -t tmpfs -o size=200m,mode=0700,uid=$(id -u etcd),gid=$(id -g etcd) tmpfs ${DATA}
      cp -a /root/kept/. ${DATA}/; systemctl start etcd`,
   )
 
-const backToItsDisk = (stage: Stage) =>
+const backToItsDisk = (testbed: Testbed) =>
   shell(
-    stage,
+    testbed,
     FULL,
     `mountpoint -q ${DATA} || exit 0
      rm -f ${DATA}/filler; systemctl stop etcd; rm -rf /root/kept; cp -a ${DATA} /root/kept; umount ${DATA}
      mv ${DATA} ${DATA}.before; mv /root/kept ${DATA}; rm -rf ${DATA}.before; systemctl start etcd`,
   )
 
-const restartsOf = async ({ inside }: Stage, host: string): Promise<number> =>
+const restartsOf = async ({ inside }: Testbed, host: string): Promise<number> =>
   Number(await inside(host, 'systemctl', 'show', '-p', 'NRestarts', '--value', 'etcd'))
 
-const serves = ({ inside }: Stage, host: string) =>
+const serves = ({ inside }: Testbed, host: string) =>
   eventually(
     `${host} is healthy again`,
     async () => {
@@ -42,7 +42,7 @@ const serves = ({ inside }: Stage, host: string) =>
   )
 
 /** Where backups are fetched to, beside the inventory (backup.fetchTo); goes with the lab. */
-const folderOf = ({ lab }: Stage) => join(dirname(lab.inventory), 'backups', lab.name)
+const folderOf = ({ lab }: Testbed) => join(dirname(lab.inventory), 'backups', lab.name)
 const BACKUP = { book: '08-backup', flags: ['--now', '--yes', '--wait', '2m'] }
 
 /** Names of what was fetched, each with its SHA-256. */
@@ -66,29 +66,29 @@ export const disks: Nemesis[] = [
     title: 'The disk of a member is full; what status says, and a configuration change',
     run: { book: 'status' },
     when: 'before',
-    prepare: async stage => {
-      await ontoSmallDisk(stage)
-      await serves(stage, FULL)
+    prepare: async testbed => {
+      await ontoSmallDisk(testbed)
+      await serves(testbed, FULL)
     },
-    inject: async stage => {
-      const before = await restartsOf(stage, FULL)
-      await shell(stage, FULL, `cat /dev/zero >${DATA}/filler || :`)
+    inject: async testbed => {
+      const before = await restartsOf(testbed, FULL)
+      await shell(testbed, FULL, `cat /dev/zero >${DATA}/filler || :`)
       // Its log has room in what it reserved, and its database only where something was deleted.
-      await putMegabytes(stage, 24)
-      await eventually('etcd fails on it', async () => (await restartsOf(stage, FULL)) > before, 90)
+      await putMegabytes(testbed, 24)
+      await eventually('etcd fails on it', async () => (await restartsOf(testbed, FULL)) > before, 90)
     },
-    check: async stage => {
-      stage.change()
-      const run = await runToEnd('04-cluster', stage.lab.inventory, ['--yes'])
-      const text = readable(run)
+    check: async testbed => {
+      testbed.change()
+      const run = await runToEnd('04-cluster', testbed.lab.inventory, ['--yes'])
+      const text = outputOf(run)
       if (run.exit !== 1 && run.exit !== 5) throw new Error(`a change ended with ${run.exit}: ${text}`)
       if (!text.includes(FULL)) throw new Error(`the change does not name ${FULL}: ${text}`)
-      return `a change then: exit ${run.exit}, ${saidBy(run)}`
+      return `a change then: exit ${run.exit}, ${errorOf(run)}`
     },
-    heal: async stage => {
-      await backToItsDisk(stage)
-      await serves(stage, FULL)
-      await runToEnd('04-cluster', stage.lab.inventory, ['--yes'])
+    heal: async testbed => {
+      await backToItsDisk(testbed)
+      await serves(testbed, FULL)
+      await runToEnd('04-cluster', testbed.lab.inventory, ['--yes'])
     },
     exits: [1],
     says: [/etcd2/, /100 %|no space left/],
@@ -100,26 +100,26 @@ export const disks: Nemesis[] = [
     title: 'The operator’s disk is full while a backup is fetched',
     run: BACKUP,
     when: 'before',
-    prepare: async stage => {
-      const folder = folderOf(stage)
+    prepare: async testbed => {
+      const folder = folderOf(testbed)
       mkdirSync(folder, { recursive: true })
       await program('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', folder])
-      await mustRun(stage.lab, BACKUP.book, BACKUP.flags)
+      await mustRun(testbed.lab, BACKUP.book, BACKUP.flags)
       before = fetched(folder)
       if (before.length !== 2) throw new Error(`a snapshot and its manifest were expected: ${before}`)
     },
-    inject: async stage => {
+    inject: async testbed => {
       try {
-        writeFileSync(`${folderOf(stage)}/filler`, Buffer.alloc(70_000_000))
+        writeFileSync(`${folderOf(testbed)}/filler`, Buffer.alloc(70_000_000))
       } catch {
         // That is what it is for.
       }
     },
-    check: async stage => {
-      const now = fetched(folderOf(stage))
+    check: async testbed => {
+      const now = fetched(folderOf(testbed))
       if (`${now}` !== `${before}`) throw new Error(`before: ${before}; now: ${now}`)
     },
-    heal: stage => program('umount', [folderOf(stage)]).then(() => undefined),
+    heal: testbed => program('umount', [folderOf(testbed)]).then(() => undefined),
     exits: [1],
     says: [/no room|no space left/, /free|make room/],
     gapMs: 3000,

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { labPaths } from '../../lab/paths.ts'
 import { program } from '../lab.ts'
-import type { Stage } from '../testbed.ts'
+import type { Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 /** A version that nobody has released; its archive is made here. */
@@ -12,7 +12,7 @@ export const NEXT = '3.5.99'
 const NAME = `etcd-v${NEXT}-linux-amd64`
 const PROGRAMS = ['etcd', 'etcdctl', 'etcdutl']
 
-const folderOf = ({ lab }: Stage): string => `${labPaths(lab.name).mirror}/etcd/v${NEXT}`
+const folderOf = ({ lab }: Testbed): string => `${labPaths(lab.name).mirror}/etcd/v${NEXT}`
 
 /**
  * An archive in a release's shape whose programs are all the same text; or only etcd is, and the others are those of a
@@ -36,10 +36,10 @@ export const archiveOf = async (text: Buffer | string, others?: string): Promise
 const sumOf = (archive: Buffer): string => createHash('sha256').update(archive).digest('hex')
 
 /** What the mirror has as the next version, and which sum the inventory expects of it. */
-export const publish = (stage: Stage, archive: Buffer, expected = archive): void => {
-  mkdirSync(folderOf(stage), { recursive: true })
-  writeFileSync(`${folderOf(stage)}/${NAME}.tar.gz`, archive)
-  stage.inventory(text =>
+export const publish = (testbed: Testbed, archive: Buffer, expected = archive): void => {
+  mkdirSync(folderOf(testbed), { recursive: true })
+  writeFileSync(`${folderOf(testbed)}/${NAME}.tar.gz`, archive)
+  testbed.inventory(text =>
     text
       .replace(/version: .*/, `version: ${NEXT}`)
       .replace(/sha256: .*/, `sha256: { amd64: ${sumOf(expected)} }`),
@@ -47,9 +47,9 @@ export const publish = (stage: Stage, archive: Buffer, expected = archive): void
 }
 
 /** Takes the version away again. */
-export const withdraw = (stage: Stage): void => {
-  stage.settings()
-  rmSync(folderOf(stage), { recursive: true, force: true })
+export const withdraw = (testbed: Testbed): void => {
+  testbed.settings()
+  rmSync(folderOf(testbed), { recursive: true, force: true })
 }
 
 /** A program that says it is some version and does nothing else. */
@@ -66,7 +66,7 @@ const foreign = (): Buffer => {
 }
 
 /** @throws Error when any of it has come near to what is live: the programs' place, or the links to them */
-const untouched = async ({ inside, members }: Stage): Promise<undefined> => {
+const untouched = async ({ inside, members }: Testbed): Promise<undefined> => {
   for (const member of members) {
     const found = await inside(
       member,
@@ -135,16 +135,16 @@ export const downloads: Nemesis[] = DOWNLOADS.map(([id, title, come, known, says
   title: `A new version is downloaded, and ${title}`,
   run: { book: '01-install', flags: ['--yes', '--wait', '2m'] },
   when: 'before',
-  inject: async stage => {
-    inventory = readFileSync(stage.lab.inventory, 'utf8')
+  inject: async testbed => {
+    inventory = readFileSync(testbed.lab.inventory, 'utf8')
     const good = await archiveOf(saying(NEXT))
     const comes = await come(good)
-    publish(stage, comes, known ? comes : good)
+    publish(testbed, comes, known ? comes : good)
   },
   check: untouched,
-  heal: async stage => {
-    withdraw(stage)
-    writeFileSync(stage.lab.inventory, inventory)
+  heal: async testbed => {
+    withdraw(testbed)
+    writeFileSync(testbed.lab.inventory, inventory)
   },
   exits: [1],
   says: [says],

@@ -1,5 +1,5 @@
 import { connect } from 'node:net'
-import { eventually, type Stage } from '../testbed.ts'
+import { eventually, type Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 /** The first three parts of the lab's addresses, and a last one that no host has. */
@@ -10,7 +10,7 @@ const virtualIn = (text: string): string =>
 export const withVirtualAddress = (text: string): string =>
   text.replace(/^ {4}loadBalancers:\n/m, `    virtualAddress: ${virtualIn(text)}\n$&`)
 
-const virtualOf = ({ address, balancers }: Stage): string => address(balancers[0]!).replace(/\d+$/, '100')
+const virtualOf = ({ address, balancers }: Testbed): string => address(balancers[0]!).replace(/\d+$/, '100')
 
 const accepts = (host: string): Promise<boolean> =>
   new Promise(resolve => {
@@ -24,10 +24,10 @@ const accepts = (host: string): Promise<boolean> =>
     socket.once('error', () => end(false))
   })
 
-const holder = (stage: Stage): Promise<string> =>
+const holder = (testbed: Testbed): Promise<string> =>
   eventually('one load balancer holds the virtual address', async () => {
-    for (const host of stage.balancers)
-      if (await stage.network(host, 'ip', '-o', 'addr', 'show', 'to', virtualOf(stage))) return host
+    for (const host of testbed.balancers)
+      if (await testbed.network(host, 'ip', '-o', 'addr', 'show', 'to', virtualOf(testbed))) return host
     return undefined
   })
 
@@ -45,12 +45,12 @@ export const takeover: Nemesis[] = [
       'The load balancer that holds the virtual address loses its power; clients know that address alone',
     run: { book: 'status' },
     when: 'before',
-    load: stage => ({ only: [virtualOf(stage)] }),
-    inject: async stage => {
-      lost = await holder(stage)
-      await stage.lab.faults.off(lost)
+    load: testbed => ({ only: [virtualOf(testbed)] }),
+    inject: async testbed => {
+      lost = await holder(testbed)
+      await testbed.lab.faults.off(lost)
       const from = performance.now()
-      await eventually('the virtual address answers again', () => accepts(virtualOf(stage)))
+      await eventually('the virtual address answers again', () => accepts(virtualOf(testbed)))
       took = Math.round(performance.now() - from)
     },
     check: async () => {

@@ -1,14 +1,14 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { firstProcess } from '../../lab/machine.ts'
 import { existing, hostOf } from '../../lab/state.ts'
-import { readable } from '../run.ts'
-import { eventually, putMegabytes, type Stage } from '../testbed.ts'
+import { outputOf } from '../run.ts'
+import { eventually, putMegabytes, type Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 const GROUP = '/sys/fs/cgroup/memory/erlab-oom'
 
 /** The process of a service on this machine, by its control group in the host's. */
-const pidOf = async ({ lab }: Stage, host: string, unit: string): Promise<number> => {
+const pidOf = async ({ lab }: Testbed, host: string, unit: string): Promise<number> => {
   const now = existing(lab.name)
   const first = await firstProcess(lab.name, hostOf(now, host).name)
   const [, path = ''] = /^0::(.*)$/m.exec(readFileSync(`/proc/${first}/cgroup`, 'utf8')) ?? []
@@ -18,17 +18,17 @@ const pidOf = async ({ lab }: Stage, host: string, unit: string): Promise<number
 }
 
 /** Gives etcd so little memory that the kernel kills it; without a memory controller here, systemd in the host does. */
-const starve = async (stage: Stage, host: string): Promise<void> => {
+const starve = async (testbed: Testbed, host: string): Promise<void> => {
   if (!existsSync('/sys/fs/cgroup/memory')) {
-    await stage.inside(host, 'systemctl', 'set-property', '--runtime', 'etcd', 'MemoryMax=2M')
+    await testbed.inside(host, 'systemctl', 'set-property', '--runtime', 'etcd', 'MemoryMax=2M')
     return
   }
   mkdirSync(GROUP, { recursive: true })
-  writeFileSync(`${GROUP}/cgroup.procs`, `${await pidOf(stage, host, 'etcd.service')}`)
+  writeFileSync(`${GROUP}/cgroup.procs`, `${await pidOf(testbed, host, 'etcd.service')}`)
   writeFileSync(`${GROUP}/memory.limit_in_bytes`, '2M')
 }
 
-const restarts = async ({ inside }: Stage, host: string) =>
+const restarts = async ({ inside }: Testbed, host: string) =>
   Number(await inside(host, 'systemctl', 'show', '-p', 'NRestarts', '--value', 'etcd'))
 
 /** N49: the kernel ends a process for want of memory. */
@@ -38,14 +38,14 @@ export const memory: Nemesis[] = [
     title: 'The kernel kills a member’s etcd for want of memory, under load',
     run: { book: 'status' },
     when: 'before',
-    inject: async stage => {
-      const [host] = await stage.followers()
-      const before = await restarts(stage, host!)
-      await starve(stage, host!)
-      await putMegabytes(stage, 8)
+    inject: async testbed => {
+      const [host] = await testbed.followers()
+      const before = await restarts(testbed, host!)
+      await starve(testbed, host!)
+      await putMegabytes(testbed, 8)
       await eventually(
         'it was killed and started again',
-        async () => (await restarts(stage, host!)) > before,
+        async () => (await restarts(testbed, host!)) > before,
         60,
       )
     },
@@ -63,8 +63,8 @@ export const memory: Nemesis[] = [
     exits: [0, 1],
     says: [/etcd\d/],
     check: async (_, ended) => {
-      if (!/systemd has restarted etcd on etcd\d/.test(readable(ended)))
-        throw new Error(`nothing was said of the restart: ${readable(ended)}`)
+      if (!/systemd has restarted etcd on etcd\d/.test(outputOf(ended)))
+        throw new Error(`nothing was said of the restart: ${outputOf(ended)}`)
       return undefined
     },
     gapMs: 5000,

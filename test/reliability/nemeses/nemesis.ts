@@ -2,17 +2,17 @@ import type { Event } from '../../../lib/output/events.ts'
 import type { Lane, Passed } from '../case.ts'
 import { type LoadOptions, underLoad } from '../load/load.ts'
 import {
-  begin,
   beginsChange,
-  type Ended,
   endOf,
+  errorOf,
   mustChangeNothing,
   mustRun,
+  outputOf,
   type Running,
-  readable,
-  saidBy,
+  type RunResult,
+  startRun,
 } from '../run.ts'
-import { eventually, type LabLane, labLane, type Stage } from '../testbed.ts'
+import { eventually, type LabLane, labLane, type Testbed } from '../testbed.ts'
 
 /** The event a run was at when the fault struck. */
 export type Struck = { running: Running; event: Event }
@@ -35,17 +35,17 @@ export type Nemesis = {
   /** When the fault strikes: before the run begins, or at its first event that fits; its first mutation unless said. */
   when?: 'before' | ((event: Event) => boolean)
   /** Other clients than through every member and load balancer. */
-  load?: (stage: Stage) => LoadOptions
-  prepare?: (stage: Stage) => Promise<void>
+  load?: (testbed: Testbed) => LoadOptions
+  prepare?: (testbed: Testbed) => Promise<void>
   /** `struck` is there unless it strikes before the run. What passes by itself may be healed here at once. */
-  inject: (stage: Stage, struck?: Struck) => Promise<void>
-  heal?: (stage: Stage) => Promise<void>
+  inject: (testbed: Testbed, struck?: Struck) => Promise<void>
+  heal?: (testbed: Testbed) => Promise<void>
   /** How the run that met it may end, null by a signal. Beside 0, the error must have a host, a state and a next step. */
   exits: readonly (number | null)[]
   /** What a person must be able to read when it did not end with 0, in whatever words of the run. */
   says?: readonly RegExp[]
   /** While the fault is still there; gives a note for the table. @throws Error that says what is not as it should be */
-  check?: (stage: Stage, ended: Ended) => Promise<string | undefined>
+  check?: (testbed: Testbed, ended: RunResult) => Promise<string | undefined>
   /** The longest time without an acknowledged write that is usual, ms; more is told, and fails nothing. */
   gapMs: number
   /** How long the run may take from the fault to its end, ms; five minutes unless said. */
@@ -53,8 +53,8 @@ export type Nemesis = {
 }
 
 /** What is not as it should be about how a run ended and what it said; none when all is well. Pure. */
-export const complaints = (nemesis: Pick<Nemesis, 'exits' | 'says'>, ended: Ended): string[] => {
-  const text = readable(ended)
+export const complaints = (nemesis: Pick<Nemesis, 'exits' | 'says'>, ended: RunResult): string[] => {
+  const text = outputOf(ended)
   const wrong: string[] = []
   if (!nemesis.exits.includes(ended.exit))
     wrong.push(`the run ended with ${ended.exit}, not with ${nemesis.exits.join(' or ')}: ${text}`)
@@ -76,17 +76,17 @@ export const complaints = (nemesis: Pick<Nemesis, 'exits' | 'says'>, ended: Ende
 const CHANGE = { book: '04-cluster', flags: ['--yes', '--wait', '2m'] }
 
 /** The run that meets the fault, from before it begins until it has ended. */
-const runWithFault = async (nemesis: Nemesis, stage: Stage): Promise<Ended> => {
+const runWithFault = async (nemesis: Nemesis, testbed: Testbed): Promise<RunResult> => {
   const { book, flags } = nemesis.run ?? CHANGE
   const { when = beginsChange } = nemesis
-  if (when === 'before') await nemesis.inject(stage)
-  const running = begin(book, stage.lab.inventory, flags)
+  if (when === 'before') await nemesis.inject(testbed)
+  const running = startRun(book, testbed.lab.inventory, flags)
   try {
     if (when !== 'before') {
       const event = await running.until(when)
       if (!event)
-        throw new Error(`the run ended before the fault could strike: ${readable(await running.ended)}`)
-      await nemesis.inject(stage, { running, event })
+        throw new Error(`the run ended before the fault could strike: ${outputOf(await running.ended)}`)
+      await nemesis.inject(testbed, { running, event })
     }
     return await endOf(running, nemesis.withinMs)
   } finally {
@@ -95,7 +95,7 @@ const runWithFault = async (nemesis: Nemesis, stage: Stage): Promise<Ended> => {
 }
 
 /** The same command must now succeed, and leave nothing to do for all.ts. */
-const converge = async (nemesis: Nemesis, { lab }: Stage): Promise<void> => {
+const converge = async (nemesis: Nemesis, { lab }: Testbed): Promise<void> => {
   const { book, flags = [] } = nemesis.again ?? nemesis.run ?? CHANGE
   const rerun = () => mustRun(lab, book, flags)
   // status.ts does not wait for the leader election that follows a fault.
@@ -103,23 +103,23 @@ const converge = async (nemesis: Nemesis, { lab }: Stage): Promise<void> => {
   await mustChangeNothing(lab, 'all', CHANGE.flags)
 }
 
-const runNemesis = async (nemesis: Nemesis, stage: Stage): Promise<Passed> => {
+const runNemesis = async (nemesis: Nemesis, testbed: Testbed): Promise<Passed> => {
   const wrong: string[] = []
   const notes: (string | undefined)[] = []
-  const load = { ...nemesis.load?.(stage), restores: nemesis.restores }
-  const result = await underLoad(stage.lab, load, async () => {
-    let ended: Ended
+  const load = { ...nemesis.load?.(testbed), restores: nemesis.restores }
+  const result = await underLoad(testbed.lab, load, async () => {
+    let ended: RunResult
     try {
-      if (!nemesis.run) stage.change()
-      await nemesis.prepare?.(stage)
-      ended = await runWithFault(nemesis, stage)
+      if (!nemesis.run) testbed.change()
+      await nemesis.prepare?.(testbed)
+      ended = await runWithFault(nemesis, testbed)
       wrong.push(...complaints(nemesis, ended))
-      notes.push(await nemesis.check?.(stage, ended).catch(error => void wrong.push(error.message)))
+      notes.push(await nemesis.check?.(testbed, ended).catch(error => void wrong.push(error.message)))
     } finally {
-      await nemesis.heal?.(stage)
+      await nemesis.heal?.(testbed)
     }
-    await converge(nemesis, stage)
-    return { exit: ended.exit ?? undefined, said: saidBy(ended) }
+    await converge(nemesis, testbed)
+    return { exit: ended.exit ?? undefined, said: errorOf(ended) }
   })
   if (wrong.length) throw new Error(wrong.join('\n'))
   const gap = result.seen.longestGapMs
@@ -132,6 +132,6 @@ export const nemesisLane = (name: string, table: Nemesis[], options?: Partial<La
   labLane({
     name,
     before: lab => mustRun(lab, 'all'),
-    cases: () => table.map(each => ({ ...each, part: 'nemeses', run: stage => runNemesis(each, stage) })),
+    cases: () => table.map(each => ({ ...each, part: 'nemeses', run: testbed => runNemesis(each, testbed) })),
     ...options,
   })

@@ -1,18 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually, type Stage, shell } from '../testbed.ts'
+import { eventually, shell, type Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 const CHANGE = 'a configuration change'
 const PEERS = ['-p', 'tcp', '-m', 'multiport', '--ports', '2379,2380']
 
 /** Packets between members are dropped as these words of iptables say. */
-const drop = (stage: Stage, host: string, chain: 'INPUT' | 'OUTPUT', ...words: string[]): Promise<string> =>
-  stage.network(host, 'iptables', '-I', chain, ...PEERS, ...words, '-j', 'DROP')
+const drop = (
+  testbed: Testbed,
+  host: string,
+  chain: 'INPUT' | 'OUTPUT',
+  ...words: string[]
+): Promise<string> => testbed.network(host, 'iptables', '-I', chain, ...PEERS, ...words, '-j', 'DROP')
 
-const from = ({ address }: Stage, host: string) => ['-s', address(host)]
-const to = ({ address }: Stage, host: string) => ['-d', address(host)]
+const from = ({ address }: Testbed, host: string) => ['-s', address(host)]
+const to = ({ address }: Testbed, host: string) => ['-d', address(host)]
 
-const open = async ({ members, network, lab }: Stage): Promise<void> => {
+const open = async ({ members, network, lab }: Testbed): Promise<void> => {
   for (const host of members) {
     await lab.faults.heal(host)
     await network(host, 'iptables', '-F')
@@ -20,7 +24,7 @@ const open = async ({ members, network, lab }: Stage): Promise<void> => {
 }
 
 /** How often leadership has changed, as the member knows that has seen most of it. */
-const leaderChanges = async ({ members, network }: Stage): Promise<number> => {
+const leaderChanges = async ({ members, network }: Testbed): Promise<number> => {
   const terms = await Promise.all(
     members.map(async host => {
       const page = await network(host, 'curl', '-s', '-m', '2', 'http://127.0.0.1:2381/metrics')
@@ -39,10 +43,10 @@ export const partitions: Nemesis[] = [
     title: 'The leader is cut off from the other members',
     run: { book: 'status' },
     when: 'before',
-    inject: async stage => {
-      const cut = await stage.leader()
-      await stage.lab.faults.cut(cut)
-      await eventually('another member leads', async () => (await stage.leader()) !== cut)
+    inject: async testbed => {
+      const cut = await testbed.leader()
+      await testbed.lab.faults.cut(cut)
+      await eventually('another member leads', async () => (await testbed.leader()) !== cut)
     },
     heal: open,
     exits: [1],
@@ -53,10 +57,10 @@ export const partitions: Nemesis[] = [
     id: 'N8 change',
     title: `The leader is cut off from the other members before ${CHANGE}`,
     when: 'before',
-    inject: async stage => {
-      const cut = await stage.leader()
-      await stage.lab.faults.cut(cut)
-      await eventually('another member leads', async () => (await stage.leader()) !== cut)
+    inject: async testbed => {
+      const cut = await testbed.leader()
+      await testbed.lab.faults.cut(cut)
+      await eventually('another member leads', async () => (await testbed.leader()) !== cut)
     },
     heal: open,
     exits: [1, 5],
@@ -66,28 +70,28 @@ export const partitions: Nemesis[] = [
   {
     id: 'N9',
     title: `The leader does not hear the others during ${CHANGE}, for eight seconds`,
-    inject: async stage => {
-      before = await leaderChanges(stage)
-      const leader = await stage.leader()
-      for (const other of stage.members.filter(host => host !== leader))
-        await drop(stage, leader, 'INPUT', ...from(stage, other))
+    inject: async testbed => {
+      before = await leaderChanges(testbed)
+      const leader = await testbed.leader()
+      for (const other of testbed.members.filter(host => host !== leader))
+        await drop(testbed, leader, 'INPUT', ...from(testbed, other))
       await sleep(8000)
-      await open(stage)
+      await open(testbed)
     },
     heal: open,
     // Deaf and restarting at once are two of three: where it sees that in time, it refuses to go on.
     exits: [0, 5],
     says: [/only 1 of 3 members would be left/],
-    check: async stage => `${(await leaderChanges(stage)) - before} changes of the leader`,
+    check: async testbed => `${(await leaderChanges(testbed)) - before} changes of the leader`,
     gapMs: 20_000,
   },
   {
     id: 'N9 ring',
     title: `Two members can’t hear each other, the third hears both: at rest, then ${CHANGE}`,
     when: 'before',
-    inject: async stage => {
-      await drop(stage, 'etcd1', 'INPUT', ...from(stage, 'etcd3'))
-      await drop(stage, 'etcd1', 'OUTPUT', ...to(stage, 'etcd3'))
+    inject: async testbed => {
+      await drop(testbed, 'etcd1', 'INPUT', ...from(testbed, 'etcd3'))
+      await drop(testbed, 'etcd1', 'OUTPUT', ...to(testbed, 'etcd3'))
       await sleep(8000)
     },
     heal: open,
@@ -98,13 +102,13 @@ export const partitions: Nemesis[] = [
   {
     id: 'N13',
     title: `Of the packets between members 30 % are lost during ${CHANGE}`,
-    inject: async stage => {
-      for (const host of stage.members)
-        await drop(stage, host, 'INPUT', '-m', 'statistic', '--mode', 'random', '--probability', '0.3')
+    inject: async testbed => {
+      for (const host of testbed.members)
+        await drop(testbed, host, 'INPUT', '-m', 'statistic', '--mode', 'random', '--probability', '0.3')
     },
-    heal: async stage => {
-      await open(stage)
-      const list = await shell(stage, await stage.leader(), '/opt/etcd/bin/etcdctls member list')
+    heal: async testbed => {
+      await open(testbed)
+      const list = await shell(testbed, await testbed.leader(), '/opt/etcd/bin/etcdctls member list')
       if (list.trim().split('\n').length !== 3) throw new Error(`a member is gone: ${list}`)
     },
     exits: [0, 1, 5],

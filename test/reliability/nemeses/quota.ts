@@ -1,10 +1,10 @@
 import { mustRun } from '../run.ts'
-import { putMegabytes, type Stage, shell } from '../testbed.ts'
+import { putMegabytes, shell, type Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 /** Fills the database to its quota, until etcd takes no more. */
-const fillQuota = async (stage: Stage): Promise<void> => {
-  if ((await putMegabytes(stage, 40)) === 40) throw new Error('the quota was never reached')
+const fillQuota = async (testbed: Testbed): Promise<void> => {
+  if ((await putMegabytes(testbed, 40)) === 40) throw new Error('the quota was never reached')
 }
 
 /** N15: the database has no room. */
@@ -14,19 +14,19 @@ export const quota: Nemesis[] = [
     title: 'The database reaches its quota, and etcd raises NOSPACE; cured by what status says to type',
     run: { book: 'status' },
     when: 'before',
-    prepare: async stage => {
-      stage.settings('config: { quota-backend-bytes: 20000000 }')
-      await mustRun(stage.lab, '04-cluster')
+    prepare: async testbed => {
+      testbed.settings('config: { quota-backend-bytes: 20000000 }')
+      await mustRun(testbed.lab, '04-cluster')
     },
     inject: fillQuota,
-    check: async stage => {
-      await shell(stage, 'etcd1', '/opt/etcd/bin/etcdctls del --prefix /filler')
-      await mustRun(stage.lab, '14-maintenance')
-      await shell(stage, 'etcd1', '/opt/etcd/bin/etcdctls put /after-the-alarm yes')
+    check: async testbed => {
+      await shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls del --prefix /filler')
+      await mustRun(testbed.lab, '14-maintenance')
+      await shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls put /after-the-alarm yes')
     },
-    heal: async stage => {
-      stage.settings()
-      await mustRun(stage.lab, '04-cluster')
+    heal: async testbed => {
+      testbed.settings()
+      await mustRun(testbed.lab, '04-cluster')
     },
     exits: [1],
     says: [/zx runbooks\/14-maintenance\.ts/],

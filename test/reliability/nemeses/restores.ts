@@ -1,8 +1,8 @@
 import { copyFileSync, mkdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { mustRun, readable, runToEnd, saidBy } from '../run.ts'
-import type { Stage } from '../testbed.ts'
+import { errorOf, mustRun, outputOf, runToEnd } from '../run.ts'
+import type { Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 import { manifest, snapshotOf } from './snapshots.ts'
 
@@ -11,24 +11,24 @@ const SNAPSHOT = join(FOLDER, 'snapshot.db')
 const BACKUP = { book: '08-backup', flags: ['--now', '--yes'] }
 
 /** Puts a fresh snapshot where the run expects it: what was restored here last would not be restored again. */
-const takeSnapshot = async (stage: Stage): Promise<void> => {
-  await mustRun(stage.lab, BACKUP.book, BACKUP.flags)
-  const good = await snapshotOf(stage)
+const takeSnapshot = async (testbed: Testbed): Promise<void> => {
+  await mustRun(testbed.lab, BACKUP.book, BACKUP.flags)
+  const good = await snapshotOf(testbed)
   mkdirSync(FOLDER, { recursive: true, mode: 0o700 })
   copyFileSync(good, SNAPSHOT)
   copyFileSync(manifest(good), manifest(SNAPSHOT))
 }
 
-const revisionOf = async ({ inside }: Stage): Promise<number> => {
+const revisionOf = async ({ inside }: Testbed): Promise<number> => {
   const said = await inside('etcd1', '/opt/etcd/bin/etcdctls', 'get', 'none', '-w', 'json')
   return Number(/"revision":(\d+)/.exec(said)?.[1])
 }
 
 /** A second backup, while something else runs: the lock, or its mark, must turn it away with the name of what runs. */
-const turnedAway = async ({ lab }: Stage, by: string): Promise<void> => {
+const turnedAway = async ({ lab }: Testbed, by: string): Promise<void> => {
   const second = await runToEnd(BACKUP.book, lab.inventory, BACKUP.flags)
-  if (![4, 5].includes(second.exit ?? 0) || !saidBy(second)?.includes(by))
-    throw new Error(`a backup meanwhile ended with ${second.exit}: ${readable(second)}`)
+  if (![4, 5].includes(second.exit ?? 0) || !errorOf(second)?.includes(by))
+    throw new Error(`a backup meanwhile ended with ${second.exit}: ${outputOf(second)}`)
 }
 
 let before = 0
@@ -48,14 +48,14 @@ export const restores = (cluster: string): Nemesis[] => {
       restores: true,
       when: 'before',
       prepare: takeSnapshot,
-      inject: async stage => {
-        before = await revisionOf(stage)
+      inject: async testbed => {
+        before = await revisionOf(testbed)
       },
-      check: async stage => {
-        const after = await revisionOf(stage)
+      check: async testbed => {
+        const after = await revisionOf(testbed)
         if (after <= before) throw new Error(`the revision was ${before} and is ${after}`)
         const words = ['watch', '--prefix', '/', '--rev', `${before}`]
-        const said = await stage
+        const said = await testbed
           .inside('etcd1', 'timeout', '10', '/opt/etcd/bin/etcdctls', ...words)
           .catch(error => String(error))
         if (!said.includes('compacted')) throw new Error(`a watch from before the restore was told: ${said}`)
@@ -70,12 +70,12 @@ export const restores = (cluster: string): Nemesis[] => {
       title: 'A second backup is asked for while one is taken',
       run: { book: '08-backup', flags: ['--now', '--yes', '--wait', '2m'] },
       again: { book: '08-backup', flags: ['--yes', '--wait', '2m'] },
-      inject: async (stage, struck) => {
+      inject: async (testbed, struck) => {
         const { pid } = struck!.running.child
         // A small database is saved before another run has connected: the first one keeps its lock a little longer.
         process.kill(pid!, 'SIGSTOP')
         try {
-          await turnedAway(stage, '08-backup')
+          await turnedAway(testbed, '08-backup')
         } finally {
           process.kill(pid!, 'SIGCONT')
         }
@@ -90,7 +90,7 @@ export const restores = (cluster: string): Nemesis[] => {
       again: { book: 'status' },
       restores: true,
       prepare: takeSnapshot,
-      inject: stage => turnedAway(stage, '09-restore'),
+      inject: testbed => turnedAway(testbed, '09-restore'),
       heal: async () => rmSync(FOLDER, { recursive: true, force: true }),
       exits: [0],
       gapMs: 40_000,

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { clusterOf } from '../../lab/paths.ts'
 import { mustRun } from '../run.ts'
-import type { Stage } from '../testbed.ts'
+import type { Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
 const FOLDER = join(tmpdir(), `reliability-snapshots-${process.pid}`)
@@ -13,7 +13,7 @@ const BAD = join(FOLDER, 'snapshot.db')
 export const manifest = (snapshot: string) => snapshot.replace(/db$/, 'json')
 
 /** A snapshot of the cluster as it is now, fetched as an operator would; made once for each lab. */
-export const snapshotOf = async ({ lab }: Stage): Promise<string> => {
+export const snapshotOf = async ({ lab }: Testbed): Promise<string> => {
   const folder = join(dirname(lab.inventory), 'backups', clusterOf(lab.name))
   const newest = () => {
     try {
@@ -77,8 +77,8 @@ export const snapshots = (cluster: string): Nemesis[] =>
     run: { book: '09-restore', flags: ['--snapshot', BAD, '--confirm-cluster', cluster] },
     again: { book: 'status' },
     when: 'before',
-    prepare: async stage => {
-      const good = await snapshotOf(stage)
+    prepare: async testbed => {
+      const good = await snapshotOf(testbed)
       mkdirSync(FOLDER, { recursive: true, mode: 0o700 })
       copyFileSync(good, BAD)
       writeFileSync(manifest(BAD), manifestOf(id, readFileSync(manifest(good), 'utf8')))

@@ -1,7 +1,7 @@
 import { compareVersions } from '../../../lib/inventory/releases.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import { type Release, releasesAtHand } from '../../lab/releases.ts'
-import type { Stage } from '../testbed.ts'
+import type { Testbed } from '../testbed.ts'
 import { archiveOf, NEXT, publish, saying, withdraw } from './downloads.ts'
 import type { Nemesis, Struck } from './nemesis.ts'
 
@@ -18,15 +18,15 @@ const firstDone = (event: Event): boolean =>
   event.event === 'mutation' && event.phase === 'end' && event.step.startsWith('Restart ')
 
 /** The inventory asks for another patch release. */
-const ask = async (stage: Stage): Promise<void> => {
+const ask = async (testbed: Testbed): Promise<void> => {
   const { version, sha256 } = await newest()
-  stage.inventory(text =>
+  testbed.inventory(text =>
     text.replace(/version: .*/, `version: ${version}`).replace(/sha256: .*/, `sha256: { amd64: ${sha256} }`),
   )
 }
 
 /** What each member runs, by its own metrics. */
-const versionsOf = ({ members, network }: Stage): Promise<string[]> =>
+const versionsOf = ({ members, network }: Testbed): Promise<string[]> =>
   Promise.all(
     members.map(async member => {
       const page = await network(member, 'curl', '-s', '-m', '2', 'http://127.0.0.1:2381/metrics')
@@ -35,22 +35,22 @@ const versionsOf = ({ members, network }: Stage): Promise<string[]> =>
   )
 
 /** @throws Error unless some members run the new version, and not all of them */
-const mixed = async (stage: Stage): Promise<string> => {
+const mixed = async (testbed: Testbed): Promise<string> => {
   const { version } = await newest()
-  const all = await versionsOf(stage)
+  const all = await versionsOf(testbed)
   const count = all.filter(one => one === version).length
   if (count === 0 || count === all.length)
     throw new Error(`some of the members were to run etcd ${version}: ${all.join(', ')}`)
   return `meanwhile the members run etcd ${all.join(', ')}`
 }
 
-const kill = async (_: Stage, struck?: Struck): Promise<void> => {
+const kill = async (_: Testbed, struck?: Struck): Promise<void> => {
   struck!.running.child.kill('SIGKILL')
 }
 
 /** @throws Error unless every member runs what it ran before */
-const asBefore = async (stage: Stage): Promise<undefined> => {
-  const all = await versionsOf(stage)
+const asBefore = async (testbed: Testbed): Promise<undefined> => {
+  const all = await versionsOf(testbed)
   if (`${all}` !== `${before}`) throw new Error(`the members ran etcd ${before} and run ${all}`)
   return undefined
 }
@@ -72,12 +72,12 @@ export const upgrades: Nemesis[] = [
     title: 'A new version is rolled out whose etcd does not start',
     run: ALL,
     when: 'before',
-    inject: async stage => {
-      before = await versionsOf(stage)
-      publish(stage, await archiveOf(saying(NEXT), (await newest()).file))
+    inject: async testbed => {
+      before = await versionsOf(testbed)
+      publish(testbed, await archiveOf(saying(NEXT), (await newest()).file))
     },
     check: asBefore,
-    heal: async stage => withdraw(stage),
+    heal: async testbed => withdraw(testbed),
     exits: [1],
     says: [/this etcd does not start/, /etcd\d is rolled back and healthy/],
     gapMs: 10_000,
@@ -86,8 +86,8 @@ export const upgrades: Nemesis[] = [
     id: 'N44 · option',
     title: 'A setting is rolled out that etcd refuses',
     when: 'before',
-    inject: async stage => stage.settings('config: { cipher-suites: [TLS_OF_TOMORROW] }'),
-    heal: async stage => stage.settings(),
+    inject: async testbed => testbed.settings('config: { cipher-suites: [TLS_OF_TOMORROW] }'),
+    heal: async testbed => testbed.settings(),
     exits: [1, 2],
     says: [/TLS_OF_TOMORROW/],
     gapMs: 10_000,
@@ -123,13 +123,13 @@ export const upgrades: Nemesis[] = [
     title: 'A new patch release is rolled out, the run is killed at one of three, and it is taken back',
     run: ALL,
     when: firstDone,
-    prepare: async stage => {
-      before = await versionsOf(stage)
-      await ask(stage)
+    prepare: async testbed => {
+      before = await versionsOf(testbed)
+      await ask(testbed)
     },
     inject: kill,
     check: mixed,
-    heal: async stage => stage.settings(),
+    heal: async testbed => testbed.settings(),
     exits: [null],
     gapMs: 10_000,
   },

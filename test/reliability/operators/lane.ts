@@ -3,8 +3,8 @@ import type { TestLab } from '../lab.ts'
 import { mustChangeNothing, mustRun } from '../run.ts'
 import { labLane } from '../testbed.ts'
 import { SILENCES, silenced, vanished } from './lock-holder.ts'
-import { keeping, logging } from './operator.ts'
-import { outOfSight, together } from './races.ts'
+import { retention, snapshotCount } from './operator.ts'
+import { race, splitView } from './races.ts'
 
 type Act = (lab: TestLab) => Promise<Passed>
 
@@ -12,31 +12,31 @@ const acts: [id: string, title: string, Act][] = [
   [
     'N40 · the same',
     'Two operators start a runbook at the same time, again and again, and want the same',
-    lab => together(lab, 40, n => [keeping(n), keeping(n)]),
+    lab => race(lab, 40, n => [retention(n), retention(n)]),
   ],
   [
     'N40 · another',
     'Two operators start a runbook at the same time, again and again, and want different values',
-    lab => together(lab, 40, n => [keeping(1000 + n), keeping(1001 + n)]),
+    lab => race(lab, 40, n => [retention(1000 + n), retention(1001 + n)]),
   ],
   [
     'N40 · restarts',
     'Two operators restart the members one at a time, at the same time, again and again',
-    lab => together(lab, 15, n => [logging(10_000 + n), logging(10_001 + n)]),
+    lab => race(lab, 15, n => [snapshotCount(10_000 + n), snapshotCount(10_001 + n)]),
   ],
   [
     'N40 · other members',
     'Two operators restart different members with --limit at the same time, again and again',
     lab =>
-      together(lab, 5, n => [
-        { ...logging(11_000 + n), members: ['etcd1'] },
-        { ...logging(11_001 + n), members: ['etcd2', 'etcd3'] },
+      race(lab, 5, n => [
+        { ...snapshotCount(11_000 + n), members: ['etcd1'] },
+        { ...snapshotCount(11_001 + n), members: ['etcd2', 'etcd3'] },
       ]),
   ],
   [
     'N40 · out of sight',
     'Two operators, each out of reach of another member, restart the one that only they reach',
-    outOfSight,
+    splitView,
   ],
   [
     'N41',

@@ -4,16 +4,16 @@ import { cutConnections, mendConnections } from '../../lab/faults.ts'
 import { existing } from '../../lab/state.ts'
 import type { Passed } from '../case.ts'
 import { program, type TestLab } from '../lab.ts'
-import { type Running, saidBy } from '../run.ts'
+import { errorOf, type Running } from '../run.ts'
 import {
-  cameTrue,
+  assertApplied,
+  assertUnchanged,
+  type Change,
   footprint,
-  keeping,
-  logging,
   type Operator,
   onEach,
-  same,
-  type Wish,
+  retention,
+  snapshotCount,
   withOperators,
 } from './operator.ts'
 
@@ -71,22 +71,22 @@ export const SILENCES = {
   network: cutOff,
 } satisfies Record<string, Silence>
 
-/** Starts what brings a wish, and waits until it has begun to change a host. @throws Error when it never does */
-const changing = async (operator: Operator, { book, setting }: Wish): Promise<Running> => {
+/** Starts what brings a change, and waits until it has begun to change a host. @throws Error when it never does */
+const changing = async (operator: Operator, { book, setting }: Change): Promise<Running> => {
   operator.wants(setting)
   const running = operator.begin(book)
   const event = await running.until(each => each.event === 'mutation')
-  if (!event) throw new Error(`nothing was changed: ${saidBy(await running.ended) ?? 'exit 0'}`)
+  if (!event) throw new Error(`nothing was changed: ${errorOf(await running.ended) ?? 'exit 0'}`)
   return running
 }
 
 /** Another run waits for the lock, gets it and does its work; tells what it said while it waited. */
-const takeOver = async (lab: TestLab, other: Operator, wish: Wish): Promise<string | undefined> => {
-  other.wants(wish.setting)
-  const ended = await other.run(wish.book, '--wait', '3m')
+const takeOver = async (lab: TestLab, other: Operator, change: Change): Promise<string | undefined> => {
+  other.wants(change.setting)
+  const ended = await other.run(change.book, '--wait', '3m')
   if (ended.exit !== 0)
-    throw new Error(`the run that waited ended with ${ended.exit}: ${saidBy(ended) ?? 'nothing'}`)
-  await cameTrue(lab, wish)
+    throw new Error(`the run that waited ended with ${ended.exit}: ${errorOf(ended) ?? 'nothing'}`)
+  await assertApplied(lab, change)
   return ended.events.flatMap(event => (event.event === 'note' ? [event.message] : []))[0]
 }
 
@@ -96,9 +96,9 @@ const takeOver = async (lab: TestLab, other: Operator, wish: Wish): Promise<stri
  */
 export const silenced = (lab: TestLab, silence: Silence, value: number): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
-    const running = await changing(one, logging(value))
+    const running = await changing(one, snapshotCount(value))
     const wake = await silence(lab, running)
-    const taken = await takeOver(lab, other, logging(value + 1)).then(
+    const taken = await takeOver(lab, other, snapshotCount(value + 1)).then(
       note => ({ note }),
       (problem: Error) => ({ problem }),
     )
@@ -106,9 +106,9 @@ export const silenced = (lab: TestLab, silence: Silence, value: number): Promise
     await wake()
     const ended = await running.ended
     if ('problem' in taken) throw taken.problem
-    if (ended.exit !== 3) throw new Error(`the silenced run ended with ${ended.exit}: ${saidBy(ended)}`)
-    same(before, await footprint(lab))
-    return { exit: 3, said: saidBy(ended), note: taken.note }
+    if (ended.exit !== 3) throw new Error(`the silenced run ended with ${ended.exit}: ${errorOf(ended)}`)
+    assertUnchanged(before, await footprint(lab))
+    return { exit: 3, said: errorOf(ended), note: taken.note }
   })
 
 /** Seconds that a loaded machine may need to notice, beyond what is promised. */
@@ -120,7 +120,7 @@ const FREE = `timeout ${HEARTBEAT.limit + SLACK} sh -c 'until flock -n /run/etcd
 /** The holder's machine is gone without a word: its locks become free by themselves, and the next run goes on. */
 export const vanished = (lab: TestLab): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
-    const running = await changing(one, keeping(3001))
+    const running = await changing(one, retention(3001))
     const pids = [pidOf(running), ...sshOf(running)]
     const mend = await cutOff(lab, running)
     const gone = performance.now()
@@ -128,10 +128,10 @@ export const vanished = (lab: TestLab): Promise<Passed> =>
       signal(pids, 'SIGKILL')
       await onEach(lab, ['sh', '-c', FREE])
       const seconds = Math.round((performance.now() - gone) / 1000)
-      other.wants(keeping(3002).setting)
+      other.wants(retention(3002).setting)
       const { exit } = await other.run('08-backup')
       if (exit !== 0) throw new Error(`the next run ended with ${exit}`)
-      await cameTrue(lab, keeping(3002))
+      await assertApplied(lab, retention(3002))
       return { exit: 0, note: `the locks were free after ${seconds} s` }
     } finally {
       await mend()

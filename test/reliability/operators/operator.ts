@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { parseDocument } from 'yaml'
 import { clusterOf } from '../../lab/paths.ts'
 import type { TestLab } from '../lab.ts'
-import { begin, type Ended, type Running } from '../run.ts'
+import { type Running, type RunResult, startRun } from '../run.ts'
 
 /** A value of the cluster in an inventory, by its keys: `{ at: ['etcd', 'config'], to: { … } }`. */
 export type Setting = { at: string[]; to: unknown }
@@ -24,7 +24,7 @@ export type Operator = {
   /** Changes the inventory in this operator's folder; what an earlier call changed is as it was. */
   wants: (...settings: Setting[]) => void
   begin: (book: string, ...flags: string[]) => Running
-  run: (book: string, ...flags: string[]) => Promise<Ended>
+  run: (book: string, ...flags: string[]) => Promise<RunResult>
   /** Takes the folder away. */
   leave: () => void
 }
@@ -43,7 +43,7 @@ export const operator = (lab: TestLab, machine: string): Operator => {
     writeFileSync(join(folder, 'hosts.yaml'), withSettings(original, settings), { mode: 0o600 })
   wants()
   const start = (book: string, ...flags: string[]) =>
-    begin(book, 'hosts.yaml', ['--yes', ...flags], { cwd: folder, machine })
+    startRun(book, 'hosts.yaml', ['--yes', ...flags], { cwd: folder, machine })
   return {
     who: `${userInfo().username}@${machine}`,
     wants,
@@ -69,7 +69,7 @@ export const withOperators = async <T>(
 export const MEMBERS = ['etcd1', 'etcd2', 'etcd3']
 
 /** Something to change that a runbook brings to every member, as often as wanted: a value, and where it is seen there. */
-export type Wish = {
+export type Change = {
   book: string
   setting: Setting
   file: string
@@ -79,7 +79,7 @@ export type Wish = {
 }
 
 /** How many snapshots are kept: restarts nothing. */
-export const keeping = (snapshots: number): Wish => ({
+export const retention = (snapshots: number): Change => ({
   book: '08-backup',
   setting: { at: ['backup', 'keepHourly'], to: snapshots },
   file: '/opt/etcd/libexec/etcd-backup',
@@ -87,7 +87,7 @@ export const keeping = (snapshots: number): Wish => ({
 })
 
 /** A setting of etcd's: restarts every member, one at a time. */
-export const logging = (entries: number): Wish => ({
+export const snapshotCount = (entries: number): Change => ({
   book: '04-cluster',
   setting: { at: ['etcd', 'config'], to: { 'snapshot-count': entries } },
   file: '/etc/etcd/etcd.yaml',
@@ -98,15 +98,18 @@ export const logging = (entries: number): Wish => ({
 export const onEach = (lab: TestLab, words: string[], members = MEMBERS): Promise<string[]> =>
   Promise.all(members.map(member => lab.on(member, words)))
 
-/** @throws Error when a wish has not come true on every member it is for */
-export const cameTrue = async (lab: TestLab, { file, line, members = MEMBERS }: Wish): Promise<void> => {
+/** @throws Error when a change has not come true on every member it is for */
+export const assertApplied = async (
+  lab: TestLab,
+  { file, line, members = MEMBERS }: Change,
+): Promise<void> => {
   const found = await onEach(lab, ['sh', '-c', 'grep -cx -- "$1" "$2" || :', 'sh', line, file], members)
   const there = found.filter(count => count.trim() === '1').length
   if (there < members.length) throw new Error(`${line} is on ${there} of ${members.length} members`)
 }
 
 /** What its runbook is started with. */
-export const flagsOf = ({ members }: Wish): string[] => (members ? ['--limit', members.join()] : [])
+export const flagsOf = ({ members }: Change): string[] => (members ? ['--limit', members.join()] : [])
 
 /** What runs and what is written on every member; the same again means that nobody changed anything in between. */
 export const footprint = async (lab: TestLab): Promise<string> =>
@@ -121,7 +124,7 @@ export const footprint = async (lab: TestLab): Promise<string> =>
   ).join('\n')
 
 /** @throws Error naming the first line that differs */
-export const same = (before: string, after: string): void => {
+export const assertUnchanged = (before: string, after: string): void => {
   if (before === after) return
   const known = new Set(before.split('\n'))
   throw new Error(`something changed: ${after.split('\n').find(line => !known.has(line)) ?? 'lines went'}`)

@@ -3,25 +3,25 @@ import { ends } from '../../lab/addresses.ts'
 import { existing, hostOf } from '../../lab/state.ts'
 import type { Passed } from '../case.ts'
 import type { TestLab } from '../lab.ts'
-import { type Ended, saidBy } from '../run.ts'
+import { errorOf, type RunResult } from '../run.ts'
 import {
-  cameTrue,
+  assertApplied,
+  assertUnchanged,
+  type Change,
   flagsOf,
   footprint,
-  logging,
   MEMBERS,
   type Operator,
   type Setting,
-  same,
-  type Wish,
+  snapshotCount,
   withOperators,
 } from './operator.ts'
 
 /** One of two runs that started together, and who ran it. */
-export type Side = { who: string; book: string; ended: Ended }
+export type Side = { who: string; book: string; ended: RunResult }
 
 /** When a run changed hosts: its first and last moment, ISO 8601; undefined when it changed none. Pure. */
-export const changing = ({ events }: Ended): { from: string; to: string } | undefined => {
+export const changing = ({ events }: RunResult): { from: string; to: string } | undefined => {
   const at = (events as Stamped[]).flatMap(each => (each.event === 'mutation' ? [each.at] : [])).sort()
   return at.length ? { from: at[0]!, to: at.at(-1)! } : undefined
 }
@@ -48,13 +48,13 @@ const names = (said: string, cluster: string, winner: Side, started: Date): bool
  * one that was not; `passed` when one had ended before the other looked. Pure.
  * @throws Error when they changed hosts at the same time, or the refused one did not name the other
  */
-export const judged = (
+export const checkRace = (
   sides: readonly [Side, Side],
   cluster: string,
   started: Date,
 ): { met: false } | { met: true; winner: Side; said: string } => {
   const told = sides
-    .map(({ who, ended }) => `${who}: exit ${ended.exit}, ${saidBy(ended) ?? 'well'}`)
+    .map(({ who, ended }) => `${who}: exit ${ended.exit}, ${errorOf(ended) ?? 'well'}`)
     .join('; ')
   const refused = sides.filter(({ ended }) => ended.exit === 4)
   const done = sides.filter(({ ended }) => ended.exit === 0)
@@ -68,7 +68,7 @@ export const judged = (
   if (!loser || !winner) return { met: false }
   if (changing(loser.ended)) throw new Error(`the run that was refused had changed hosts: ${told}`)
   if (!changing(winner.ended)) throw new Error(`the run that held the lock had changed nothing: ${told}`)
-  const said = saidBy(loser.ended) ?? ''
+  const said = errorOf(loser.ended) ?? ''
   if (!names(said, cluster, winner, started)) throw new Error(`the holder was not named: ${told}`)
   return { met: true, winner, said }
 }
@@ -80,36 +80,36 @@ const MISSES = 3
 const round = async (
   lab: TestLab,
   operators: readonly [Operator, Operator],
-  wishes: readonly [Wish, Wish],
+  changes: readonly [Change, Change],
 ): Promise<string | undefined> => {
   const started = new Date()
   const begin = async (at: 0 | 1): Promise<Side> => {
     const { who, wants, run } = operators[at]
-    const { book, setting } = wishes[at]
+    const { book, setting } = changes[at]
     wants(setting)
-    return { who, book, ended: await run(book, ...flagsOf(wishes[at])) }
+    return { who, book, ended: await run(book, ...flagsOf(changes[at])) }
   }
-  const found = judged(await Promise.all([begin(0), begin(1)]), lab.name, started)
+  const found = checkRace(await Promise.all([begin(0), begin(1)]), lab.name, started)
   if (!found.met) return undefined
-  await cameTrue(lab, wishes[found.winner.who === operators[0].who ? 0 : 1])
+  await assertApplied(lab, changes[found.winner.who === operators[0].who ? 0 : 1])
   return found.said
 }
 
 /**
  * So many simultaneous starts of a mutating runbook from two folders on two machines; starts where the first had ended
- * before the second looked are told, and made again. `wishes` is asked with a number that is new each time.
+ * before the second looked are told, and made again. `changes` is asked with a number that is new each time.
  */
-export const together = (
+export const race = (
   lab: TestLab,
   times: number,
-  wishes: (value: number) => readonly [Wish, Wish],
+  changes: (value: number) => readonly [Change, Change],
 ): Promise<Passed> =>
   withOperators(lab, async (...operators) => {
     let said: string | undefined
     let met = 0
     let missed = 0
     for (let value = 1; met < times; value += 2) {
-      const refused = await round(lab, operators, wishes(value))
+      const refused = await round(lab, operators, changes(value))
       if (refused) met++
       else if (++missed > MISSES * times)
         throw new Error(`only ${met} of ${met + missed} pairs of runs ever met`)
@@ -132,9 +132,9 @@ const hidden = (lab: TestLab, member: string): Setting => {
   return { at: ['members', member], to: { address, ssh: { port: NOWHERE } } }
 }
 
-const refusedBy = ({ exit, ...rest }: Ended): number => {
+const refusedBy = ({ exit, ...rest }: RunResult): number => {
   if (exit !== 4 && exit !== 5)
-    throw new Error(`a run that sees two of three members ended with ${exit}: ${saidBy({ exit, ...rest })}`)
+    throw new Error(`a run that sees two of three members ended with ${exit}: ${errorOf({ exit, ...rest })}`)
   return exit
 }
 
@@ -142,10 +142,10 @@ const refusedBy = ({ exit, ...rest }: Ended): number => {
  * Each operator reaches two of three members, not the same two, and is to restart one that the other does not reach.
  * Neither may: what they can prove healthy is too little to take a member away.
  */
-export const outOfSight = (lab: TestLab): Promise<Passed> =>
+export const splitView = (lab: TestLab): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
     const before = await footprint(lab)
-    const { setting } = logging(30_001)
+    const { setting } = snapshotCount(30_001)
     const restart = (operator: Operator, mine: string, notSeen: string) => {
       operator.wants(setting, hidden(lab, notSeen))
       return operator.run('04-cluster', '--limit', mine)
@@ -153,6 +153,6 @@ export const outOfSight = (lab: TestLab): Promise<Passed> =>
     const [first = '', , last = ''] = MEMBERS
     const runs = await Promise.all([restart(one, first, last), restart(other, last, first)])
     const exits = runs.map(refusedBy)
-    same(before, await footprint(lab))
-    return { exit: Math.max(...exits), said: saidBy(runs[0]!) }
+    assertUnchanged(before, await footprint(lab))
+    return { exit: Math.max(...exits), said: errorOf(runs[0]!) }
   })

@@ -5,7 +5,7 @@ import { copyDisk } from '../../lab/power.ts'
 import { existing, hostOf } from '../../lab/state.ts'
 import type { TestLab } from '../lab.ts'
 import { randomFrom } from '../random.ts'
-import { type Ended, runToEnd } from '../run.ts'
+import { type RunResult, runToEnd } from '../run.ts'
 import {
   begins,
   doneBy,
@@ -48,7 +48,7 @@ export const cutDuring = async (
   book: string,
   flags: string[],
   { count, seed, known }: { count: number; seed: number; known: Map<string, Known> },
-): Promise<{ cuts: Cut[]; ended: Ended }> => {
+): Promise<{ cuts: Cut[]; ended: RunResult }> => {
   const now = existing(lab.name)
   const random = randomFrom(seed)
   for (const { name } of now.hosts) known.set(name, known.get(name) ?? new Map())

@@ -1,8 +1,8 @@
 import type { Case } from '../case.ts'
 import type { TestLab } from '../lab.ts'
 import { underLoad } from '../load/load.ts'
-import { begin, beginsChange, mustChangeNothing, mustRun } from '../run.ts'
-import { labLane, type Stage } from '../testbed.ts'
+import { beginsChange, mustChangeNothing, mustRun, startRun } from '../run.ts'
+import { labLane, type Testbed } from '../testbed.ts'
 import { type Cut, cutDuring } from './cuts.ts'
 import type { Known } from './durability.ts'
 
@@ -14,7 +14,7 @@ const converge = async (lab: TestLab, book: string): Promise<void> => {
   await mustChangeNothing(lab, 'all', YES)
 }
 
-const totalOutage = (n: number): Case<Stage> => ({
+const totalOutage = (n: number): Case<Testbed> => ({
   part: 'power cuts',
   id: `at once · ${n}`,
   title: 'All hosts lose power during a configuration change, while clients write',
@@ -25,7 +25,7 @@ const totalOutage = (n: number): Case<Stage> => ({
     const hosts = [...members, ...balancers]
     return underLoad(lab, {}, async () => {
       change()
-      const running = begin('04-cluster', lab.inventory, YES)
+      const running = startRun('04-cluster', lab.inventory, YES)
       await running.until(beginsChange)
       await Promise.all(hosts.map(host => lab.faults.cutPower(host)))
       running.child.kill('SIGKILL')
@@ -47,7 +47,7 @@ type Group = {
   count: number
   book: string
   /** Gives it something to do; it may be asked for several times. */
-  before: (stage: Stage, round: number) => void
+  before: (testbed: Testbed, round: number) => void
 }
 
 /** The runs that write files, in the order in which a new cluster needs them. */
@@ -58,8 +58,8 @@ export const GROUPS: Group[] = [
     count: 22,
     book: 'all',
     // Where the first run had too few moments, there is more to do in the next.
-    before: (stage, round) => {
-      if (round) stage.change()
+    before: (testbed, round) => {
+      if (round) testbed.change()
     },
   },
   {
@@ -67,33 +67,33 @@ export const GROUPS: Group[] = [
     title: 'A host loses its power while a configuration change is under way',
     count: 16,
     book: '04-cluster',
-    before: stage => stage.change(),
+    before: testbed => testbed.change(),
   },
   {
     name: 'certificates',
     title: 'A host loses its power while certificates are issued anew',
     count: 16,
     book: '05-pki',
-    before: (stage, round) =>
-      stage.inventory(text => text.replace(/^ {4}etcd:/m, `    pki: { organization: Round ${round} }\n$&`)),
+    before: (testbed, round) =>
+      testbed.inventory(text => text.replace(/^ {4}etcd:/m, `    pki: { organization: Round ${round} }\n$&`)),
   },
 ]
 
 /** A case for each cut of a group; the first one of them makes all. */
-export const casesOf = (group: Group, seed: number): Case<Stage>[] => {
+export const casesOf = (group: Group, seed: number): Case<Testbed>[] => {
   const { name, title, count, book, before } = group
   let made: Promise<Cut[]> | undefined
-  const make = async (stage: Stage): Promise<Cut[]> => {
+  const make = async (testbed: Testbed): Promise<Cut[]> => {
     // With --shard or --only, the group that sets up the cluster may not have run.
-    if (book !== 'all') await mustRun(stage.lab, 'all', YES)
+    if (book !== 'all') await mustRun(testbed.lab, 'all', YES)
     const all: Cut[] = []
     const known = new Map<string, Known>()
     for (let round = 0; all.length < count && round < MOST_ROUNDS; round++) {
-      before(stage, round)
+      before(testbed, round)
       const options = { count: count - all.length, seed: seed + round, known }
-      const { cuts, ended } = await cutDuring(stage.lab, book, YES, options)
+      const { cuts, ended } = await cutDuring(testbed.lab, book, YES, options)
       // A member that stands still while its disk is copied may look like one that is down.
-      if (ended.exit !== 0) await mustRun(stage.lab, book, YES)
+      if (ended.exit !== 0) await mustRun(testbed.lab, book, YES)
       all.push(...cuts)
     }
     return all
@@ -102,8 +102,8 @@ export const casesOf = (group: Group, seed: number): Case<Stage>[] => {
     part: 'power cuts' as const,
     id: `${name} · ${at + 1}`,
     title,
-    run: async stage => {
-      made ??= make(stage)
+    run: async testbed => {
+      made ??= make(testbed)
       const cut = (await made)[at]
       if (!cut) throw new Error('the run had no such moment')
       const where = `${cut.host}, as “${cut.at}”`

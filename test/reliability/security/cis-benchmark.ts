@@ -1,5 +1,5 @@
 import type { Case } from '../case.ts'
-import { asRoot, expectExit, type Setting } from './fixture.ts'
+import { asRoot, expectExit, type Fixture } from './fixture.ts'
 
 /** What somebody does to a host, and the item of the CIS benchmark that must be told then. */
 const SPOILT: [host: string, item: string, command: string][] = [
@@ -11,8 +11,8 @@ const SPOILT: [host: string, item: string, command: string][] = [
 ]
 
 /** The items that `status` tells, as `HOST ITEM`. */
-const told = async (setting: Setting): Promise<string[]> => {
-  const { events } = expectExit(await setting.run('status'), 0)
+const told = async (fixture: Fixture): Promise<string[]> => {
+  const { events } = expectExit(await fixture.run('status'), 0)
   return events.flatMap(event =>
     event.event === 'status'
       ? event.findings.flatMap(({ kind, host }) =>
@@ -28,33 +28,33 @@ const expect = (found: string[], expected: string[]): void => {
 }
 
 /** The benchmark as `status` judges it, on hosts as the chain leaves them, and on some that were spoilt. */
-export const benchmarkCases = (setting: Setting): Case[] => [atRest(setting), spoilt(setting)]
+export const benchmarkCases = (fixture: Fixture): Case[] => [atRest(fixture), spoilt(fixture)]
 
-const atRest = (setting: Setting): Case => ({
+const atRest = (fixture: Fixture): Case => ({
   part: 'security',
   id: 'S8',
   title: 'The CIS benchmark on etcd has nothing to say of what the chain has made',
   run: async () => {
-    expect(await told(setting), [])
+    expect(await told(fixture), [])
     return undefined
   },
 })
 
-const spoilt = (setting: Setting): Case => ({
+const spoilt = (fixture: Fixture): Case => ({
   part: 'security',
   id: 'S9',
   title: 'Each thing that was opened by hand is told, and closed by the next run',
   run: async () => {
-    for (const [host, , command] of SPOILT) await asRoot(setting.lab, host, 'sh', '-c', command)
+    for (const [host, , command] of SPOILT) await asRoot(fixture.lab, host, 'sh', '-c', command)
     try {
       expect(
-        await told(setting),
+        await told(fixture),
         SPOILT.map(([host, item]) => `${host} ${item}`),
       )
     } finally {
-      expectExit(await setting.run('all', ['--yes']), 0)
+      expectExit(await fixture.run('all', ['--yes']), 0)
     }
-    expect(await told(setting), [])
+    expect(await told(fixture), [])
     return undefined
   },
 })

@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { keyFiles } from '../../lab/keys.ts'
 import { program, type TestLab } from '../lab.ts'
-import { changesOf, type Ended, runToEnd } from '../run.ts'
+import { changesOf, type RunResult, runToEnd } from '../run.ts'
 
 /** A secret that has never been anywhere before. */
-export const madeUp = (what: string): string => `${what}-${randomBytes(12).toString('hex')}`
+export const randomSecret = (what: string): string => `${what}-${randomBytes(12).toString('hex')}`
 
 /** A lab's cluster with secrets of all kinds, in a folder of its own, and what its runs have said. */
-export type Setting = {
+export type Fixture = {
   lab: TestLab
   folder: string
   inventory: string
@@ -19,7 +19,7 @@ export type Setting = {
   authorityKeys: string[]
   /** Everything that runs have put out so far: events and errors. */
   said: string[]
-  run: (book: string, flags?: string[], given?: Partial<Given>) => Promise<Ended>
+  run: (book: string, flags?: string[], given?: Partial<Given>) => Promise<RunResult>
 }
 
 /** What a run gets by descriptor, one after the other from 3 on. */
@@ -57,9 +57,9 @@ export const inventoryIn = (
 const opensKeys = (book: string) => ['all', '05-pki', '16-kubernetes'].includes(book)
 
 /** Makes locked authorities and an inventory that names them. */
-export const settingFor = async (lab: TestLab, sudoPassword: string): Promise<Setting> => {
+export const fixtureFor = async (lab: TestLab, sudoPassword: string): Promise<Fixture> => {
   const folder = mkdtempSync(`${tmpdir()}/security-`)
-  const passphrase = madeUp('passphrase')
+  const passphrase = randomSecret('passphrase')
   mkdirSync(`${folder}/ca`, { mode: 0o700 })
   const kinds = ['client', 'peer']
   for (const kind of kinds) await authority(`${folder}/ca`, kind, passphrase)
@@ -93,14 +93,14 @@ export const asRoot = (lab: TestLab, host: string, ...words: string[]): Promise<
   program('bin/zx', ['test/lab/lab.ts', 'enter', '--name', lab.name, host, '--', ...words])
 
 /** A run that must end with this exit code. @throws Error with what it said instead */
-export const expectExit = (ended: Ended, exit: number): Ended => {
+export const expectExit = (ended: RunResult, exit: number): RunResult => {
   if (ended.exit === exit) return ended
   const errors = ended.events.flatMap(event => (event.event === 'error' ? [JSON.stringify(event)] : []))
   throw new Error(`exit ${ended.exit}, not ${exit}: ${errors.join() || ended.stderr}`)
 }
 
 /** A run that must find nothing to do. @throws Error */
-export const expectNothing = (ended: Ended): void => {
+export const expectNothing = (ended: RunResult): void => {
   const changes = changesOf(expectExit(ended, 0))
   if (changes) throw new Error(`a rerun changed ${changes}`)
 }

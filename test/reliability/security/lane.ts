@@ -3,7 +3,7 @@ import type { Lane } from '../case.ts'
 import { withLab } from '../lab.ts'
 import { auditCase } from './audit.ts'
 import { benchmarkCases } from './cis-benchmark.ts'
-import { expectExit, expectNothing, madeUp, type Setting, settingFor } from './fixture.ts'
+import { expectExit, expectNothing, type Fixture, fixtureFor, randomSecret } from './fixture.ts'
 import { hostKeyCases } from './host-keys.ts'
 import { exposureCases } from './sandbox.ts'
 import { watchProcesses } from './secret-scan.ts'
@@ -11,17 +11,17 @@ import { secretCases } from './secrets.ts'
 import { tlsCases } from './tls.ts'
 
 /** Every run that handles secrets, and some that fail with them. */
-const runs = async (setting: Setting): Promise<void> => {
-  const { run } = setting
+const runs = async (fixture: Fixture): Promise<void> => {
+  const { run } = fixture
   expectExit(await run('all', ['--dry-run', '--verbose']), 10)
   expectExit(await run('all', ['--yes']), 0)
   expectNothing(await run('06-tls', ['--yes']))
   expectExit(await run('08-backup', ['--now']), 0)
   expectExit(await run('16-kubernetes'), 0)
-  const other = madeUp('wrong')
-  expectExit(await run('00-preflight', [], { sudoPassword: `${setting.sudoPassword}${other}` }), 3)
-  expectExit(await run('09-restore', ['--snapshot', 'latest', '--confirm-cluster', setting.lab.name]), 0)
-  expectExit(await run('05-pki', ['--yes'], { passphrase: `${setting.passphrase}${other}` }), 2)
+  const other = randomSecret('wrong')
+  expectExit(await run('00-preflight', [], { sudoPassword: `${fixture.sudoPassword}${other}` }), 3)
+  expectExit(await run('09-restore', ['--snapshot', 'latest', '--confirm-cluster', fixture.lab.name]), 0)
+  expectExit(await run('05-pki', ['--yes'], { passphrase: `${fixture.passphrase}${other}` }), 2)
 }
 
 const IDS = ['S2', 'S3', 'S4', 'S5', 'S6', 'S7', 'S8', 'S9', 'S10', 'S11', 'S12']
@@ -33,23 +33,23 @@ export const security: Lane = {
   run: async suite => {
     await suite.run([auditCase])
     if (!suite.mine(IDS.map(id => `security · ${id}`))) return
-    const sudoPassword = madeUp('sudo')
+    const sudoPassword = randomSecret('sudo')
     await withLab('rel-security', ['--user', 'alice', '--sudo-password', sudoPassword], async lab => {
-      const setting = await settingFor(lab, sudoPassword)
+      const fixture = await fixtureFor(lab, sudoPassword)
       const since = Date.now()
       const watch = watchProcesses()
       try {
-        await runs(setting)
+        await runs(fixture)
         await suite.run([
-          ...secretCases(setting, watch.stop, since),
+          ...secretCases(fixture, watch.stop, since),
           ...tlsCases(lab),
-          ...benchmarkCases(setting),
-          ...hostKeyCases(setting),
-          ...exposureCases(setting),
+          ...benchmarkCases(fixture),
+          ...hostKeyCases(fixture),
+          ...exposureCases(fixture),
         ])
       } finally {
         await watch.stop([])
-        rmSync(setting.folder, { recursive: true })
+        rmSync(fixture.folder, { recursive: true })
       }
     })
   },

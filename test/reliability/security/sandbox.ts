@@ -1,5 +1,5 @@
 import type { Case } from '../case.ts'
-import { asRoot, type Setting } from './fixture.ts'
+import { asRoot, type Fixture } from './fixture.ts'
 
 /**
  * Services these runbooks write a unit or a sandbox for, and the most that `systemd-analyze security` may rate them; why
@@ -19,7 +19,7 @@ export const exposureIn = (text: string): number => {
 }
 
 /** How much of a machine the services could reach if somebody took them over. */
-export const exposureCases = (setting: Setting): Case[] => [
+export const exposureCases = (fixture: Fixture): Case[] => [
   {
     part: 'security',
     id: 'S12',
@@ -27,9 +27,9 @@ export const exposureCases = (setting: Setting): Case[] => [
     run: async () => {
       const rated: string[] = []
       for (const [host, unit, most] of MOST) {
-        const state = await asRoot(setting.lab, host, 'systemctl', 'show', '-p', 'Result', '--value', unit)
+        const state = await asRoot(fixture.lab, host, 'systemctl', 'show', '-p', 'Result', '--value', unit)
         if (state.trim() !== 'success') throw new Error(`${unit} does not work: ${state}`)
-        const said = await asRoot(setting.lab, host, 'systemd-analyze', 'security', '--no-pager', unit)
+        const said = await asRoot(fixture.lab, host, 'systemd-analyze', 'security', '--no-pager', unit)
         const level = exposureIn(said)
         if (level > most) throw new Error(`${unit} is rated ${level}, and ${most} was possible`)
         rated.push(`${unit} ${level}`)

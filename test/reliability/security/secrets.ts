@@ -5,7 +5,7 @@ import { firstProcess } from '../../lab/machine.ts'
 import { existing } from '../../lab/state.ts'
 import type { Case } from '../case.ts'
 import { program } from '../lab.ts'
-import { asRoot, madeUp, type Setting } from './fixture.ts'
+import { asRoot, type Fixture, randomSecret } from './fixture.ts'
 import { finder, formsOf, keyBytes, type Needle, searchFiles, type Watched } from './secret-scan.ts'
 
 const HOST_KEYS = [
@@ -15,7 +15,7 @@ const HOST_KEYS = [
   'etc/haproxy/etcd/check/tls.pem',
 ]
 
-const hosts = ({ lab }: Setting): string[] => existing(lab.name).hosts.map(({ name }) => name)
+const hosts = ({ lab }: Fixture): string[] => existing(lab.name).hosts.map(({ name }) => name)
 
 const text = (path: string): string => {
   try {
@@ -26,11 +26,11 @@ const text = (path: string): string => {
 }
 
 /** Every secret there is by now: those that were given, and each private key that a run has made. */
-const needlesOf = (setting: Setting): Needle[] => {
-  const { lab, folder, passphrase, sudoPassword, authorityKeys } = setting
+const needlesOf = (fixture: Fixture): Needle[] => {
+  const { lab, folder, passphrase, sudoPassword, authorityKeys } = fixture
   const given = { passphrase, 'sudo password': sudoPassword }
   const keys = [
-    ...hosts(setting).flatMap(host =>
+    ...hosts(fixture).flatMap(host =>
       HOST_KEYS.map(path => [`${host}:${path}`, text(`${diskOf(lab.name, host).root}/${path}`)] as const),
     ),
     ...readdirSync(folder, { recursive: true, encoding: 'utf8' })
@@ -48,13 +48,13 @@ const needlesOf = (setting: Setting): Needle[] => {
 }
 
 /** Where a host's files are as seen from here: what it has written to its disk, and what it has only in memory. */
-const placesOf = async ({ lab }: Setting, host: string): Promise<string[]> => {
+const placesOf = async ({ lab }: Fixture, host: string): Promise<string[]> => {
   const init = await firstProcess(lab.name, host)
   const memory = ['run', 'tmp', 'dev/shm'].map(path => `/proc/${init}/root/${path}`)
   return [`${diskOf(lab.name, host).place}/changes`, ...memory]
 }
 
-const journal = (host: string, { lab }: Setting): Promise<string> =>
+const journal = (host: string, { lab }: Fixture): Promise<string> =>
   asRoot(lab, host, 'journalctl', '--no-pager', '-o', 'cat', '--all')
 
 /** @throws Error with the hits, if there are any */
@@ -62,12 +62,12 @@ const none = (hits: string[]): void => {
   if (hits.length) throw new Error(hits.join('\n'))
 }
 
-const readable = async (setting: Setting, find: (text: Buffer) => string[], since: number) => {
-  const places = (await Promise.all(hosts(setting).map(host => placesOf(setting, host)))).flat()
+const readable = async (fixture: Fixture, find: (text: Buffer) => string[], since: number) => {
+  const places = (await Promise.all(hosts(fixture).map(host => placesOf(fixture, host)))).flat()
   const here = readdirSync(tmpdir()).map(name => `${tmpdir()}/${name}`)
   const results = [
     ...places.map(place => searchFiles(place, find)),
-    searchFiles(setting.folder, find),
+    searchFiles(fixture.folder, find),
     ...here.map(place => searchFiles(place, find, stat => stat.ctimeMs >= since && (stat.mode & 4) !== 0)),
   ]
   return {
@@ -78,7 +78,7 @@ const readable = async (setting: Setting, find: (text: Buffer) => string[], sinc
 
 /** What must not be anywhere. `watched` ends the watch over processes; `since` is when the first run began, ms. */
 export const secretCases = (
-  setting: Setting,
+  fixture: Fixture,
   watched: (needles: Needle[]) => Promise<Watched>,
   since: number,
 ): Case[] => [
@@ -87,10 +87,10 @@ export const secretCases = (
     id: 'S2',
     title: 'No secret is an argument or a variable of any process, here or on a host',
     run: async () => {
-      const planted = madeUp('planted')
+      const planted = randomSecret('planted')
       await program('sh', ['-c', 'sleep 0.3', 'sh', planted])
       const plant = { name: 'plant', forms: formsOf(Buffer.from(planted)) }
-      const needles = needlesOf(setting)
+      const needles = needlesOf(fixture)
       const { hits, rounds, texts } = await watched([...needles, plant])
       if (!hits.some(hit => hit.startsWith('plant in the cmdline of')))
         throw new Error('a secret that was put on a command line was not found')
@@ -105,20 +105,20 @@ export const secretCases = (
     id: 'S3',
     title: 'No secret is in events, errors, differences, records, reports or journals',
     run: async () => {
-      const find = finder(needlesOf(setting))
-      const said = setting.said.flatMap(one => find(Buffer.from(one)))
-      const records = searchFiles(`${setting.folder}/.runs`, find, () => true)
+      const find = finder(needlesOf(fixture))
+      const said = fixture.said.flatMap(one => find(Buffer.from(one)))
+      const records = searchFiles(`${fixture.folder}/.runs`, find, () => true)
       if (!records.files) throw new Error('there is no record of any run')
       const journals = await Promise.all(
-        hosts(setting).map(async host => {
-          const entries = await journal(host, setting)
+        hosts(fixture).map(async host => {
+          const entries = await journal(host, fixture)
           if (!entries.includes('session opened for user root'))
             throw new Error(`${host} has no journal to search`)
           return find(Buffer.from(entries)).map(name => `${name} in the journal of ${host}`)
         }),
       )
       none([...said.map(name => `${name} in what a run has said`), ...records.hits, ...journals.flat()])
-      return { note: `${setting.said.length} events and errors, ${records.files} files of records` }
+      return { note: `${fixture.said.length} events and errors, ${records.files} files of records` }
     },
   },
   {
@@ -126,12 +126,12 @@ export const secretCases = (
     id: 'S4',
     title: 'No secret is in a file that everybody may read, on a host or here',
     run: async () => {
-      const [host = ''] = hosts(setting)
-      const planted = formsOf(Buffer.from(madeUp('planted')))
-      const where = `${(await placesOf(setting, host))[1]}/planted`
+      const [host = ''] = hosts(fixture)
+      const planted = formsOf(Buffer.from(randomSecret('planted')))
+      const where = `${(await placesOf(fixture, host))[1]}/planted`
       await program('sh', ['-c', 'umask 022; cat >"$1"', 'sh', where], { input: planted.at(-1)!.toString() })
-      const find = finder([...needlesOf(setting), { name: 'plant', forms: planted }])
-      const { hits, files } = await readable(setting, find, since)
+      const find = finder([...needlesOf(fixture), { name: 'plant', forms: planted }])
+      const { hits, files } = await readable(fixture, find, since)
       await program('rm', [where])
       if (!hits.includes(`plant in ${where}`))
         throw new Error('a secret that was put in a file was not found')

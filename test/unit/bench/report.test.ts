@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { plotsOf } from '../../bench/plots.ts'
 import { withResults } from '../../bench/report.ts'
 import { merged, NOTHING, runOf } from '../../bench/results.ts'
-import { bars, lines, niceStep, spoken } from '../../bench/svg.ts'
+import { bars, formatDuration, lines, niceStep } from '../../bench/svg.ts'
 
 const page = readFileSync(new URL('../../../docs/performance.md', import.meta.url), 'utf8')
 const measured = { at: '2026-01-02T03:04:05.000Z', commit: 'abc1234', quick: false, cores: 2, seconds: 7 }
@@ -76,7 +76,7 @@ test('rules lie at numbers one can read', () => {
 })
 
 test('times are told as people say them', () => {
-  assert.deepEqual([9.6, 812, 1300, 26_540].map(spoken), ['10 ms', '0.81 s', '1.30 s', '26.5 s'])
+  assert.deepEqual([9.6, 812, 1300, 26_540].map(formatDuration), ['10 ms', '0.81 s', '1.30 s', '26.5 s'])
 })
 
 test('there is a picture for each part that was measured', () => {

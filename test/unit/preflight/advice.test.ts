@@ -27,7 +27,9 @@ const ADVICE: [string, Machine, RegExp][] = [
 for (const [fault, etcd2, expected] of ADVICE)
   test(`preflight explains ${fault}`, async () => {
     const problems = (await foundWith({ etcd2 })).map(({ problem }) => problem)
-    const lines = problems.map(({ level, message, details }) => `${level}: ${message} ${JSON.stringify(details)}`)
+    const lines = problems.map(
+      ({ level, message, details }) => `${level}: ${message} ${JSON.stringify(details)}`,
+    )
     assert.match(lines.join('\n'), expected)
   })
 

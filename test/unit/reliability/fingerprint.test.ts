@@ -44,8 +44,8 @@ test('a directory that is called by a serial is the same with another serial, an
 })
 
 test('what a restore notes is told without the snapshot it was of', () => {
-  const note = (sha256: string, bump: number, stage: string) =>
-    describe(file(JSON.stringify({ again: `x ${sha256}.db`, stage, newCluster: { sha256, bump } })), [])
+  const note = (sha256: string, bump: number, testbed: string) =>
+    describe(file(JSON.stringify({ again: `x ${sha256}.db`, testbed, newCluster: { sha256, bump } })), [])
   assert.equal(note('aa', 1, 'exchanged'), note('bb', 2, 'exchanged'))
   assert.notEqual(note('aa', 1, 'exchanged'), note('aa', 1, 'stopping'))
 })

@@ -17,11 +17,11 @@ import { restores } from '../../reliability/nemeses/restores.ts'
 import { services } from '../../reliability/nemeses/services.ts'
 import { snapshots } from '../../reliability/nemeses/snapshots.ts'
 import { upgrades } from '../../reliability/nemeses/upgrades.ts'
-import { type Ended, readable } from '../../reliability/run.ts'
+import { outputOf, type RunResult } from '../../reliability/run.ts'
 import { withSettings } from '../../reliability/testbed.ts'
 
 const error = (details: object): Event => ({ event: 'error', exit: 1, message: 'etcd2 failed', details })
-const ended = (exit: number | null, ...events: Event[]): Ended => ({ exit, events, stderr: '' })
+const ended = (exit: number | null, ...events: Event[]): RunResult => ({ exit, events, stderr: '' })
 const whole = { host: 'etcd2', state: 'nothing was changed', next: 'run it again' }
 
 test('an end that is allowed and says all is no complaint', () => {
@@ -38,7 +38,7 @@ test('another exit code, a word that is missing, a state or a next step that is 
 })
 
 test('what a run told is its errors, warnings and findings with their next steps', () => {
-  const text = readable(ended(1, { event: 'warning', message: 'beware' }, error(whole)))
+  const text = outputOf(ended(1, { event: 'warning', message: 'beware' }, error(whole)))
   assert.equal(text, 'beware\netcd2 failed\nhost: etcd2\nstate: nothing was changed\nnext: run it again')
 })
 

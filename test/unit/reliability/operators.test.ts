@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import { parse } from 'yaml'
 import type { Stamped } from '../../../lib/output/events.ts'
 import { portsOf } from '../../reliability/operators/lock-holder.ts'
-import { same, withSettings } from '../../reliability/operators/operator.ts'
-import { changing, judged, type Side } from '../../reliability/operators/races.ts'
+import { assertUnchanged, withSettings } from '../../reliability/operators/operator.ts'
+import { changing, checkRace, type Side } from '../../reliability/operators/races.ts'
 
 const INVENTORY = `# Made by hand.
 clusters:
@@ -39,9 +39,9 @@ ESTAB 0 0 10.0.0.1:41002 10.0.0.11:22 users:(("ssh",pid=123,fd=3))
 })
 
 test('what changed between two footprints is named', () => {
-  same('a\nb', 'a\nb')
-  assert.throws(() => same('a\nb', 'a\nc'), /something changed: c/)
-  assert.throws(() => same('a\nb', 'a'), /something changed: lines went/)
+  assertUnchanged('a\nb', 'a\nb')
+  assert.throws(() => assertUnchanged('a\nb', 'a\nc'), /something changed: c/)
+  assert.throws(() => assertUnchanged('a\nb', 'a'), /something changed: lines went/)
 })
 
 const started = new Date('2026-01-02T03:04:05.600Z')
@@ -65,23 +65,23 @@ const side = (who: string, exit: number, seconds: number[], message?: string): S
 const HELD = 'root@ops-1 is running 08-backup on demo since 03:04:06 UTC (1 s ago), step 1 of 6. Wait.'
 
 test('a refused run that names the other is how it should be', () => {
-  const found = judged([side('root@ops-1', 0, [1, 2]), side('root@ops-2', 4, [], HELD)], 'demo', started)
+  const found = checkRace([side('root@ops-1', 0, [1, 2]), side('root@ops-2', 4, [], HELD)], 'demo', started)
   assert.equal(found.met && found.winner.who, 'root@ops-1')
 })
 
 test('two runs one after the other have not met', () => {
   const both = [side('root@ops-1', 0, [1, 2]), side('root@ops-2', 0, [3, 4])] as const
-  assert.deepEqual(judged(both, 'demo', started), { met: false })
+  assert.deepEqual(checkRace(both, 'demo', started), { met: false })
 })
 
 test('two runs that change hosts at the same time are told', () => {
   const both = [side('root@ops-1', 0, [1, 3]), side('root@ops-2', 0, [2, 4])] as const
-  assert.throws(() => judged(both, 'demo', started), /both changed hosts at the same time/)
+  assert.throws(() => checkRace(both, 'demo', started), /both changed hosts at the same time/)
 })
 
 test('a refused run that has changed something is told', () => {
   const both = [side('root@ops-1', 0, [1, 2]), side('root@ops-2', 4, [3, 4], HELD)] as const
-  assert.throws(() => judged(both, 'demo', started), /refused had changed hosts/)
+  assert.throws(() => checkRace(both, 'demo', started), /refused had changed hosts/)
 })
 
 for (const [what, said] of [
@@ -92,13 +92,13 @@ for (const [what, said] of [
 ] as const)
   test(`a refusal that names ${what} is told`, () => {
     const both = [side('root@ops-1', 0, [1, 2]), side('root@ops-2', 4, [], said)] as const
-    assert.throws(() => judged(both, 'demo', started), /holder was not named/)
+    assert.throws(() => checkRace(both, 'demo', started), /holder was not named/)
   })
 
 test('two refused runs, and any other exit, are told', () => {
   const refused = side('root@ops-2', 4, [], HELD)
-  assert.throws(() => judged([refused, refused], 'demo', started), /each held the other up/)
-  assert.throws(() => judged([side('root@ops-1', 1, [1, 2]), refused], 'demo', started), /another way/)
+  assert.throws(() => checkRace([refused, refused], 'demo', started), /each held the other up/)
+  assert.throws(() => checkRace([side('root@ops-1', 1, [1, 2]), refused], 'demo', started), /another way/)
 })
 
 test('the time of changes is that of the first and the last', () => {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Outcome, PartName } from '../../reliability/case.ts'
-import { type Kept, lastLine, merged, read, totalOf, written } from '../../reliability/results.ts'
+import { type CaseResult, lastLine, merged, read, totalOf, written } from '../../reliability/results.ts'
 
-const kept = (part: PartName, id: string, outcome?: Outcome): Kept => ({ part, id, title: id, outcome })
+const kept = (part: PartName, id: string, outcome?: Outcome): CaseResult => ({ part, id, title: id, outcome })
 const seen = (acknowledged: number, lost: number, longestGapMs: number) => ({
   acknowledged,
   lost,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { plants } from '../../../reliability/checker/anomalies.ts'
+import { anomalies } from '../../../reliability/checker/anomalies.ts'
 import { check, layersOf } from '../../../reliability/checker/check.ts'
 import { madeHistory } from '../../../reliability/checker/generate.ts'
 import { replay } from '../../../reliability/checker/model.ts'
@@ -16,7 +16,7 @@ test('a history of a store without faults has nothing wrong in it, and replays t
   }
 })
 
-for (const [name, { into }] of Object.entries(plants))
+for (const [name, { into }] of Object.entries(anomalies))
   test(`a planted fault is found whatever the seed: ${name}`, () => {
     for (const seed of SEEDS) {
       const planted = into(madeHistory(seed), randomFrom(seed))
@@ -27,14 +27,14 @@ for (const [name, { into }] of Object.entries(plants))
 
 test('the search finds stale reads by values alone, where the revisions are left out', () => {
   const found = SEEDS.filter(seed => {
-    const planted = plants['stale read']!.into(madeHistory(seed), randomFrom(seed))
+    const planted = anomalies['stale read']!.into(madeHistory(seed), randomFrom(seed))
     return layersOf(planted!, seed).search.length
   })
   assert.ok(found.length > SEEDS.length / 3, `${found.length} of ${SEEDS.length}`)
 })
 
 test('what nobody reads again is found by the last read of every key alone', () => {
-  const planted = plants['lost and unread']!.into(madeHistory(3), randomFrom(3))!
+  const planted = anomalies['lost and unread']!.into(madeHistory(3), randomFrom(3))!
   const { set, revisions, search, lost } = layersOf(planted, 3)
   assert.equal(lost, 1)
   assert.equal(set.length, 1)
