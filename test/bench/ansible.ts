@@ -11,7 +11,7 @@ const HERE = `${ROOT}test/bench/ansible`
 const MITOGEN = '/usr/lib/python3/dist-packages/ansible_mitogen/plugins/strategy'
 
 /** Ansible for one lab: its inventory and variables, and a directory for its own certificates. */
-export type Ansible = {
+type Ansible = {
   /** Forgets its certificates, and connects to all hosts, so that a playbook finds its connections open. */
   begin: () => Promise<void>
   play: (playbook: Playbook, options?: { mitogen?: boolean }) => Command

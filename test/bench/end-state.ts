@@ -18,7 +18,7 @@ const BOOKKEEPING =
 const PAIR = /\/\.(server|peer|client|check)-[0-9a-f]+(?=\/|$)/
 
 /** What a program reads: without comments, empty lines and the start guard, which only the runbooks have. Pure. */
-export const effective = (content: Buffer): Buffer =>
+const effective = (content: Buffer): Buffer =>
   content.includes(0)
     ? content
     : Buffer.from(

@@ -24,7 +24,7 @@ const ticksOf = (runs: Run[]): number[] => [...new Set(runs.map(run => run.x ?? 
 type Plot = { part: PartName; draw: (runs: Run[]) => string }
 
 /** The pictures of docs/performance.md, by the name of their file. */
-export const PLOTS: Record<string, Plot> = {
+const PLOTS: Record<string, Plot> = {
   noop: { part: 'noop', draw: runs => barsOf('Nothing to do, four hosts', runs) },
   fresh: { part: 'fresh', draw: runs => barsOf('From nothing to a cluster, four hosts', runs) },
   rtt: {

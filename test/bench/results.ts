@@ -26,7 +26,7 @@ export type Run = {
 }
 
 /** When, where from and how thoroughly a part was measured (UTC, ISO 8601). */
-export type Measured = {
+type Measured = {
   at: string
   commit: string
   quick: boolean

@@ -1,5 +1,5 @@
 /** Width of every plot, in the units of its view box. */
-export const WIDTH = 720
+const WIDTH = 720
 
 // Both schemes of the reader: a picture in a page knows no other way to tell (CSS, prefers-color-scheme).
 const STYLE = `
@@ -19,11 +19,11 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 const escaped = (text: string): string => text.replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
 
 /** Some words at a place; `anchor` as in SVG. Pure. */
-export const label = (x: number, y: number, text: string, look = '', anchor = 'start'): string =>
+const label = (x: number, y: number, text: string, look = '', anchor = 'start'): string =>
   `<text x="${x}" y="${y}"${look && ` class="${look}"`}${anchor === 'start' ? '' : ` text-anchor="${anchor}"`}>${escaped(text)}</text>`
 
 /** A whole picture with its title for those who cannot see it. Pure. */
-export const frame = (title: string, height: number, parts: string[]): string =>
+const frame = (title: string, height: number, parts: string[]): string =>
   [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${escaped(title)}">`,
     `<style>${STYLE}\n</style>`,

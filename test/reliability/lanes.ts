@@ -24,7 +24,7 @@ import { powerCuts } from './power/lane.ts'
 import { security } from './security/lane.ts'
 
 /** The end-to-end tests, with what `npm test` leaves out: thorough ones, and all moments at which a run can be killed. */
-export const subjectLanes: Lane[] = [...new Set(endToEndTests().map(({ file }) => file))].map(file => ({
+const subjectLanes: Lane[] = [...new Set(endToEndTests().map(({ file }) => file))].map(file => ({
   name: `end to end ${file}`,
   quick: false,
   run: suite =>

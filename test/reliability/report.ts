@@ -82,7 +82,7 @@ ${parts.filter(Boolean).join('\n')}`
 }
 
 /** The page with the tables of these results in the place of those it had. Pure. @throws Error when it has no place */
-export const withTables = (page: string, cases: CaseResult[]): string =>
+const withTables = (page: string, cases: CaseResult[]): string =>
   withMade(page, BEGIN, tablesOf(cases), 'docs/reliability.md has lost the marks between which its tables go')
 
 const RESULTS = `${ROOT}test/reliability/results.json`

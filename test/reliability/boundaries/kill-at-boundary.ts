@@ -11,9 +11,9 @@ import { type Boundary, boundariesOf, boundaryReader, isAt, NAMES, nameOf } from
 import { type Command, converge, loadFor, type Reference, type Scenario, start } from './reference-run.ts'
 
 /** What is killed: the runbook itself, its connections, or the host that it is changing. */
-export type Target = 'process' | 'ssh' | 'host'
+type Target = 'process' | 'ssh' | 'host'
 
-export const TARGETS: Record<Target, string> = {
+const TARGETS: Record<Target, string> = {
   process: 'The runbook is killed',
   ssh: 'Its connections are killed',
   host: 'The host it works on loses its power',
@@ -29,7 +29,7 @@ const connectionsOf = (pid: number): number[] =>
     .map(Number)
 
 /** Kills at once; what it returns ends when the kill is done. `host` is the one at work, if one is. */
-export const strike = async (
+const strike = async (
   target: Target,
   lab: TestLab,
   child: ChildProcess,

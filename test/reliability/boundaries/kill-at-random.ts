@@ -7,7 +7,7 @@ import { beginsChange, endOf } from '../run.ts'
 import { type Command, converge, loadFor, type Reference, type Scenario, start } from './reference-run.ts'
 
 /** When a run is killed: `delay` ms after its `nth` change of a host began, counted from 1. */
-export type Moment = { nth: number; delay: number }
+type Moment = { nth: number; delay: number }
 
 /** Longer than any one change takes on a lab. */
 const LONGEST = 4000

@@ -61,7 +61,7 @@ export const converge = async (lab: TestLab, command: Command, expected: Fingerp
 }
 
 /** @throws Error when one more run changes anything */
-export const mustRest = async (lab: TestLab, command: Command): Promise<void> => {
+const mustRest = async (lab: TestLab, command: Command): Promise<void> => {
   const { resting = command.flags } = command
   const changes = changesOf(await must(lab, { ...command, flags: resting }, command.refusedWhenDone))
   if (changes !== 0) throw new Error(`one more run changed ${changes}`)

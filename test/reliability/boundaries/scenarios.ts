@@ -6,15 +6,15 @@ import { program, type TestLab } from '../lab.ts'
 import { type Command, must, type Scenario } from './reference-run.ts'
 
 /** Empty hosts, kept: coming back to them costs a boot. */
-export const keepEmpty = (lab: TestLab): Promise<void> => checkpoint(existing(lab.name))
+const keepEmpty = (lab: TestLab): Promise<void> => checkpoint(existing(lab.name))
 
-export const freshChain = async (lab: TestLab): Promise<Command> => {
+const freshChain = async (lab: TestLab): Promise<Command> => {
   await rollback(existing(lab.name))
   return { book: 'all', flags: ['--yes'] }
 }
 
 /** A cluster that speaks plain http behind its balancer, kept; the certificates lie ready. */
-export const keepPlain = async (lab: TestLab): Promise<void> => {
+const keepPlain = async (lab: TestLab): Promise<void> => {
   for (const book of ['01-install', '02-unit', '03-datadir', '05-pki'])
     await must(lab, { book, flags: ['--yes'] })
   await must(lab, { book: '04-cluster', flags: ['--yes', '--plaintext'] })
@@ -22,18 +22,18 @@ export const keepPlain = async (lab: TestLab): Promise<void> => {
   await checkpoint(existing(lab.name))
 }
 
-export const freshMigration = async (lab: TestLab): Promise<Command> => {
+const freshMigration = async (lab: TestLab): Promise<Command> => {
   await rollback(existing(lab.name))
   return { book: '06-tls', flags: ['--yes'] }
 }
 
 /** A cluster of an older minor version, kept. */
-export const keepOld = async (lab: TestLab): Promise<void> => {
+const keepOld = async (lab: TestLab): Promise<void> => {
   await must(lab, { book: 'all', flags: ['--yes'] })
   await checkpoint(existing(lab.name))
 }
 
-export const nextMinor = async (lab: TestLab): Promise<Command> => {
+const nextMinor = async (lab: TestLab): Promise<Command> => {
   await rollback(existing(lab.name))
   // The inventory names it then.
   await program(`${ROOT}bin/zx`, [`${ROOT}test/lab/lab.ts`, 'up', '--name', lab.name, '--etcd', '3.5.30'])
@@ -41,12 +41,12 @@ export const nextMinor = async (lab: TestLab): Promise<Command> => {
 }
 
 /** A whole cluster, with two snapshots of it on this machine. */
-export const settle = async (lab: TestLab): Promise<void> => {
+const settle = async (lab: TestLab): Promise<void> => {
   await must(lab, { book: 'all', flags: ['--yes'] })
 }
 
 /** Another value each time, so that no way back is needed. */
-export const changedSetting = async ({ inventory }: TestLab, turn: number): Promise<Command> => {
+const changedSetting = async ({ inventory }: TestLab, turn: number): Promise<Command> => {
   const value = String(41_000 + turn)
   const lines = readFileSync(inventory, 'utf8')
     .split('\n')
@@ -56,7 +56,7 @@ export const changedSetting = async ({ inventory }: TestLab, turn: number): Prom
   return { book: '04-cluster', flags: ['--yes'], masked: [value] }
 }
 
-export const backup = async (): Promise<Command> => ({
+const backup = async (): Promise<Command> => ({
   book: '08-backup',
   flags: ['--yes', '--now'],
   resting: ['--yes'],
@@ -71,7 +71,7 @@ const snapshotsOf = ({ name }: TestLab): string[] => {
 }
 
 /** Two snapshots in turn: what was restored last is not restored again. */
-export const restored = async (lab: TestLab, turn: number): Promise<Command> => {
+const restored = async (lab: TestLab, turn: number): Promise<Command> => {
   if (turn === 0)
     for (const _ of [1, 2]) {
       await must(lab, await backup())
@@ -90,7 +90,7 @@ export const restored = async (lab: TestLab, turn: number): Promise<Command> => 
 }
 
 /** That of the peers: the clients' old one would stay for as long as those who write here use it. */
-export const rotated = async (lab: TestLab, turn: number): Promise<Command> => {
+const rotated = async (lab: TestLab, turn: number): Promise<Command> => {
   const command = { book: '12-rotate-certificates', flags: ['--yes', '--ca', 'peer'] }
   // Hosts keep the pair of before, and the very first one differs from all others.
   if (turn === 0) await must(lab, command)
@@ -98,7 +98,7 @@ export const rotated = async (lab: TestLab, turn: number): Promise<Command> => {
 }
 
 /** The last member comes anew each time: it leaves first. */
-export const joining = async (lab: TestLab): Promise<Command> => {
+const joining = async (lab: TestLab): Promise<Command> => {
   const whole = readFileSync(lab.inventory, 'utf8')
   const flags = ['--yes', '--confirm-cluster', lab.name]
   writeFileSync(lab.inventory, whole.replace(/^ +etcd4: .*\n/m, ''))

@@ -11,10 +11,10 @@ import { madeHistory } from './generate.ts'
 import type { History } from './history.ts'
 
 /** What clients of a real cluster did and saw, and what the checker made of it. */
-export type Recorded = { verdict: Verdict; history: History }
+type Recorded = { verdict: Verdict; history: History }
 
 /** Records a load on a lab of its own, where each member is killed once and one is cut off from the others. */
-export const recordOn = async (seed: number): Promise<Recorded> => {
+const recordOn = async (seed: number): Promise<Recorded> => {
   const records: Recorded[] = []
   await withLab('rel-recorded', ['--members', '3', '--lbs', '1'], async lab => {
     const up = await runToEnd('all', lab.inventory, ['--yes'])

@@ -31,7 +31,7 @@ const runEntry = async (
  * Tries an input on the hosts of a lab, and takes it back.
  * @throws Error with all that was not as expected, and what differs on the hosts after the run
  */
-export const tryOnHosts = async (entry: OnHosts, testbed: Testbed): Promise<Passed> => {
+const tryOnHosts = async (entry: OnHosts, testbed: Testbed): Promise<Passed> => {
   const complaints: string[] = []
   let words = ''
   let exit: number | null = null

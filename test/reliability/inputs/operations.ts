@@ -2,7 +2,7 @@ import { withLines } from '../../unit/inventory/helper.ts'
 import { type Entry, local } from './entry.ts'
 
 /** A run with these flags on a good inventory. */
-export const asked = (id: string, title: string, book: string, flags: string[], ...says: string[]): Entry =>
+const asked = (id: string, title: string, book: string, flags: string[], ...says: string[]): Entry =>
   local(id, title, 'refuse', { inventory: withLines(), book, flags }, ...says)
 
 /** An inventory with these lines. */

@@ -41,7 +41,7 @@ const attempt = async (
 /** One thing a client does next. */
 type Act = (client: number) => Promise<Operation>
 
-export const putting = (shared: Shared, way: Client, key: string, value: string): Act => {
+const putting = (shared: Shared, way: Client, key: string, value: string): Act => {
   const options = { timeout: shared.timeout }
   return client =>
     attempt(shared, { client, kind: 'put', key, value }, async () => ({
@@ -49,7 +49,7 @@ export const putting = (shared: Shared, way: Client, key: string, value: string)
     }))
 }
 
-export const reading = (shared: Shared, way: Client, key: string): Act => {
+const reading = (shared: Shared, way: Client, key: string): Act => {
   const options = { timeout: shared.timeout }
   return client =>
     attempt(shared, { client, kind: 'read', key }, async () => {
@@ -58,7 +58,7 @@ export const reading = (shared: Shared, way: Client, key: string): Act => {
     })
 }
 
-export const swapping = (shared: Shared, way: Client, key: string, expected: string, value: string): Act => {
+const swapping = (shared: Shared, way: Client, key: string, expected: string, value: string): Act => {
   const options = { timeout: shared.timeout }
   return client =>
     attempt(shared, { client, kind: 'cas', key, expected, value }, async () => {
@@ -76,7 +76,7 @@ export const swapping = (shared: Shared, way: Client, key: string, expected: str
 const PAUSE = 25
 
 /** Goes on until told to stop, at most so often a second; after an unknown outcome as another client. */
-export const keepOn = async (shared: Shared, perSecond: number, choose: () => Act): Promise<void> => {
+const keepOn = async (shared: Shared, perSecond: number, choose: () => Act): Promise<void> => {
   const period = 1000 / perSecond
   let client = shared.next()
   let due = performance.now() + shared.random() * period

@@ -6,14 +6,14 @@ import { NotDone } from './gateway.ts'
 import { base64, behind, foundOf, type RangeAnswer, revisionOf, unbase64 } from './kv.ts'
 
 /** What etcd says to a request that its version does not have (RFC 9110, 404). */
-export const NOT_THERE = 404
+const NOT_THERE = 404
 
 /** Long enough for a member that is busy; nobody writes any more. */
-export const TIMEOUT = 10_000
+const TIMEOUT = 10_000
 const PAGE = 2000
 
 /** Tries until it succeeds or `until` (of performance.now()) has passed. @throws the last error */
-export const retry = async <T>(until: number, attempt: () => Promise<T>): Promise<T> => {
+const retry = async <T>(until: number, attempt: () => Promise<T>): Promise<T> => {
   for (;;)
     try {
       return await attempt()
@@ -75,10 +75,7 @@ export const readEverywhere = async (
 }
 
 /** With the scheme that worked last, and the other where that certainly came to nothing. */
-export const withEitherScheme = async <T>(
-  around: Endpoints,
-  ask: (scheme: Scheme) => Promise<T>,
-): Promise<T> => {
+const withEitherScheme = async <T>(around: Endpoints, ask: (scheme: Scheme) => Promise<T>): Promise<T> => {
   try {
     return await ask(around.scheme)
   } catch (error) {

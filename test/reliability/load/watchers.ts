@@ -31,7 +31,7 @@ const eventOf = ({ type, kv }: { type?: string; kv: KeyValue }): WatchEvent => (
  * Watches all keys of the cluster from a revision on until told to stop, and after a broken connection from the first
  * revision not seen yet, as etcd's own client does. What was compacted meanwhile begins another watch behind it.
  */
-export const watcher = async (
+const watcher = async (
   way: Client,
   name: string,
   from: number,

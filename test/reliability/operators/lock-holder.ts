@@ -18,10 +18,10 @@ import {
 } from './operator.ts'
 
 /** The process of a run. */
-export const pidOf = ({ child }: Running): number => child.pid!
+const pidOf = ({ child }: Running): number => child.pid!
 
 /** Its ssh processes as they are now (proc(5), children). */
-export const sshOf = (running: Running): number[] => {
+const sshOf = (running: Running): number[] => {
   const pid = pidOf(running)
   return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number)
 }
@@ -44,7 +44,7 @@ export const portsOf = (sockets: string, pids: number[]): number[] =>
   })
 
 /** Loses what a run's connections carry, both ways, on every host; gives back what lets it through again. */
-export const cutOff = async (lab: TestLab, running: Running): Promise<() => Promise<void>> => {
+const cutOff = async (lab: TestLab, running: Running): Promise<() => Promise<void>> => {
   const ports = portsOf(await program('ss', ['-tnpH']), sshOf(running))
   const now = existing(lab.name)
   for (const host of now.hosts) await cutConnections(now, host, ports)

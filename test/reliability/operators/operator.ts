@@ -30,7 +30,7 @@ export type Operator = {
 }
 
 /** Gives an operator a copy of a lab's inventory as it is now. */
-export const operator = (lab: TestLab, machine: string): Operator => {
+const operator = (lab: TestLab, machine: string): Operator => {
   const folder = mkdtempSync(join(tmpdir(), `${machine}-`))
   const original = readFileSync(lab.inventory, 'utf8')
   const copy = (path: string) => {

@@ -7,7 +7,7 @@ import { type Cut, cutDuring } from './cuts.ts'
 import type { Known } from './durability.ts'
 
 /** Flags of every run here; one member alone can't be restarted without downtime. */
-export const YES = ['--yes', '--allow-downtime', '--wait', '2m']
+const YES = ['--yes', '--allow-downtime', '--wait', '2m']
 
 const converge = async (lab: TestLab, book: string): Promise<void> => {
   await mustRun(lab, book, YES)
@@ -51,7 +51,7 @@ type Group = {
 }
 
 /** The runs that write files, in the order in which a new cluster needs them. */
-export const GROUPS: Group[] = [
+const GROUPS: Group[] = [
   {
     name: 'chain',
     title: 'A host loses its power while the chain makes a cluster from nothing',
@@ -80,7 +80,7 @@ export const GROUPS: Group[] = [
 ]
 
 /** A case for each cut of a group; the first one of them makes all. */
-export const casesOf = (group: Group, seed: number): Case<Testbed>[] => {
+const casesOf = (group: Group, seed: number): Case<Testbed>[] => {
   const { name, title, count, book, before } = group
   let made: Promise<Cut[]> | undefined
   const make = async (testbed: Testbed): Promise<Cut[]> => {

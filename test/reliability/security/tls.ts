@@ -9,17 +9,17 @@ import type { Case } from '../case.ts'
 import type { TestLab } from '../lab.ts'
 
 /** A certificate with its key, PEM. */
-export type Pair = { cert: string; key: string }
+type Pair = { cert: string; key: string }
 
 /** A pair that a host has. */
-export const pairOf = (lab: TestLab, host: string, kind: 'client' | 'peer'): Pair => {
+const pairOf = (lab: TestLab, host: string, kind: 'client' | 'peer'): Pair => {
   const at = (name: string) =>
     readFileSync(`${diskOf(lab.name, host).root}/etc/etcd/ssl/${kind}/${name}`, 'utf8')
   return { cert: at('tls.crt'), key: at('tls.key') }
 }
 
 /** What a port answers to a `GET /version`: its status, or why there is none. */
-export const asked = (host: string, port: number, pair: Partial<Pair>): Promise<number | string> =>
+const asked = (host: string, port: number, pair: Partial<Pair>): Promise<number | string> =>
   new Promise(resolve => {
     const asking = request(
       { host, port, path: '/version', rejectUnauthorized: false, agent: false, timeout: 5000, ...pair },
@@ -34,12 +34,7 @@ export const asked = (host: string, port: number, pair: Partial<Pair>): Promise<
   })
 
 /** Which version of TLS a port speaks when it is offered this one alone, or why it does not. */
-export const offered = (
-  host: string,
-  port: number,
-  version: SecureVersion,
-  pair: Partial<Pair>,
-): Promise<string> =>
+const offered = (host: string, port: number, version: SecureVersion, pair: Partial<Pair>): Promise<string> =>
   new Promise(resolve => {
     const socket = connect(
       {
