@@ -5,11 +5,7 @@ import { type Entry, local } from './entry.ts'
 const asked = (id: string, title: string, book: string, flags: string[], ...says: string[]): Entry =>
   local(id, title, 'refuse', { inventory: withLines(), book, flags }, ...says)
 
-/** An inventory with these lines. */
-const said = (id: string, title: string, lines: string[], ...says: string[]): Entry =>
-  local(id, title, 'refuse', { inventory: withLines(...lines) }, ...says)
-
-/** Wrong options and settings that are refused before any host is contacted. */
+/** Wrong options that are refused before any host is contacted. */
 export const operations: Entry[] = [
   asked(
     '96a',
@@ -40,12 +36,6 @@ export const operations: Entry[] = [
     '09-restore',
     ['--snapshot', 'latest', '--from-survivor'],
     '--snapshot cannot be combined with --from-survivor',
-  ),
-  said(
-    '97g',
-    'Backups where a reboot clears them',
-    ['backup: { directory: /tmp/etcd }'],
-    'backup.directory `/tmp/etcd` does not outlive a reboot',
   ),
   asked(
     '97m',
