@@ -2,7 +2,11 @@ import { connectCluster } from '../../lib/core/connect.ts'
 import { factCache } from '../../lib/core/facts.ts'
 import { Problem } from '../../lib/errors/problem.ts'
 import type { ClusterSpec, HostSpec } from '../../lib/inventory/cluster.ts'
+import type { File } from '../../lib/ssh/batch.ts'
 import type { Connection, Request } from '../../lib/ssh/connection.ts'
+
+/** An empty file that belongs to root. */
+export const FILE: File = { type: 'file', mode: '0644', owner: 'root', group: 'root', size: 0, modified: 0 }
 
 /** Answers a query such as `text /etc/hosts` or `output uname -m`. A problem makes the host unreachable. */
 type Answerer = ((query: string) => unknown) | Problem

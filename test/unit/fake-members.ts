@@ -4,7 +4,7 @@ import { dataDirectory, revokedFile } from '../../lib/inventory/paths.ts'
 import { encodeCrl as listWith } from '../../lib/pki/crl.ts'
 import type { File, Unit } from '../../lib/ssh/batch.ts'
 import { sha256 } from '../../lib/system/files.ts'
-import { fakeCluster } from './fake-hosts.ts'
+import { FILE, fakeCluster } from './fake-hosts.ts'
 
 /** What a host would answer; whatever is not there it doesn't have. */
 export type Answers = {
@@ -17,7 +17,6 @@ export type Answers = {
 
 /** A list that revokes nobody, as each member has one. */
 const NOBODY = listWith([])
-const FILE: File = { type: 'file', mode: '0644', owner: 'root', group: 'root', size: 0, modified: 0 }
 
 const answerOf = ({ texts = {}, files = {}, unit = {}, outputs = {} }: Answers, question: string) => {
   const [, kind, about = ''] = /^(\w+) (.*)$/s.exec(question) ?? []

@@ -50,7 +50,6 @@ const NO_EFFECT =
 
 /** A simulation with packages, and with other units than etcd. `answers` come first, and may change between runs. */
 export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more: More = {}) => {
-  const kept = (unit?: string) => `/var/lib/etcd-runbooks/kept/${unit}/.paths`
   const w: ReturnType<typeof simulate> = simulate(spec, {
     ...more,
     functions: {
@@ -58,14 +57,6 @@ export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more:
       install_package: (_, [name], host) => w.write(host.name, `package ${name}`, ''),
       start_unit: (_, [unit], host) => w.write(host.name, `active ${unit}`, ''),
       disable_unit: (m, [, unit]) => m.files.delete(`active ${unit}`),
-      keep_old: (m, [unit, ...paths], host) => {
-        m.kept ??= new Map(paths.map(path => [path, m.files.get(path)]))
-        w.write(host.name, kept(unit), '')
-      },
-      forget_old: (m, [unit]) => {
-        m.kept = undefined
-        m.files.delete(kept(unit))
-      },
       ...more.functions,
     },
     query: (host, query) => {
