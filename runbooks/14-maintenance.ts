@@ -1,3 +1,4 @@
+import { isFragmented } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, type Member } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { corruptAlarm, isFull, notServing } from '../lib/cluster/writes.ts'
@@ -9,13 +10,16 @@ import { waitFor } from '../lib/core/wait.ts'
 import { failed, refused, stopIf } from '../lib/errors/problem.ts'
 import { dataDirectory } from '../lib/inventory/paths.ts'
 import { endDrains, withoutClients } from '../lib/load-balancer/drain.ts'
-import { isFragmented, lastDefragmentation, recordDefragmentation } from '../lib/members/defragment.ts'
 import { leaderLast, transferLeadership, untilHealthy } from '../lib/members/etcd-service.ts'
+import { writeJson } from '../lib/members/marker.ts'
 import { notConnected, quorumWouldBeLost } from '../lib/members/restart-checks.ts'
+import { attempt } from '../lib/util/functions.ts'
 import { ago, bytes, names } from '../lib/util/text.ts'
 
 /** For commands that rewrite a whole database: one minute more than etcdctl's own timeout. */
 const SLOW = { timeout: 16 * 60 }
+/** The result of a member's last defragmentation. It stays until the next reboot. */
+const RECORD = '/run/etcd-runbooks/defragmented'
 
 export default runbook(
   import.meta,
@@ -110,8 +114,15 @@ async function defragment(run: Run, host: Host) {
 
     await stopIf(waitFor(cluster, async () => notConnected(await inspectMember(host))))
     const freedBytes = size - (await inspectMember(host)).status!.size
-    await member.change`${recordDefragmentation({ freedBytes, busyMs, compacted })}`
+    await member.change`${writeJson(RECORD, { freedBytes, busyMs, compacted })}`
   })
+}
+
+/** `freedBytes` is negative if the database grew. `compacted` is a revision, and `age` is in seconds. */
+async function lastDefragmentation(host: Host) {
+  const [text = '', file] = await Promise.all([host.text(RECORD), host.file(RECORD)])
+  const result = attempt((): { freedBytes: number; busyMs: number; compacted: number } => JSON.parse(text))
+  return result && file && { ...result, age: Math.max(0, Date.now() / 1000 - file.modified) }
 }
 
 async function isWorthDefragmenting(member: Member) {

@@ -1,15 +1,21 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { schedulePeriod } from '../lib/backup/schedule.ts'
+import { quorum } from '../lib/cluster/state.ts'
 import { hostsWhere } from '../lib/core/host.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { notice } from '../lib/errors/problem.ts'
+import type { ClusterSpec } from '../lib/inventory/cluster.ts'
+import { bracket } from '../lib/inventory/formats.ts'
 import { dashboard } from '../lib/monitoring/grafana.ts'
-import { renderAlerts, renderScrapeConfig, renderTargets } from '../lib/monitoring/prometheus.ts'
+import { HEADER } from '../lib/system/files.ts'
 import { ensureLocalFiles } from '../lib/system/local-files.ts'
 import { names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import startCluster from './04-cluster.ts'
 import backup from './08-backup.ts'
+
+const DAY = 86_400
 
 export default runbook(
   import.meta,
@@ -71,3 +77,48 @@ node_exporter.`,
     }))
   },
 )
+
+/** targets.json. The member's name goes into `instance`, because common rules count members by dropping that label. */
+function renderTargets({ name, members, etcd, monitoring }: ClusterSpec) {
+  const lines = members.map(member => {
+    const address = monitoring.from.length ? bracket(member.address) : '127.0.0.1'
+    return JSON.stringify({
+      targets: [`${address}:${etcd.metricsPort}`],
+      labels: { cluster: name, instance: member.name },
+    })
+  })
+  return `[\n  ${lines.join(',\n  ')}\n]\n`
+}
+
+const LOOPBACK_NOTE = `
+# Without monitoring.from in the inventory, only an agent on a member itself can read its metrics.
+# Keep only that member's line in the agent's targets.json.`
+
+/** The lines for prometheus.yml. */
+function renderScrapeConfig({ name, monitoring }: ClusterSpec) {
+  return `${HEADER}
+# Merge this into /etc/prometheus/prometheus.yml, and copy this folder to /etc/prometheus/etcd/${name}.
+# For another cluster, add a line to both lists.${monitoring.from.length ? '' : LOOPBACK_NOTE}
+rule_files:
+  - etcd/${name}/alerts.yml
+scrape_configs:
+  - job_name: etcd # the alerts use this name
+    file_sd_configs:
+      - files:
+          - etcd/${name}/targets.json
+`
+}
+
+/** alerts.yml for a cluster that takes a backup every `backupPeriod` seconds. */
+function renderAlerts({ name, members, pki }: ClusterSpec, backupPeriod = DAY) {
+  const values: Record<string, string | number> = {
+    CLUSTER: name,
+    MEMBERS: members.length,
+    QUORUM: quorum(members.length),
+    // Short-lived certificates must not fire the alert all the time.
+    RENEWAL: Math.min(14, pki.leafDays / 4) * DAY,
+    PERIOD: backupPeriod,
+  }
+  const template = readFileSync(new URL('../lib/monitoring/alerts.yml', import.meta.url), 'utf8')
+  return template.replace(/\b(CLUSTER|MEMBERS|QUORUM|RENEWAL|PERIOD)\b/g, word => String(values[word]))
+}

@@ -46,3 +46,17 @@ export const quotaTooSmall = async (state: ClusterState): Promise<Problem | unde
     next: `set ${KEY}: ${Number.isFinite(current) ? current : -1} under etcd.config, then run the same command again`,
   })
 }
+
+/** Whether a defragmentation frees enough space to be worth its pause. All sizes are in bytes. */
+export const isFragmented = ({
+  size,
+  used,
+  quota,
+}: {
+  size: number
+  used: number
+  quota: number
+}): boolean => {
+  const free = size - used
+  return (size > 0.8 * quota && free > 0.2 * size) || (free > 200_000_000 && free > 0.5 * size)
+}

@@ -1,7 +1,7 @@
 import { listEntry } from '../cluster/member-list.ts'
+import { isFragmented } from '../cluster/quota.ts'
 import type { Host } from '../core/host.ts'
 import { dataDirectory } from '../inventory/paths.ts'
-import { isFragmented } from '../members/defragment.ts'
 import { byHand } from '../ssh/arguments.ts'
 import { ago, bytes, listed, names } from '../util/text.ts'
 import { type Findings, fail, showLog, warn } from './finding.ts'
