@@ -11,16 +11,13 @@ import { gather } from '../core/facts.ts'
 import { onAll } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { type Problem, type Problems, refused, warning } from '../errors/problem.ts'
-import { ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
+import { ETCD_USER, UNIT } from '../inventory/paths.ts'
 import { checkVersion } from '../inventory/releases.ts'
-import { MANAGED } from '../system/files.ts'
 import { linesOf, names } from '../util/text.ts'
-
-const hasManagedUnit = (member: Member): boolean => member.settingsTexts[unitFile]?.includes(MANAGED) === true
 
 /** The member is managed, and no interrupted adoption has left its marker file. */
 export const isAdopted = (member: Member): boolean =>
-  hasManagedUnit(member) && member.hasData && member.restoreMarker === undefined
+  member.hasManagedUnit && member.hasData && member.restoreMarker === undefined
 
 /** `tls` needs TLS with a CA for both clients and peers. */
 export const tlsUsage = ({ settings }: UnmanagedProcess): 'plain' | 'partial' | 'tls' => {
@@ -33,7 +30,7 @@ export const tlsUsage = ({ settings }: UnmanagedProcess): 'plain' | 'partial' | 
 /** Explains why etcd.service has no unmanaged process. */
 export const nothingToAdopt = async (member: Member): Promise<Problem> => {
   const { name } = member
-  if (hasManagedUnit(member))
+  if (member.hasManagedUnit)
     return refused(`${name} is already managed by these runbooks`, {
       next: 'use the inventory that it was set up with',
     })

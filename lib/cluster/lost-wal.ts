@@ -1,7 +1,6 @@
 import { sh } from '../core/script.ts'
 import { type Problem, refused } from '../errors/problem.ts'
-import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
-import { MANAGED } from '../system/files.ts'
+import { dataDirectory, UNIT } from '../inventory/paths.ts'
 import { type Member, quorum, serving } from './state.ts'
 
 // Members that run or have files, but can never start again.
@@ -31,7 +30,7 @@ export const runsWithoutData = (member: Member): boolean =>
   !member.hasData &&
   member.isActive &&
   member.settings?.['data-dir'] === dataDirectory(member.cluster, member) &&
-  Boolean(member.settingsTexts[unitFile]?.includes(MANAGED))
+  member.hasManagedUnit
 
 /** The member cannot start again. For a stopped member without quorum, `lostData` has the advice instead. */
 export const mustBeReplaced = async (member: Member): Promise<Problem | undefined> => {

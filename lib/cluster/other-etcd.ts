@@ -3,7 +3,6 @@ import { sh } from '../core/script.ts'
 import { firstFailure, type Problem, refused } from '../errors/problem.ts'
 import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import { byHand } from '../ssh/arguments.ts'
-import { MANAGED } from '../system/files.ts'
 import { attempt } from '../util/functions.ts'
 import { commandLine } from '../util/quote.ts'
 import { linesOf, names } from '../util/text.ts'
@@ -42,7 +41,7 @@ const otherEtcdOn = async (member: Member): Promise<OtherEtcd | undefined> => {
 /** Undefined if the other etcd has no unit. */
 const startCommand = async (member: Member): Promise<string | undefined> => {
   const [replaced, start] = [`${unitFile}.before`, `systemctl start ${UNIT}`]
-  if (member.settingsTexts[unitFile]?.includes(MANAGED))
+  if (member.hasManagedUnit)
     return (
       (await member.file(replaced)) && `mv ${replaced} ${unitFile} && systemctl daemon-reload && ${start}`
     )

@@ -1,5 +1,4 @@
-import type { Flags } from '../config/etcd-yaml.ts'
-import { type TlsPhase, tlsPhaseOf } from '../config/etcd-yaml.ts'
+import { type Flags, type TlsPhase, tlsPhaseOf } from '../config/etcd-yaml.ts'
 import { flagsIn, styleIn } from '../config/styles.ts'
 import { gather } from '../core/facts.ts'
 import { type Cluster, type Host, onAll } from '../core/host.ts'
@@ -25,6 +24,8 @@ type Facts = {
   hasUnverifiedChange: boolean
   /** The inventory's version of etcd is installed. */
   isInstalled: boolean
+  /** These runbooks wrote etcd.service. */
+  hasManagedUnit: boolean
   hasData: boolean
   /** With a write-ahead log, a member knows its cluster. */
   hasWal: boolean
@@ -63,6 +64,7 @@ const UNKNOWN: Facts = {
   hasProcess: false,
   hasUnverifiedChange: false,
   isInstalled: false,
+  hasManagedUnit: false,
   hasData: false,
   hasWal: false,
   isBootstrapping: false,
@@ -96,6 +98,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
     isActive: ActiveState === 'active',
     hasProcess: !['inactive', 'failed'].includes(ActiveState) && SubState !== 'auto-restart',
     isInstalled: /[1357]/.test(binary?.mode ?? ''),
+    hasManagedUnit: settingsTexts[paths.unitFile]?.includes(MANAGED) === true,
     hasData: data !== undefined,
     hasWal: wal !== undefined,
     isBootstrapping: facts.bootstrapMarker !== undefined,

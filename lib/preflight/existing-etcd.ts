@@ -5,7 +5,6 @@ import { allProblems, type Problems, refused, warning } from '../errors/problem.
 import { UNIT, unitFile } from '../inventory/paths.ts'
 import { checkVersion, compareVersions, minor } from '../inventory/releases.ts'
 import { uncoveredSourceAddress } from '../pki/host-certificates.ts'
-import { MANAGED } from '../system/files.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
 export const existingEtcdProblems = (member: Member): Problems =>
@@ -23,9 +22,9 @@ const refusedByLaterRunbooks = async (member: Member) => {
 }
 
 /** An active unit is reported with its data. A package's unit is expected. */
-const unmanagedUnit = ({ service, isActive, settingsTexts, cluster }: Member) => {
+const unmanagedUnit = ({ service, isActive, hasManagedUnit, cluster }: Member) => {
   if (service.LoadState !== 'loaded' || isActive || cluster.install.from === 'package') return
-  if (service.FragmentPath === unitFile && settingsTexts[unitFile]?.includes(MANAGED)) return
+  if (service.FragmentPath === unitFile && hasManagedUnit) return
   return warning(`there is an unmanaged ${UNIT}`, {
     because: `${service.FragmentPath} does not run, and the managed unit will replace it`,
     next: 'if both have the same path, --adopt keeps the old file as .before',

@@ -1,8 +1,7 @@
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
-import { clientCaFile, unitFile } from '../inventory/paths.ts'
+import { clientCaFile } from '../inventory/paths.ts'
 import type { Finding } from '../output/status-table.ts'
 import { byHand } from '../ssh/arguments.ts'
-import { MANAGED } from '../system/files.ts'
 import { count } from '../util/text.ts'
 import { type Findings, fail, showLog, warn } from './finding.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
@@ -84,7 +83,7 @@ const whyUnknown = (member: MemberReading, recovery?: string): Finding => {
   const { host, name, certificates, error = 'etcdctl is not installed' } = member
   const unknown = (why: string, next = recovery ?? 'zx runbooks/05-pki.ts') =>
     fail('member-unasked', `${name} runs, but ${why}`, next)
-  if (!host.settingsTexts[unitFile]?.includes(MANAGED))
+  if (!host.hasManagedUnit)
     return unknown('it is unmanaged and cannot be queried', 'zx runbooks/00-preflight.ts --dry-run')
 
   // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
