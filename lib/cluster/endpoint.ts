@@ -1,8 +1,7 @@
 import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
-import { attempt } from '../util/functions.ts'
 import { linesOf } from '../util/text.ts'
-import { jsonLine, readMembers, readStatuses } from './etcdctl-json.ts'
+import { readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 import { clientUrl } from './member-list.ts'
 
 /**
@@ -10,14 +9,15 @@ import { clientUrl } from './member-list.ts'
  * `healthy` means that a linearizable read works. A member that does not answer has only an `error`.
  */
 export const queryEndpoint = async (host: Host) => {
-  const [scheme, ...lines] = linesOf(await host.output(sh`query_endpoint ${clientUrl(host)}`))
+  const output = await host.output(sh`query_endpoint ${clientUrl(host)}`)
+  const [scheme, ...lines] = linesOf(output)
   if (scheme !== 'http' && scheme !== 'https') {
     // etcdctl prints an empty result after its errors.
     const errors = lines.filter(line => line !== '[]' && line !== 'null')
     return { error: errors.slice(-3).join('\n') || undefined }
   }
-  const status = attempt(() => readStatuses(jsonLine(lines, '['))[0])
-  const members = status && attempt(() => readMembers(jsonLine(lines, '{"header"')))
+  const status = readEndpointStatus(output)
+  const members = status && readMemberList(output)?.members
   const reported = lines.find(line => line.includes('"health":'))?.includes('"health":true')
   const healthy = reported ?? (status && status.leaderId !== '0' ? members !== undefined : undefined)
   return { scheme, status, members, healthy }

@@ -25,23 +25,30 @@ type StatusJson = {
   errors?: string[]
 }
 
-/** Parses `etcdctl endpoint status -w json`. @throws Error for any other text */
-export const readStatuses = (text: string) =>
-  (parseEtcdJson(text) as { Status: StatusJson }[]).map(({ Status: status }) => ({
-    memberId: hexId(status.header.member_id),
-    clusterId: hexId(status.header.cluster_id),
-    leaderId: hexId(status.leader ?? 0),
-    version: status.version,
-    revision: String(status.header.revision ?? 0),
-    raftTerm: Number(status.header.raft_term),
-    raftIndex: Number(status.raftIndex ?? 0),
-    raftAppliedIndex: Number(status.raftAppliedIndex ?? status.raftIndex ?? 0),
-    dbSize: Number(status.dbSize ?? 0),
-    dbSizeInUse: Number(status.dbSizeInUse ?? 0),
-    isLearner: status.isLearner ?? false,
-    errors: status.errors ?? [],
-  }))
-export type EndpointStatus = ReturnType<typeof readStatuses>[number]
+/** Finds and parses etcdctl's result among its warnings, which are also JSON. */
+const resultIn = (text: string, start: string): unknown =>
+  parseEtcdJson(text.split('\n').find(line => line.startsWith(start)) ?? '')
+
+/** Finds the output of `etcdctl endpoint status -w json` for one member in a text. IDs are in hex. */
+export const readEndpointStatus = (text = '') =>
+  attempt(() => {
+    const [{ Status: status }] = resultIn(text, '[') as [{ Status: StatusJson }]
+    return {
+      memberId: hexId(status.header.member_id),
+      clusterId: hexId(status.header.cluster_id),
+      leaderId: hexId(status.leader ?? 0),
+      version: status.version,
+      revision: String(status.header.revision ?? 0),
+      raftTerm: Number(status.header.raft_term),
+      raftIndex: Number(status.raftIndex ?? 0),
+      raftAppliedIndex: Number(status.raftAppliedIndex ?? status.raftIndex ?? 0),
+      dbSize: Number(status.dbSize ?? 0),
+      dbSizeInUse: Number(status.dbSizeInUse ?? 0),
+      isLearner: status.isLearner ?? false,
+      errors: status.errors ?? [],
+    }
+  })
+export type EndpointStatus = NonNullable<ReturnType<typeof readEndpointStatus>>
 
 /** Alarms in the errors of an endpoint's status: the decimal member ID, or 0 if etcd names no member, and the type. */
 export const readAlarms = (errors: string[]): { member: string; alarm: string }[] =>
@@ -51,23 +58,19 @@ export const readAlarms = (errors: string[]): { member: string; alarm: string }[
   })
 
 type MembersJson = {
+  header: { cluster_id: string }
   members: { ID: string; name?: string; peerURLs?: string[]; clientURLs?: string[]; isLearner?: boolean }[]
 }
 
-/** Parses `etcdctl member list -w json`. A member that never started has an empty name. */
-export const readMembers = (text: string) =>
-  (parseEtcdJson(text) as MembersJson).members.map(member => ({
-    id: hexId(member.ID),
-    name: member.name ?? '',
-    peerUrls: member.peerURLs ?? [],
-    clientUrls: member.clientURLs ?? [],
-    isLearner: member.isLearner ?? false,
-  }))
-export type ListedMember = ReturnType<typeof readMembers>[number]
-
-/** Finds etcdctl's result among its warnings, which are also JSON. */
-export const jsonLine = (lines: string[], begins: string): string =>
-  lines.find(line => line.startsWith(begins)) ?? ''
+const listedMember = (member: MembersJson['members'][number]) => ({
+  id: hexId(member.ID),
+  name: member.name ?? '',
+  peerUrls: member.peerURLs ?? [],
+  clientUrls: member.clientURLs ?? [],
+  isLearner: member.isLearner ?? false,
+})
+/** A member that never started has an empty name. */
+export type ListedMember = ReturnType<typeof listedMember>
 
 /** A cluster ID in hex, and the members of that cluster. */
 export type MemberList = { id: string; members: ListedMember[] }
@@ -75,7 +78,6 @@ export type MemberList = { id: string; members: ListedMember[] }
 /** Finds the output of `etcdctl member list -w json` in a text. */
 export const readMemberList = (text = ''): MemberList | undefined =>
   attempt(() => {
-    const line = jsonLine(text.split('\n'), '{"header"')
-    const { header } = parseEtcdJson(line) as { header: { cluster_id: string } }
-    return { id: hexId(header.cluster_id), members: readMembers(line) }
+    const { header, members } = resultIn(text, '{"header"') as MembersJson
+    return { id: hexId(header.cluster_id), members: members.map(listedMember) }
   })

@@ -1,7 +1,7 @@
 import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
-import { attempt } from '../util/functions.ts'
-import { jsonLine, type MemberList, readMemberList, readStatuses } from './etcdctl-json.ts'
+import { linesAfter } from '../util/text.ts'
+import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
 export type MemberStatus = {
@@ -26,11 +26,9 @@ export type MemberStatus = {
 
 /** Reads the status from the metrics port, which needs no certificate. Undefined if etcd is down or has no leader. */
 export const statusFromMetrics = async (host: Host): Promise<MemberStatus | undefined> => {
-  const page =
-    (await host.output(sh`member_status ${host.cluster.etcd.metricsPort} etcdctl member list -w json`)) ?? ''
-  const lines = page.split('\n')
-  const values = (key: string) =>
-    lines.flatMap(line => (line.startsWith(`${key} `) ? line.slice(key.length + 1) : []))
+  const { metricsPort } = host.cluster.etcd
+  const page = await host.output(sh`member_status ${metricsPort} etcdctl member list -w json`)
+  const values = (key: string) => linesAfter(page, `${key} `)
   const number = (key: string) => Number(values(key)[0])
   if (number('hasLeader') !== 1) return
   return {
@@ -45,15 +43,14 @@ export const statusFromMetrics = async (host: Host): Promise<MemberStatus | unde
     used: number('used'),
     quota: number('quota'),
     links: values('link'),
-    list: page.includes('{"header"') ? readMemberList(page) : undefined,
+    list: readMemberList(page),
   }
 }
 
 /** Reads the status of an unmanaged member, which may have no metrics port. All its peers count as connected. */
 export const statusFromEtcdctl = async (host: Host, etcdctl: string[]): Promise<MemberStatus | undefined> => {
-  const output =
-    (await host.output(sh`${etcdctl} endpoint status -w json && ${etcdctl} member list -w json`)) ?? ''
-  const [own] = attempt(() => readStatuses(jsonLine(output.split('\n'), '['))) ?? []
+  const output = await host.output(sh`${etcdctl} endpoint status -w json && ${etcdctl} member list -w json`)
+  const own = readEndpointStatus(output)
   const list = readMemberList(output)
   if (!own || !list || own.leaderId === '0') return
   return {

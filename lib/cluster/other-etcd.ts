@@ -5,7 +5,7 @@ import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import { byHand } from '../ssh/arguments.ts'
 import { attempt } from '../util/functions.ts'
 import { commandLine } from '../util/quote.ts'
-import { linesOf, names } from '../util/text.ts'
+import { linesAfter, names } from '../util/text.ts'
 import { runsWithoutData } from './lost-wal.ts'
 import type { Member } from './state.ts'
 
@@ -13,8 +13,7 @@ import type { Member } from './state.ts'
 
 /** Parses the output of `find_etcd_data`. */
 export const parseOtherEtcd = (output = '') => {
-  const after = (prefix: string) =>
-    linesOf(output).flatMap(line => (line.startsWith(prefix) ? line.slice(prefix.length) : []))
+  const after = (prefix: string) => linesAfter(output, prefix)
   const members = after('{').map((line): { name?: string; clientURLs?: string[] } =>
     Object(attempt(() => JSON.parse(`{${line}`))),
   )

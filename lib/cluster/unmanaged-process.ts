@@ -6,6 +6,7 @@ import { sh } from '../core/script.ts'
 import { bracket } from '../inventory/formats.ts'
 import { UNIT, unitFile } from '../inventory/paths.ts'
 import { MANAGED } from '../system/files.ts'
+import { linesAfter } from '../util/text.ts'
 
 /** An etcd that these runbooks did not set up. It is read from /proc, because its unit may have changed since the start. */
 export type UnmanagedProcess = {
@@ -25,7 +26,7 @@ export const unmanagedProcess = async (host: Host): Promise<UnmanagedProcess | u
   if (!host.cluster.adopting || (await host.text(unitFile))?.includes(MANAGED)) return
   const output = await host.output(sh`describe_process ${UNIT}`)
   if (!output) return
-  const values = (key: string) => output.match(new RegExp(`(?<=^${key} ).*`, 'gm')) ?? []
+  const values = (key: string) => linesAfter(output, `${key} `)
   const absolute = (path: string) => resolve(values('cwd')[0]!, path)
   const variables = readEnvironment(values('variable').join('\n'))
   const flags = readFlags(values('argument'))

@@ -18,6 +18,7 @@ const ITEMS = {
   '1.1.21': { risk: 'A reader of this key can impersonate its owner', repair: '05-pki' },
 }
 
+type Files = Record<string, File | undefined>
 type Rule = [
   item: keyof typeof ITEMS,
   path: string | undefined,
@@ -52,19 +53,13 @@ export const permissionRules = (cluster: ClusterSpec, host: HostSpec): Rule[] =>
 }
 
 /** The files that have a permission rule, by path. */
-export const readProtectedFiles = (host: Host): Promise<Record<string, File | undefined>> => {
+export const readProtectedFiles = (host: Host): Promise<Files> => {
   const all = permissionRules(host.cluster, host).flatMap(([, path]) => path ?? [])
   return gather(Object.fromEntries(all.map(path => [path, host.file(path)])))
 }
 
 /** Section 1.1: files with a wider mode or another owner than their rule allows. */
-export function* insecureFiles({
-  host,
-  files,
-}: {
-  host: Host
-  files: Record<string, File | undefined>
-}): Findings {
+export function* insecureFiles({ host, files }: { host: Host; files: Files }): Findings {
   for (const [item, path, maxMode, owner, group] of permissionRules(host.cluster, host)) {
     const found = path && files[path]
     if (!found) continue

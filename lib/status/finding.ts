@@ -13,12 +13,7 @@ export const fail = (kind: string, message: string, next = ''): Finding => ({
 })
 
 /** A finding that can wait until the morning. */
-export const warn = (kind: string, message: string, next = ''): Finding => ({
-  level: 'warn',
-  kind,
-  message,
-  next,
-})
+export const warn: typeof fail = (...parts) => ({ ...fail(...parts), level: 'warn' })
 
 /** The command that shows the last lines of a service's log. */
 export const showLog = (host: HostSpec, unit = 'etcd'): string =>

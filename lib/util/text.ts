@@ -14,6 +14,10 @@ export const names = (hosts: readonly { name: string }[]): string => hosts.map((
 /** Lines that say something. */
 export const linesOf = (text = ''): string[] => text.split('\n').filter(line => line.trim())
 
+/** The rest of each line that starts with `prefix`. */
+export const linesAfter = (text: string | undefined, prefix: string): string[] =>
+  linesOf(text).flatMap(line => (line.startsWith(prefix) ? line.slice(prefix.length) : []))
+
 /** Starts upper case and ends with a full stop, so that sentences can stand side by side. */
 export const sentence = (text: string): string => {
   const trimmed = text.trim()

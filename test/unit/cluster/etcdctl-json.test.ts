@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { hexId, parseEtcdJson, readMembers, readStatuses } from '../../../lib/cluster/etcdctl-json.ts'
+import {
+  hexId,
+  parseEtcdJson,
+  readEndpointStatus,
+  readMemberList,
+} from '../../../lib/cluster/etcdctl-json.ts'
 
 // As etcdctl 3.4.23 and 3.5.30 print them.
 const STATUS_34 =
@@ -31,7 +36,7 @@ test('ids beyond 2^53 come through whole, whatever else the JSON says', () => {
 })
 
 test('the status of a 3.4 member is read, its ids as etcdctl wants them', () => {
-  assert.deepEqual(readStatuses(STATUS_34)[0], {
+  assert.deepEqual(readEndpointStatus(STATUS_34), {
     memberId: '8211f1d0f64f3269',
     clusterId: 'ef37ad9dc622a7c4',
     leaderId: '91bc3c398fb3c146',
@@ -48,28 +53,19 @@ test('the status of a 3.4 member is read, its ids as etcdctl wants them', () => 
 })
 
 test('the status of a 3.5 learner without a leader is read, errors that hold ids included', () => {
-  const { memberId, clusterId, leaderId, isLearner, errors, revision } = readStatuses(STATUS_35)[0]!
-  assert.deepEqual(
-    { memberId, clusterId, leaderId, isLearner, revision },
-    {
-      memberId: 'deadbeef',
-      clusterId: 'df8cabbbfb01aae',
-      leaderId: '0',
-      isLearner: true,
-      revision: '0',
-    },
-  )
+  const { memberId, clusterId, leaderId, isLearner, errors, revision } = readEndpointStatus(STATUS_35)!
+  assert.deepEqual([memberId, clusterId, leaderId], ['deadbeef', 'df8cabbbfb01aae', '0'])
+  assert.deepEqual([isLearner, revision], [true, '0'])
   assert.deepEqual(errors, ['etcdserver: no leader', 'memberID:10276657743932975437, alarm:NOSPACE '])
 })
 
-test('what is no status is an error', () => {
-  assert.deepEqual(readStatuses('[]'), [])
-  for (const text of ['', '{}', 'Error: context deadline exceeded', '[{"Endpoint":"x"}]'])
-    assert.throws(() => readStatuses(text), Error, text)
+test('other output is not a status', () => {
+  for (const text of ['', '[]', '{}', 'Error: context deadline exceeded', '[{"Endpoint":"x"}]'])
+    assert.equal(readEndpointStatus(text), undefined, text)
 })
 
 test('a member that was added but has not started has no name', () => {
-  assert.deepEqual(readMembers(MEMBERS), [
+  assert.deepEqual(readMemberList(MEMBERS)?.members, [
     {
       id: '8211f1d0f64f3269',
       name: 'etcd1',
