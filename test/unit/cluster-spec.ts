@@ -15,6 +15,8 @@ export const member = (name: string, address: string, rest: Partial<HostSpec> = 
   ...rest,
 })
 
+export const loadBalancer = (name: string, address: string) => member(name, address, { role: 'loadBalancer' })
+
 /** The cluster `demo` with three members, etcd 3.5.33 unless told otherwise. */
 export const cluster = (
   etcd: Partial<ClusterSpec['etcd']> = {},

@@ -24,42 +24,27 @@ test('an unfinished restore is refused with the command that resumes it', async 
   assert.match((await found('{"aga')).message, /^09-restore is not finished on etcd2/)
 })
 
-/** Three members that serve, whose leader lists these. */
-const listing = (list: string, rest: Answers[] = []): Answers[] => [
-  serving(1, 3, { list }),
-  rest[0] ?? serving(2, 3),
-  rest[1] ?? serving(3, 3),
-]
-const identity = async (answers: Answers[]) => {
-  const problem = await asked(three, answers, differentMembers)
-  return problem?.message
-}
+const ALL = ['etcd1', 'etcd2', 'etcd3']
+/** Three members that serve, whose leader lists these names. */
+const listing = (names: string[]) => [serving(1, 3, { list: listOf(names) }), serving(2, 3), serving(3, 3)]
+const identity = async (answers: Answers[]) => (await asked(three, answers, differentMembers))?.message ?? ''
 
-test('a member list that matches the inventory passes, as does a stopped cluster', async () => {
-  assert.equal(await identity(listing(listOf(['etcd1', 'etcd2', 'etcd3']))), undefined)
-  assert.equal(await identity([]), undefined)
-  assert.equal(
-    await identity(listing(listOf(['etcd1', 'etcd2', 'etcd3', '']))),
-    undefined,
-    'added, not started',
-  )
+test('a matching member list passes, also with a member that never started, as does a stopped cluster', async () => {
+  for (const answers of [listing(ALL), listing([...ALL, '']), []]) assert.equal(await identity(answers), '')
 })
 
 test('an unlisted member, a missing member and a split cluster are refused', async () => {
-  const unlisted = listing(listOf(['etcd1', 'etcd2', 'etcd3', 'etcd9']))
-  assert.match((await identity(unlisted)) ?? '', /has a member etcd9 that the inventory does not list/)
-  const missing = listing(listOf(['etcd1', 'etcd2']))
-  assert.match((await identity(missing)) ?? '', /^etcd3 is not a member of the cluster/)
+  assert.match(await identity(listing([...ALL, 'etcd9'])), /a member etcd9 that the inventory does not list/)
+  assert.match(await identity(listing(['etcd1', 'etcd2'])), /^etcd3 is not a member of the cluster/)
   const other = serving(3, 3, { list: listOf(['', '', 'etcd3'], { id: '5' }) })
-  const two = listing(listOf(['etcd1', 'etcd2', 'etcd3']), [serving(2, 3), other])
-  assert.equal(await identity(two), 'The members belong to different clusters')
+  assert.equal(await identity(listing(ALL).with(2, other)), 'The members belong to different clusters')
 })
 
 test('a follower provides the member list if the leader is unlisted', async () => {
   const led = [2, 3].map(n =>
     serving(n, 3, { outputs: { 'member list': listOf(['etcd9', 'etcd2', 'etcd3']) } }),
   )
-  assert.match((await identity([{}, ...led])) ?? '', /has a member etcd9/)
+  assert.match(await identity([{}, ...led]), /has a member etcd9/)
 })
 
 test('another minor version is refused, and another patch version is not', async () => {
@@ -98,23 +83,15 @@ test('a stopped member needs its unit, user and binary', async () => {
 })
 
 test('a majority that lost its peer addresses gets the commands that add them again', async () => {
-  const asks = (before: string, there: string, isServing = false) =>
-    asked(
-      three,
-      [1, 2, 3].map(n => ({
-        ...(isServing ? serving(n, 3) : {}),
-        files: withData(three, n - 1),
-        texts: {
-          '/etc/etcd/etcd.yaml': `# Managed by etcd-runbooks\ninitial-advertise-peer-urls: https://${before}${n}:2380\n`,
-        },
-        outputs: {
-          ...serving(n, 3).outputs,
-          ...(isServing ? {} : { member_status: '' }),
-          'ip -o addr': `2: ens3 inet ${there}${n}/24`,
-        },
-      })),
-      live => differentMembers(live),
-    )
+  const asks = (before: string, now: string, isServing = false) => {
+    const answers = [1, 2, 3].map(n => {
+      const texts = { '/etc/etcd/etcd.yaml': `initial-advertise-peer-urls: https://${before}${n}:2380` }
+      const outputs = { 'ip -o addr': `2: ens3 inet ${now}${n}/24` }
+      const stopped = { files: withData(three, n - 1), texts, outputs }
+      return isServing ? serving(n, 3, stopped) : stopped
+    })
+    return asked(three, answers, differentMembers)
+  }
   const refusal = await asks('10.9.0.1', '10.0.0.1')
   assert.match(refusal?.message ?? '', /^etcd1, etcd2, etcd3 lost the peer addresses/)
   assert.match(refusal?.details.next ?? '', /^ip address add 10\.9\.0\.12\/24 dev ens3 +# on etcd2$/m)

@@ -9,23 +9,11 @@ const word = fc.stringMatching(/^[a-z][a-z0-9.-]{0,12}$/)
 
 /** Texts that YAML, a shell, systemd or Go could take for something else. */
 export const awkward = fc.oneof(
-  fc.constantFrom(
-    'a b',
-    ' x ',
-    '%n',
-    '100%',
-    '$HOME',
-    ['$', '{HOME}'].join(''),
-    '$$',
-    '"',
-    "'",
-    '\\',
-    '\\n',
-    '`id`',
-    ';',
-    '#x',
-  ),
-  fc.constantFrom('yes', '~', '0x10', '1e3', '--version', 'a="b c"', '*', '{}', 'ü', '%%i', 'x\\'),
+  fc.constantFrom('a b', ' x ', '"', "'", '\\', '\\n', 'x\\', 'a="b c"', 'ü'), // quoting
+  fc.constantFrom('$HOME', ['$', '{HOME}'].join(''), '$$', '`id`', ';', '#x', '*'), // shell
+  fc.constantFrom('%n', '100%', '%%i', '--version'), // systemd and Go
+  fc.constantFrom('yes', 'off', 'null', '~', '{}', ': #', '- x', '!x'), // YAML syntax
+  fc.constantFrom('0x10', '1e3', '1_000', '0o17', '010', '1:30', '2024-01-01'), // YAML numbers and dates
   fc.string({ minLength: 1, maxLength: 12, unit: 'grapheme-ascii' }),
 )
 

@@ -7,8 +7,9 @@ import { renderConfig } from '../../../lib/config/formats.ts'
 import { configProblems, keysOf } from '../../../lib/inventory/etcd-keys.ts'
 import { HEADER } from '../../../lib/system/files.ts'
 import { cluster, member, phaseOfFile } from '../cluster-spec.ts'
+import { awkward } from './any-settings.ts'
+import { VERSIONS } from './fixture.ts'
 
-const VERSIONS = ['3.4.23', '3.5.16', '3.5.33', '3.6.14', '3.7.4']
 const render = (of: ReturnType<typeof cluster>, phase: (typeof TLS_PHASES)[number], index = 0) =>
   renderConfig({ cluster: of, member: of.members[index]!, phase })
 
@@ -158,20 +159,19 @@ test('etcd.config overrides defaults in place, and merges into feature gates and
   assert.equal(parsed['peer-transport-security']['client-cert-auth'], true)
   assert.doesNotMatch(text, /From the inventory/)
   assert.equal(parse(render(cluster({ config }), 'plain'))['peer-transport-security'], undefined)
-  const off = { 'feature-gates': 'InitialCorruptCheck=false' }
-  assert.equal(
-    parse(render(cluster({ version: '3.6.14', config: off }), 'tls'))['feature-gates'],
-    off['feature-gates'],
-  )
-  const old = { 'experimental-initial-corrupt-check': true }
-  assert.equal(parse(render(cluster({ version: '3.6.14', config: old }), 'tls'))['feature-gates'], undefined)
 })
 
-test('feature gates are kept next to the old key for the corruption check', () => {
-  const config = { 'feature-gates': 'CompactHashCheck=true', 'experimental-initial-corrupt-check': false }
-  const parsed = parse(render(cluster({ version: '3.6.14', config }), 'tls'))
-  assert.equal(parsed['feature-gates'], 'CompactHashCheck=true')
-  assert.equal(parsed['experimental-initial-corrupt-check'], false)
+test('etcd.config can replace the corruption check, with a feature gate or with the old key', () => {
+  const [GATES, OLD] = ['feature-gates', 'experimental-initial-corrupt-check']
+  const configs: Record<string, unknown>[] = [
+    { [GATES]: 'InitialCorruptCheck=false' },
+    { [OLD]: true },
+    { [GATES]: 'CompactHashCheck=true', [OLD]: false },
+  ]
+  for (const config of configs) {
+    const parsed = parse(render(cluster({ version: '3.6.14', config }), 'tls'))
+    for (const key of [GATES, OLD]) assert.equal(parsed[key], config[key])
+  }
 })
 
 test('every key written exists in the version it is written for', () => {
@@ -202,30 +202,14 @@ test('metrics stay on loopback without monitoring.from', () => {
 })
 
 test('any string survives a round trip through etcd.yaml', () => {
-  const awkward = fc.oneof(
-    fc.string(),
-    fc.constantFrom(
-      'yes',
-      'off',
-      'null',
-      '~',
-      '1_000',
-      '0o17',
-      '010',
-      '1:30',
-      '1e3',
-      ': #',
-      '- x',
-      '2024-01-01',
-      '!x',
-    ),
-  )
+  const text = fc.oneof(fc.string(), awkward, awkward)
   fc.assert(
-    fc.property(awkward, awkward, fc.constantFrom(...VERSIONS), (token, value, version) => {
+    fc.property(text, text, fc.constantFrom(...VERSIONS), (token, value, version) => {
       const parsed = parse(render(cluster({ version, token, config: { metrics: value } }), 'tls'))
       assert.equal(parsed['initial-cluster-token'], token)
       assert.equal(parsed.metrics, value)
     }),
+    { numRuns: 300 },
   )
 })
 

@@ -4,21 +4,12 @@ import fc from 'fast-check'
 import { type Flags, TLS_PHASES, type TlsPhase, tlsPhaseOf } from '../../../lib/config/etcd-yaml.ts'
 import { flagsOf, goDuration } from '../../../lib/config/formats.ts'
 import { flagsIn, STYLES, styleIn } from '../../../lib/config/styles.ts'
-import type { ClusterSpec, EtcdStyle } from '../../../lib/inventory/cluster.ts'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { configFile, environmentFile, unitFile } from '../../../lib/inventory/paths.ts'
-import { cluster } from '../cluster-spec.ts'
+import { clusterOf, phaseOfFile } from '../cluster-spec.ts'
 import { anySettings } from './any-settings.ts'
+import { input, STYLE_NAMES, VERSIONS, written } from './fixture.ts'
 
-const STYLE_NAMES: EtcdStyle[] = ['file', 'env', 'flags']
-const VERSIONS = ['3.4.23', '3.5.16', '3.5.33', '3.6.14', '3.7.4']
-
-/** What lies on a host in a style: its unit, and its file of settings where that is another. */
-const written = (style: EtcdStyle, phase: TlsPhase, etcd: Partial<ClusterSpec['etcd']> = {}) => {
-  const all = cluster({ ...etcd, style })
-  const input = { cluster: all, member: all.members[0]!, phase }
-  const { path, render } = STYLES[style]
-  return { [unitFile]: STYLES.flags.render(input), [path]: render(input) }
-}
 const read = (...args: Parameters<typeof written>): Flags => flagsIn(written(...args))!
 
 test('the three styles give etcd the same settings, in every version and phase', () => {
@@ -100,12 +91,51 @@ test('in every style, only comments, order and bootstrap keys need no restart', 
     assert.equal(text({ token: 'other' }), text({}), style)
     assert.equal(effective(`# x\n${written(style, 'tls')[path]}`), text({}), style)
     assert.notEqual(text({ config: { 'snapshot-count': 7 } }), text({}), style)
+    assert.notEqual(text({ config: { 'initial-election-tick-advance': false } }), text({}), style)
+    assert.notEqual(effective(''), text({}), style)
     assert.notEqual(text({}, 'peer'), text({}), style)
   }
-  const lines = STYLES.env.render({
-    cluster: cluster({ style: 'env' }),
-    member: cluster().members[0]!,
-    phase: 'tls',
-  })
+  const lines = STYLES.env.render(input({ style: 'env' }))
   assert.equal(STYLES.env.effective(lines.split('\n').reverse().join('\n')), STYLES.env.effective(lines))
+})
+
+test('in etcd.yaml, the layout and the settings of a join need no restart', () => {
+  const { effective, render } = STYLES.file
+  const text = render(input({}))
+  const joined = render({
+    ...input({}),
+    cluster: clusterOf(4),
+    joining: { 'initial-cluster-state': 'existing' },
+  })
+  assert.notEqual(joined, text)
+  assert.equal(effective(joined), effective(text))
+  assert.equal(effective('b: 1\na: {d: 1, c: [2]} # x\n'), effective('a:\n  c: [2]\n  d: 1\nb: 1'))
+})
+
+test('garbage on a host is only equal to itself and never throws', () => {
+  const { effective } = STYLES.file
+  assert.notEqual(effective('{'), effective('['))
+  fc.assert(
+    fc.property(fc.string({ unit: 'binary' }), text => {
+      assert.equal(effective(text), effective(text))
+      phaseOfFile(text)
+    }),
+  )
+  const bomb = `a: &a [x,x]\nb: &b [*a,*a]\nc: [*b,*b]\n`
+  assert.equal(effective(bomb), JSON.stringify([bomb]))
+})
+
+test('each style has one command line in the unit, and no second source', () => {
+  const unit = (style: ClusterSpec['etcd']['style']) =>
+    STYLES.flags
+      .render(input({ style }))
+      .split('\n')
+      .filter(line => /^(ExecStart=|Environment)|^ {2}--/.test(line))
+  assert.deepEqual(unit('file'), ['ExecStart=/opt/etcd/3.5.33/etcd --config-file /etc/etcd/etcd.yaml'])
+  assert.deepEqual(unit('env'), ['EnvironmentFile=/etc/default/etcd', 'ExecStart=/opt/etcd/3.5.33/etcd'])
+  const [first, second, ...rest] = unit('flags')
+  assert.equal(first, 'ExecStart=/opt/etcd/3.5.33/etcd \\')
+  assert.equal(second, '  --name=etcd1 \\')
+  assert.equal(rest.at(-1), '  --log-outputs=stderr')
+  assert.ok(rest.slice(0, -1).every(line => line.endsWith(' \\')))
 })

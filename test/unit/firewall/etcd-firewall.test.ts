@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { FIREWALL_SCRIPT } from '../../../lib/firewall/firewall.ts'
-import { temporaryFolder } from '../temporary-folder.ts'
+import { sandbox } from '../sandbox.ts'
 
 // Rules one a line, as `ufw show added` shows them; the same words with another comment are the same rule.
-const UFW = `#!/bin/sh
+const UFW = `
 spec() { printf '%s\\n' "$1" | sed "s/ comment '.*'\\$//"; }
 words() { first=$1; shift; printf %s "$first"; for w; do case $w in *' '*) printf " '%s'" "$w" ;; *) printf ' %s' "$w" ;; esac; done; }
 echo "$*" >>"$HERE/ufw.calls"
@@ -22,26 +22,23 @@ case "$1 $2" in
 esac`
 
 // One table; listing it shows what was loaded.
-const NFT = `#!/bin/sh
+const NFT = `
 case "$*" in
   '-f '*) cp "$2" "$HERE/$NET-table" ;;
   '-s list'*) cat "$HERE/$NET-table" ;;
   'delete table'*) rm "$HERE/$NET-table" ;;
 esac`
-const UNSHARE = '#!/bin/sh\nshift\nNET=other exec "$@"'
 
 /** A host in a folder, with programs in the place of nft, ufw and unshare. */
-const host = () => {
-  const here = temporaryFolder()
-  const at = (name: string) => join(here, name)
-  for (const name of ['bin', 'etc', 'run']) mkdirSync(at(name))
-  // There is a timer as long as a run is at it.
-  const SYSTEMCTL = `#!/bin/sh\n[ "$*" != '-q is-active etcd-firewall-rollback.timer' ] || exec test -e ${at('armed')}`
-  for (const [name, text] of Object.entries({ ufw: UFW, nft: NFT, unshare: UNSHARE, systemctl: SYSTEMCTL })) {
-    writeFileSync(at(`bin/${name}`), text)
-    chmodSync(at(`bin/${name}`), 0o755)
-  }
-  const read = (name: string) => (existsSync(at(name)) ? readFileSync(at(name), 'utf8') : '')
+const host = (t: TestContext) => {
+  const { directory, at, stub, ...box } = sandbox(t)
+  mkdirSync(at('etc'))
+  stub('ufw', UFW)
+  stub('nft', NFT)
+  stub('unshare', 'shift\nNET=other exec "$@"')
+  // The timer is active while the file `armed` exists.
+  stub('systemctl', `[ "$*" != '-q is-active etcd-firewall-rollback.timer' ] || test -e "$HERE/armed"`)
+  const read = (name: string) => box.read(name) ?? ''
   const write = (name: string, text: string) => {
     mkdirSync(join(at(name), '..'), { recursive: true })
     writeFileSync(at(name), text)
@@ -56,7 +53,7 @@ const host = () => {
   const run = (word: string): string => {
     const { status, stdout, stderr } = spawnSync('dash', [at('program'), word], {
       encoding: 'utf8',
-      env: { PATH: `${at('bin')}:${process.env.PATH}`, HERE: here, NET: 'own' },
+      env: { PATH: `${at('stubs')}:${process.env.PATH}`, HERE: directory, NET: 'own' },
     })
     assert.equal(status, 0, stderr)
     return stdout
@@ -85,8 +82,8 @@ const host = () => {
 const SSH = "allow 22/tcp comment 'etcd-runbooks: ssh'"
 const PEER = "allow from 10.0.0.12 to any port 2380 proto tcp comment 'etcd-runbooks: peers: etcd2'"
 
-test('ufw gets each rule once, before it is enabled', () => {
-  const { run, read, write, rules } = host()
+test('ufw gets each rule once, before it is enabled', t => {
+  const { run, read, write, rules } = host(t)
   write('etc/firewall.ufw', `# ours\n${SSH}\n${PEER}\n`)
   assert.match(run('check'), /ufw is off\nufw has no rule: allow 22\/tcp\n/)
   run('load')
@@ -98,8 +95,8 @@ test('ufw gets each rule once, before it is enabled', () => {
   assert.equal(read('ufw.calls').match(/^allow/gm)?.length, 2)
 })
 
-test('an equal unmanaged rule is neither changed nor removed', () => {
-  const { run, write, remove, rules } = host()
+test('an equal unmanaged rule is neither changed nor removed', t => {
+  const { run, write, remove, rules } = host(t)
   write('rules', "allow 22/tcp\nallow 8080/tcp comment 'mine'\n")
   write('on', '')
   write('etc/firewall.ufw', `${SSH}\n${PEER}\n`)
@@ -112,9 +109,9 @@ test('an equal unmanaged rule is neither changed nor removed', () => {
   assert.deepEqual(rules(), ['allow 22/tcp', "allow 8080/tcp comment 'mine'"])
 })
 
-test('removing the rules disables ufw first, but only if it was disabled before', () => {
+test('removing the rules disables ufw first, but only if it was disabled before', t => {
   for (const wasOn of [true, false]) {
-    const { run, read, write, remove, files } = host()
+    const { run, read, write, remove, files } = host(t)
     if (wasOn) write('on', '')
     write('etc/firewall.ufw', `${SSH}\n`)
     run('load')
@@ -127,8 +124,8 @@ test('removing the rules disables ufw first, but only if it was disabled before'
   }
 })
 
-test('nftables: check compares the loaded rules with the file', () => {
-  const { run, read, write, remove } = host()
+test('nftables: check compares the loaded rules with the file', t => {
+  const { run, read, write, remove } = host(t)
   write('etc/firewall.nft', 'one')
   assert.equal(run('check'), 'the rules in nftables differ from the file\n')
   run('load')
@@ -141,9 +138,9 @@ test('nftables: check compares the loaded rules with the file', () => {
   assert.equal(run('check'), '')
 })
 
-test('rollback restores the old rules, unless the change was verified', () => {
+test('rollback restores the old rules, unless the change was verified', t => {
   for (const before of ['old', '']) {
-    const { run, read, switched, files, kept } = host()
+    const { run, read, switched, files, kept } = host(t)
     switched('firewall.nft', before, 'new')
     run('load')
     assert.equal(read('own-table'), 'new')
@@ -152,15 +149,15 @@ test('rollback restores the old rules, unless the change was verified', () => {
     assert.deepEqual(files(), before ? ['firewall.nft'] : [])
     assert.deepEqual(kept(), [])
   }
-  const { run, read, write } = host()
+  const { run, read, write } = host(t)
   write('etc/firewall.nft', 'new')
   run('load')
   run('rollback')
   assert.equal(read('own-table'), 'new')
 })
 
-test('boot rolls back an unverified change, and loads the rules', () => {
-  const { run, read, remove, switched, files } = host()
+test('boot rolls back an unverified change, and loads the rules', t => {
+  const { run, read, remove, switched, files } = host(t)
   switched('firewall.nft', 'old', 'new')
   remove('armed')
   run('boot')
@@ -171,8 +168,8 @@ test('boot rolls back an unverified change, and loads the rules', () => {
   assert.equal(read('own-table'), 'old')
 })
 
-test('boot does not roll back while the timer runs', () => {
-  const { run, read, switched, kept } = host()
+test('boot does not roll back while the timer runs', t => {
+  const { run, read, switched, kept } = host(t)
   switched('firewall.nft', 'old', 'new')
   run('boot')
   assert.equal(read('own-table'), 'new')

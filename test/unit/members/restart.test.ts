@@ -96,21 +96,12 @@ test('an untrusted, expired or mismatched certificate blocks a restart', async (
   const { certificate } = await issue(spec(), ca, NOW)
   const { directory, certificate: path, key: keyPath } = pair('server')
   const sum = 'a'.repeat(64)
-  const found = (now: Date, trusted: string, key = sum) =>
-    asked(
-      clusterOf(1),
-      [
-        {
-          texts: {
-            [path]: certificate,
-            [clientCaFile]: trusted,
-            [`${directory}/.sums`]: `${sum}  tls.crt\n${sum}  tls.key\n`,
-          },
-          files: { [path]: { sha256: sum }, [keyPath]: { sha256: key } },
-        },
-      ],
-      ({ members }) => unusableCertificate(members[0]!, now),
-    )
+  const sums = { [`${directory}/.sums`]: `${sum}  tls.crt\n${sum}  tls.key\n` }
+  const found = (now: Date, trusted: string, key = sum) => {
+    const texts = { [path]: certificate, [clientCaFile]: trusted, ...sums }
+    const files = { [path]: { sha256: sum }, [keyPath]: { sha256: key } }
+    return asked(clusterOf(1), [{ texts, files }], ({ members }) => unusableCertificate(members[0]!, now))
+  }
   assert.equal(await found(NOW, ca.certificate), undefined)
   assert.match((await found(NOW, (await authority()).certificate))!.message, /was issued by/)
   assert.match((await found(later(366), ca.certificate))!.message, /certificate expired on/)

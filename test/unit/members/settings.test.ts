@@ -7,8 +7,7 @@ import {
   type TlsPhase,
   tlsPhaseOf,
 } from '../../../lib/config/etcd-yaml.ts'
-import { flagsIn, STYLES } from '../../../lib/config/styles.ts'
-import { renderUnit } from '../../../lib/config/unit.ts'
+import { flagsIn } from '../../../lib/config/styles.ts'
 import { compare } from '../../../lib/core/ensure.ts'
 import type { ClusterSpec, EtcdStyle } from '../../../lib/inventory/cluster.ts'
 import { clientCaFile, pair, startedLink, unitFile } from '../../../lib/inventory/paths.ts'
@@ -17,23 +16,14 @@ import { etcdUnit, settingsAndUnit, tlsPhaseFor } from '../../../lib/members/set
 import { sha256 } from '../../../lib/system/files.ts'
 import unit from '../../../runbooks/02-unit.ts'
 import { cluster } from '../cluster-spec.ts'
+import { STYLE_NAMES, written } from '../config/fixture.ts'
 import { type Answers, asked, withData } from '../fake-members.ts'
 import { simulate } from '../simulation.ts'
 import { started, withConfig } from './started.ts'
 
-const STYLE_NAMES: EtcdStyle[] = ['file', 'env', 'flags']
-
 /** The texts that lie on a host, by path. */
 type Disk = Record<string, string>
 
-const written = (of: ClusterSpec, phase: TlsPhase, at = 0): Disk => {
-  const member = of.members[at]!
-  const { path, render } = STYLES[of.etcd.style]
-  return {
-    [unitFile]: renderUnit(of, member),
-    [path]: render({ cluster: of, member, phase }),
-  }
-}
 const seen = (disk: Disk, at = 0): Answers => ({
   texts: disk,
   unit: { UnitFileState: 'enabled', LoadState: 'loaded' },
@@ -57,8 +47,8 @@ test('etcd can start after every write of a style change', async () => {
     for (const to of STYLE_NAMES)
       for (const phase of ['plain', 'tls'] as const) {
         const after = cluster({ style: to })
-        const wanted = written(after, phase)
-        let disk = written(cluster({ style: from }), phase)
+        const wanted = written(to, phase)
+        let disk = written(from, phase)
         for (let [change] = await due(after, disk, phase); change; [change] = await due(after, disk, phase)) {
           const path = change.resource.replace('file ', '')
           const { [path]: _, ...rest } = disk
@@ -82,7 +72,7 @@ test('a member keeps its phase, a new member copies it, and a new cluster uses T
   assert.deepEqual(await phases([]), ['tls', 'tls', 'tls'])
   assert.deepEqual(await phases([], true), ['plain', 'plain', 'plain'])
   for (const style of STYLE_NAMES) {
-    const of = (phase: TlsPhase, at: number) => seen(written(cluster({ style }), phase, at), at)
+    const of = (phase: TlsPhase, at: number) => seen(written(style, phase), at)
     assert.deepEqual(await phases([of('both', 0), {}, of('plain', 2)]), ['both', 'both', 'plain'])
   }
 })
@@ -97,7 +87,7 @@ test('TLS needs certificates, and --plaintext cannot turn it off', async () => {
     asked(cluster(), answers, ({ members }) => missingCertificates(members, plaintext))
   assert.equal(await problem([certified, certified, certified], false), undefined)
   assert.equal(await problem([], true), undefined)
-  const back = await problem([seen(written(cluster(), 'tls'))], true)
+  const back = await problem([seen(written('file', 'tls'))], true)
   assert.match(back?.message ?? '', /^etcd1 already uses TLS/)
   const bare = await problem([certified], false)
   assert.match(bare?.message ?? '', /^etcd2 has no certificates yet/)
@@ -138,8 +128,8 @@ test('the unit is not enabled on a member that has not joined', async () => {
 
 test('a member restarts if a CA file changed after its start', async () => {
   const found = (changed: number, phase: TlsPhase = 'tls') => {
-    const { files } = seen(written(cluster(), phase))
-    return due(cluster(), written(cluster(), phase), phase, {
+    const { files } = seen(written('file', phase))
+    return due(cluster(), written('file', phase), phase, {
       unit: { UnitFileState: 'enabled', ActiveState: 'active' },
       files: { ...files, [startedLink]: { modified: 100.5 }, [clientCaFile]: { modified: changed } },
     })

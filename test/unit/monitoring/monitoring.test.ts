@@ -78,18 +78,19 @@ test('panels lie beside each other, and ask for the chosen cluster alone', () =>
   assert.equal(places.size, dashboard.panels.length)
 })
 
-/** Three members that are well, a value each minute; `_` is none. */
-const WELL: Record<string, string> = {}
-for (const member of ['etcd1', 'etcd2', 'etcd3']) {
-  const of = `{job="etcd", cluster="demo", instance="${member}"}`
-  WELL[`up${of}`] = '1x60'
-  WELL[`etcd_server_has_leader${of}`] = '1x60'
-  WELL[`etcd_server_leader_changes_seen_total${of}`] = '1x60'
-  WELL[`etcd_mvcc_db_total_size_in_bytes${of}`] = '10x60'
-  WELL[`etcd_server_quota_backend_bytes${of}`] = '100x60'
-}
 const on = (metric: string, member: number) =>
   `${metric}{job="etcd", cluster="demo", instance="etcd${member}"}`
+const HAS_LEADER = 'etcd_server_has_leader'
+const ELECTIONS = 'etcd_server_leader_changes_seen_total'
+const SIZE = 'etcd_mvcc_db_total_size_in_bytes'
+
+/** Three healthy members, with one value each minute. `_` is a missing value. */
+const WELL: Record<string, string> = {}
+for (const member of [1, 2, 3]) {
+  for (const metric of ['up', HAS_LEADER, ELECTIONS]) WELL[on(metric, member)] = '1x60'
+  WELL[on(SIZE, member)] = '10x60'
+  WELL[on('etcd_server_quota_backend_bytes', member)] = '100x60'
+}
 const BACKUP = 'etcd_backup_last_success_timestamp_seconds{cluster="demo", member="etcd1"}'
 const CERTIFICATE =
   'etcd_certificate_not_after_timestamp_seconds{cluster="demo", member="etcd1", certificate="server/tls.crt"}'
@@ -102,8 +103,8 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
     Object.fromEntries(
       [1, 2, 3].flatMap(member => [
         [on('up', member), `1x${member * 2} 0 1x50`],
-        [on('etcd_server_has_leader', member), `1x${member * 2} _ 0 1x50`],
-        [on('etcd_server_leader_changes_seen_total', member), `3x${member * 2} _ 1 2x50`],
+        [on(HAS_LEADER, member), `1x${member * 2} _ 0 1x50`],
+        [on(ELECTIONS, member), `3x${member * 2} _ 1 2x50`],
       ]),
     ),
     10,
@@ -111,14 +112,9 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ],
   ['a member has been down for four minutes', { [on('up', 2)]: '0x60' }, 4, []],
   ['a member has been down for six minutes', { [on('up', 2)]: '0x60' }, 6, ['EtcdMemberDown']],
-  [
-    'two members have lost the third',
-    { [on('etcd_server_has_leader', 1)]: '0x60', [on('etcd_server_has_leader', 2)]: '0x60' },
-    2,
-    ['EtcdNoQuorum'],
-  ],
-  ['a member fills up', { [on('etcd_mvcc_db_total_size_in_bytes', 3)]: '85x60' }, 6, ['EtcdNearlyFull']],
-  ['it is full', { [on('etcd_mvcc_db_total_size_in_bytes', 3)]: '96x60' }, 6, ['EtcdFull', 'EtcdNearlyFull']],
+  ['two have no leader', { [on(HAS_LEADER, 1)]: '0x60', [on(HAS_LEADER, 2)]: '0x60' }, 2, ['EtcdNoQuorum']],
+  ['a member fills up', { [on(SIZE, 3)]: '85x60' }, 6, ['EtcdNearlyFull']],
+  ['it is full', { [on(SIZE, 3)]: '96x60' }, 6, ['EtcdFull', 'EtcdNearlyFull']],
   [
     'it refuses writes, whatever its size',
     {
@@ -152,12 +148,7 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
     20,
     ['EtcdSlowDisk'],
   ],
-  [
-    'the leader changes each minute',
-    { [on('etcd_server_leader_changes_seen_total', 1)]: '0+1x60' },
-    30,
-    ['EtcdLeaderChanges'],
-  ],
+  ['the leader changes each minute', { [on(ELECTIONS, 1)]: '0+1x60' }, 30, ['EtcdLeaderChanges']],
 ]
 
 test('alerts are on when somebody is needed, and only then', {

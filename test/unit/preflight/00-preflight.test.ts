@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import preflight from '../../../runbooks/00-preflight.ts'
 import { simulate } from '../simulation.ts'
-import { answersOf, brief, cluster, foundWith, type Machine, ROOM, rooms } from './machines.ts'
+import { answersOf, brief, cluster, type Machine, onlyFinding, ROOM, rooms } from './machines.ts'
 
 const hosts = (given: Record<string, Machine>) =>
   simulate(cluster({ hostsFile: false }), { query: answersOf(given) })
@@ -94,18 +94,16 @@ const wanting = (version: string) =>
   cluster({ etcd: { ...cluster().etcd, version, sha256: { amd64: 'a'.repeat(64) } } })
 
 test('a running version with known corruption is warned about, with the reason', async () => {
-  const [found, ...more] = await foundWith({ etcd1: runs('3.5.2') }, wanting('3.5.33'))
-  assert.deepEqual(more, [])
-  assert.equal(found?.problem.message, 'it runs etcd 3.5.2, which has known bugs')
-  assert.match(found?.problem.details.because ?? '', /corrupt/)
-  assert.match(found?.problem.details.next ?? '', /01-install and 04-cluster upgrade it to etcd /)
+  const found = await onlyFinding({ etcd1: runs('3.5.2') }, wanting('3.5.33'))
+  assert.equal(found.message, 'it runs etcd 3.5.2, which has known bugs')
+  assert.match(found.because, /corrupt/)
+  assert.match(found.next, /01-install and 04-cluster upgrade it to etcd /)
 })
 
 test('a member that is newer than the inventory is a warning', async () => {
-  const [found, ...more] = await foundWith({ etcd1: runs('3.5.30') }, wanting('3.5.16'))
-  assert.deepEqual(more, [])
-  assert.equal(found?.problem.message, 'it runs etcd 3.5.30, newer than 3.5.16 in the inventory')
-  assert.equal(found?.problem.details.next, 'set etcd.version to 3.5.30 in the inventory, or to a newer 3.5')
+  const found = await onlyFinding({ etcd1: runs('3.5.30') }, wanting('3.5.16'))
+  assert.equal(found.message, 'it runs etcd 3.5.30, newer than 3.5.16 in the inventory')
+  assert.equal(found.next, 'set etcd.version to 3.5.30 in the inventory, or to a newer 3.5')
 })
 
 test('the last members on an older minor version get a warning', async () => {

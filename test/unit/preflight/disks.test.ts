@@ -3,7 +3,17 @@ import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../lib/core/script.ts'
 import { sandbox } from '../sandbox.ts'
-import { brief, cluster, flushes, foundWith, type Machine, mounts, ROOM, rooms } from './machines.ts'
+import {
+  brief,
+  cluster,
+  flushes,
+  foundWith,
+  type Machine,
+  mounts,
+  onlyFinding,
+  ROOM,
+  rooms,
+} from './machines.ts'
 
 const disks = (prints: Machine['prints'], rest: Machine = {}) => brief({ etcd1: { ...rest, prints } })
 /** A member lives there, and its database is of this size. */
@@ -84,13 +94,9 @@ test('a data disk in fstab must be mounted', async () => {
 })
 
 test('a data directory must not be a link', async () => {
-  const [found, ...others] = await foundWith({ etcd1: { files: { '/var/lib/etcd': '/mnt/big disk' } } })
-  assert.deepEqual(others, [])
-  assert.equal(found?.problem.message, '/var/lib/etcd is a link to /mnt/big disk')
-  assert.match(
-    found?.problem.details.next ?? '',
-    /^mount that disk on \/var\/lib\/etcd instead, or set .* to \/mnt\/big disk$/,
-  )
+  const found = await onlyFinding({ etcd1: { files: { '/var/lib/etcd': '/mnt/big disk' } } })
+  assert.equal(found.message, '/var/lib/etcd is a link to /mnt/big disk')
+  assert.match(found.next, /^mount that disk on \/var\/lib\/etcd instead, or set .* to \/mnt\/big disk$/)
 })
 
 test('a slow fsync is a warning, and members with data are not tested', async () => {

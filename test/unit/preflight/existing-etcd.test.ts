@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MANAGED } from '../../../lib/system/files.ts'
-import { brief, cluster, foundWith, listens, type Machine, NO_UNIT } from './machines.ts'
+import { brief, cluster, listens, type Machine, NO_UNIT, onlyFinding } from './machines.ts'
 
 const unit = (rest: object) => ({ 'etcd.service': { ...NO_UNIT, LoadState: 'loaded', ...rest } })
 const FRAGMENT = '/etc/systemd/system/etcd.service'
@@ -13,14 +13,10 @@ const settled: Machine = {
 }
 const on = (etcd1: Machine, inventory?: ReturnType<typeof cluster>) => brief({ etcd1 }, inventory)
 
-test('a port in use is refused, with the name and PID of its process', async () => {
-  const found = await foundWith({ etcd1: { prints: listens('0.0.0.0', 2379, 'sshd', 458) } })
-  assert.deepEqual(
-    found.map(({ problem }) => problem.message),
-    ['port 2379 is taken by sshd (pid 458)'],
-    'one process on one port is one finding, though etcd wants the port twice',
-  )
-  assert.match(found[0]?.problem.details.next ?? '', /^systemctl status 458 {3}# on etcd1;/)
+test('a port in use is refused once, with the name and PID of its process', async () => {
+  const found = await onlyFinding({ etcd1: { prints: listens('0.0.0.0', 2379, 'sshd', 458) } })
+  assert.equal(found.message, 'port 2379 is taken by sshd (pid 458)')
+  assert.match(found.next, /^systemctl status 458 {3}# on etcd1;/)
 })
 
 test('a socket on another address is not a conflict', async () => {

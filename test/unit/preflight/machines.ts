@@ -1,18 +1,17 @@
+import assert from 'node:assert/strict'
 import { inspect } from '../../../lib/cluster/state.ts'
 import type { ClusterSpec, HostSpec } from '../../../lib/inventory/cluster.ts'
 import { type Finding, findingsOn } from '../../../lib/preflight/findings.ts'
 import type { Unit } from '../../../lib/ssh/batch.ts'
 import type { Clock } from '../../../lib/ssh/connection.ts'
-import { cluster as demo, member } from '../cluster-spec.ts'
+import { cluster as demo, loadBalancer } from '../cluster-spec.ts'
 import { fakeCluster } from '../fake-hosts.ts'
-
-const balancer: HostSpec = { ...member('lb1', '10.0.0.21'), role: 'loadBalancer' }
 
 /** The cluster `demo` with a load balancer, its names in /etc/hosts, and a version whose sums are pinned. */
 export const cluster = (rest: Partial<ClusterSpec> = {}): ClusterSpec => ({
   ...demo(),
   etcd: { ...demo().etcd, version: '3.5.21', sha256: { amd64: 'a'.repeat(64) } },
-  loadBalancers: [balancer],
+  loadBalancers: [loadBalancer('lb1', '10.0.0.21')],
   hostsFile: true,
   ...rest,
 })
@@ -115,3 +114,11 @@ export const foundWith = async (
 /** The findings as lines: `etcd1 warn: port 2379 is …`. */
 export const brief = async (...given: Parameters<typeof foundWith>): Promise<string[]> =>
   (await foundWith(...given)).map(({ host, problem: { level, message } }) => `${host} ${level}: ${message}`)
+
+/** Asserts that there is exactly one finding, and returns it. */
+export const onlyFinding = async (...given: Parameters<typeof foundWith>) => {
+  const [found, ...others] = await foundWith(...given)
+  assert.deepEqual(others, [])
+  const { level, message, details } = found!.problem
+  return { level, message, because: details.because ?? '', next: details.next ?? '' }
+}

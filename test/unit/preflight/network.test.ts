@@ -3,31 +3,28 @@ import { createServer } from 'node:net'
 import { test } from 'node:test'
 import { sh } from '../../../lib/core/script.ts'
 import { sandbox } from '../sandbox.ts'
-import { brief, cluster, foundWith } from './machines.ts'
+import { brief, cluster, onlyFinding } from './machines.ts'
 
 const { members } = cluster()
-const [first, second, third] = members
+const withMember = (at: number, rest: object) =>
+  cluster({ members: members.with(at, { ...members[at]!, ...rest }) })
 const addresses = (...all: string[]) => ({
   prints: { 'ip -o addr': all.map((one, at) => `${at}: ${one.replace(' ', '    inet ')}/24`).join('\n') },
 })
 
 test('a host without the address of the inventory is refused, naming both', async () => {
-  const found = await foundWith({ etcd1: addresses('lo 127.0.0.1', 'eth1 10.0.0.77') })
-  assert.deepEqual(
-    found.map(({ problem }) => problem.message),
-    ['it does not have 10.0.0.11, its address'],
-  )
-  assert.match(found[0]?.problem.details.because ?? '', /^it has 10\.0\.0\.77 on eth1,/)
+  const found = await onlyFinding({ etcd1: addresses('lo 127.0.0.1', 'eth1 10.0.0.77') })
+  assert.equal(found.message, 'it does not have 10.0.0.11, its address')
+  assert.match(found.because, /^it has 10\.0\.0\.77 on eth1,/)
 })
 
 test('the peer address must be there too, since etcd listens on it', async () => {
-  const own = cluster({ members: [{ ...first!, peerAddress: '10.9.0.11' }, second!, third!] })
+  const own = withMember(0, { peerAddress: '10.9.0.11' })
   assert.deepEqual(await brief({}, own), ['etcd1 fail: it does not have 10.9.0.11, its peerAddress'])
 })
 
 test('the address must be on the interface that the inventory names', async () => {
-  const on = (name: string) =>
-    brief({}, cluster({ members: [{ ...first!, interface: name }, second!, third!] }))
+  const on = (name: string) => brief({}, withMember(0, { interface: name }))
   assert.deepEqual(await on('eth0'), [])
   assert.deepEqual(await on('eth9'), ['etcd1 fail: 10.0.0.11 is not on eth9'])
 })
@@ -35,7 +32,7 @@ test('the address must be on the interface that the inventory names', async () =
 test('another host name is information, unless the inventory asks for that name', async () => {
   const etcd1 = { texts: { '/proc/sys/kernel/hostname': 'vm-11\n' } }
   assert.deepEqual(await brief({ etcd1 }), ['etcd1 info: its host name is vm-11'])
-  const named = cluster({ members: [{ ...first!, hostname: 'vm-11' }, second!, third!] })
+  const named = withMember(0, { hostname: 'vm-11' })
   assert.deepEqual(await brief({ etcd1 }, named), [])
 })
 
@@ -46,16 +43,15 @@ test('two names of one machine are refused, a clone is warned about', async () =
     'lb1 fail: it is the same machine as etcd1',
   ])
   assert.deepEqual(await brief({ etcd2: { texts } }), ['etcd2 warn: it has the machine-id of etcd1'])
-  const both = cluster({ loadBalancers: [{ ...first!, role: 'loadBalancer' }] })
+  const both = cluster({ loadBalancers: [{ ...members[0]!, role: 'loadBalancer' }] })
   assert.deepEqual(await brief({}, both), [], 'a member and a load balancer may share one')
 })
 
 test('a peer address that no route leads to is refused, naming both members', async () => {
-  const [found, ...others] = await foundWith({ etcd1: { prints: { 'route get 10.0.0.12': undefined } } })
-  assert.deepEqual(others, [])
-  assert.equal(found?.problem.message, 'no route to etcd2 (10.0.0.12)')
+  const found = await onlyFinding({ etcd1: { prints: { 'route get 10.0.0.12': undefined } } })
+  assert.equal(found.message, 'no route to etcd2 (10.0.0.12)')
   assert.equal(
-    found?.problem.details.next,
+    found.next,
     'ip route get 10.0.0.12   # on etcd1; add the route, or correct peerAddress of etcd2 in the inventory',
   )
 })
@@ -64,17 +60,13 @@ test('routes are not checked without ip, on load balancers, or within a machine'
   const none = { 'route get': undefined }
   const lost = { prints: { ...none, 'ip -o addr': undefined } }
   assert.deepEqual(await brief({ etcd1: lost, lb1: { prints: none } }), [])
-  const shared = cluster({
-    members: [first!, { ...second!, machine: first!.machine, hostname: 'etcd1' }, third!],
-  })
+  const shared = withMember(1, { machine: 'etcd1', hostname: 'etcd1' })
   const prints = { ...addresses('eth0 10.0.0.11', 'eth0 10.0.0.12').prints, 'route get 10.0.0.12': undefined }
   assert.deepEqual(await brief({ etcd1: { prints } }, shared), [])
 })
 
 test('a name that some host can’t resolve, or resolves to another machine, ends the run', async () => {
-  const named = cluster({
-    members: [first!, second!, { ...third!, address: 'c.example', peerAddress: 'c.example' }],
-  })
+  const named = withMember(2, { address: 'c.example', peerAddress: 'c.example' })
   const resolves = (said?: string) => ({ prints: { 'getent ahosts c.example': said } })
   const found = { etcd1: resolves('10.0.0.13'), lb1: resolves('10.0.0.13') }
   assert.deepEqual(await brief({ ...found, etcd2: resolves('10.0.0.13') }, named), [])

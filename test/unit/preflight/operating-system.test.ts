@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { formatOffset } from '../../../lib/preflight/clock.ts'
-import { brief, cluster, foundWith, type Machine, NO_UNIT, system } from './machines.ts'
+import { brief, cluster, foundWith, type Machine, NO_UNIT, onlyFinding, system } from './machines.ts'
 
 const on = (etcd1: Machine) => brief({ etcd1 })
 const next = async (etcd1: Machine) => (await foundWith({ etcd1 }))[0]?.problem.details.next
@@ -81,12 +81,9 @@ const loaded = (limit: number) => ({
 })
 
 test('a low file limit of the machine or the unit is a warning', async () => {
-  const machine = await foundWith({ etcd1: { texts: limits(1024) }, lb1: { texts: limits(64) } })
-  assert.deepEqual(
-    machine.map(({ problem }) => [problem.level, problem.message]),
-    [['warn', 'etcd can open only 1024 files']],
-  )
-  assert.match(machine[0]?.problem.details.because ?? '', /the machine sets this limit/)
+  const found = await onlyFinding({ etcd1: { texts: limits(1024) }, lb1: { texts: limits(64) } })
+  assert.deepEqual([found.level, found.message], ['warn', 'etcd can open only 1024 files'])
+  assert.match(found.because, /the machine sets this limit/)
   const files = settled
   assert.deepEqual(await on({ files, units: loaded(512) }), ['etcd1 warn: etcd can open only 512 files'])
   assert.match(
@@ -122,12 +119,6 @@ test('if all hosts agree, the local clock is wrong', async () => {
 })
 
 test('offsets read in the largest unit that fits', () => {
-  assert.deepEqual([0, 12, -340, 1500, -90_000, 7_200_000].map(formatOffset), [
-    '+0 ms',
-    '+12 ms',
-    '-340 ms',
-    '+1.5 s',
-    '-1.5 min',
-    '+2.0 h',
-  ])
+  const offsets = [0, 12, -340, 1500, -90_000, 7_200_000]
+  assert.deepEqual(offsets.map(formatOffset), ['+0 ms', '+12 ms', '-340 ms', '+1.5 s', '-1.5 min', '+2.0 h'])
 })

@@ -6,11 +6,11 @@ import type { File, Unit } from '../../../lib/ssh/batch.ts'
 import { permissionRules } from '../../../lib/status/cis-benchmark.ts'
 import { readStatus } from '../../../lib/status/status.ts'
 import { MANAGED } from '../../../lib/system/files.ts'
-import { cluster, member } from '../cluster-spec.ts'
+import { cluster, loadBalancer } from '../cluster-spec.ts'
 import { fakeCluster } from '../fake-hosts.ts'
 
 export const NOW = new Date('2026-11-21T09:00:00Z')
-export const lb1: HostSpec = { ...member('lb1', '10.0.0.21'), role: 'loadBalancer' }
+export const lb1 = loadBalancer('lb1', '10.0.0.21')
 export const demo: ClusterSpec = { ...cluster(), loadBalancers: [lb1] }
 
 /** How a host differs from a healthy host. The member etcdN has the ID N, and etcd1 is the leader. */

@@ -17,45 +17,18 @@ const row = (rest: Partial<MemberRow>): MemberRow => ({
   backup: { ageSeconds: 70, restored: true },
   ...rest,
 })
-const bare: MemberRow = {
-  member: 'etcd2',
-  role: 'unreachable',
-  quota: 1,
-  certificates: [],
-  backends: {},
-}
-const cells = (rest: Partial<MemberRow>) => statusTable({ members: [row(rest)] }).rows[0]
+const bare: MemberRow = { member: 'etcd2', role: 'unreachable', quota: 1, certificates: [], backends: {} }
 
-test('a row says what people ask first: role, size, the certificate that ends first, the last backup', () => {
-  assert.deepEqual(cells({}), [
-    'etcd1',
-    'ac7bc47b8c111311',
-    '3.5.30',
-    'leader',
-    '20 kB',
-    '20 days',
-    'up',
-    '1 min ago, test-restored',
-  ])
-})
-
-test('what is not known is a dash', () => {
-  const { rows } = statusTable({ members: [bare] })
-  assert.deepEqual(rows[0], ['etcd2', '–', '–', 'unreachable', '–', '–', '–', '–'])
-})
-
-test('a database of some size says its share of the quota', () => {
-  assert.equal(cells({ dbSize: 1_700_000_000 })?.[4], '1.7 GB, 79 %')
-})
-
-test('an expired certificate says so, and one day is one day', () => {
-  assert.equal(cells({ certificates: [{ days: -1 }] })?.[5], 'expired')
-  assert.equal(cells({ certificates: [{ days: 1 }] })?.[5], '1 day')
-})
-
-test('load balancers that differ are named', () => {
-  assert.equal(cells({ backends: { lb1: 'up', lb2: 'down' } })?.[6], 'lb1 up, lb2 down')
-})
+const CELLS: [Partial<MemberRow>, column: number, text: string][] = [
+  [{ dbSize: 1_700_000_000 }, 4, '1.7 GB, 79 %'],
+  [{ certificates: [{ days: -1 }] }, 5, 'expired'],
+  [{ certificates: [{ days: 1 }] }, 5, '1 day'],
+  [{ backends: { lb1: 'up', lb2: 'down' } }, 6, 'lb1 up, lb2 down'],
+]
+for (const [rest, column, text] of CELLS)
+  test(`the status table shows "${text}"`, () => {
+    assert.equal(statusTable({ members: [row(rest)] }).rows[0]?.[column], text)
+  })
 
 test('a window of 120 columns shows every column, one of 72 goes without id and version', () => {
   const event = statusTable({ members: [row({}), bare] })
@@ -71,23 +44,9 @@ test('a window of 120 columns shows every column, one of 72 goes without id and 
 })
 
 test('sizes, ages and lists read as people say them', () => {
-  assert.deepEqual([0, 999, 20_480, 1_100_000, 15_000_000, 2_147_483_648].map(bytes), [
-    '0 B',
-    '999 B',
-    '20 kB',
-    '1.1 MB',
-    '15 MB',
-    '2.1 GB',
-  ])
-  assert.deepEqual([5, 61, 7_300, 90_000, 200_000].map(ago), [
-    'just now',
-    '1 min ago',
-    '2 h ago',
-    '1 day ago',
-    '2 days ago',
-  ])
-  assert.deepEqual(
-    [listed(['a']), listed(['a', 'b']), listed(['a', 'b', 'c'])],
-    ['a', 'a and b', 'a, b and c'],
-  )
+  const sizes = [0, 999, 20_480, 1_100_000, 15_000_000, 2_147_483_648]
+  assert.deepEqual(sizes.map(bytes), ['0 B', '999 B', '20 kB', '1.1 MB', '15 MB', '2.1 GB'])
+  const ages = [5, 61, 7_300, 90_000, 200_000]
+  assert.deepEqual(ages.map(ago), ['just now', '1 min ago', '2 h ago', '1 day ago', '2 days ago'])
+  assert.deepEqual([['a'], ['a', 'b'], ['a', 'b', 'c']].map(listed), ['a', 'a and b', 'a, b and c'])
 })
