@@ -1,5 +1,6 @@
 import { isInDirectory } from '../../../lib/inventory/paths.ts'
-import type { Machine, More } from '../simulation.ts'
+import type { Machine } from '../simulated-machine.ts'
+import type { More } from '../simulation.ts'
 
 export const entry = (text?: string) => ({
   type: 'file' as const,
