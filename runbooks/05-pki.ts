@@ -1,6 +1,6 @@
 import { relative } from 'node:path'
-import { unknownAdminUser } from '../lib/clients/users.ts'
-import { inspect, inspectMember } from '../lib/cluster/state.ts'
+import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../lib/clients/users.ts'
+import { inspect, inspectMember, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { compare, type Resource } from '../lib/core/ensure.ts'
 import { type Cluster, type Host, hostsWhere, onAll } from '../lib/core/host.ts'
@@ -26,6 +26,7 @@ import {
 } from '../lib/pki/host-certificates.ts'
 import { requirePeerGuard } from '../lib/pki/peer-guard.ts'
 import { prepareCertificates } from '../lib/pki/prepare.ts'
+import { pairFor } from '../lib/pki/provided.ts'
 import { recordSerials } from '../lib/pki/serial-record.ts'
 import {
   casNotLoaded,
@@ -36,6 +37,7 @@ import {
   trustsAnotherCa,
   wantedCas,
 } from '../lib/pki/trusted-cas.ts'
+import { quote } from '../lib/util/quote.ts'
 import { listed, names } from '../lib/util/text.ts'
 
 export default runbook(
@@ -112,6 +114,24 @@ function trustProblems({ cluster, hosts }: Run) {
         : casNotLoaded(host, 'run this again without --limit'),
     ),
   )
+}
+
+/** Refuses a new admin certificate from `pki.from` that would lock out the operator. */
+async function unknownAdminUser(cluster: Cluster) {
+  const file = pairFor(cluster, 'admin')?.file
+  const name = file && inspectCertificate(file.certificates.join(''))?.commonName
+  if (!name) return
+  const [member] = serving(await inspect(cluster))
+  if (!member) return
+  const admins = await adminUsers(member)
+  if (admins.includes(name) || !(await isAuthEnabled(member))) return
+  if ((await readUsersAndRoles(member)).users.get(name)?.includes('root')) return
+  return refused(`${file.shown} has the common name ${name}, which is not an etcd user with the root role`, {
+    because: 'authentication is on, so this admin certificate could not manage the cluster',
+    state: 'no certificate was changed',
+    next: `reissue the certificate with the common name ${admins.at(-1)}, or create the user on a member:
+etcdctls user add ${quote(name)} --no-password && etcdctls user grant-role ${quote(name)} root`,
+  })
 }
 
 async function createCas({ cluster, changeLocally }: Run) {

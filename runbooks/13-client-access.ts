@@ -32,7 +32,7 @@ import { revokedFile } from '../lib/inventory/paths.ts'
 import { etcdService } from '../lib/members/etcd-service.ts'
 import { day, inspectCertificate, nameOf } from '../lib/pki/certificate.ts'
 import { ADMIN_USER } from '../lib/pki/profiles.ts'
-import { REVOKED, revokeClients, revokedButInUse, revokedLocally } from '../lib/pki/revocation.ts'
+import { REVOKED, revokedButInUse, revokedLocally, revokeSerials } from '../lib/pki/revocation.ts'
 import { textOf } from '../lib/system/local-files.ts'
 import { listed, names } from '../lib/util/text.ts'
 
@@ -91,7 +91,8 @@ A change of permissions does not affect an open watch until its client reconnect
         moveToRevoked(cluster, removed),
       )
     }
-    await rolling('Update the certificate revocation list', members, () => revokeClients, etcdService(run))
+    const crl = () => revokeSerials(revokedLocally(cluster))
+    await rolling('Update the certificate revocation list', members, crl, etcdService(run))
 
     // Users and roles are replicated, so one member is enough.
     const [member] = serving(await inspect(cluster))

@@ -5,7 +5,7 @@ import { failed, usage } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { url } from '../inventory/formats.ts'
 import { caExists, caPaths, isProvided, loadCa } from '../pki/ca.ts'
-import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
+import { certificatesIn } from '../pki/certificate.ts'
 import { issuedPair, providedPair } from '../pki/host-certificates.ts'
 import {
   isLocked,
@@ -94,7 +94,9 @@ export const prepareClients = async (
 /** A step that creates, renews or repairs a client's folder. There is no step if the folder is up to date. */
 export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder: ClientFolder) => {
   const given = providedClientPair(cluster, folder.user)
-  const source = given ? providedPair(given) : issuedPair(cluster, 'client', clientSpec(cluster, folder.user))
+  const source = given
+    ? providedPair(given)
+    : issuedPair(cluster, 'client', clientSpec(cluster, folder.user), { revoked: revokedLocally(cluster) })
   const texts = { [folder.ca]: wantedCas(cluster, 'client'), ...folder.extraFiles }
   const write = (how: string, keep?: KeyPair) => {
     const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
@@ -115,8 +117,6 @@ export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder
   if (reason) return write(reason)
   const current = attempt(() => readPair(folder))
   if (!current) return write('the private key is missing or does not match')
-  if (!given && revokedLocally(cluster).includes(inspectCertificate(current.certificate)!.serial))
-    return write('the certificate is revoked')
 
   const outdated = Object.keys(texts).find(path => textOf(path) !== texts[path])
   if (outdated) return write(`${basename(outdated)} is out of date`, current)

@@ -1,15 +1,12 @@
-import { inspect, serving } from '../cluster/state.ts'
-import type { Cluster, Host } from '../core/host.ts'
+import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
-import { failed, type Problem, refused } from '../errors/problem.ts'
+import { failed } from '../errors/problem.ts'
 import { pair } from '../inventory/paths.ts'
 import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
 import { ADMIN_USER } from '../pki/profiles.ts'
-import { pairFor } from '../pki/provided.ts'
 import { validClientCertificates } from '../pki/revocation.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { attempt } from '../util/functions.ts'
-import { quote } from '../util/quote.ts'
 import { linesOf } from '../util/text.ts'
 import { clientNames, type Permission } from './access.ts'
 
@@ -64,22 +61,4 @@ export const certificatesWithoutUser = async (member: Host) => {
   const known = [...admins, ...clientNames(cluster), ...users.keys()]
   const cas = certificatesIn(wantedCas(cluster, 'client'))
   return validClientCertificates(cluster, cas).filter(({ commonName = '' }) => !known.includes(commonName))
-}
-
-/** Refuses a new admin certificate from `pki.from` that would lock out the operator. */
-export const unknownAdminUser = async (cluster: Cluster): Promise<Problem | undefined> => {
-  const file = pairFor(cluster, 'admin')?.file
-  const name = file && inspectCertificate(file.certificates.join(''))?.commonName
-  if (!name) return
-  const [member] = serving(await inspect(cluster))
-  if (!member) return
-  const admins = await adminUsers(member)
-  if (admins.includes(name) || !(await isAuthEnabled(member))) return
-  if ((await readUsersAndRoles(member)).users.get(name)?.includes('root')) return
-  return refused(`${file.shown} has the common name ${name}, which is not an etcd user with the root role`, {
-    because: 'authentication is on, so this admin certificate could not manage the cluster',
-    state: 'no certificate was changed',
-    next: `reissue the certificate with the common name ${admins.at(-1)}, or create the user on a member:
-etcdctls user add ${quote(name)} --no-password && etcdctls user grant-role ${quote(name)} root`,
-  })
 }

@@ -94,7 +94,7 @@ const unusablePair = async (host: Host, name: 'server' | 'peer', now: Date) => {
   })
   if (certificate === undefined) return
   const [fault] = faultsOf(readableCertificates(certificate), {
-    authorities: readableCertificates(cas ?? ''),
+    cas: readableCertificates(cas ?? ''),
     purposes: [],
     now,
   })

@@ -24,7 +24,7 @@ export type CertificateSpec = {
   /** The lifetime. A certificate never outlives its CA. */
   days: number
   algorithm: KeyAlgorithm
-  isAuthority?: boolean
+  isCa?: boolean
 }
 
 /** The certificate blocks of a PEM text, in order. Other text is ignored. */
@@ -58,7 +58,7 @@ export const inspectCertificate = memoize(pem =>
       notAfter: new Date(certificate.validTo),
       sans: parseSans(certificate.subjectAltName),
       purposes: (Object.keys(PURPOSES) as Purpose[]).filter(purpose => usages.includes(PURPOSES[purpose])),
-      isAuthority: certificate.ca,
+      isCa: certificate.ca,
       algorithm: algorithmOf(certificate.publicKey),
       pem: certificate.toString(),
     }
@@ -92,11 +92,9 @@ export const nameOf = (all = ''): string =>
 /** The CA that signed a certificate. Dates are not checked. */
 export const issuerAmong = (
   certificate: X509Certificate,
-  authorities: X509Certificate[],
+  cas: X509Certificate[],
 ): X509Certificate | undefined =>
-  authorities.find(authority =>
-    attempt(() => certificate.checkIssued(authority) && certificate.verify(authority.publicKey)),
-  )
+  cas.find(ca => attempt(() => certificate.checkIssued(ca) && certificate.verify(ca.publicKey)))
 
 /** `10.0.0.11` of `IP:10.0.0.11` */
 export const sanValue = (san: string): string => san.slice(san.indexOf(':') + 1)

@@ -46,7 +46,7 @@ const leaf = (
 /** A CA. Its name contains a part of its key identifier, so two CAs never have the same name. */
 export const caSpec = (cluster: ClusterSpec, kind: CaKind, key: KeyObject): CertificateSpec => {
   const name = named(cluster.name, `etcd ${kind} CA ${keyIdentifier(key).toString('hex').slice(0, 8)}`)
-  return { ...leaf(cluster, name, [], []), days: cluster.pki.caDays, isAuthority: true }
+  return { ...leaf(cluster, name, [], []), days: cluster.pki.caDays, isCa: true }
 }
 
 /**

@@ -9,15 +9,12 @@ import { attempt } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
 import { CA_KINDS, type CaKind, isProvided } from './ca.ts'
 import { certificatesIn, covers, san, sanValue } from './certificate.ts'
+import type { KeyFile } from './keys.ts'
 import { type Need, namesOf, needsOf, type Use } from './profiles.ts'
 
 /** A file in `pki.from` with certificates, a key, or both. */
-export type ProvidedFile = {
+export type ProvidedFile = KeyFile & {
   name: string
-  path: string
-  /** The path in messages, relative to the inventory. */
-  shown: string
-  text: Secret
   /** Empty if one of them is corrupt. */
   certificates: X509Certificate[]
 }
@@ -29,7 +26,7 @@ export type Pair = { need: Need; file: ProvidedFile; key?: ProvidedFile }
 export type Provided = {
   shown: string
   files: ProvidedFile[]
-  authorities: Partial<Record<CaKind, ProvidedFile>>
+  cas: Partial<Record<CaKind, ProvidedFile>>
   pairs: Pair[]
   missing: Problem[]
 }
@@ -62,16 +59,18 @@ export const clientPair = (cluster: ClusterSpec, need: Need): Pair => {
 const read = (cluster: ClusterSpec, directory: string): Provided => {
   const shown = shownPath(cluster, directory)
   const files = filesIn(cluster, directory)
-  const authorities: Provided['authorities'] = {}
+  const cas: Provided['cas'] = {}
   const missing: Problem[] = []
   for (const kind of CA_KINDS.filter(kind => isProvided(cluster, kind))) {
     const file = findCa(cluster, kind, files)
-    if (file) authorities[kind] = file
+    if (file) cas[kind] = file
     else missing.push(missingCa(kind, shown))
   }
   const found = needsOf(cluster).map(need => find(need, { shown, files }))
   return {
-    ...{ shown, files, authorities },
+    shown,
+    files,
+    cas,
     pairs: found.filter(one => 'need' in one),
     missing: [...missing, ...found.filter(one => one instanceof Problem)],
   }
@@ -184,9 +183,7 @@ export const localAddress = (cluster: ClusterSpec, member: HostSpec): string =>
   firstCovered(cluster, member, ['127.0.0.1', 'localhost']) ?? member.address
 
 /** A DNS name in a member's server certificate, if any. HAProxy cannot verify IP addresses (its manual, "verifyhost"). */
-export const verifiedName = (cluster: ClusterSpec, member: HostSpec): string | undefined =>
-  firstCovered(
-    cluster,
-    member,
-    namesOf(cluster, member).filter(name => !isIP(name)),
-  )
+export const verifiedName = (cluster: ClusterSpec, member: HostSpec): string | undefined => {
+  const dnsNames = namesOf(cluster, member).filter(name => !isIP(name))
+  return firstCovered(cluster, member, dnsNames)
+}

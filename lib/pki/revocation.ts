@@ -33,9 +33,7 @@ const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only = '') =>
     .sort()
     .flatMap(path => {
       const facts = certificateIn(attempt(() => readFileSync(join(pki.directory, path), 'latin1')) ?? '')
-      return facts && !facts.isAuthority
-        ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }]
-        : []
+      return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
     })
 
 /** Serial numbers of the certificates that the operator has revoked. */
@@ -58,10 +56,10 @@ export const revokedButInUse = async (host: Host): Promise<Problem | undefined> 
 }
 
 /** The client certificates from these CAs that are neither revoked nor expired. */
-export const validClientCertificates = (cluster: Pick<ClusterSpec, 'pki'>, authorities: X509Certificate[]) =>
+export const validClientCertificates = (cluster: Pick<ClusterSpec, 'pki'>, cas: X509Certificate[]) =>
   clientCertificates(cluster).filter(
     ({ isRevoked, notAfter, pem }) =>
-      !isRevoked && notAfter > new Date() && issuerAmong(certificatesIn(pem)[0]!, authorities),
+      !isRevoked && notAfter > new Date() && issuerAmong(certificatesIn(pem)[0]!, cas),
   )
 
 /** The serial numbers in each member's CRL. Undefined for a missing or corrupt CRL. */
@@ -110,11 +108,8 @@ const noOlderConnections =
       return { resource, how: 'restart: the kernel cannot close connections', restarts: true }
   }
 
-const enforced = (crl: Resource): Resource[] => [crl, noOlderConnections(crl)]
-
 /** Revokes these serial numbers on a member, and closes its client connections. Use it with `rolling`. */
-export const revokeSerials = (serials: string[]): Resource[] =>
-  enforced(host => revocationList(host, serials))
-
-/** Like `revokeSerials`, for the certificates that the operator has revoked. */
-export const revokeClients: Resource[] = enforced(host => revocationList(host, revokedLocally(host.cluster)))
+export const revokeSerials = (serials: string[]): Resource[] => {
+  const crl: Resource = host => revocationList(host, serials)
+  return [crl, noOlderConnections(crl)]
+}

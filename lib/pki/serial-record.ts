@@ -27,7 +27,7 @@ export const serialsOf = async (host: Host): Promise<string[]> => {
   })
   const onDisk = [...Object.values(current), ...splitPem(previous ?? '')]
     .flatMap(pem => inspectCertificate(pem ?? '') ?? [])
-    .filter(({ isAuthority }) => !isAuthority)
+    .filter(({ isCa }) => !isCa)
   return [...onDisk, ...record.filter(({ isLocal }) => isLocal)].map(({ serial }) => serial)
 }
 

@@ -14,7 +14,7 @@ import { readProvided } from './provided.ts'
 /** The CAs that hosts should trust, as PEM. Reads no private key. */
 export const wantedCas = (cluster: ClusterSpec, kind: CaKind): string =>
   isProvided(cluster, kind)
-    ? pemOf(readProvided(cluster)?.authorities[kind]?.certificates ?? [])
+    ? pemOf(readProvided(cluster)?.cas[kind]?.certificates ?? [])
     : trustBundle(caPaths(cluster, kind))
 
 /** The paths of a host's CA files. A load balancer has no peer CA. */
@@ -102,7 +102,7 @@ export const trustsAnotherCa = async (host: Host): Promise<Problem | undefined> 
   if (!unknown) return
   const { kind, path, wanted } = unknown
   const { given, certificate } = caPaths(cluster, kind)
-  const external = readProvided(cluster)?.authorities[kind]?.shown ?? (given ? certificate : undefined)
+  const external = readProvided(cluster)?.cas[kind]?.shown ?? (given ? certificate : undefined)
   const { directory } = cluster.pki
   return refused(
     wanted.length

@@ -25,7 +25,7 @@ export type Fault = {
 
 type Expectation = {
   /** The trusted CAs. */
-  authorities: X509Certificate[]
+  cas: X509Certificate[]
   key?: KeyObject
   purposes: Purpose[]
   sans?: string[]
@@ -34,7 +34,7 @@ type Expectation = {
 
 /** All defects of a certificate. The list starts with the certificate, followed by its intermediates. */
 export const faultsOf = ([leaf, ...chain]: X509Certificate[], expected: Expectation): Fault[] => {
-  const { authorities, key, purposes, sans = [], now } = expected
+  const { cas, key, purposes, sans = [], now } = expected
   const next = 'copy it again from its source'
   if (!leaf) return [{ what: 'cannot be read', because: 'it is not a PEM certificate', next }]
   const isOfKey = (one: X509Certificate) => !key || one.checkPrivateKey(key)
@@ -48,7 +48,7 @@ export const faultsOf = ([leaf, ...chain]: X509Certificate[], expected: Expectat
       },
     ]
   return [
-    ...chainFaults(leaf, chain, authorities.filter(isAuthority), now),
+    ...chainFaults(leaf, chain, cas.filter(isCa), now),
     dateFault(leaf, now),
     ...contentFaults(leaf, chain),
     !isOfKey(leaf) && {
@@ -83,7 +83,7 @@ const unordered: Fault = {
   next: 'put them in that order: cat leaf.pem intermediate.pem',
 }
 
-const isAuthority = ({ ca }: X509Certificate): boolean => ca
+const isCa = ({ ca }: X509Certificate): boolean => ca
 
 /** Why a certificate cannot act as a CA at `now`. */
 export const caFault = (one: X509Certificate, now: Date): Fault | undefined =>
@@ -106,7 +106,7 @@ const chainFaults = (
   let current = leaf
   for (const next of [...chain, undefined]) {
     const anchor = issuerAmong(current, trusted)
-    const issuer = anchor ?? issuerAmong(current, chain.filter(isAuthority))
+    const issuer = anchor ?? issuerAmong(current, chain.filter(isCa))
     if (!issuer) break
     if (!anchor && issuer !== next && !faults.includes(unordered)) faults.push(unordered)
     faults.push(dateFault(issuer, now, `was issued by ${nameOf(issuer.subject)}, which `))
@@ -210,15 +210,11 @@ const list = (words: readonly string[]) => words.join(', ') || 'none'
 export const whyReissue = (
   spec: CertificateSpec,
   installed: string | undefined,
-  authority: string,
+  ca: string,
   now: Date,
 ): string | undefined => {
   if (!installed?.trim()) return 'there is none yet'
-  const [fault] = faultsOf(readableCertificates(installed), {
-    ...spec,
-    authorities: certificatesIn(authority),
-    now,
-  })
+  const [fault] = faultsOf(readableCertificates(installed), { ...spec, cas: certificatesIn(ca), now })
   if (fault) return `it ${fault.what}`
   const facts = inspectCertificate(installed)!
   const other = [

@@ -42,10 +42,8 @@ const certificate = (pem: string): string => {
   const facts = inspectCertificate(pem)
   if (!facts) return 'unreadable'
   const [{ issuer } = {}] = certificatesIn(pem)
-  const { commonName, organization, sans, purposes, isAuthority, algorithm } = facts
-  return unserialled(
-    JSON.stringify({ commonName, organization, issuer, sans, purposes, isAuthority, algorithm }),
-  )
+  const { commonName, organization, sans, purposes, isCa, algorithm } = facts
+  return unserialled(JSON.stringify({ commonName, organization, issuer, sans, purposes, isCa, algorithm }))
 }
 
 // Serial numbers are random, and every renewal or removal adds more of them.

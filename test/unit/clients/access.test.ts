@@ -2,9 +2,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { unknownAdminUser } from '../../../lib/clients/users.ts'
 import { compare } from '../../../lib/core/ensure.ts'
-import type { Run } from '../../../lib/core/run.ts'
 import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { pair, revokedFile, startedLink, UNIT } from '../../../lib/inventory/paths.ts'
 import { memberSettings } from '../../../lib/members/settings.ts'
@@ -12,7 +10,8 @@ import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
 import { inspectCertificate } from '../../../lib/pki/certificate.ts'
 import { decodeCrl } from '../../../lib/pki/crl.ts'
 import { issue } from '../../../lib/pki/issue.ts'
-import { revokeClients } from '../../../lib/pki/revocation.ts'
+import { revokeSerials } from '../../../lib/pki/revocation.ts'
+import pki from '../../../runbooks/05-pki.ts'
 import access from '../../../runbooks/13-client-access.ts'
 import { cluster } from '../cluster-spec.ts'
 import { asked } from '../fake-members.ts'
@@ -199,15 +198,14 @@ test('an admin certificate without an etcd user is refused', async () => {
   const from = join(demo.inventory.directory, 'from')
   mkdirSync(from)
   writeFileSync(join(from, 'admin.pem'), certificate)
-  const given = () => ({ ...demo, pki: { ...demo.pki, from } })
-  const checkAdmin = ({ check, cluster }: Run) => check('Check the admin', unknownAdminUser(cluster))
-  assert.equal(await w.run(checkAdmin, [], given()), 0)
+  const checkAdmin = () => w.run(pki, ['--dry-run'], { ...demo, pki: { ...demo.pki, from } })
+  await checkAdmin()
   await w.run(access)
-  await assert.rejects(w.run(checkAdmin, [], given()), {
+  await assert.rejects(checkAdmin, {
     message: 'from/admin.pem has the common name ops, which is not an etcd user with the root role',
   })
   etcd.users.set('ops', ['root'])
-  assert.equal(await w.run(checkAdmin, [], given()), 0)
+  await checkAdmin()
 })
 
 test('a client whose certificate was revoked is given another one', async () => {
@@ -251,7 +249,7 @@ test('old connections are closed once, by a restart if the kernel cannot close t
         },
       ],
       async ({ members }) => {
-        const [change] = await compare(members[0]!, revokeClients)
+        const [change] = await compare(members[0]!, revokeSerials([]))
         return change && [change.script !== undefined, change.restarts === true]
       },
     )

@@ -59,7 +59,7 @@ test('The certificate names the user, serves clients only, and nobody else can r
   assert.deepEqual([facts.purposes, facts.sans], [['clientAuth'], []])
   assert.deepEqual([folder, certificate, key].map(mode), ['700', '600', '600'])
   const wrong = faultsOf(certificatesIn(facts.pem), {
-    authorities: certificatesIn(readFileSync(ca, 'utf8')),
+    cas: certificatesIn(readFileSync(ca, 'utf8')),
     key: createPrivateKey(readFileSync(key)),
     purposes: ['clientAuth'],
     now: new Date(),

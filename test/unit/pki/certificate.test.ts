@@ -145,11 +145,11 @@ test('a certificate is read back as plain data', async () => {
     notAfter: new Date('2027-09-01T12:00:00Z'),
     sans: spec().sans,
     purposes: ['serverAuth', 'clientAuth'],
-    isAuthority: false,
+    isCa: false,
     algorithm: 'ecdsa-p256',
     pem: certificate,
   })
-  assert.deepEqual([ca.facts.isAuthority, ca.facts.purposes, ca.facts.sans], [true, [], []])
+  assert.deepEqual([ca.facts.isCa, ca.facts.purposes, ca.facts.sans], [true, [], []])
   assert.deepEqual(
     [NOW, later(364.5), later(365.5)].map(now => daysLeft(facts, now)),
     [365, 0, -1],

@@ -12,20 +12,17 @@ const other = await authority()
 const leaf = await issue(spec(), ca, NOW)
 const issued = leaf.certificate
 
-const base = { authorities: certificatesIn(ca.certificate), key: leaf.key, ...spec(), now: NOW }
+const base = { cas: certificatesIn(ca.certificate), key: leaf.key, ...spec(), now: NOW }
 const wrong = (more: Partial<typeof base> = {}, pem = issued) =>
   faultsOf(readableCertificates(pem), { ...base, ...more }).map(({ what }) => what)
 
 test('nothing is wrong with what has just been issued', () => assert.deepEqual(wrong(), []))
 
 test('all that is wrong is said at once', () => {
-  assert.deepEqual(
-    wrong({ authorities: certificatesIn(other.certificate), sans: ['IP:10.0.0.12', 'IP:0:0::1'] }),
-    [
-      `was issued by ${ca.facts.commonName}, not by the configured CA (${other.facts.commonName})`,
-      'does not cover 10.0.0.12',
-    ],
-  )
+  assert.deepEqual(wrong({ cas: certificatesIn(other.certificate), sans: ['IP:10.0.0.12', 'IP:0:0::1'] }), [
+    `was issued by ${ca.facts.commonName}, not by the configured CA (${other.facts.commonName})`,
+    'does not cover 10.0.0.12',
+  ])
 })
 
 test('dates of the certificate and of its CA are checked', () => {
