@@ -3,16 +3,7 @@ import { join } from 'node:path'
 import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
 import { withLines } from '../../unit/inventory/helper.ts'
 import { cluster } from '../../unit/pki/fixtures.ts'
-import {
-  BOTH,
-  CLIENT,
-  complete,
-  covering,
-  NO_CA,
-  openssl,
-  type Workshop,
-  workshop,
-} from '../../unit/pki/workshop.ts'
+import { type CertificateFolder, certificateFolder, providedCertificates } from '../../unit/pki/openssl.ts'
 import { type Entry, local, type Verdict } from './entry.ts'
 
 const OWN = withLines(
@@ -27,7 +18,7 @@ const own = (
   id: string,
   title: string,
   verdict: Verdict,
-  spoil: (shop: Workshop) => void,
+  damage: (certs: CertificateFolder) => void,
   ...says: string[]
 ): Entry =>
   local(
@@ -38,18 +29,23 @@ const own = (
       inventory: OWN,
       book: '05-pki',
       arrange: folder => {
-        const shop = workshop(folder)
-        for (const name of ['client', 'peer']) shop.ca(name, { days: 3000 })
-        shop.write('passphrases', 'not this one\n')
-        chmodSync(shop.at('passphrases'), 0o600)
-        spoil(shop)
+        const certs = certificateFolder(folder)
+        for (const name of ['client', 'peer']) certs.ca(name, { days: 3000 })
+        certs.write('passphrases', 'not this one\n')
+        chmodSync(certs.at('passphrases'), 0o600)
+        damage(certs)
       },
     },
     ...says,
   )
 
 /** Certificates made elsewhere for the cluster of the inventory, and what is wrong with them. */
-const provided = (id: string, title: string, spoil: (shop: Workshop) => void, ...says: string[]): Entry =>
+const provided = (
+  id: string,
+  title: string,
+  damage: (certs: CertificateFolder) => void,
+  ...says: string[]
+): Entry =>
   local(
     id,
     title,
@@ -58,19 +54,13 @@ const provided = (id: string, title: string, spoil: (shop: Workshop) => void, ..
       inventory: withLines('pki: { from: certs }'),
       book: '05-pki',
       arrange: folder => {
-        const shop = workshop(folder)
-        complete(shop)
-        spoil(shop)
+        damage(providedCertificates(folder).certs)
       },
     },
     ...says,
   )
 
-const lock = (shop: Workshop) => {
-  const [key, locked] = [shop.at('client-key.pem'), shop.at('locked')]
-  openssl('pkcs8', '-topk8', '-in', key, '-passout', 'pass:right', '-out', locked)
-  copyFileSync(locked, key)
-}
+const lock = (certs: CertificateFolder) => certs.lock('client-key.pem', 'right')
 
 /** Certificates and authorities: 85 to 94, but for what takes a cluster. */
 export const authorities: Entry[] = [
@@ -78,7 +68,7 @@ export const authorities: Entry[] = [
     '85',
     'The key of a CA is not on this machine',
     'refuse',
-    shop => rmSync(shop.at('peer-key.pem')),
+    certs => rmSync(certs.at('peer-key.pem')),
     'certs/peer-key.pem is missing',
     'the inventory names it under pki',
   ),
@@ -90,10 +80,10 @@ export const authorities: Entry[] = [
       inventory: withLines(),
       book: '05-pki',
       arrange: folder => {
-        const shop = workshop(folder)
-        shop.ca('client')
+        const certs = certificateFolder(folder)
+        certs.ca('client')
         mkdirSync(join(folder, 'pki', 'demo'), { recursive: true })
-        copyFileSync(shop.at('client.pem'), join(folder, 'pki', 'demo', 'client-ca.crt'))
+        copyFileSync(certs.at('client.pem'), join(folder, 'pki', 'demo', 'client-ca.crt'))
       },
     },
     'pki/demo/client-ca.key is missing',
@@ -103,7 +93,7 @@ export const authorities: Entry[] = [
     '86',
     'The key of a CA belongs to another',
     'refuse',
-    shop => copyFileSync(shop.at('client-key.pem'), shop.at('peer-key.pem')),
+    certs => copyFileSync(certs.at('client-key.pem'), certs.at('peer-key.pem')),
     'certs/peer.pem does not belong to the key',
     'use the certificate and the key of the same CA',
   ),
@@ -119,9 +109,9 @@ export const authorities: Entry[] = [
     '87b',
     'A locked key that is damaged',
     'refuse',
-    shop => {
-      lock(shop)
-      shop.write('client-key.pem', shop.read('client-key.pem').split('\n').toSpliced(2, 1).join('\n'))
+    certs => {
+      lock(certs)
+      certs.write('client-key.pem', certs.read('client-key.pem').split('\n').toSpliced(2, 1).join('\n'))
     },
     'certs/client-key.pem is damaged',
     'no passphrase opens it any more',
@@ -130,16 +120,16 @@ export const authorities: Entry[] = [
     '87c',
     'A key that is none',
     'refuse',
-    shop => shop.write('client-key.pem', 'nothing\n'),
+    certs => certs.write('client-key.pem', 'nothing\n'),
     'certs/client-key.pem contains no readable private key',
   ),
   own(
     '87d',
     'A file of passphrases that others can read',
     'refuse',
-    shop => {
-      lock(shop)
-      chmodSync(shop.at('passphrases'), 0o644)
+    certs => {
+      lock(certs)
+      chmodSync(certs.at('passphrases'), 0o644)
     },
     'certs/passphrases can be read by others (mode 0644)',
     'chmod 600',
@@ -163,45 +153,40 @@ export const authorities: Entry[] = [
     '89',
     'A CA that is none',
     'refuse',
-    shop => shop.make('peer', { extensions: [NO_CA] }),
+    certs => certs.ca('peer', { isCa: false }),
     'certs/peer.pem contains peer, which is not a CA (it lacks CA:TRUE',
   ),
   own(
     '89b',
     'A CA that may not sign certificates',
     'refuse',
-    shop =>
-      shop.make('peer', { extensions: ['basicConstraints=critical,CA:TRUE', 'keyUsage=digitalSignature'] }),
+    certs => certs.ca('peer', { keyUsage: 'digitalSignature' }),
     'or keyCertSign in its key usage)',
   ),
   provided(
     '91',
     'A certificate that lacks an address of its member',
-    shop => shop.make('etcd2', { by: 'ca', extensions: [NO_CA, BOTH, covering('etcd2', '10.0.0.99')] }),
+    certs => certs.member('etcd2', { sans: ['etcd2', '10.0.0.99'] }),
     'certs/etcd2.pem does not cover',
     '10.0.0.12',
   ),
   provided(
     '92',
     'A certificate that is a CA itself',
-    shop =>
-      shop.make('etcd2', {
-        by: 'ca',
-        extensions: ['basicConstraints=critical,CA:TRUE', BOTH, covering('etcd2', '10.0.0.12')],
-      }),
+    certs => certs.member('etcd2', { isCa: true }),
     'certs/etcd2.pem',
   ),
   provided(
     '92b',
     'A certificate for clients alone on a member',
-    shop => shop.make('etcd2', { by: 'ca', extensions: [NO_CA, CLIENT, covering('etcd2', '10.0.0.12')] }),
+    certs => certs.member('etcd2', { purposes: 'clientAuth' }),
     'certs/etcd2.pem',
   ),
   own(
     '94',
     'The key of a CA can be read by others',
     'refuse',
-    shop => chmodSync(shop.at('client-key.pem'), 0o640),
+    certs => chmodSync(certs.at('client-key.pem'), 0o640),
     'certs/client-key.pem can be read by others (mode 0640)',
     'chmod 600',
   ),

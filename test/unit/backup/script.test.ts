@@ -16,7 +16,7 @@ import { test } from 'node:test'
 import { parseManifest } from '../../../lib/backup/manifest.ts'
 import { renderProgram } from '../../../lib/backup/service.ts'
 import { cluster } from '../cluster-spec.ts'
-import { openssl } from '../pki/workshop.ts'
+import { openssl } from '../pki/openssl.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 import { host, SHELLS } from './fixture.ts'
 

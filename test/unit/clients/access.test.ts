@@ -3,7 +3,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { compare } from '../../../lib/core/ensure.ts'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { pair, revokedFile, startedLink, UNIT } from '../../../lib/inventory/paths.ts'
 import { memberSettings } from '../../../lib/members/settings.ts'
 import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
@@ -15,28 +14,14 @@ import pki from '../../../runbooks/05-pki.ts'
 import access from '../../../runbooks/13-client-access.ts'
 import { cluster } from '../cluster-spec.ts'
 import { asked } from '../fake-members.ts'
-import { loaded } from '../inventory/helper.ts'
 import { killed } from '../kill.ts'
 import { spec } from '../pki/fixtures.ts'
-import { simulate } from '../simulation.ts'
-import { temporaryFolder } from '../temporary-folder.ts'
+import { emptyCluster } from '../pki/running-cluster.ts'
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
 /** A simulated TLS cluster with users and roles. */
-const site = async (wanted: ClusterSpec['access']) => {
-  const folder = temporaryFolder()
-  const [plain] = loaded(
-    'clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }',
-  )
-  const directory = join(folder, 'pki', 'demo')
-  const demo: ClusterSpec = {
-    ...plain!,
-    pki: { ...plain!.pki, directory },
-    inventory: { ...plain!.inventory, directory: folder },
-    access: wanted,
-  }
-  const authority = await ensureCa(demo, 'client', new Date())
+const site = async () => {
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
   const scan = { keys: [] as string[], end: 'complete' }
   const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
@@ -63,7 +48,7 @@ const site = async (wanted: ClusterSpec['access']) => {
       etcd.on = true
     },
   }
-  const w = simulate(demo, {
+  const { w, demo } = emptyCluster({
     functions: {
       close_connections: () => {},
       etcdctl: (_, [kind, verb, name, ...more]) => void commands[`${kind} ${verb}`]!(name!, ...more),
@@ -87,6 +72,11 @@ const site = async (wanted: ClusterSpec['access']) => {
       ].join('\n')
     },
   })
+  demo.access = TEAMS
+  const { directory } = demo.pki
+  const ca = await ensureCa(demo, 'client', new Date())
+  const issueFor = async (commonName: string) =>
+    (await issue(spec({ commonName }), ca, new Date())).certificate
   await w.run(({ members, ensure }) =>
     ensure('Configure', members, host => memberSettings(host, { phase: 'tls' })),
   )
@@ -95,7 +85,7 @@ const site = async (wanted: ClusterSpec['access']) => {
     [...w.machines.values()].map(({ files }) =>
       decodeCrl(Buffer.from(files.get(revokedFile)!.text!, 'latin1')),
     )
-  return { w, demo, etcd, directory, authority, revoked, scan }
+  return { w, demo, etcd, directory, issueFor, revoked, scan }
 }
 
 const TEAMS = {
@@ -104,29 +94,16 @@ const TEAMS = {
 }
 
 test('each client gets a user, a role and a folder, and a rerun changes nothing', async () => {
-  const { w, etcd, directory } = await site(TEAMS)
+  const { w, etcd, directory } = await site()
   await w.run(access)
-  assert.deepEqual(
-    [...etcd.users],
-    [
-      ['root', ['root']],
-      ['team-a', ['team-a']],
-      ['reports', ['reports']],
+  assert.deepEqual([...etcd.users].map(String), ['root,root', 'team-a,team-a', 'reports,reports'])
+  assert.deepEqual(Object.fromEntries(etcd.roles), {
+    'team-a': [['readwrite', '/team-a/', '/team-a0']],
+    reports: [
+      ['read', '/team-a/', '/team-a0'],
+      ['read', '/team-b/', '/team-b0'],
     ],
-  )
-  assert.deepEqual(
-    [...etcd.roles],
-    [
-      ['team-a', [['readwrite', '/team-a/', '/team-a0']]],
-      [
-        'reports',
-        [
-          ['read', '/team-a/', '/team-a0'],
-          ['read', '/team-b/', '/team-b0'],
-        ],
-      ],
-    ],
-  )
+  })
   assert.equal(etcd.on, true)
   const own = join(directory, 'access', 'team-a')
   assert.equal(inspectCertificate(readFileSync(join(own, 'team-a.crt'), 'utf8'))?.commonName, 'team-a')
@@ -135,7 +112,7 @@ test('each client gets a user, a role and a folder, and a rerun changes nothing'
 })
 
 test('permissions follow the inventory, and unmanaged users stay', async () => {
-  const { w, demo, etcd } = await site(TEAMS)
+  const { w, demo, etcd } = await site()
   etcd.users.set('somebody', ['else'])
   await w.run(access)
   const changed = {
@@ -153,7 +130,7 @@ test('permissions follow the inventory, and unmanaged users stay', async () => {
 
 test('a removed client is revoked on every member, after a kill at any point', async () => {
   for (let commands = 0; ; commands++) {
-    const { w, demo, etcd, directory, revoked } = await site(TEAMS)
+    const { w, demo, etcd, directory, revoked } = await site()
     await w.run(access)
     const file = join(directory, 'access', 'team-a', 'team-a.crt')
     const serial = inspectCertificate(readFileSync(file, 'utf8'))!.serial
@@ -170,8 +147,8 @@ test('a removed client is revoked on every member, after a kill at any point', a
 })
 
 test('authentication stays off while a valid certificate has no user', async () => {
-  const { w, demo, etcd, directory, authority } = await site(TEAMS)
-  const { certificate } = await issue(spec({ commonName: 'patroni' }), authority, new Date())
+  const { w, demo, etcd, directory, issueFor } = await site()
+  const certificate = await issueFor('patroni')
   mkdirSync(join(directory, 'others'))
   writeFileSync(join(directory, 'others', 'patroni.crt'), certificate)
   await w.run(access)
@@ -183,8 +160,8 @@ test('authentication stays off while a valid certificate has no user', async () 
 })
 
 test('the admin keeps full access if a client has the same name', async () => {
-  const { w, demo, etcd, authority } = await site(TEAMS)
-  const { certificate } = await issue(spec({ commonName: 'ops' }), authority, new Date())
+  const { w, demo, etcd, issueFor } = await site()
+  const certificate = await issueFor('ops')
   for (const { name } of demo.members) w.write(name, pair('client').certificate, certificate)
   await w.run(access, [], { ...demo, access: { ops: TEAMS['team-a'] } })
   assert.deepEqual(etcd.users.get('ops'), ['root'])
@@ -193,8 +170,8 @@ test('the admin keeps full access if a client has the same name', async () => {
 })
 
 test('an admin certificate without an etcd user is refused', async () => {
-  const { w, demo, etcd, authority } = await site(TEAMS)
-  const { certificate } = await issue(spec({ commonName: 'ops' }), authority, new Date())
+  const { w, demo, etcd, issueFor } = await site()
+  const certificate = await issueFor('ops')
   const from = join(demo.inventory.directory, 'from')
   mkdirSync(from)
   writeFileSync(join(from, 'admin.pem'), certificate)
@@ -209,7 +186,7 @@ test('an admin certificate without an etcd user is refused', async () => {
 })
 
 test('a client whose certificate was revoked is given another one', async () => {
-  const { w, directory, revoked } = await site(TEAMS)
+  const { w, directory, revoked } = await site()
   await w.run(access)
   const file = join(directory, 'access', 'team-a', 'team-a.crt')
   const before = readFileSync(file, 'utf8')
@@ -222,37 +199,30 @@ test('a client whose certificate was revoked is given another one', async () => 
 })
 
 test('authentication stays off if the operator skips the users', async () => {
-  const { w, etcd } = await site(TEAMS)
+  const { w, etcd } = await site()
   w.skip('Update users and roles')
   await assert.rejects(w.run(access, ['--confirm']), { message: /^Authentication stays off/ })
   assert.equal(etcd.on, false)
 })
 
 test('the run is refused if no member serves requests', async () => {
-  const { w } = await site(TEAMS)
+  const { w } = await site()
   for (const m of w.machines.values()) m.runs = false
   await assert.rejects(w.run(access), { message: /^No member of demo serves/, exit: 5 })
 })
 
 test('old connections are closed once, by a restart if the kernel cannot close them', async () => {
-  const due = (changed: number, closed: number, note = 'closed') =>
-    asked(
-      cluster(),
-      [
-        {
-          files: {
-            [revokedFile]: { modified: changed },
-            [startedLink]: { modified: 10 },
-            '/run/etcd-runbooks/connections-closed': { modified: closed },
-          },
-          texts: { '/run/etcd-runbooks/connections-closed': `${note}\n` },
-        },
-      ],
-      async ({ members }) => {
-        const [change] = await compare(members[0]!, revokeSerials([]))
-        return change && [change.script !== undefined, change.restarts === true]
-      },
-    )
+  const marker = '/run/etcd-runbooks/connections-closed'
+  const due = async (changed: number, closed: number, note = 'closed') => {
+    const files = {
+      [revokedFile]: { modified: changed },
+      [startedLink]: { modified: 10 },
+      [marker]: { modified: closed },
+    }
+    const answers = { files, texts: { [marker]: `${note}\n` } }
+    const [change] = await asked(cluster(), [answers], state => compare(state.members[0]!, revokeSerials([])))
+    return change && [change.script !== undefined, change.restarts === true]
+  }
   assert.equal(await due(5, 0), undefined)
   assert.deepEqual(await due(20, 0), [true, false])
   assert.deepEqual(await due(20, 15), [true, false])
@@ -268,7 +238,7 @@ for (const [client, ...keys] of [
   ['APISIX (/edge/)', '/edge/plugin_metadata/'],
 ])
   test(`authentication stays off until ${client} is prepared, even with --yes`, async () => {
-    const { w, etcd, scan } = await site(TEAMS)
+    const { w, etcd, scan } = await site()
     scan.keys = [...keys, '/other/config', '/other/leader']
     await assert.rejects(w.run(access, ['--yes']), {
       exit: 5,
@@ -282,21 +252,21 @@ for (const [client, ...keys] of [
   })
 
 test('authentication stays off when the keys cannot be listed', async () => {
-  const { w, etcd, scan } = await site(TEAMS)
+  const { w, etcd, scan } = await site()
   scan.end = 'incomplete'
   await assert.rejects(w.run(access), { exit: 5, message: /^Cannot list the keys/ })
   assert.equal(etcd.on, false)
 })
 
 test('authentication stays off if Patroni starts while the question is open', async () => {
-  const { w, etcd, scan } = await site(TEAMS)
+  const { w, etcd, scan } = await site()
   w.onAsked(() => scan.keys.push('/pg/initialize', '/pg/leader'))
   await assert.rejects(w.run(access), { exit: 5, message: /lock out Patroni/ })
   assert.equal(etcd.on, false)
 })
 
 test('a dry run counts folders, users and authentication, and changes nothing', async () => {
-  const { w, etcd, directory } = await site(TEAMS)
+  const { w, etcd, directory } = await site()
   assert.equal(await w.run(access, ['--dry-run']), 2 + 3 + 1)
   assert.deepEqual([etcd.on, etcd.users.size, existsSync(join(directory, 'access'))], [false, 0, false])
 })

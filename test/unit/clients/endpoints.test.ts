@@ -3,14 +3,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { strandedClients } from '../../../lib/clients/endpoints.ts'
 import { apiserverFolder } from '../../../lib/clients/folder.ts'
-import { loaded } from '../inventory/helper.ts'
-import { simulate } from '../simulation.ts'
-import { temporaryFolder } from '../temporary-folder.ts'
+import { emptyCluster } from '../pki/running-cluster.ts'
 
-const INVENTORY = `clusters:
-  demo:
-    members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 }
-    loadBalancers: { lb1: 10.0.0.21 }`
 const CLIENT = '10.0.0.99:4711'
 
 /** Runs the check while etcd3 leaves or moves. Returns the events as text. */
@@ -18,20 +12,18 @@ const change = async (
   connections: Record<string, string>,
   { updated = false, apiserver = false, moves = false } = {},
 ) => {
-  const directory = temporaryFolder()
-  const demo = loaded(INVENTORY)[0]!
-  demo.pki = { ...demo.pki, directory }
-  if (apiserver) {
-    mkdirSync(apiserverFolder(demo).path)
-    writeFileSync(apiserverFolder(demo).certificate, '')
-  }
-  const w = simulate(demo, {
+  const { w, demo } = emptyCluster({
+    loadBalancer: true,
     output: (_, script, member) => {
-      const { name, address } = member ?? demo.loadBalancers[0]!
+      const { name, address } = member ?? { name: 'lb1', address: '10.0.0.21' }
       if (script === 'ip -o addr show') return `2: eth0 inet ${address}/24`
       return script.startsWith('connected') ? connections[name] : undefined
     },
   })
+  if (apiserver) {
+    mkdirSync(apiserverFolder(demo).path, { recursive: true })
+    writeFileSync(apiserverFolder(demo).certificate, '')
+  }
   for (const machine of w.machines.values()) machine.runs = true
   await w.run(({ cluster, check }) => {
     if (moves) Object.assign(cluster.members[2]!, { address: '10.0.0.14', peerAddress: '10.0.0.14' })

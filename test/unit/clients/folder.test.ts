@@ -22,7 +22,7 @@ import { faultsOf } from '../../../lib/pki/validity.ts'
 import clientAccess from '../../../runbooks/13-client-access.ts'
 import { loaded } from '../inventory/helper.ts'
 import { cluster } from '../pki/fixtures.ts'
-import { CLIENT, complete, externalCertificates, NO_CA } from '../pki/workshop.ts'
+import { providedCertificates } from '../pki/openssl.ts'
 import { simulate } from '../simulation.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
@@ -128,24 +128,23 @@ test('Without a client CA nothing is issued', async () => {
 })
 
 test('A certificate from pki.from is copied if it has the client’s name and is not revoked', async () => {
-  const { shop, demo } = externalCertificates()
+  const { certs, demo } = providedCertificates()
   const access = { 'team-a': { write: [], read: ['/it’s/'], all: false } }
   const site = () => ({ ...demo(), etcd, haproxy, access })
   const prepare = async () => clientAccess.prepare!(site(), parseOptions([]), prompts)
-  complete(shop)
   await assert.rejects(prepare, { exit: 2, message: /no file for the client certificate of team-a/ })
-  shop.make('team-a', { by: 'ca', subject: '/CN=other', extensions: [NO_CA, CLIENT] })
+  certs.client('team-a', { subject: '/CN=other' })
   await assert.rejects(prepare, {
     exit: 2,
     message: 'certs/team-a.pem has the common name other, not team-a',
   })
-  shop.make('team-a', { by: 'ca', extensions: [NO_CA, CLIENT] })
+  certs.client('team-a')
   await prepare()
 
   const folder = clientFolders(site())[0]!
   await update(site(), folder)
   const file = (name: string) => readFileSync(join(folder.path, name), 'utf8')
-  assert.equal(file('team-a.crt').trim(), shop.read('team-a.pem').trim())
+  assert.equal(file('team-a.crt').trim(), certs.read('team-a.pem').trim())
   assert.match(file('etcdctl.env'), /^export ETCDCTL_ENDPOINTS=https:\/\/10\.0\.0\.20:2379$/m)
   assert.match(file('README.md'), /^ {4}etcdctl get --prefix --limit 10 '\/it’s\/'$/m)
 

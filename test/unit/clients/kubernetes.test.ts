@@ -8,8 +8,8 @@ import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
 import kubernetes from '../../../runbooks/16-kubernetes.ts'
 import { cluster, member } from '../cluster-spec.ts'
 import { loaded } from '../inventory/helper.ts'
+import { emptyCluster } from '../pki/running-cluster.ts'
 import { simulate } from '../simulation.ts'
-import { temporaryFolder } from '../temporary-folder.ts'
 
 const demo: ClusterSpec = {
   ...cluster({ clientPort: 4001 }, [
@@ -98,10 +98,8 @@ test('the printed inventory lines are valid', async () => {
 })
 
 test('no certificate is issued while a member uses plain HTTP', async () => {
-  const directory = temporaryFolder()
-  const own = { ...cluster(), pki: { ...cluster().pki, directory } }
-  await ensureCa(own, 'client', new Date())
-  const w = simulate(own)
+  const { w, demo } = emptyCluster()
+  await ensureCa(demo, 'client', new Date())
   const go = () => w.run(kubernetes)
   const speak = (scheme: string, more = '') => {
     const listen = ['client', 'peer'].map(whom => `listen-${whom}-urls: ${scheme}://0.0.0.0:1\n`)

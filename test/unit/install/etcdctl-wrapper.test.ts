@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TlsPhase } from '../../../lib/config/etcd-yaml.ts'
@@ -8,26 +8,21 @@ import { renderProfile, renderWrapper } from '../../../lib/install/etcdctl-wrapp
 import { cluster, member } from '../cluster-spec.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
-const directory = temporaryFolder()
 const SHELLS = ['dash', 'bash'].filter(shell => !spawnSync(shell, ['-c', ':']).error)
 
 const script = (path: string, text: string) => {
   mkdirSync(join(path, '..'), { recursive: true })
-  writeFileSync(path, text)
-  chmodSync(path, 0o755)
+  writeFileSync(path, text, { mode: 0o755 })
 }
 
 /** A host in a folder: a fake etcdctl that prints what it was given, the wrapper and the profile script. */
-const host = (
-  name: string,
-  phase: TlsPhase,
-  options: { key?: boolean; wrapper?: boolean; version?: string } = {},
-) => {
-  const root = join(directory, `${name} it's`)
+const host = (phase: TlsPhase, options: { key?: boolean; wrapper?: boolean; version?: string } = {}) => {
+  const ssl = temporaryFolder()
+  const root = join(temporaryFolder(), "it's a host")
   const of = cluster()
   of.etcd.version = options.version ?? of.etcd.version
   of.install = { ...of.install, directory: join(root, 'opt'), bin: join(root, 'bin') }
-  const relocate = (text: string) => text.replaceAll('/etc/etcd/ssl', join(directory, `${name}-ssl`))
+  const relocate = (text: string) => text.replaceAll('/etc/etcd/ssl', ssl)
   // Prints the effective connection options, then the remaining arguments.
   const fake = `#!/bin/sh
 E=\${ETCDCTL_ENDPOINTS-} C='' K='' X=''
@@ -51,41 +46,38 @@ for word; do printf ' [%s]' "$word"; done
   script(join(root, 'bin', 'etcdctl'), fake.replace('"E=', '"bare E='))
   if (options.wrapper !== false)
     script(join(root, 'bin', 'etcdctls'), relocate(renderWrapper(of, of.members[1]!, phase)))
-  if (options.key !== false) script(join(directory, `${name}-ssl`, 'client', 'tls.key'), '')
+  if (options.key !== false) script(join(ssl, 'client', 'tls.key'), '')
   script(join(root, 'etcd.sh'), renderProfile(of))
+  const run = (command: string, words: string[], env = {}) =>
+    spawnSync(command, words, {
+      encoding: 'utf8',
+      // If its input is a socket, bash reads the user's rc file.
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: { PATH: '/usr/bin:/bin', ...env },
+    })
   return {
     root,
-    wrapper: (words: string[], env: Record<string, string> = {}) =>
-      spawnSync(join(root, 'bin', 'etcdctls'), words, {
-        encoding: 'utf8',
-        env: { PATH: '/usr/bin:/bin', ...env },
-      }),
-    shell: (shell: string, line: string, env: Record<string, string> = {}) =>
-      spawnSync(shell, ['-c', `. "$0"; ${line}`, join(root, 'etcd.sh')], {
-        encoding: 'utf8',
-        // With a socket as its input bash takes itself for a remote shell and reads the user's rc file.
-        stdio: ['ignore', 'pipe', 'pipe'],
-        env: { PATH: '/usr/bin:/bin', ...env },
-      }),
+    wrapper: (words: string[], env = {}) => run(join(root, 'bin', 'etcdctls'), words, env),
+    shell: (shell: string, line: string, env = {}) =>
+      run(shell, ['-c', `. "$0"; ${line}`, join(root, 'etcd.sh')], env),
   }
 }
 
+const { wrapper, shell: run } = host('tls')
 const ALL = 'https://10.0.0.12:2379,https://10.0.0.11:2379,https://10.0.0.13:2379'
 
 test('the wrapper adds all endpoints, this host first, and the admin certificate', () => {
-  const { wrapper } = host('tls', 'tls')
   assert.equal(wrapper(['get', 'a b', '']).stdout, `E=${ALL} C=ca K=key X=cert A=3 I= [get] [a b] []`)
 })
 
 test('every phase has one scheme for all endpoints', () => {
-  const plain = host('plain', 'plain').wrapper(['get', 'x'])
+  const plain = host('plain').wrapper(['get', 'x'])
   assert.equal(plain.stdout, `E=${ALL.replaceAll('https', 'http')} C= K= X= A=3 I= [get] [x]`)
   for (const phase of ['both', 'peer'] as const)
-    assert.match(host(phase, phase).wrapper(['get']).stdout, new RegExp(`^E=${ALL} C=ca`))
+    assert.match(host(phase).wrapper(['get']).stdout, new RegExp(`^E=${ALL} C=ca`))
 })
 
 test('what the user types wins, and is never given twice', () => {
-  const { wrapper } = host('typed', 'tls')
   assert.equal(
     wrapper(['get', 'x', '--endpoints=h:1']).stdout,
     'E= C=ca K=key X=cert A=3 I= [get] [x] [--endpoints=h:1]',
@@ -99,7 +91,6 @@ test('what the user types wins, and is never given twice', () => {
 })
 
 test('variables left over from elsewhere do not leak in', () => {
-  const { wrapper } = host('leak', 'tls')
   const env = {
     ETCDCTL_ENDPOINTS: 'h:1',
     ETCDCTL_KEY: 'k',
@@ -110,14 +101,13 @@ test('variables left over from elsewhere do not leak in', () => {
 })
 
 test('etcdctl 3.6 is not given the variable that it would complain about', () => {
-  const { wrapper, shell } = host('six', 'tls', { version: '3.6.14' })
+  const { wrapper, shell } = host('tls', { version: '3.6.14' })
   const stale = { ETCDCTL_API: '3' }
   assert.equal(wrapper(['get'], stale).stdout, `E=${ALL} C=ca K=key X=cert A= I= [get]`)
   for (const name of SHELLS) assert.equal(shell(name, `printf %s "\${ETCDCTL_API-none}"`).stdout, 'none')
 })
 
 test('commands that mean one member get this host alone, wherever options stand', () => {
-  const { wrapper } = host('one', 'tls')
   for (const words of [
     ['snapshot', 'save', 'f'],
     ['defrag'],
@@ -129,7 +119,7 @@ test('commands that mean one member get this host alone, wherever options stand'
 })
 
 test('a user who cannot read the key gets a hint, and etcdctl still runs', () => {
-  const result = host('denied', 'tls', { key: false }).wrapper(['version'])
+  const result = host('tls', { key: false }).wrapper(['version'])
   assert.equal(result.status, 0)
   assert.equal(result.stdout, 'E= C= K= X= A=3 I= [version]')
   assert.match(result.stderr, /^etcdctls: you may not read .*client\/tls\.key.*; try: sudo /)
@@ -142,7 +132,6 @@ test('an IPv6 member is written in brackets', () => {
 
 for (const shell of SHELLS) {
   test(`in ${shell}, a bare etcdctl goes through the wrapper and keeps its words`, () => {
-    const { shell: run } = host(`f-${shell}`, 'tls')
     assert.equal(
       run(shell, `etcdctl put 'a b' "it's" ''`).stdout,
       `E=${ALL} C=ca K=key X=cert A=3 I= [put] [a b] [it's] []`,
@@ -150,7 +139,6 @@ for (const shell of SHELLS) {
   })
 
   test(`in ${shell}, a connection option or variable bypasses the wrapper`, () => {
-    const { shell: run } = host(`d-${shell}`, 'tls')
     assert.equal(
       run(shell, 'etcdctl get x --endpoints h:1').stdout,
       'bare E= C= K= X= A=3 I= [get] [x] [--endpoints] [h:1]',
@@ -164,7 +152,7 @@ for (const shell of SHELLS) {
   })
 
   test(`in ${shell}, the exit code is etcdctl's, nothing leaks, and set -eu is no trouble`, () => {
-    const { shell: run, root } = host(`e-${shell}`, 'tls')
+    const { shell: run, root } = host('tls')
     script(join(root, 'opt', '3.5.33', 'etcdctl'), '#!/bin/sh\nexit 7\n')
     script(join(root, 'bin', 'etcdctl'), '#!/bin/sh\nexit 8\n')
     assert.equal(run(shell, 'etcdctl get').status, 7)
@@ -174,7 +162,7 @@ for (const shell of SHELLS) {
   })
 
   test(`in ${shell}, PATH gains the directory once, and without a wrapper etcdctl is plain`, () => {
-    const { shell: run, root } = host(`p-${shell}`, 'tls', { wrapper: false })
+    const { shell: run, root } = host('tls', { wrapper: false })
     assert.equal(run(shell, '. "$0"; echo "$PATH"').stdout, `/usr/bin:/bin:${root}/bin\n`)
     assert.equal(run(shell, 'etcdctl get').stdout, 'bare E= C= K= X= A=3 I= [get]')
   })

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
-import { chmodSync, existsSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, symlinkSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
+import { linesOf } from '../../../lib/util/text.ts'
 import { call, sandbox } from '../sandbox.ts'
 
 const TOOLS = 'cat chmod cut dash date dirname head mkdir mv rm rmdir setsid sha256sum stat sync'.split(' ')
@@ -16,18 +17,10 @@ const scene = (t: TestContext, programs: Record<string, string>, version = '3.4.
       name,
       `echo "${name} $*" >>${box.at('calls')}\n[ ! -e ${box.at(HOLD)} ] || echo held >>${box.at('calls')}\n${body}`,
     )
-  for (const name of ['etcd', 'etcdctl']) {
-    writeFileSync(box.at(`work/${name}`), `#!/bin/dash\necho 'etcd Version: ${version}'\n`)
-    chmodSync(box.at(`work/${name}`), 0o755)
-  }
-  const called = () =>
-    (box.read('calls') ?? '')
-      .split('\n')
-      .filter(line => line && line !== 'held' && !line.startsWith('systemctl'))
-  const heldDuring = (word: string) => {
-    const lines = (box.read('calls') ?? '').split('\n')
-    return lines[lines.findIndex(line => line.includes(word)) + 1] === 'held'
-  }
+  for (const name of ['etcd', 'etcdctl']) box.stub(name, `echo 'etcd Version: ${version}'`, 'work')
+  const calls = () => linesOf(box.read('calls'))
+  const called = () => calls().filter(line => line !== 'held' && !line.startsWith('systemctl'))
+  const heldDuring = (word: string) => calls()[calls().findIndex(line => line.includes(word)) + 1] === 'held'
   const env = { PATH: box.at('stubs') }
   const run = (...words: string[]) => box.run([call(words)], env)
   const install = (mode: string, ...specs: string[]) =>
@@ -101,8 +94,8 @@ for (const [manager, plugin] of PLUGINS)
   test(`${manager} without its plugin for locks gets it; an older version is a downgrade`, async t => {
     const { install, called, at } = scene(t, {
       [manager]: `case "$*" in
-  *install*yum-plugin* | *install*dnf-command*) : >${'$'}0.plugin ;;
-  *'versionlock add'*) [ -e ${'$'}0.plugin ] ;;
+  *install*yum-plugin* | *install*dnf-command*) : >$0.plugin ;;
+  *'versionlock add'*) [ -e $0.plugin ] ;;
   *versionlock*) exit 1 ;;
   *' install '*) exit 1 ;;
 esac`,
@@ -118,28 +111,24 @@ esac`,
     ])
   })
 
-for (const [manager, words] of [
-  ['apt-get', `${APT} haproxy`],
-  ['dnf', 'dnf -y -q install haproxy'],
-  ['yum', 'yum -y -q install haproxy'],
-] as const)
+for (const [manager, install, refresh] of [
+  ['apt-get', APT, 'apt-get -qq -o DPkg::Lock::Timeout=120 update'],
+  ['dnf', 'dnf -y -q install', 'dnf -y -q makecache'],
+  ['yum', 'yum -y -q install', 'yum -y -q makecache'],
+] as const) {
   test(`${manager} installs a package of any version with its unit held`, async t => {
     const { run, called, heldDuring, at } = scene(t, { [manager]: '' })
     const { code, stderr } = await run('install_package', 'haproxy', 'etcd.service')
     assert.equal(code, 0, stderr)
-    assert.deepEqual(called(), [words])
+    assert.deepEqual(called(), [`${install} haproxy`])
     assert.ok(heldDuring('install'))
     assert.ok(!existsSync(at(HOLD)))
   })
 
-for (const [manager, words] of [
-  ['apt-get', 'apt-get -qq -o DPkg::Lock::Timeout=120 update'],
-  ['dnf', 'dnf -y -q makecache'],
-  ['yum', 'yum -y -q makecache'],
-] as const)
   test(`${manager} refreshes its lists, and the time is recorded`, async t => {
     const { run, called, read } = scene(t, { [manager]: '' })
     assert.equal((await run('refresh_packages')).code, 0)
-    assert.deepEqual(called(), [words])
+    assert.deepEqual(called(), [refresh])
     assert.match(read('run/packages-refreshed') ?? '', /^\d+\n$/)
   })
+}

@@ -6,6 +6,7 @@ import { clientCaFile, haproxyConfig, pair, startedLink } from '../../../lib/inv
 import { caPaths } from '../../../lib/pki/ca.ts'
 import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
 import pki from '../../../runbooks/05-pki.ts'
+import all from '../../../runbooks/all.ts'
 import { killed } from '../kill.ts'
 import { cluster } from './fixtures.ts'
 import { changesIn, emptyCluster, runningCluster } from './running-cluster.ts'
@@ -113,4 +114,19 @@ test('a killed run resumes, and issues nothing before all members have loaded th
     assert.doesNotMatch(w.log.join(), /put_pair.*restart_unit/s)
     assert.equal(await w.run(pki, [], both), 0)
   }
+})
+
+test('one run of all.ts removes the old address from the certificates of a moved member', async () => {
+  const { w, demo } = emptyCluster()
+  const from01To05 = () =>
+    w.run(run =>
+      all.script({
+        ...run,
+        include: async part => (/0[1-5]/.test(part.number) ? run.include(part) : undefined),
+      }),
+    )
+  await from01To05()
+  Object.assign(demo.members[2]!, { address: '10.0.0.33', peerAddress: '10.0.0.33' })
+  await from01To05()
+  assert.equal(await w.run(pki), 0)
 })

@@ -1,14 +1,5 @@
 import assert from 'node:assert/strict'
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
@@ -20,7 +11,7 @@ import { newKey, revealKey } from '../../../lib/pki/keys.ts'
 import { writeOnce } from '../../../lib/system/local-files.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 import { cluster, later, NOW, spec } from './fixtures.ts'
-import { openssl } from './workshop.ts'
+import { certificateFolder, openssl } from './openssl.ts'
 
 const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 const badFile = (message: RegExp, next: RegExp) => (error: unknown) => {
@@ -44,13 +35,8 @@ test('both CAs are made once, with tight modes, and only loaded afterwards', asy
   assert.equal((await ensureCa(demo, 'client', later(1))).certificate, certificate)
   assert.notEqual(peer.certificate, certificate)
   const { directory } = demo.pki
-  assert.deepEqual(readdirSync(directory).sort(), [
-    '.gitignore',
-    'client-ca.crt',
-    'client-ca.key',
-    'peer-ca.crt',
-    'peer-ca.key',
-  ])
+  const names = ['.gitignore', 'client-ca.crt', 'client-ca.key', 'peer-ca.crt', 'peer-ca.key']
+  assert.deepEqual(readdirSync(directory).sort(), names)
   assert.deepEqual([directory, files.key, files.certificate].map(mode), ['700', '600', '644'])
   assert.equal(readFileSync(join(directory, '.gitignore'), 'utf8'), '*\n')
 })
@@ -69,7 +55,7 @@ test('a certificate whose key is gone is never replaced', async () => {
   rmSync(files.key)
   const missing = badFile(/client-ca.key is missing/, /copy it from/)
   await assert.rejects(ensureCa(demo, 'client', NOW), missing)
-  assert.equal(existsSync(files.key), false)
+  assert.throws(() => statSync(files.key), /ENOENT/)
   assert.equal(readFileSync(files.certificate, 'utf8'), certificate)
 })
 
@@ -104,39 +90,34 @@ test('an expired CA and an exposed or wrong key are refused with advice', async 
   refused(/client-ca.crt contains no readable certificate/, /openssl x509/)
 })
 
-const REQUEST = ['req', '-x509', '-nodes', '-days', '20']
-
-for (const [form, convert] of [
+for (const [form, command] of [
   ['PKCS#1', ['rsa', '-traditional']],
   ['SEC 1', ['ec']],
   ['PKCS#8', ['pkey']],
 ] as const)
   test(`a given CA signs with a key in ${form} form`, async () => {
     const folder = temporaryFolder()
-    const at = (name: string) => join(folder, name)
-    const algorithm = form === 'PKCS#1' ? ['rsa:2048'] : ['ec', '-pkeyopt', 'ec_paramgen_curve:P-384']
-    const files = ['-keyout', at('made.key'), '-out', at('ca.crt')]
-    openssl(...REQUEST, ...files, '-subj', '/O=Example/CN=Corporate CA', '-newkey', ...algorithm)
-    openssl(...convert, '-in', at('made.key'), '-out', at('ca.key'))
-    chmodSync(at('ca.key'), 0o600)
-    const demo = cluster(folder, { clientCa: { certificate: 'ca.crt', key: 'ca.key' } })
-    const authority = await ensureCa(demo, 'client', new Date())
-    assert.equal(existsSync(at('pki')), false)
-    writeFileSync(at('leaf'), (await issue(spec(), authority, new Date())).certificate)
-    assert.match(openssl('verify', '-CAfile', at('ca.crt'), at('leaf')), /: OK/)
+    const { ca, convert, write, at } = certificateFolder(folder)
+    // The subject and key identifier must be copied byte by byte.
+    const subject = '/C=DE/O=Bücher \\/ Söhne/CN=Root 1'
+    ca('ca', { key: form === 'PKCS#1' ? 'rsa:2048' : 'P-384', subject, keyUsage: '' })
+    convert('ca-key.pem', ...command)
+    const demo = cluster(folder, { clientCa: { certificate: 'certs/ca.pem', key: 'certs/ca-key.pem' } })
+    const issuer = await ensureCa(demo, 'client', new Date())
+    assert.deepEqual(readdirSync(folder), ['certs'])
+    write('leaf', (await issue(spec(), issuer, new Date())).certificate)
+    assert.match(openssl('verify', '-CAfile', at('ca.pem'), at('leaf')), /: OK/)
   })
 
-test('given files that are missing or no CA are refused with path and cure', async () => {
+test('an external CA that is missing or cannot sign is refused with advice', async () => {
   const folder = temporaryFolder()
-  const given = { certificate: join(folder, 'ca.crt'), key: join(folder, 'ca.key') }
+  const given = { certificate: join(folder, 'certs/half.pem'), key: join(folder, 'certs/half-key.pem') }
   const refused = (message: RegExp, next: RegExp) =>
     assert.rejects(ensureCa(cluster(folder, { peerCa: given }), 'peer', new Date()), badFile(message, next))
-  await refused(/ca.crt is missing/, /correct the path/)
-  for (const extension of ['basicConstraints=critical,CA:FALSE', 'keyUsage=critical,digitalSignature']) {
-    const files = ['-keyout', given.key, '-out', given.certificate]
-    openssl(...REQUEST, ...files, '-subj', '/CN=half', '-addext', extension, '-newkey', 'rsa:2048')
-    chmodSync(given.key, 0o600)
-    await refused(/ca.crt contains half, which is not a CA .*keyCertSign/, /the issuing CA/)
+  await refused(/half.pem is missing/, /correct the path/)
+  for (const request of [{ isCa: false }, { keyUsage: 'digitalSignature' }]) {
+    certificateFolder(folder).ca('half', request)
+    await refused(/half.pem contains half, which is not a CA .*keyCertSign/, /the issuing CA/)
   }
   rmSync(given.certificate)
   mkdirSync(given.certificate)
@@ -151,13 +132,11 @@ test('of a bundle the certificate that belongs to the key signs, and all of it i
   assert.equal(trustBundle(files), both)
 })
 
-test('where the folder cannot be made it is said which, and that nothing was changed', async () => {
+test('the error names a PKI directory that cannot be created', async () => {
   const folder = temporaryFolder()
   writeFileSync(join(folder, 'pki'), 'a file in the way')
-  await assert.rejects(ensureCa(cluster(folder), 'client', NOW), (error: unknown) => {
-    assert.ok(error instanceof Problem && error.exit === 1)
-    return error.message.includes(join(folder, 'pki/demo'))
-  })
+  const message = `Cannot create the client CA in ${folder}/pki/demo`
+  await assert.rejects(ensureCa(cluster(folder), 'client', NOW), { exit: 1, message })
 })
 
 test('no private key shows in what is printed, logged or turned into JSON', async () => {

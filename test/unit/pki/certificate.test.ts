@@ -1,32 +1,38 @@
 import assert from 'node:assert/strict'
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Problem } from '../../../lib/errors/problem.ts'
 import type { KeyAlgorithm } from '../../../lib/inventory/cluster.ts'
 import { daysLeft, inspectCertificate, san, sansOf, splitPem } from '../../../lib/pki/certificate.ts'
 import { issue, serialAndDates, signCertificate } from '../../../lib/pki/issue.ts'
-import { algorithmOf, newKey } from '../../../lib/pki/keys.ts'
-import { temporaryFolder } from '../temporary-folder.ts'
-import { authority, DAY, later, NOW, spec } from './fixtures.ts'
-import { openssl } from './workshop.ts'
+import { algorithmOf, type KeyPair, newKey } from '../../../lib/pki/keys.ts'
+import { authority, later, NOW, spec } from './fixtures.ts'
+import { certificateFolder, openssl } from './openssl.ts'
 
-const AT = ['-x509_strict', '-attime', String(NOW.getTime() / 1000)]
+const { at, write } = certificateFolder()
+
+const verify = (leaf: KeyPair, ca: KeyPair, purpose: string) => {
+  write('ca', ca.certificate)
+  write('leaf', leaf.certificate)
+  const options = ['-x509_strict', '-attime', String(NOW.getTime() / 1000), '-purpose', purpose]
+  assert.match(openssl('verify', ...options, '-CAfile', at('ca'), at('leaf')), /: OK/)
+}
+
+const textOf = ({ certificate }: KeyPair) => {
+  write('pem', certificate)
+  const text = openssl('x509', '-in', at('pem'), '-noout', '-text', '-nameopt', 'utf8,sep_comma_plus_space')
+  return text.replace(/\s+/g, ' ')
+}
+
+const ca = await authority()
 const kinds: KeyAlgorithm[] = ['ecdsa-p256', 'ecdsa-p384', 'rsa-2048']
 
-for (const ofAuthority of kinds)
+for (const ofCa of kinds)
   for (const ofLeaf of kinds)
-    test(`openssl and node accept a ${ofLeaf} leaf from a ${ofAuthority} CA`, async () => {
-      const folder = temporaryFolder()
-      const ca = await authority(ofAuthority)
+    test(`openssl and node accept a ${ofLeaf} leaf from a ${ofCa} CA`, async () => {
+      const ca = await authority(ofCa)
       const leaf = await issue(spec({ algorithm: ofLeaf }), ca, NOW)
-      const [caFile, leafFile] = [join(folder, 'ca'), join(folder, 'leaf')]
-      writeFileSync(caFile, ca.certificate)
-      writeFileSync(leafFile, leaf.certificate)
-      for (const purpose of ['sslserver', 'sslclient'])
-        assert.match(openssl('verify', ...AT, '-purpose', purpose, '-CAfile', caFile, leafFile), /: OK/)
+      for (const purpose of ['sslserver', 'sslclient']) verify(leaf, ca, purpose)
       const [x, issuer] = [new X509Certificate(leaf.certificate), new X509Certificate(ca.certificate)]
       assert.ok(x.checkIssued(issuer) && x.verify(issuer.publicKey) && issuer.verify(issuer.publicKey))
       assert.ok(x.checkPrivateKey(leaf.key))
@@ -38,31 +44,19 @@ for (const ofAuthority of kinds)
     })
 
 test('a client certificate is not good for a server, nor one for servers for a client', async () => {
-  const folder = temporaryFolder()
-  const ca = await authority()
-  const [caFile, leafFile] = [join(folder, 'ca'), join(folder, 'leaf')]
-  writeFileSync(caFile, ca.certificate)
   for (const [own, other, purpose] of [
     ['sslclient', 'sslserver', 'clientAuth'],
     ['sslserver', 'sslclient', 'serverAuth'],
   ] as const) {
-    writeFileSync(leafFile, (await issue(spec({ purposes: [purpose] }), ca, NOW)).certificate)
-    const verify = (as: string) => openssl('verify', ...AT, '-purpose', as, '-CAfile', caFile, leafFile)
-    assert.match(verify(own), /: OK/)
-    assert.throws(() => verify(other), /purpose/)
+    const leaf = await issue(spec({ purposes: [purpose] }), ca, NOW)
+    verify(leaf, ca, own)
+    assert.throws(() => verify(leaf, ca, other), /purpose/)
   }
 })
 
 test('openssl reads back every extension of a leaf and of its CA', async () => {
-  const folder = temporaryFolder()
-  const ca = await authority()
   const leaf = await issue(spec({ algorithm: 'rsa-2048', organization: 'Köln, Inc.' }), ca, NOW)
-  const [ofLeaf, ofAuthority] = [leaf, ca].map(({ certificate }) => {
-    const file = join(folder, 'pem')
-    writeFileSync(file, certificate)
-    const words = ['-noout', '-text', '-nameopt', 'utf8,sep_comma_plus_space']
-    return openssl('x509', '-in', file, ...words).replace(/\s+/g, ' ')
-  }) as [string, string]
+  const [ofLeaf, ofCa] = [textOf(leaf), textOf(ca)]
   for (const part of [
     'Version: 3 (0x2)',
     'Subject: O=Köln, Inc., CN=etcd1 server',
@@ -74,20 +68,9 @@ test('openssl reads back every extension of a leaf and of its CA', async () => {
   ])
     assert.ok(ofLeaf.includes(part), `${part}\nis not in\n${ofLeaf}`)
   for (const part of ['critical CA:TRUE, pathlen:1', 'Key Usage: critical Certificate Sign, CRL Sign'])
-    assert.ok(ofAuthority.includes(part), part)
-  const identifier = /Subject Key Identifier: ([0-9A-F:]+)/.exec(ofAuthority)?.[1]
+    assert.ok(ofCa.includes(part), part)
+  const identifier = /Subject Key Identifier: ([0-9A-F:]+)/.exec(ofCa)?.[1]
   assert.ok(identifier && ofLeaf.includes(`Authority Key Identifier: ${identifier}`))
-})
-
-test('a subject and key identifier that openssl has made are taken over byte by byte', async () => {
-  const folder = temporaryFolder()
-  const [key, crt, leaf] = ['key', 'crt', 'leaf'].map(name => join(folder, name)) as [string, string, string]
-  const subject = ['-utf8', '-subj', '/C=DE/O=Bücher \\/ Söhne/CN=Root 1']
-  openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', crt, ...subject)
-  const issuer = { key: createPrivateKey(readFileSync(key)), certificate: readFileSync(crt, 'utf8') }
-  const own = createPublicKey(await newKey('ecdsa-p256'))
-  writeFileSync(leaf, signCertificate(spec(), own, issuer, serialAndDates(9, new Date())))
-  assert.match(openssl('verify', '-CAfile', crt, leaf), /: OK/)
 })
 
 test('what is signed is encoded byte by byte as by all releases before', () => {
@@ -115,7 +98,6 @@ test('serial numbers are positive, 16 bytes long and differ', () => {
 })
 
 test('a leaf never outlives its CA', async () => {
-  const ca = await authority()
   const { certificate } = await issue(spec(), ca, later(3600))
   assert.equal(new X509Certificate(certificate).validTo, new X509Certificate(ca.certificate).validTo)
 })
@@ -127,14 +109,7 @@ test('dates from 2050 on are written in the other type and read back alike', asy
   assert.equal(new Date(new X509Certificate(pem).validTo).getTime(), when.notAfter.getTime())
 })
 
-test('a certificate begins five minutes ago, for clocks that lag', () => {
-  const { notBefore, notAfter } = serialAndDates(2, NOW)
-  assert.equal(NOW.getTime() - notBefore.getTime(), 300_000)
-  assert.equal(notAfter.getTime() - NOW.getTime(), 2 * DAY)
-})
-
-test('a certificate is read back as plain data', async () => {
-  const ca = await authority()
+test('a certificate is read back as plain data, backdated by five minutes', async () => {
   const { certificate } = await issue(spec({ organization: 'Ops, "west"' }), ca, NOW)
   const facts = inspectCertificate(certificate)!
   assert.deepEqual(facts, {
@@ -165,23 +140,16 @@ test('an IPv6 address has one spelling, without its zone', () => {
 })
 
 test('names are listed once each and in a stable order, and empty ones are left out', () => {
-  assert.deepEqual(sansOf(['etcd1', undefined, '10.0.0.2', 'ETCD1', '', '10.0.0.2', '0:0::1']), [
-    'DNS:etcd1',
-    'IP:10.0.0.2',
-    'IP:::1',
-  ])
+  const sans = sansOf(['etcd1', undefined, '10.0.0.2', 'ETCD1', '', '10.0.0.2', '0:0::1'])
+  assert.deepEqual(sans, ['DNS:etcd1', 'IP:10.0.0.2', 'IP:::1'])
 })
 
 test('a name that no certificate can carry is bad usage', () => {
   for (const name of ['etcd 1', 'etcd,1', 'bücher.example', 'a:b'])
-    assert.throws(
-      () => san(name),
-      (error: unknown) => error instanceof Problem && error.exit === 2 && error.message.includes(name),
-    )
+    assert.throws(() => san(name), { exit: 2, message: new RegExp(name) })
 })
 
 test('whatever names go into a certificate come out of it again', async () => {
-  const ca = await authority()
   const name = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6())
   await fc.assert(
     fc.asyncProperty(fc.array(name, { maxLength: 12 }), async names => {

@@ -27,6 +27,7 @@ export const cluster = (directory: string, pki: Partial<ClusterSpec['pki']> = {}
     members: [host('etcd1', '10.0.0.11'), host('etcd2', '10.0.0.12'), host('etcd3', '10.0.0.13')],
     loadBalancers: [host('lb1', '10.0.0.21', { role: 'loadBalancer', addresses: ['etcd.example.org'] })],
     virtualAddress: { address: '10.0.0.20', prefix: 32, routerId: 20 },
+    warnings: [],
     etcd: { discovery: 'static' },
     pki: {
       directory: join(directory, 'pki', 'demo'),
@@ -47,7 +48,7 @@ export const spec = (more: Partial<CertificateSpec> = {}): CertificateSpec => ({
   ...more,
 })
 
-/** A CA that exists only in memory. */
+/** A new CA in a temporary folder. */
 export const authority = (
   algorithm: KeyAlgorithm = 'ecdsa-p256',
   now = NOW,

@@ -2,112 +2,64 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { peerGuard, requirePeerGuard } from '../../../lib/pki/peer-guard.ts'
-import { BOTH, CLIENT, covering, externalCertificates, NO_CA, type Workshop } from './workshop.ts'
+import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
-type Names = { subject: string; dns?: string }
-
-const arranged = (
-  shop: Workshop,
-  peers: (n: number) => Names,
-  clients: Names = { subject: '/CN=somebody' },
-): void => {
-  shop.ca('ca')
-  for (const n of [1, 2, 3]) {
-    const { subject, dns } = peers(n)
-    const extensions = [NO_CA, BOTH, covering(`10.0.0.1${n}`, ...(dns ? [dns] : []))]
-    shop.make(`etcd${n}`, { by: 'ca', subject, extensions })
-  }
-  const dns = clients.dns ? [`subjectAltName=DNS:${clients.dns}`] : []
-  for (const name of ['admin', 'haproxy-check'])
-    shop.make(name, { by: 'ca', subject: clients.subject, extensions: [NO_CA, CLIENT, ...dns] })
-}
-
-/** The guard of a cluster whose members and clients have certificates of these names from one CA. */
-const guard = (
-  peers: (n: number) => Names,
-  clients?: Names,
-  etcd: Partial<ClusterSpec['etcd']> = {},
-  spoil: (shop: Workshop) => void = () => {},
-) => {
-  const { shop, demo } = externalCertificates()
-  arranged(shop, peers, clients)
-  spoil(shop)
-  const cluster = demo()
+const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {
   cluster.etcd = { ...cluster.etcd, version: '3.5.33', style: 'file', config: {}, ...etcd }
   requirePeerGuard(cluster)
   return peerGuard(cluster)
 }
 
-test('a common name that all members have and no client has tells them apart', () => {
-  assert.deepEqual(
-    guard(() => ({ subject: '/CN=members' })),
-    { 'allowed-cn': ['members'] },
-  )
+/** A cluster whose members and clients have certificates from the same CA. */
+const sharingCa = (members: Request, clients?: Request) => {
+  const { certs, demo } = providedCertificates()
+  for (const name of MEMBERS) certs.member(name, members)
+  for (const name of CLIENTS) certs.client(name, clients)
+  return demo()
+}
+
+test('peers are recognized by a common name, or else a DNS name, that no client has', () => {
+  assert.deepEqual(guard(sharingCa({ subject: '/CN=members' })), { 'allowed-cn': ['members'] })
+  assert.deepEqual(guard(sharingCa({ sans: ['peers.example'] })), { 'allowed-hostname': ['peers.example'] })
+  const mkcert = (name: string) => ({ subject: '/O=mkcert', sans: [name] })
+  assert.deepEqual(guard(sharingCa(mkcert('one'), mkcert('two'))), { 'allowed-hostname': ['one'] })
 })
 
-test('without one, a DNS name does that all their certificates cover and no client’s', () => {
-  const found = guard(n => ({ subject: `/CN=etcd${n}`, dns: 'peers.example.org' }))
-  assert.deepEqual(found, { 'allowed-hostname': ['peers.example.org'] })
-  const taken = guard(() => ({ subject: '/O=mkcert', dns: 'one' }), {
-    subject: '/O=mkcert',
-    dns: 'two',
-  })
-  assert.deepEqual(taken, { 'allowed-hostname': ['one'] })
+test('peer certificates without such a name are refused', () => {
+  const message = 'etcd cannot distinguish the peer certificates from client certificates'
+  for (const subject of [undefined, '/CN=same']) {
+    const { certs, demo } = providedCertificates()
+    for (const name of MEMBERS) certs.member(name, { subject, sans: [name] })
+    certs.client('admin', { subject, sans: ['etcd.example.org'] })
+    assert.throws(() => guard(demo()), { exit: 2, message })
+  }
 })
 
-test('where nothing tells them apart it is refused', () => {
-  assert.throws(
-    () =>
-      guard(n => ({ subject: `/CN=etcd${n}`, dns: `etcd${n}` }), {
-        subject: '/CN=a',
-        dns: 'etcd.example.org',
-      }),
-    { exit: 2, message: 'etcd cannot distinguish the peer certificates from client certificates' },
-  )
-  assert.throws(
-    () => guard(() => ({ subject: '/CN=same' }), { subject: '/CN=same', dns: 'etcd.example.org' }),
-    /cannot distinguish/,
-  )
-})
-
-test('what the inventory says itself is left to it', () => {
+test('names in the inventory are not replaced', () => {
   const config = { 'peer-transport-security': { 'allowed-cn': ['a', 'b', 'c'] } }
-  assert.deepEqual(
-    guard(n => ({ subject: `/CN=${n}` }), undefined, { config }),
-    {},
-  )
+  assert.deepEqual(guard(providedCertificates().demo(), { config }), {})
 })
 
-test('a release that reads the key from no file is refused with the reason', () => {
-  for (const version of ['3.4.45', '3.5.13'])
-    assert.throws(() => guard(() => ({ subject: '/CN=members' }), undefined, { version }), {
-      exit: 2,
-      message: `etcd ${version} cannot read peer-cert-allowed-cn from a configuration file`,
-    })
-  guard(() => ({ subject: '/CN=members' }), undefined, { version: '3.4.45', style: 'flags' })
+test('an etcd that cannot read the setting from a file needs flags', () => {
+  const cluster = sharingCa({ subject: '/CN=members' })
+  for (const version of ['3.4.45', '3.5.13']) {
+    const message = `etcd ${version} cannot read peer-cert-allowed-cn from a configuration file`
+    assert.throws(() => guard(cluster, { version }), { exit: 2, message })
+  }
+  guard(cluster, { version: '3.4.45', style: 'flags' })
 })
 
-test('with a CA each nothing is needed', () => {
-  const found = guard(
-    n => ({ subject: `/CN=etcd${n}` }),
-    undefined,
-    {},
-    shop => {
-      shop.ca('peer-ca')
-      for (const n of [1, 2, 3])
-        shop.make(`etcd${n}-peer`, { by: 'peer-ca', extensions: [NO_CA, BOTH, covering(`10.0.0.1${n}`)] })
-    },
-  )
-  assert.deepEqual(found, {})
+test('peers with their own CA need no name', () => {
+  const { certs, demo } = providedCertificates()
+  certs.ca('peer-ca')
+  for (const name of MEMBERS) certs.member(`${name}-peer`, { by: 'peer-ca' })
+  assert.deepEqual(guard(demo()), {})
+  assert.deepEqual(guard(demo({ from: undefined })), {})
 })
 
-test('one CA of one’s own for both signs peers under one name, which is the guard', () => {
-  const { shop, demo } = externalCertificates()
-  shop.ca('company')
-  const pair = { certificate: shop.at('company.pem'), key: shop.at('company-key.pem') }
-  const cluster = demo({ from: undefined, clientCa: pair, peerCa: pair })
-  cluster.etcd = { ...cluster.etcd, version: '3.5.33', style: 'file', config: {} }
-  requirePeerGuard(cluster)
-  assert.deepEqual(peerGuard(cluster), { 'allowed-cn': ['demo etcd peer'] })
-  assert.deepEqual(peerGuard({ ...cluster, pki: demo({ from: undefined }).pki }), {})
+test('with one external CA for clients and peers, the issued common name is required', () => {
+  const { certs, demo } = providedCertificates()
+  const ca = certs.ca('company')
+  const cluster = demo({ from: undefined, clientCa: ca, peerCa: ca })
+  assert.deepEqual(guard(cluster), { 'allowed-cn': ['demo etcd peer'] })
 })

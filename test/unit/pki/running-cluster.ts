@@ -19,8 +19,7 @@ export const emptyCluster = ({ style = 'file', loadBalancer, ...more }: Setup = 
   demo:
     members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 }
     ${loadBalancer ? 'loadBalancers: { lb1: 10.0.0.21 }' : ''}
-    etcd: { style: ${style} }
-    install: { from: package }`)[0]!
+    etcd: { style: ${style} }`)[0]!
   demo.pki.directory = join(folder, 'pki', 'demo')
   demo.inventory = { ...demo.inventory, directory: folder }
   return { w: simulate(demo, more), demo, folder }
@@ -29,6 +28,8 @@ export const emptyCluster = ({ style = 'file', loadBalancer, ...more }: Setup = 
 /** The same members with certificates, serving in this phase. */
 export const runningCluster = async ({ phase = 'tls', ...setup }: Setup = {}) => {
   const site = emptyCluster(setup)
+  // With packages, a restart does not need installed binaries.
+  site.demo.install.from = 'package'
   await site.w.run(async ({ include, ensure, members }) => {
     await include(pki)
     await ensure('Start', members, async host => [

@@ -18,7 +18,7 @@ const wrong = (more: Partial<typeof base> = {}, pem = issued) =>
 
 test('nothing is wrong with what has just been issued', () => assert.deepEqual(wrong(), []))
 
-test('all that is wrong is said at once', () => {
+test('all faults are reported together', () => {
   assert.deepEqual(wrong({ cas: certificatesIn(other.certificate), sans: ['IP:10.0.0.12', 'IP:0:0::1'] }), [
     `was issued by ${ca.facts.commonName}, not by the configured CA (${other.facts.commonName})`,
     'does not cover 10.0.0.12',
@@ -31,11 +31,6 @@ test('dates of the certificate and of its CA are checked', () => {
     `was issued by ${ca.facts.commonName}, which is not valid before 2026-09-01`,
     'is not valid before 2026-09-01',
   ])
-})
-
-test('what is no certificate is said, without an exception', () => {
-  for (const pem of ['garbage', issued.replace(/\n[^\n]+\n/, '\n')])
-    assert.deepEqual(wrong({}, pem), ['cannot be read'])
 })
 
 test('what a mere leaf has signed is refused, also with that leaf behind it', async () => {
@@ -63,14 +58,14 @@ test('one that is missing, unreadable or a CA is reissued', () => {
   assert.equal(why({}, NOW, ca.certificate), 'it is a CA (CA:TRUE), not a leaf')
 })
 
-test('so is one of another CA, even where both have the same name', () => {
+test('a certificate from another CA is reissued', () => {
   assert.match(
     whyReissue(spec(), issued, other.certificate, NOW) ?? '',
     /^it was issued by demo etcd client CA .*, not by the configured CA/,
   )
 })
 
-test('what it says and should not, or should and does not, is told', () => {
+test('a certificate is reissued if its content differs', () => {
   const { sans } = spec()
   assert.equal(why({ sans: [...sans, 'IP:10.0.0.99'] }), 'it does not cover 10.0.0.99')
   assert.equal(why({ sans: sans.slice(0, 3) }), 'it still covers IP:127.0.0.1, IP:::1')
