@@ -1,8 +1,5 @@
-import { chmodSync, copyFileSync, mkdirSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
-import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
+import { chmodSync, rmSync } from 'node:fs'
 import { withLines } from '../../unit/inventory/helper.ts'
-import { cluster } from '../../unit/pki/fixtures.ts'
 import { type CertificateFolder, certificateFolder, providedCertificates } from '../../unit/pki/openssl.ts'
 import { type Entry, local, type Verdict } from './entry.ts'
 
@@ -62,7 +59,7 @@ const provided = (
 
 const lock = (certs: CertificateFolder) => certs.lock('client-key.pem', 'right')
 
-/** Certificates and authorities: 85 to 94, but for what takes a cluster. */
+/** Wrong CA keys and certificates. test/unit/pki tests more of them. */
 export const authorities: Entry[] = [
   own(
     '85',
@@ -71,31 +68,6 @@ export const authorities: Entry[] = [
     certs => rmSync(certs.at('peer-key.pem')),
     'certs/peer-key.pem is missing',
     'the inventory names it under pki',
-  ),
-  local(
-    '85b',
-    'The key of a CA that was made on another machine',
-    'refuse',
-    {
-      inventory: withLines(),
-      book: '05-pki',
-      arrange: folder => {
-        const certs = certificateFolder(folder)
-        certs.ca('client')
-        mkdirSync(join(folder, 'pki', 'demo'), { recursive: true })
-        copyFileSync(certs.at('client.pem'), join(folder, 'pki', 'demo', 'client-ca.crt'))
-      },
-    },
-    'pki/demo/client-ca.key is missing',
-    'copy it from a backup, or from the machine that set up this cluster. Do not create a new CA',
-  ),
-  own(
-    '86',
-    'The key of a CA belongs to another',
-    'refuse',
-    certs => copyFileSync(certs.at('client-key.pem'), certs.at('peer-key.pem')),
-    'certs/peer.pem does not belong to the key',
-    'use the certificate and the key of the same CA',
   ),
   own(
     '87',
@@ -117,13 +89,6 @@ export const authorities: Entry[] = [
     'no passphrase opens it any more',
   ),
   own(
-    '87c',
-    'A key that is none',
-    'refuse',
-    certs => certs.write('client-key.pem', 'nothing\n'),
-    'certs/client-key.pem contains no readable private key',
-  ),
-  own(
     '87d',
     'A file of passphrases that others can read',
     'refuse',
@@ -134,60 +99,10 @@ export const authorities: Entry[] = [
     'certs/passphrases can be read by others (mode 0644)',
     'chmod 600',
   ),
-  local(
-    '88',
-    'A CA that has ended',
-    'refuse',
-    {
-      inventory: withLines(),
-      book: '05-pki',
-      arrange: async folder => {
-        const longAgo = new Date('2010-01-01T00:00:00Z')
-        for (const kind of ['client', 'peer'] as const) await ensureCa(cluster(folder), kind, longAgo)
-      },
-    },
-    'pki/demo/client-ca.crt expired on 2019-12-',
-    'zx runbooks/12-rotate-certificates.ts',
-  ),
-  own(
-    '89',
-    'A CA that is none',
-    'refuse',
-    certs => certs.ca('peer', { isCa: false }),
-    'certs/peer.pem contains peer, which is not a CA (it lacks CA:TRUE',
-  ),
-  own(
-    '89b',
-    'A CA that may not sign certificates',
-    'refuse',
-    certs => certs.ca('peer', { keyUsage: 'digitalSignature' }),
-    'or keyCertSign in its key usage)',
-  ),
-  provided(
-    '91',
-    'A certificate that lacks an address of its member',
-    certs => certs.member('etcd2', { sans: ['etcd2', '10.0.0.99'] }),
-    'certs/etcd2.pem does not cover',
-    '10.0.0.12',
-  ),
-  provided(
-    '92',
-    'A certificate that is a CA itself',
-    certs => certs.member('etcd2', { isCa: true }),
-    'certs/etcd2.pem',
-  ),
   provided(
     '92b',
     'A certificate for clients alone on a member',
     certs => certs.member('etcd2', { purposes: 'clientAuth' }),
     'certs/etcd2.pem',
-  ),
-  own(
-    '94',
-    'The key of a CA can be read by others',
-    'refuse',
-    certs => chmodSync(certs.at('client-key.pem'), 0o640),
-    'certs/client-key.pem can be read by others (mode 0640)',
-    'chmod 600',
   ),
 ]
