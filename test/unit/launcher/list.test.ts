@@ -9,7 +9,7 @@ const zx = (words: string[], input = '') => {
   const { status, stdout, stderr } = spawnSync('bin/zx', words, { cwd, input, encoding: 'utf8' })
   return { status, stdout, stderr }
 }
-const names = readdirSync(`${cwd}/runbooks`)
+const names = readdirSync(`${cwd}/runbooks`).filter(name => name.endsWith('.ts'))
 
 test('zx alone and zx --help list every runbook, a line each: the command, and what it is for', () => {
   const { status, stdout } = zx([])
