@@ -36,7 +36,7 @@ export type Host = HostSpec & {
 
   // Facts. They are read in batches, and cached until the next change: see facts.ts.
 
-  /** Undefined if the path does not exist. */
+  /** Undefined if the path does not exist. @throws Problem exit 1 if it cannot be read */
   file: (path: string) => Promise<File | undefined>
   text: (path: string) => Promise<string | undefined>
   unit: (name: string) => Promise<Unit>

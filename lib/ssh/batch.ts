@@ -35,8 +35,8 @@ export type Unit = { [property in (typeof PROPERTIES)[number]]?: string }
 /** Queries of one kind share a script, because starting a program costs more than its answer. */
 type Part = {
   script: string
-  /** Returns the answers in the order of the queries. `printed` is undefined if the script failed. */
-  read: (printed?: string) => unknown[]
+  /** Returns the answers in the order of the queries. */
+  read: (printed: string) => unknown[]
 }
 
 const TYPES: Record<string, File['type']> = {
@@ -47,15 +47,14 @@ const TYPES: Record<string, File['type']> = {
 }
 
 const files = (paths: string[]): Part => ({
-  script: `QUOTING_STYLE=literal stat -c '%n|%F|%a|%U|%G|%s|%.3Y|%N' -- ${commandLine(paths)}
-find ${commandLine(paths)} -maxdepth 0 -type f -size -2049 -exec sha256sum {} +
-:`,
-  read: (printed = '') => {
+  script: `describe_files ${commandLine(paths)}`,
+  read: printed => {
     const found = new Map<string, File>()
     for (const line of printed.split('\n')) {
-      const [path = '', type = '', mode = '', owner = '', group = '', size, modified, ...named] =
-        line.split('|')
-      if (type)
+      const [path = '', type = '', ...fields] = line.split('|')
+      const [mode = '', owner = '', group = '', size, modified] = fields
+      if (type === '->') Object.assign(found.get(path) ?? {}, { target: fields.join('|') })
+      else if (type)
         found.set(path, {
           type: TYPES[type] ?? 'other',
           mode: mode.padStart(4, '0'),
@@ -63,7 +62,6 @@ find ${commandLine(paths)} -maxdepth 0 -type f -size -2049 -exec sha256sum {} +
           group,
           size: Number(size),
           modified: Number(modified),
-          target: named.join('|').split(' -> ')[1],
         })
       else if (line) Object.assign(found.get(line.slice(66)) ?? {}, { sha256: line.slice(0, 64) })
     }
@@ -71,28 +69,19 @@ find ${commandLine(paths)} -maxdepth 0 -type f -size -2049 -exec sha256sum {} +
   },
 })
 
-/** The first line lists the numbers of the files that exist. A separator precedes each text. */
 const texts = (paths: string[], mark: string): Part => ({
-  script: `between=$SESSION/between
-printf '\\n=%s\\n' ${mark} >"$between"
-set -- ${commandLine(paths)}
-for text; do
-  shift
-  number=$((\${number:-0} + 1))
-  [ ! -f "$text" ] || [ ! -r "$text" ] || { printf '%s ' "$number" && set -- "$@" "$between" "$text"; }
-done
-[ $# = 0 ] || cat -- "$@"
-:`,
-  read: (printed = '') => {
+  script: `print_texts =${mark} ${commandLine(paths)}`,
+  read: printed => {
     const [numbers = '', ...found] = printed.split(`\n=${mark}\n`)
     const present = numbers.split(' ').map(Number)
     return paths.map((_, at) => found[present.indexOf(at + 1)])
   },
 })
 
+/** A host without systemd has no units. Preflight reports that. */
 const units = (names: string[]): Part => ({
-  script: `systemctl show -p ${PROPERTIES.join()} -- ${commandLine(names)}`,
-  read: (printed = '') => {
+  script: `systemctl show -p ${PROPERTIES.join()} -- ${commandLine(names)} || [ ! -d /run/systemd/system ]`,
+  read: printed => {
     const found = printed
       .split('\n\n')
       .map((unit): Unit => Object.fromEntries([...unit.matchAll(/^(.+?)=(.*)$/gm)].map(([, ...all]) => all)))
@@ -102,9 +91,12 @@ const units = (names: string[]): Part => ({
 
 const KINDS = { file: files, text: texts, unit: units }
 
+/** The exit code after SIGKILL, as from the OOM killer. */
+const KILLED = 137
+
 /**
- * Builds a read-only script for queries such as `file /etc/hosts`. `read` parses its output. It returns undefined for
- * truncated output, where a file could seem to be missing.
+ * Builds a read-only script for queries such as `file /etc/hosts`. `read` parses its output. It returns undefined if a
+ * read failed or the output is truncated, so that no file seems to be missing or different.
  */
 export const batch = (queries: string[]) => {
   // Random, so no output can contain it.
@@ -113,25 +105,28 @@ export const batch = (queries: string[]) => {
   const parts = [
     ...about('output').map(query => ({
       asked: [query],
-      script: query.slice('output '.length),
-      read: (printed?: string) => [printed?.replace(/\n+$/, '')],
+      script: `exec 2>/dev/null\n${query.slice('output '.length)}`,
+      mayFail: true,
+      read: (printed: string) => [printed.replace(/\n+$/, '')],
     })),
     ...Object.entries(KINDS).flatMap(([kind, part]) => {
       const asked = about(kind)
       const names = asked.map(query => query.slice(kind.length + 1))
-      return asked.length ? [{ asked, ...part(names, mark) }] : []
+      return asked.length ? [{ asked, mayFail: false, ...part(names, mark) }] : []
     }),
   ]
   return {
     script: parts
-      .map(({ script }) => `(\n${script}\n) 2>/dev/null </dev/null\nprintf '\\n@%s %s\\n' ${mark} $?`)
+      .map(({ script }) => `(\n${script}\n) </dev/null\nprintf '\\n@%s %s\\n' ${mark} $?`)
       .join('\n'),
     read: (printed: string): Map<string, unknown> | undefined => {
       const pieces = printed.split(new RegExp(`\\n@${mark} (\\d+)\\n`))
       if (pieces.length !== 2 * parts.length + 1) return undefined
+      const code = (at: number) => Number(pieces[2 * at + 1])
+      if (parts.some(({ mayFail }, at) => (mayFail ? code(at) === KILLED : code(at) !== 0))) return undefined
       return new Map(
         parts.flatMap(({ asked, read }, at) => {
-          const answers = read(pieces[2 * at + 1] === '0' ? pieces[2 * at] : undefined)
+          const answers = code(at) === 0 ? read(pieces[2 * at]!) : []
           return asked.map((query, n): [string, unknown] => [query, answers[n]])
         }),
       )

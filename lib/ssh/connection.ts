@@ -52,8 +52,10 @@ const query = async ({ name, run }: Session, queries: string[]) => {
   if (!answers)
     throw failed(`Cannot read the state of ${name}`, {
       host: name,
-      output: linesOf(stderr).slice(-6).join('\n') || undefined,
-      because: code === 124 ? `it did not answer within ${QUERY_TIMEOUT} s` : `it exited with code ${code}`,
+      because:
+        code === 124
+          ? `it did not answer within ${QUERY_TIMEOUT} s`
+          : (linesOf(stderr).at(-1) ?? 'a command failed without a message'),
       next: `check the load, the disks and the name resolution of ${name}, then run the same command again`,
     })
   const offsetMs = 1000 * Number(answers.get(TIME)) - (sentAt + uncertaintyMs)

@@ -1,11 +1,19 @@
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { batch } from '../../../lib/ssh/batch.ts'
+import { shellFunctions } from '../../../lib/ssh/connection.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
 const HERE = new URL(import.meta.url).pathname
+
+const ask = (queries: string[], stubs: string) => {
+  const { script, read } = batch(queries)
+  const input = [shellFunctions(), stubs, script].join('\n')
+  const env = { ...process.env, LC_ALL: 'C', SESSION: temporaryFolder() }
+  return { ...spawnSync('sh', { input, env, encoding: 'utf8' }), read }
+}
 
 test('questions are answered by one script, and one that was cut short is no answer', () => {
   const questions = [
@@ -22,12 +30,9 @@ test('questions are answered by one script, and one that was cut short is no ans
     'file /dev/stdin',
   ]
   const systemctl = "systemctl() { printf 'ActiveState=inactive\\n\\nActiveState=active\\n'; }\n"
-  const { script, read } = batch(questions)
-  const printed = execFileSync('sh', {
-    input: systemctl + script,
-    encoding: 'utf8',
-    env: { ...process.env, SESSION: temporaryFolder() },
-  })
+  // The stat of uutils ignores QUOTING_STYLE.
+  const stat = 'stat() { env -u QUOTING_STYLE stat "$@"; }'
+  const { stdout: printed, read } = ask(questions, systemctl + stat)
   const answers = read(printed)!
   const [passwd, none, noFile, output, etc, some, noText, here, text, failed, link] = questions.map(
     question => answers.get(question),
@@ -46,3 +51,17 @@ test('questions are answered by one script, and one that was cut short is no ans
   )
   assert.equal(read(printed.slice(0, -10)), undefined)
 })
+
+for (const [query, stubs, error] of [
+  ['file /etc/passwd', 'stat() { echo "stat: Stale file handle" >&2; return 1; }', /Stale file handle/],
+  ['file /etc/passwd', 'find() { return 137; }', /find failed/],
+  ['file /proc/self/mem', '', /sha256sum: .*Input\/output error/],
+  ['text /proc/self/mem', '', /cat: .*Input\/output error/],
+  [`text /${'x'.repeat(300)}`, '', /too long/],
+  ["output exec sh -c 'kill -KILL $$'", '', /Killed/],
+] as const)
+  test(`a failed read does not count as missing or different: ${error.source}`, () => {
+    const { stdout, stderr, read } = ask([query], stubs)
+    assert.equal(read(stdout), undefined)
+    assert.match(stderr, error)
+  })
