@@ -40,6 +40,7 @@ haproxy_command() { # SOCKET COMMAND
 # A reload is only a signal. After a failed reload the old worker still listens, so this waits for a new worker.
 reload_haproxy() { # UNIT CONFIG
   haproxy_workers "$1" >"$SESSION/before"
+  reloaded_at=$(date +%s)
   systemctl reload-or-restart "$1" || haproxy_failed "$1"
   # A rollback may restore the package's configuration, which opens no port.
   grep -qE '^[[:space:]]*bind[[:space:]]' "$2" || return 0
@@ -56,7 +57,7 @@ haproxy_workers() { # UNIT: the listening processes, except the master, which li
 }
 
 haproxy_failed() { # UNIT
-  journalctl -q "_SYSTEMD_UNIT=$1" --since=-30s -o cat --no-pager 2>/dev/null | grep ALERT | tail -n 2 >&2 || :
+  journalctl -q "_SYSTEMD_UNIT=$1" --since="@$reloaded_at" -o cat --no-pager 2>/dev/null | grep ALERT | tail -n 2 >&2 || :
   if systemctl -q is-active "$1"; then die "$1 did not load its configuration. The old process still serves"; fi
   die "$1 does not run: it did not load its configuration"
 }

@@ -11,10 +11,12 @@ keepalived_accepts() { # FILE
 # A VRRP election takes three missed advertisements of 0.5 s each.
 until_vrrp_settles() { # VIRTUAL_IP: until this host has neither gained nor lost it for 2 s
   stable=0 held=
+  awaiting "the virtual IP $1 stops moving"
   while [ "$stable" -lt 8 ]; do
     holds=$(ip -o addr show to "$1" | grep -c .) || :
     if [ "$holds" = "$held" ]; then stable=$((stable + 1)); else stable=0; fi
     held=$holds
     pause 0.25
   done
+  trap - TERM
 }

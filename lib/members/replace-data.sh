@@ -16,15 +16,19 @@ data_in_use() { # DATA: bbolt locks its file while a process has it open
 stop_member() { # UNIT DATA [PORT...]: also waits until the ports and the database are closed
   unit=$1 data=$2
   shift 2
+  awaiting "$unit is stopped"
   # A leader can wait for ever to transfer leadership to a dead machine. A kill loses no acknowledged write.
   timeout 15 systemctl stop "$unit" || {
     systemctl kill -s KILL "$unit"
     systemctl stop "$unit"
   }
   for port in "$@"; do
+    awaiting "port $port is closed"
     while listening "$port"; do pause 0.1; done
   done
+  awaiting "no process uses $data"
   while data_in_use "$data"; do pause 0.1; done
+  trap - TERM
   echo "$unit is stopped"
 }
 

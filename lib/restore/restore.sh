@@ -119,12 +119,17 @@ replay_wal() { # UNIT METRICS_PORT: runs etcd until it has applied all committed
     *) start_unit "$1" ;;
   esac
   port=$2
+  awaiting "$1 has applied its write-ahead log"
   for _ in $(seq 100); do
     # shellcheck disable=SC2046 # two numbers
     set -- $(metrics "$port" 's/^etcd_server_proposals_\(applied\|committed\)_total //p')
-    if [ "${1:-0}" != 0 ] && [ "$1" = "${2-}" ]; then return 0; fi
+    if [ "${1:-0}" != 0 ] && [ "$1" = "${2-}" ]; then
+      trap - TERM
+      return 0
+    fi
     pause 0.2
   done
+  trap - TERM
   echo 'etcd did not start with this data, so the database is copied as it is'
 }
 

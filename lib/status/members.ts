@@ -80,11 +80,18 @@ const whyDown = ({ host, name, error, loggedError }: MemberReading, recovery?: s
 }
 
 const whyUnknown = (member: MemberReading, recovery?: string): Finding => {
-  const { host, name, certificates, error = 'etcdctl is not installed' } = member
+  const { host, name, certificates, error } = member
   const unknown = (why: string, next = recovery ?? 'zx runbooks/05-pki.ts') =>
     fail('member-unasked', `${name} runs, but ${why}`, next)
   if (!host.hasManagedUnit)
     return unknown('it is unmanaged and cannot be queried', 'zx runbooks/00-preflight.ts --dry-run')
+  // The health page is read a moment after etcdctl has run.
+  if (!error)
+    return unknown(
+      `its client port ${host.cluster.etcd.clientPort} was closed. It may be starting`,
+      recovery ?? 'zx runbooks/status.ts',
+    )
+  if (error.includes('no etcdctl')) return unknown(error, 'zx runbooks/01-install.ts')
 
   // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
   const closed = error.includes('client preface') ? 'it closes the connection' : undefined

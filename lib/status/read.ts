@@ -42,14 +42,8 @@ const readHealthPage = async ({ output, address, cluster: { etcd } }: Host): Pro
   return health ? health === 'true' : undefined
 }
 
-const readLastError = async (host: Host): Promise<string | undefined> => {
-  const [before = '', last = before] = (await host.output(sh`last_errors ${paths.UNIT}`))?.split('\n') ?? []
-  // Go repeats the message of a logged panic, but without its cause.
-  const line = last.startsWith('panic: ') && before.includes(`"${last.slice(7)}"`) ? before : last
-  const field = (key: string): string =>
-    JSON.parse(new RegExp(`"${key}":("(?:[^"\\\\]|\\\\.)*")`).exec(line)?.[1] ?? '""')
-  return [field('msg'), field('error')].filter(Boolean).join(': ') || line || undefined
-}
+const readLastError = async (host: Host): Promise<string | undefined> =>
+  (await host.output(sh`last_errors ${paths.UNIT}`))?.split('\n').at(-1) || undefined
 
 const readDiskPercent = async (host: Host): Promise<number | undefined> => {
   const table = await host.output(sh`df -Pk ${paths.dataDirectory(host.cluster, host)}`)

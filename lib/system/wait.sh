@@ -1,8 +1,10 @@
 # shellcheck shell=sh
 # Waits for units and commands. The timeout of the script ends each wait.
+# After wait_ready, every later wait of the script also ends when that unit fails.
 
 pause() { # SECONDS: the echo fails once the connection is gone, which ends the script and frees the lock
   echo
+  [ -z "${ready_unit-}" ] || is_still_up || unit_failed "$ready_unit"
   # Without the trap, a timeout would print only "Terminated".
   (trap '' TERM && exec sleep "$1")
 }
@@ -10,7 +12,9 @@ pause() { # SECONDS: the echo fails once the connection is gone, which ends the 
 awaiting() { # CONDITION: names it in the error if the script times out
   awaited=$1
   : >"$SESSION/last"
-  trap 'tail -n 5 "$SESSION/last" >&2; die "timed out waiting until $awaited"' TERM
+  # The trap can run inside a function whose error output is redirected.
+  exec 3>&2
+  trap 'exec 2>&3; tail -n 5 "$SESSION/last" >&2; die "timed out waiting until $awaited"' TERM
 }
 
 until_ok() { # CONDITION COMMAND...: repeats the command until it succeeds
@@ -30,20 +34,28 @@ die_with_output() { # MESSAGE: exits with the last lines of $SESSION/out
   die "$1"
 }
 
-read_unit_state() { # UNIT: sets $state
+read_unit_state() { # UNIT: sets $state and $restarts
   # shellcheck disable=SC2005,SC2046 # all on one line
   state=" $(echo $(systemctl show -p ActiveState,SubState,NRestarts,Job "$1")) "
+  restarts=${state#* NRestarts=}
+  restarts=${restarts%% *}
 }
 
-has_failed() { # whether the unit in $state has failed or was restarted; not while a job is pending
+has_failed() { # [EARLIER_RESTARTS]: whether the unit in $state has exited or was restarted; not while a job is pending
   case $state in
     *' Job='[0-9]*) return 1 ;;
-    *' SubState=failed '* | *' SubState=auto-restart '*) return 0 ;;
-    *' NRestarts=0 '*) return 1 ;;
+    *' SubState=failed '* | *' SubState=auto-restart '* | *' SubState=dead '*) return 0 ;;
   esac
+  [ "$restarts" != "${1-0}" ]
+}
+
+is_still_up() { # whether the unit of the last wait_ready has run since then
+  read_unit_state "$ready_unit"
+  ! has_failed "$ready_restarts"
 }
 
 wait_ready() { # UNIT: until it is active; etcd reports READY=1 once it has joined with quorum
+  ready_unit=''
   awaiting "$1 is ready"
   while read_unit_state "$1"; do
     case $state in
@@ -53,6 +65,7 @@ wait_ready() { # UNIT: until it is active; etcd reports READY=1 once it has join
     ! has_failed || unit_failed "$1"
     pause 0.2 # faster polling would slow down the start
   done
+  ready_unit=$1 ready_restarts=$restarts
   trap - TERM
 }
 
@@ -62,11 +75,7 @@ until_answering() { # UNIT METRICS_PORT: until etcd answers its peers, or has fa
   trap - TERM
 }
 
-unit_failed() { # UNIT: exits with the last errors of the unit's own processes
-  # etcd logs a refused setting only as a warning.
-  journalctl -q "_SYSTEMD_UNIT=$1" -n 60 -o cat --no-pager 2>/dev/null |
-    sed '/"failed to verify flags"/s/"warn"/"error"/' |
-    grep -Ev '^\{"level":"(debug|info|warn)"|^\s*$|^Usage:|^goroutine|^created by|^\s|^[^ ]+\(' |
-    sed -E 's/^\{.*"msg":"(([^"\\]|\\.)*)".*"error":"(([^"\\]|\\.)*)".*/\1: \3/; s/\\(.)/\1/g' | uniq | tail -n 3 >&2
+unit_failed() { # UNIT: exits with its last errors
+  last_errors "$1" >&2
   die "$1 does not stay up"
 }

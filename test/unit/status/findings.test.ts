@@ -35,15 +35,14 @@ const service = (ActiveState: string, Result = 'success', NRestarts = '0', log =
   units: { [paths.UNIT]: { ActiveState, Result, NRestarts } },
   outputs: { last_errors: log },
 })
-const PANIC =
-  '{"level":"panic","msg":"failed to open database","error":"permission denied","stacktrace":"a\\n\\tb"}'
+const PANIC = 'failed to open database: permission denied'
 const crashing = (log: string, restarts = '1') => service('activating', 'exit-code', restarts, log)
 
 onMember('no ssh', NO_SSH, /^fail host-unreachable etcd2: .* over ssh: nothing answered → start it$/)
 onMember('stopped', service('inactive'), /^fail member-down etcd2: .* not running → zx \S+04-cluster.ts$/)
 onMember('failed', service('failed', 'exit-code', '5'), /failed \(exit-code\) → ssh 10.0.0.12 journalctl/)
 onMember('crashed', service('failed', 'exit-code', '5', PANIC), /crashed: failed to open database: perm/)
-onMember('crash loop', crashing(`${PANIC}\npanic: failed to open database`), /crashing: .*permission denied/)
+onMember('crash loop', crashing(PANIC), /crashing: .*permission denied/)
 onMember('first crash', crashing(PANIC, '0'), /keeps crashing: failed to open database/)
 onMember('error of systemd', crashing(`${PANIC}\netcd.service: no dir`), /crashing: etcd.service: no dir/)
 onMember('starting, with an old error', service('activating', 'success', '0', PANIC), /not joined yet/)
@@ -74,6 +73,8 @@ onMember('untrusted admin', caWrittenAt(99), /admin certificate: unknown certifi
 onMember('CA not loaded', caWrittenAt(101), /started before .* replaced → .*05-pki/, /pending-restart/)
 onMember('closed connection', tlsError('failed to write client preface'), /it closes the connection/)
 onMember('no admin certificate', tlsError('error reading server preface: EOF'), /no admin certificate/)
+onMember('no etcdctl', { ...REJECTED, error: 'there is no etcdctl on this host' }, /no etcdctl.*01-install/)
+onMember('starts between two reads', { ...REJECTED, error: '' }, /port 2379 was closed.* → zx \S+status.ts$/)
 onMember('unmanaged', { ...REJECTED, texts: { [paths.unitFile]: '[Service]' } }, /but it is unmanaged/)
 
 const FULL = { status: { errors: ['memberID:2 alarm:NOSPACE '], dbSize: 1_100_000 } }

@@ -79,3 +79,32 @@ test('a member whose start has failed is not waited for', async t => {
   // 1 is tcpmux, which nobody has.
   assert.deepEqual(await run(until(1)), { code: 0, stderr: '' })
 })
+
+const RUNNING = 'ActiveState=active SubState=running NRestarts'
+const healthy = call(['until_ok', 'it is healthy', 'etcdctl'])
+
+for (const [later, error] of [
+  ['SubState=auto-restart NRestarts=2', /^bad cipher\netcd.service does not stay up/],
+  ['SubState=dead NRestarts=2', /does not stay up/],
+  [`${RUNNING}=3`, /does not stay up/],
+  [`${RUNNING}=2`, /timed out waiting until it is healthy/],
+] as const)
+  test(`a wait after the unit was ready with two earlier restarts: ${later}`, async t => {
+    const { at, run, stub } = sandbox(t)
+    stub('systemctl', `if [ -e ${at('asked')} ]; then echo ${later}; else echo ${RUNNING}=2; fi`)
+    stub('etcdctl', `: >${at('asked')}; exit 1`)
+    stub('journalctl', 'echo bad cipher')
+    stub('sleep', 'kill -TERM $PPID')
+    assert.match((await run([...ready, healthy])).stderr, error)
+  })
+
+for (const [wait, program, condition] of [
+  [healthy, 'etcdctl', 'it is healthy'],
+  [call(['until_vrrp_settles', '10.0.0.9']), 'ip', 'the virtual IP 10.0.0.9 stops moving'],
+  [call(['stop_member', 'etcd', '/data', '15']), 'timeout', 'etcd is stopped'],
+] as const)
+  test(`a timeout inside ${program} names the condition`, async t => {
+    const { run, stub } = sandbox(t)
+    stub(program, 'kill -TERM 0')
+    assert.match((await run([wait])).stderr, new RegExp(`timed out waiting until ${condition}\n$`))
+  })

@@ -1,0 +1,32 @@
+# shellcheck shell=sh
+# Finds in the journal why a unit has failed.
+
+# The unit's InvocationID does not help: after an automatic restart, the cause is in the previous invocation.
+failed_invocation() { # UNIT: prints the log of the invocation that has failed, and nothing older
+  journalctl -q -u "$1" -n 1000 -o cat --no-pager 2>/dev/null | awk -v unit="$1" '
+    /^Starting .*\.\.\.$/ { previous = restarts ? current : ""; current = ""; restarts = 0; next }
+    $0 ~ "^" unit ": Scheduled restart job" { restarts = 1 }
+    $0 ~ "^" unit ": (Main process exited|Failed with result|Deactivated|Succeeded)" { previous = "" }
+    { current = current $0 "\n" }
+    END { printf "%s", (previous == "" ? current : previous) }'
+}
+
+last_errors() { # UNIT: prints up to three errors of the service, of the Go runtime or of systemd
+  json_string='"(([^"\\]|\\.)*)"'
+  failed_invocation "$1" | awk -v unit="$1" '
+    /^[ \t]|^$|^(Started|Stopping|Stopped|Reloading|Reloaded|Failed to start) / { next }
+    $0 ~ "^" unit ": " && !/ failed: |Failed to (locate|execute|set up) |code=(killed|dumped)|OOM killer/ { next }
+    # etcd logs a refused setting only as a warning.
+    /^[{]"level":"(debug|info|warn)"/ && !/"failed to verify flags"/ { next }
+    # From 3.6 on, etcd logs this error whenever it stops. It repeats a real cause as "listener failed".
+    /setting up serving from embedded etcd failed/ { next }
+    /^Usage:/ { exit }
+    { print }
+    # Only stack traces follow.
+    /^(panic|fatal error): |^[{]"level":"panic"/ { exit }' |
+    sed -E "/^\\{.*\"msg\":/ {
+      s/.*\"msg\":$json_string.*\"(error|panic)\":$json_string.*/\\1: \\4/
+      s/^\\{.*\"msg\":$json_string.*/\\1/
+      s/\\\\\"/\"/g
+    }" | uniq | tail -n 3
+}
