@@ -14,8 +14,9 @@ export const connectCluster = async (
   connector: Connector,
   facts: FactCache,
   mayChange = () => false,
+  showProgress: Cluster['showProgress'] = () => {},
 ) => {
-  const cluster: Cluster = { ...spec, facts, members: [], loadBalancers: [] }
+  const cluster: Cluster = { ...spec, facts, showProgress, members: [], loadBalancers: [] }
   const opening = new Map<string, Promise<Connection>>()
   const connections = new Map<string, Connection>()
   const connect = async (host: HostSpec): Promise<Host> => {

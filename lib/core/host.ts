@@ -50,6 +50,8 @@ export type Cluster = Omit<ClusterSpec, 'members' | 'loadBalancers'> & {
   members: Host[]
   loadBalancers: Host[]
   facts: FactCache
+  /** Shows a line below the running step. */
+  showProgress: (line: string) => void
 }
 
 /** Gives a host of the inventory its shell. `mayChange` is true while a step changes hosts. */

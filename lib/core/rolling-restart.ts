@@ -200,7 +200,7 @@ const restartOrRollBack = async (
     output: problem
       ? [problem.message, problem.details.output].filter(Boolean).join('\n')
       : lastLines(changed),
-    because: timedOut(changed) ? `it did not finish within ${timeout} s` : undefined,
+    because: timedOut(changed) ? `it did not finish within ${timeout} s` : problem?.details.because,
     state: `${host.name} is rolled back ${health}${unchanged.length ? `; ${names(unchanged)} unchanged` : ''}`,
     next: timedOut(changed) ? `bring back what it waited for, or ${correct}` : correct,
   })

@@ -98,7 +98,13 @@ export const openRun = async (
   const steps = createSteps(terminal, progress, facts, lock.require)
   const chosen = options.limit.length ? limitHosts(spec, options.limit) : hostsOf(spec)
   const isChosen = (host: Host) => chosen.some(({ name }) => name === host.name)
-  const { cluster, connect, connections } = await connectCluster(spec, connector, facts, steps.mayChange)
+  const { cluster, connect, connections } = await connectCluster(
+    spec,
+    connector,
+    facts,
+    steps.mayChange,
+    line => emit({ event: 'output', host: spec.name, line }),
+  )
   const takeLock = async () => {
     if (!options.dryRun && !unsupportedOptions(runbook).wait) await lock.take(connections)
   }

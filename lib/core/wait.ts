@@ -1,13 +1,29 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { allProblems, type Problem, type Problems } from '../errors/problem.ts'
+import { allProblems, Problem, type Problems } from '../errors/problem.ts'
 import type { Cluster } from './host.ts'
 
-/** Repeats a check with new facts until it passes or `seconds` are over. Returns the remaining problems and warnings. */
+/**
+ * Repeats a check with new facts until it passes or `seconds` are over, and shows what it waits for.
+ * Returns the remaining problems and warnings.
+ */
 export const waitFor = async (cluster: Cluster, check: () => Problems, seconds = 30): Promise<Problem[]> => {
   const deadline = Date.now() + seconds * 1000
+  let shown: string | undefined
   for (;;) {
     const problems = await allProblems(check())
-    if (problems.every(({ level }) => level !== 'fail') || Date.now() >= deadline) return problems
+    const failure = problems.find(({ level }) => level === 'fail')
+    if (!failure) return problems
+
+    const { exit, message, kind, details } = failure
+    if (Date.now() >= deadline) {
+      const because = [details.because, `the wait timed out after ${seconds} s`].filter(Boolean).join('; ')
+      return problems.with(
+        problems.indexOf(failure),
+        new Problem(exit, message, { ...details, kind, because }),
+      )
+    }
+    if (message !== shown) cluster.showProgress(`waiting up to ${seconds} s. ${message}`)
+    shown = message
     await sleep(100)
     cluster.facts.clear()
   }

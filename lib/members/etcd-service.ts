@@ -39,9 +39,19 @@ export const etcdService = (
     restart: async host => sh`
       restart_unit ${UNIT}
       ${untilHealthy(await inspectMember(host))}`,
-    unavailable: host =>
-      cluster.members.length > 1 && waitFor(cluster, async () => notConnected(await inspectMember(host))),
+    unavailable: host => cluster.members.length > 1 && notRejoined(host),
   }
+}
+
+/** Waits until a restarted member is connected to its peers, or has crashed. */
+const notRejoined = async (host: Host) => {
+  const hasCrashed = ({ service }: Member) => ['failed', 'auto-restart'].includes(service.SubState ?? '')
+  const problems = await waitFor(host.cluster, async () => {
+    const member = await inspectMember(host)
+    return !hasCrashed(member) && notConnected(member)
+  })
+  if (!hasCrashed(await inspectMember(host))) return problems
+  return failed(`${UNIT} does not stay up`, { output: await host.output(sh`last_errors ${UNIT}`) })
 }
 
 /** Sorts members for a restart: members that do not serve, then followers, then the leader. */
