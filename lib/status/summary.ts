@@ -10,6 +10,8 @@ const isConnected = ({ members }: ClusterState, id = ''): boolean =>
 /** How many members serve, and how many may fail (etcd FAQ, "What is failure tolerance?"). */
 const failureTolerance = ({ state, members, alarms }: ClusterReading): string => {
   if (!members.length) return 'No member is reachable from here, so the state of the cluster is unknown'
+  const { size } = new Set(members.flatMap(({ status }) => status?.clusterId ?? []))
+  if (size > 1) return `The members form ${size} different clusters, so clients may see different keys`
   const voters = state.lists[0]?.members.filter(({ isLearner }) => !isLearner).length ?? state.members.length
   const unlisted = unlistedMembers(state).filter(
     ({ id, isLearner }) =>
