@@ -37,3 +37,10 @@ test('at the timeout, must_print names the command and its last error', async t 
     /context deadline exceeded\n.*timed out waiting until this works: etcdctl put k v/,
   )
 })
+
+test('etcdctl saves a snapshot with garbage collection', async t => {
+  const { run, stub, read } = sandbox(t)
+  stub('etcdctl', 'echo $GOGC')
+  await run([call(['etcdctl', 'endpoint', 'status']), call(['etcdctl', 'snapshot', 'save', 'file'])])
+  assert.equal(read('printed'), 'off\n100\n')
+})
