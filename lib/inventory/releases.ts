@@ -1,7 +1,7 @@
-/** The newest patch release of the previous minor version. */
-export const DEFAULT_VERSION = '3.6.17'
+/** The newest tested release of the previous minor version: see docs/matrix.md. */
+export const DEFAULT_VERSION = '3.6.14'
 /** The newest known patch release of each minor version. */
-const NEWEST = ['3.4.45', '3.5.33', DEFAULT_VERSION, '3.7.4']
+const NEWEST = ['3.4.45', '3.5.33', '3.6.17', '3.7.4']
 
 /** Features, with the first release of each minor version that has them (etcd's CHANGELOG-3.4 to -3.7). */
 const SINCE = {

@@ -14,9 +14,9 @@ test('the newest patch releases have no warning', () => {
 })
 
 test('versions that are too old, too new, corrupting or no version are refused with a version to use', () => {
-  assert.match(checkVersion('3.3.27').refuse ?? '', /too old.*3\.4 to 3\.7.*use 3\.6\.17/)
+  assert.match(checkVersion('3.3.27').refuse ?? '', /too old.*3\.4 to 3\.7.*use 3\.6\.14/)
   assert.match(checkVersion('2.3.8').refuse ?? '', /too old/)
-  assert.match(checkVersion('3.8.0').refuse ?? '', /newer than these runbooks.*use 3\.6\.17/)
+  assert.match(checkVersion('3.8.0').refuse ?? '', /newer than these runbooks.*use 3\.6\.14/)
   assert.match(checkVersion('4.0.0').refuse ?? '', /newer/)
   for (const version of ['3.5.0', '3.5.1', '3.5.2'])
     assert.match(checkVersion(version).refuse ?? '', /corrupt data.*fixed in 3\.5\.3.*use 3\.5\.33/)
