@@ -15,7 +15,7 @@ import {
   membersOf,
 } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { otherMinorVersion } from '../lib/cluster/versions.ts'
+import { otherMinorVersion, wouldEndUpgrade } from '../lib/cluster/versions.ts'
 import { type Cluster, type Host, hostsWhere } from '../lib/core/host.ts'
 import { RESTART_TIMEOUT } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
@@ -91,6 +91,13 @@ settings need no restart.`,
     )
     await startMembers(run)
     await finishBootstrap(run)
+
+    // This check comes late, because a stopped member must be able to start during an upgrade.
+    const state = await inspect(cluster)
+    await run.check(
+      'Check that the members can run this version',
+      wouldEndUpgrade(state, membersOf(state, members)),
+    )
 
     // A member that has crashed during this run still has its old settings, so it restarts too.
     const running = await hostsWhere(

@@ -5,8 +5,6 @@ import { type ClusterState, inspect, inspectMember, type Member, serving } from 
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { isMixed, unfinishedUpgrade } from '../lib/cluster/versions.ts'
 import { notServing, raisedAlarms } from '../lib/cluster/writes.ts'
-import { STYLES } from '../lib/config/styles.ts'
-import type { Resource } from '../lib/core/ensure.ts'
 import { type Host, hostsWhere } from '../lib/core/host.ts'
 import type { Service } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
@@ -15,18 +13,17 @@ import { sh } from '../lib/core/script.ts'
 import { waitFor } from '../lib/core/wait.ts'
 import { notice, refused, warning } from '../lib/errors/problem.ts'
 import { unguardedMetricsPort } from '../lib/firewall/firewall.ts'
-import { dataDirectory, ETCD_USER, startedLink } from '../lib/inventory/paths.ts'
 import { minor, minorNumber } from '../lib/inventory/releases.ts'
 import { etcdService, leaderLast } from '../lib/members/etcd-service.ts'
 import { etcdctls, memberSettings } from '../lib/members/settings.ts'
 import { smokeTest } from '../lib/members/smoke-test.ts'
-import { file } from '../lib/system/files.ts'
 import {
   incompatibleSetting,
   oldestVersion,
   passwordsAtRisk,
   unsupportedVersionChange,
 } from '../lib/upgrade/checks.ts'
+import { frequentSnapshots, hasRaftSnapshot } from '../lib/upgrade/raft-snapshot.ts'
 import { names } from '../lib/util/text.ts'
 import install from './01-install.ts'
 import haproxy from './07-haproxy.ts'
@@ -48,7 +45,10 @@ Then the followers are upgraded, one at a time. The leader transfers leadership 
 
 --canary stops after the first follower, so you can watch it for a day. Until the last member is upgraded, a rollback is
 simple: set etcd.version to the old version, and use --back. From 3.6 on, --back also downgrades a fully upgraded cluster.
-There is no downgrade from 3.5 to 3.4.`,
+There is no downgrade from 3.5 to 3.4.
+
+While the versions are mixed, all.ts renews certificates and starts stopped members with etcd.version. Then it exits with
+code 5, so it never upgrades or rolls back a running member.`,
     examples: [
       'zx runbooks/10-upgrade.ts --dry-run',
       'zx runbooks/10-upgrade.ts --canary',
@@ -225,6 +225,10 @@ function guardedService(run: Run, verb: string): Service {
  */
 async function writeRaftSnapshots(run: Run) {
   const { members, rolling, agree } = run
+  const state = await inspect(run.cluster)
+  // A killed upgrade may already have written the settings of the new version.
+  const wasKilled = isMixed(state) && state.members.some(member => member.hasUnverifiedChange)
+  const resourcesOf = membersToChange(run, state).length && !wasKilled ? frequentSnapshots : () => []
   const service = guardedService(run, 'Restart')
   const withSnapshot: Service = {
     ...service,
@@ -233,7 +237,7 @@ async function writeRaftSnapshots(run: Run) {
       const restart = await service.restart(host)
       const { settings } = await inspectMember(host)
       // This step also finishes the restart of a killed upgrade, which needs no snapshot.
-      if (settings?.['snapshot-count'] !== '1' && !(await frequentSnapshots(host)).length) return restart
+      if (settings?.['snapshot-count'] !== '1' && !(await resourcesOf(host)).length) return restart
       // The key does not exist, but its deletion adds an entry to the raft log.
       return sh`
         ${restart}
@@ -241,33 +245,9 @@ async function writeRaftSnapshots(run: Run) {
         until_ok ${`${host.name} has written a raft snapshot`} ${hasRaftSnapshot(host)}`
     },
   }
-  await rolling('Write a raft snapshot on the current version', members, frequentSnapshots, withSnapshot, {
+  await rolling('Write a raft snapshot on the current version', members, resourcesOf, withSnapshot, {
     required: true,
   })
-}
-
-function hasRaftSnapshot(host: Host) {
-  return sh`has_raft_snapshot ${dataDirectory(host.cluster, host)} ${startedLink}`
-}
-
-/** The current settings with `snapshot-count: 1`, if the member needs a snapshot. The upgrade replaces these settings. */
-async function frequentSnapshots(host: Host): Promise<Resource[]> {
-  const member = await inspectMember(host)
-  const { cluster: state, style } = member
-  if (minorNumber(state.etcd.version) < 6 || isMixed(state) || !onOtherVersion(state).includes(member))
-    return []
-  const text = style && member.settingsTexts[STYLES[style].path]
-  if (!text || (await host.output(hasRaftSnapshot(host)))) return []
-
-  const { path, effective } = STYLES[style]
-  const changed = {
-    file: `${text.replace(/^snapshot-count:.*\n/m, '')}snapshot-count: 1\n`,
-    env: `${text.replace(/^ETCD_SNAPSHOT_COUNT=.*\n/m, '')}ETCD_SNAPSHOT_COUNT="1"\n`,
-    flags: text.replace(/ --snapshot-count=\S+/, '').replace(/^(ExecStart=\S+)/m, '$1 --snapshot-count=1'),
-  }
-  return [
-    file(path, changed[style], { effective, ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }) }),
-  ]
 }
 
 /** Only the start needs all members. Later, a failed member may be the reason for a rollback. */

@@ -1,7 +1,7 @@
 import { type Problem, refused } from '../errors/problem.ts'
 import { compareVersions, minor } from '../inventory/releases.ts'
 import { listed } from '../util/text.ts'
-import { type ClusterState, serving } from './state.ts'
+import { type ClusterState, type Member, serving } from './state.ts'
 
 /** The newest running version of each minor version, in ascending order. */
 export const runningVersions = ({ members }: ClusterState): string[] => {
@@ -37,11 +37,16 @@ export const unfinishedUpgrade = (state: ClusterState): { what: string; next: st
   }
 }
 
-/** The warning for a rolling restart that upgrades the last members of a mixed cluster. */
-export const rollbackWarning = (state: ClusterState): string | undefined => {
-  const [older, newer] = runningVersions(state).map(minor)
-  if (newer === minor(state.etcd.version))
-    return `once every member runs ${newer}, there is no simple rollback to ${older}`
+/** In a mixed cluster, the inventory's settings would change the minor version of these members. Only 10-upgrade may. */
+export const wouldEndUpgrade = (state: ClusterState, members: Member[]): Problem | undefined => {
+  const upgrade = unfinishedUpgrade(state)
+  const differs = ({ status }: Member) => status && minor(status.version) !== minor(state.etcd.version)
+  if (!upgrade || !members.some(differs)) return
+  return refused(`An upgrade is not finished: ${upgrade.what}`, {
+    because: 'only 10-upgrade changes the minor version of a running member',
+    state: 'running members keep their version and settings',
+    next: upgrade.next,
+  })
 }
 
 /** The inventory names a minor version that no member runs. Only 10-upgrade may apply it. */

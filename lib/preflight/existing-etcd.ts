@@ -1,6 +1,6 @@
 import { KUBERNETES_ETCD_PATHS, otherEtcdData, otherEtcdProcess } from '../cluster/other-etcd.ts'
 import type { Member } from '../cluster/state.ts'
-import { rollbackWarning, runningVersions } from '../cluster/versions.ts'
+import { wouldEndUpgrade } from '../cluster/versions.ts'
 import { allProblems, type Problems, refused, warning } from '../errors/problem.ts'
 import { UNIT, unitFile } from '../inventory/paths.ts'
 import { checkVersion, compareVersions, minor } from '../inventory/releases.ts'
@@ -8,7 +8,7 @@ import { uncoveredSourceAddress } from '../pki/host-certificates.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
 export const existingEtcdProblems = (member: Member): Problems =>
-  [refusedByLaterRunbooks, unmanagedUnit, kubernetesEtcd, otherPatchVersion, olderMinorVersion].map(check =>
+  [refusedByLaterRunbooks, unmanagedUnit, kubernetesEtcd, otherPatchVersion, awaitsUpgrade].map(check =>
     check(member),
   )
 
@@ -56,12 +56,12 @@ const otherPatchVersion = ({ status, cluster }: Member) => {
   })
 }
 
-const olderMinorVersion = ({ status, cluster }: Member) => {
-  const because = rollbackWarning(cluster)
-  const [older = ''] = runningVersions(cluster)
-  if (!because || !status || minor(status.version) !== minor(older)) return
-  return warning(`it still runs etcd ${minor(older)}`, {
-    because,
-    next: `to roll back instead, set etcd.version to ${older} in the inventory`,
+/** Only a warning, so that all.ts can still renew certificates and start stopped members. */
+const awaitsUpgrade = (member: Member) => {
+  const refusal = wouldEndUpgrade(member.cluster, [member])
+  if (!refusal) return
+  return warning(`it still runs etcd ${minor(member.status!.version)}`, {
+    because: 'an upgrade is not finished, so 04-cluster will refuse to update running members',
+    next: refusal.details.next,
   })
 }

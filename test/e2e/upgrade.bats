@@ -51,6 +51,8 @@ upgraded() {
   [[ $output == *'zx runbooks/10-upgrade.ts'* ]]
   start_writing
   runbook 10-upgrade --canary --yes
+  run -5 runbook all --yes
+  [[ $output == *'An upgrade is not finished'* ]]
   [ "$(versions | paste -sd' ')" = '3.4.23 3.5.30' ]
   run -0 runbook status
   [[ $output == *'10-upgrade.ts'*'--back'* ]]

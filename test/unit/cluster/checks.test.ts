@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { withTimestamp } from '../../../lib/cluster/bootstrap-token.ts'
 import { differentMembers, renamedCluster } from '../../../lib/cluster/identity.ts'
 import { unfinishedRestore } from '../../../lib/cluster/unfinished-restore.ts'
-import { otherMinorVersion, rollbackWarning } from '../../../lib/cluster/versions.ts'
+import { otherMinorVersion } from '../../../lib/cluster/versions.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { restoreMarker } from '../../../lib/inventory/paths.ts'
 import { notReady } from '../../../lib/members/prerequisites.ts'
@@ -56,15 +56,13 @@ test('another minor version is refused, and another patch version is not', async
         const page = outputs!.member_status!.replace('3.5.33', version)
         return serving(at + 1, 3, { outputs: { member_status: page } })
       }),
-      cluster => ({ problem: otherMinorVersion(cluster), last: rollbackWarning(cluster) }),
+      cluster => otherMinorVersion(cluster),
     )
-  assert.equal((await runs('3.5.9', '3.5.9', '3.5.9')).problem, undefined)
-  assert.equal((await runs('3.5.30', '3.6.14', '3.5.30')).problem, undefined)
-  const { problem } = await runs('3.4.23', '3.4.45', '3.4.23')
+  assert.equal(await runs('3.5.9', '3.5.9', '3.5.9'), undefined)
+  assert.equal(await runs('3.5.30', '3.6.14', '3.5.30'), undefined)
+  const problem = await runs('3.4.23', '3.4.45', '3.4.23')
   assert.equal(problem?.message, 'etcd1 runs etcd 3.4.23; 3.5.33 is another minor version')
   assert.match(problem.details.next ?? '', /10-upgrade\.ts\nor set etcd.version to 3\.4\.45 /)
-  const { last } = await runs('3.5.30', '3.4.45', '3.4.45')
-  assert.match(last ?? '', /runs 3\.5, there is no simple rollback to 3\.4/)
 })
 
 test('a stopped member needs its unit, user and binary', async () => {

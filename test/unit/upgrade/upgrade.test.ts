@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Run, Runbook } from '../../../lib/core/run.ts'
 import { etcdBinaries } from '../../../lib/install/release.ts'
-import { configFile, UNIT } from '../../../lib/inventory/paths.ts'
+import { configFile, startedLink, UNIT } from '../../../lib/inventory/paths.ts'
 import { memberSettings } from '../../../lib/members/settings.ts'
 import { running } from '../../../lib/system/systemd.ts'
 import {
@@ -10,6 +10,8 @@ import {
   passwordsAtRisk,
   unsupportedVersionChange,
 } from '../../../lib/upgrade/checks.ts'
+import { frequentSnapshots } from '../../../lib/upgrade/raft-snapshot.ts'
+import startCluster from '../../../runbooks/04-cluster.ts'
 import upgrade from '../../../runbooks/10-upgrade.ts'
 import { cluster } from '../cluster-spec.ts'
 import { asked, serving } from '../fake-members.ts'
@@ -65,6 +67,27 @@ test('between 3.4 and 3.5, only a cluster with users gets the password warning',
     asked(cluster(), membersOn('3.4.45 3.5.33', { auth_revision }), passwordsAtRisk)
   assert.deepEqual([await warning('1'), (await warning('4'))?.level], [undefined, 'warn'])
 })
+
+for (const [versions, peerStart, isNeeded] of [
+  ['3.6.14 3.6.14', 150, false],
+  ['3.6.14 3.6.14', 250, true],
+  ['3.6.14 3.7.1', 250, true],
+] as const)
+  test(`on ${versions}, 3.7 ${isNeeded ? 'needs a' : 'needs no'} new raft snapshot after the start of a peer`, async () => {
+    const answers = membersOn(versions, { has_raft_snapshot: '/1.snap' }).map((member, at) => ({
+      ...member,
+      texts: { ...member.texts, [configFile]: '# Managed by etcd-runbooks\nname: etcd\n' },
+      files: {
+        ...member.files,
+        '/1.snap': { modified: 200 },
+        [startedLink]: { modified: at ? peerStart : 100 },
+      },
+    }))
+    const resources = await asked(cluster({ version: '3.7.1' }), answers, ({ members }) =>
+      frequentSnapshots(members[0]!),
+    )
+    assert.equal(resources.length > 0, isNeeded)
+  })
 
 /** Three members without a recent raft snapshot. After `downgrade enable`, they need a few polls to convert their data. */
 const started = async (spec = cluster()) => {
@@ -128,6 +151,9 @@ test('a canary is upgraded alone, and can be rolled back', async () => {
   await w.run(runbook, ['--canary'], NEXT)
   assert.equal(await w.run(runbook, ['--canary'], NEXT), 0)
   assert.match(JSON.stringify(w.events), /etcd1 runs etcd 3\.6\.17, etcd2 and etcd3 run etcd 3\.5\.33/)
+  for (const inventory of [NEXT, cluster()])
+    await assert.rejects(w.run(startCluster, [], inventory), { exit: 5, message: /upgrade is not finished/ })
+  assert.equal(w.versions(), '3.6.17 3.5.33 3.5.33')
   await w.run(runbook, ['--back'])
   assert.deepEqual([w.versions(), w.ran('downgrade')], ['3.5.33 3.5.33 3.5.33', ''])
 })
