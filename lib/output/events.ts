@@ -5,7 +5,7 @@ import type { Status } from './status-table.ts'
 import type { Table } from './table.ts'
 
 /** Raise it when a field changes its meaning or is removed. See docs/events.md. */
-export const EVENT_SCHEMA = 3
+export const EVENT_SCHEMA = 4
 
 /** How something on a host changes. Secrets never reach it. */
 export type ChangeNote = {
@@ -87,7 +87,6 @@ export type Event =
       connectMs: number
       roundTrips: number
       remoteMs: number
-      sshProcesses: number
     }
   | {
       event: 'end'

@@ -168,12 +168,11 @@ export const nextLines = ({ width }: Layout, next: string[]): string[] => {
   )
 }
 
-/** Connections and round trips per machine. */
+/** Round trips and times per machine. */
 export const timingTable = (timings: Of<'timing'>[]): Table => ({
-  columns: ['host', 'ssh processes', 'round trips', 'connected in', 'worked there'],
-  rows: timings.map(({ host, sshProcesses, roundTrips, connectMs, remoteMs }) => [
+  columns: ['host', 'round trips', 'connected in', 'worked there'],
+  rows: timings.map(({ host, roundTrips, connectMs, remoteMs }) => [
     host,
-    `${sshProcesses}`,
     `${roundTrips}`,
     duration(connectMs),
     duration(remoteMs),

@@ -168,7 +168,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
   })
 
   /** `remoteMs` is what scripts took on their host, by its own clock. */
-  const counts = { sshProcesses: 1, roundTrips: 0, connectMs: performance.now() - started, remoteMs: 0 }
+  const counts = { roundTrips: 0, connectMs: performance.now() - started, remoteMs: 0 }
   const request = async (
     frames: (string | Buffer)[],
     deadline: number,

@@ -39,12 +39,14 @@ teardown_file() {
 
 @test "a second run changes nothing, restarts nothing, writes no file and logs in to each machine once" {
   footprint >"$BATS_TEST_TMPDIR/before"
+  before=$(logins etcd1 etcd2 etcd3 lb1)
   runbook all --json >"$BATS_TEST_TMPDIR/events"
+  [ "$(logins etcd1 etcd2 etcd3 lb1)" = $((before + 4)) ]
   footprint >"$BATS_TEST_TMPDIR/after"
   run -0 tail -n 1 "$BATS_TEST_TMPDIR/events"
   [[ $output == *'"event":"end","exit":0,"changed":0,"failed":0,"hosts":4,'* ]]
   [[ $output != *'"record"'* ]]
-  [ "$(grep -cE '"sshProcesses":1,"roundTrips":3,' "$BATS_TEST_TMPDIR/events")" = 4 ]
+  [ "$(grep -c '"roundTrips":3,' "$BATS_TEST_TMPDIR/events")" = 4 ]
   diff "$BATS_TEST_TMPDIR/before" "$BATS_TEST_TMPDIR/after"
 }
 

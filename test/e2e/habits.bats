@@ -56,7 +56,7 @@ teardown_file() {
 
 @test "E1: a member that is the balancer, too, is one machine with one connection, and serves on both ports" {
   run -0 runbook all --json
-  [ "$(grep -c '"sshProcesses":1,' <<<"$output")" = 3 ]
+  [ "$(grep -c '"event":"timing"' <<<"$output")" = 3 ]
   for turn in 1 2 3 4 5 6; do
     [ "$(on etcd1 sudo /opt/etcd/bin/etcdctls --endpoints=https://lb1:12379 put "/stacked/$turn" yes)" = OK ]
   done

@@ -34,6 +34,14 @@ on() {
   ssh -F "$LAB_KEYS/config" "$host" "${*@Q}"
 }
 
+# Prints the number of logins that sshd has accepted on these hosts.
+logins() {
+  local host
+  for host; do
+    as_root "$host" sh -c 'journalctl --sync && journalctl -o cat -t sshd -t sshd-session'
+  done | grep -c '^Accepted '
+}
+
 # as_root HOST COMMAND…: past ssh and the network, for what those would not let through.
 as_root() {
   local host=$1

@@ -31,7 +31,6 @@ test('a session runs scripts with uploads, counts round trips, and cleans up', a
   ])
   assert.deepEqual({ code: first.code, stdout: first.stdout }, { code: 3, stdout: "it's\n$HOME\n" })
   assert.equal(second.stdout, 'second\n')
-  assert.equal(session.counts.sshProcesses, 1)
   assert.equal(session.counts.roundTrips, 2)
   await session.close()
   const folder = first.stderr.trim()
