@@ -16,10 +16,14 @@ export const controlPath = (directories: (string | undefined)[]): string => {
   return short ? join(short, 'etcd-runbooks-%C') : 'none'
 }
 
+/** ssh splits the value of an option at spaces, and interprets quotes (ssh_config(5)). */
+const oneValue = (path: string): string =>
+  /[\s"'\\]/.test(path) ? `"${path.replace(/["\\]/g, '\\$&')}"` : path
+
 const loginOptions = ({ port, identityFile, knownHostsFile, proxyJump }: SshTarget): string[] => [
   ...(port ? ['-p', String(port)] : []),
   ...(identityFile ? ['-i', identityFile] : []),
-  ...(knownHostsFile ? ['-o', `UserKnownHostsFile=${knownHostsFile}`] : []),
+  ...(knownHostsFile ? ['-o', `UserKnownHostsFile=${oneValue(knownHostsFile)}`] : []),
   ...(proxyJump ? ['-J', proxyJump] : []),
 ]
 const destination = ({ user, host }: SshTarget): string => (user ? `${user}@${host}` : host)
@@ -35,13 +39,16 @@ export const sshArguments = (target: SshTarget, command: string): string[] => {
     PermitLocalCommand: 'no',
     ForwardAgent: 'no',
     ClearAllForwardings: 'yes',
+    LogLevel: 'INFO', // QUIET hides why a login failed
     BatchMode: 'yes',
     StrictHostKeyChecking: 'yes',
     ConnectTimeout: 10,
     ServerAliveInterval: HEARTBEAT.every,
     ServerAliveCountMax: 3,
     ControlMaster: persist ? 'auto' : 'no',
-    ControlPath: persist ? controlPath([process.env.XDG_RUNTIME_DIR, join(homedir(), '.ssh')]) : 'none',
+    ControlPath: persist
+      ? oneValue(controlPath([process.env.XDG_RUNTIME_DIR, join(homedir(), '.ssh')]))
+      : 'none',
     ...(persist && { ControlPersist: persist }),
     ...(target.identityFile && { IdentitiesOnly: 'yes' }),
   }

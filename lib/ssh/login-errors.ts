@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { Problem, unreachable } from '../errors/problem.ts'
 import type { SshTarget } from '../inventory/cluster.ts'
 import { quote } from '../util/quote.ts'
+import { linesOf } from '../util/text.ts'
 import { loginByHand } from './arguments.ts'
 
 const OWN_KEYS = 'for key in /etc/ssh/ssh_host_*_key.pub; do ssh-keygen -lf $key; done'
@@ -20,6 +21,26 @@ const MEANINGS: [said: RegExp, ...Meaning][] = [
     `LOGIN once, compare the fingerprint, say yes; then run this again\nthe machine's own console shows it: ${OWN_KEYS}`,
   ],
   [
+    /Password change required|password (has|is) expired/i,
+    'the password of the user has expired',
+    'log in, and set a new password:\nLOGIN',
+  ],
+  [
+    /account has expired/i,
+    'the account of the user has expired',
+    'reactivate it as root, on the console of the host:\nchage --expiredate -1 USER',
+  ],
+  [
+    /Too many authentication failures/,
+    'sshd reached MaxAuthTries before ssh offered a valid key',
+    'set ssh.identityFile in the inventory, so that ssh does not try every key of the agent',
+  ],
+  [
+    /Load key ".*\.pub"[\s\S]*Permission denied/,
+    'KEY is a public key, and no agent holds its private key',
+    'add the private key to the agent, then check that it is listed:\nssh-add -l',
+  ],
+  [
     /(Identity file .* not accessible|no such identity)[\s\S]*Permission denied/,
     'the private key is not there: KEY',
     'correct ssh.identityFile in the inventory, or bring the key here',
@@ -35,7 +56,7 @@ const MEANINGS: [said: RegExp, ...Meaning][] = [
     'check that it is a private key: ssh-keygen -y -f KEY',
   ],
   [
-    /Permission denied|Too many authentication failures/,
+    /Permission denied/,
     NOT_ACCEPTED,
     'check ssh.user and ssh.identityFile in the inventory, and that the agent holds the key: ssh-add -l',
   ],
@@ -61,7 +82,6 @@ const MEANINGS: [said: RegExp, ...Meaning][] = [
     'try again; if it stays so, look at sshd on the machine: journalctl -u ssh -n 20',
   ],
 ]
-const UNKNOWN: Meaning = [undefined, 'LOGIN by hand shows more']
 /** sshd(8), command=; nologin(8) */
 const OTHER_PROGRAM: Meaning = [
   'it let us in, but no shell of ours came up: the user has a login shell such as nologin, or a forced command',
@@ -102,14 +122,25 @@ export const loginError = (name: string, target: SshTarget, ending: Ending): Pro
 export const wasDropped = (error: unknown): boolean =>
   error instanceof Problem && error.details.because?.includes(DROPPED) === true
 
-const meaningOf = (target: SshTarget, { stderr, code = 255 }: Ending): Meaning => {
+const meaningOf = (target: SshTarget, { stderr, stdout = '', code = 255 }: Ending): Meaning => {
   const { identityFile } = target
   const [, ...said] = MEANINGS.find(([pattern]) => pattern.test(stderr)) ?? []
   const ranThere = code !== 255 && code !== null
-  let [because, next = ''] = said.length ? said : ranThere ? OTHER_PROGRAM : UNKNOWN
+  const message = linesOf(stderr).at(-1)?.trim()
+  const ranOtherProgram = ranThere && (!message || stdout.includes('account is currently not available'))
+  if (!said.length && !ranOtherProgram)
+    return [
+      message && `the login ended with “${message}”`,
+      `log in by hand to see more:\n${loginByHand(target)} -v`,
+    ]
+  let [because, next = ''] = said.length ? said : OTHER_PROGRAM
   if (because === NOT_ACCEPTED && identityFile && isLocked(identityFile)) [because, next] = LOCKED_KEY
-  const filled = (text: string) =>
-    text.replace('LOGIN', loginByHand(target)).replaceAll('KEY', identityFile ?? 'its file')
+  const values: Record<string, string> = {
+    LOGIN: loginByHand(target),
+    KEY: identityFile ?? 'its file',
+    USER: target.user ?? 'USER',
+  }
+  const filled = (text: string) => text.replace(/LOGIN|KEY|USER/g, name => values[name]!)
   return [because && filled(because), filled(next)]
 }
 
@@ -149,26 +180,35 @@ const isLocked = (keyFile: string): boolean =>
 const here = (script: string, ...words: string[]): string =>
   spawnSync('sh', ['-c', `{ ${script}; } 2>&1`, 'sh', ...words], { encoding: 'utf8' }).stdout
 
-/** Messages of sudo after which a retry is pointless. */
-export const SUDO_REFUSAL =
-  /incorrect password|Sorry, try again|not in the sudoers|not allowed to execute|must have a tty/
+// The messages of sudo and of sudo-rs.
+const WRONG_PASSWORD = /incorrect (password|authentication)|Sorry, try again|Authentication failed, try again/
+const NOT_ALLOWED = /not in the sudoers|not allowed to execute|I'm afraid I can't do that/
+const NEEDS_TERMINAL = /must have a tty/
+
+/** Whether sudo has refused. It may still wait for another password. */
+export const sudoRefused = (stderr: string): boolean =>
+  [WRONG_PASSWORD, NOT_ALLOWED, NEEDS_TERMINAL].some(pattern => pattern.test(stderr))
 
 /** The login works, but sudo does not: exit 3. */
 export const noRoot = (name: string, { host, user = 'the user' }: SshTarget, why: string, said: string) => {
-  const [because, next]: Meaning = /must have a tty/.test(said)
-    ? [
-        'sudo wants a terminal there (requiretty in sudoers), which no run has',
-        `visudo there: Defaults:${user} !requiretty; or log in as root`,
-      ]
-    : /not in the sudoers|not allowed to execute/.test(said)
-      ? [
-          'sudo refused: the user may not use it there',
-          'give the user NOPASSWD in sudoers, or log in as root',
-        ]
-      : [
-          why,
-          'log in as root, give the user NOPASSWD in sudoers, or run this on a terminal to be asked once for the password',
-        ]
+  const meanings: [RegExp, ...Meaning][] = [
+    [
+      NEEDS_TERMINAL,
+      'sudo wants a terminal there (requiretty in sudoers), which no run has',
+      `visudo there: Defaults:${user} !requiretty; or log in as root`,
+    ],
+    [
+      NOT_ALLOWED,
+      'sudo refused: the user may not use it there',
+      'give the user NOPASSWD in sudoers, or log in as root',
+    ],
+    [WRONG_PASSWORD, 'sudo refused the password', `run the same command again with the password of ${user}`],
+  ]
+  const [
+    ,
+    because = why,
+    next = 'log in as root, give the user NOPASSWD in sudoers, or run this on a terminal to be asked once for the password',
+  ] = meanings.find(([pattern]) => pattern.test(said)) ?? []
   return unreachable(`Root can't be had on ${name}`, {
     host: `${name} (${host})`,
     output: lastLines(said),

@@ -8,7 +8,7 @@ import type { SshTarget } from '../inventory/cluster.ts'
 import { limiter } from '../util/functions.ts'
 import type { Secret } from '../util/secret.ts'
 import { HEARTBEAT, sshArguments } from './arguments.ts'
-import { loginError, noRoot, SUDO_REFUSAL, wasDropped } from './login-errors.ts'
+import { loginError, noRoot, sudoRefused, wasDropped } from './login-errors.ts'
 import { type Result, resultReader, type Signal } from './protocol.ts'
 import { becomeRoot } from './sudo.ts'
 
@@ -109,9 +109,13 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
 
   let timer: NodeJS.Timeout | undefined
   const loggedIn = new Promise<void>((resolve, reject) => {
-    const refuse = (code: number | null) =>
-      reject(loginError(name, target, { stderr, stdout: greeting, code }))
+    /** Set when sudo needs a password. From then on, ssh is not the cause of a failure. */
+    let sudoFailure = ''
     const refuseRoot = (why: string) => reject(noRoot(name, target, why, stderr))
+    const refuse = (code: number | null) =>
+      sudoFailure
+        ? refuseRoot(sudoFailure)
+        : reject(loginError(name, target, { stderr, stdout: greeting, code }))
     const wait = () => {
       timer = setTimeout(refuse, LOGIN_TIMEOUT * 1000, 0)
     }
@@ -119,26 +123,26 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
     child.once('error', error =>
       reject(unreachable(`ssh can't be started: ${error.message}`, { next: 'install the OpenSSH client' })),
     )
-    let asksPassword = ''
-    child.once('close', code => (asksPassword ? refuseRoot(asksPassword) : refuse(code)))
+    child.once('close', refuse)
     child.stderr.on('data', (chunk: Buffer) => {
       stderr = (stderr + chunk.toString()).slice(-16384)
       // After a wrong password sudo waits for another one, which we don't have.
-      if (!isReady && SUDO_REFUSAL.test(stderr)) refuseRoot('sudo refused')
+      if (!isReady && sudoRefused(stderr)) refuseRoot('sudo refused')
     })
     onSignal = ({ signal, words: [user] }) => {
       if (signal === 'ready') resolve()
       else if (signal === 'root') begin()
       else if (signal === 'no-sudo') refuseRoot(`${user} is not root and there is no sudo`)
       else if (sudoPassword) {
+        sudoFailure = 'sudo did not start a shell after the password'
         clearTimeout(timer) // a person may be asked
         sudoPassword().then(password => {
           wait()
           send(password.reveal(), '\n')
         }, reject)
       } else {
-        asksPassword = `sudo asks ${user} for a password`
-        setTimeout(refuseRoot, stderr ? 0 : SUDO_MESSAGE_DELAY, asksPassword)
+        sudoFailure = `sudo asks ${user} for a password`
+        setTimeout(refuseRoot, stderr ? 0 : SUDO_MESSAGE_DELAY, sudoFailure)
       }
     }
   })

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { controlPath } from '../../../lib/ssh/arguments.ts'
+import { controlPath, sshArguments } from '../../../lib/ssh/arguments.ts'
 import { loginError } from '../../../lib/ssh/login-errors.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
@@ -36,7 +36,11 @@ const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
   ['Host key verification failed.', /not known yet/, /^ssh .*10\.0\.0\.11 once, compare/],
   ['ssh: connect to host 10.0.0.11 port 22: Connection timed out', /nothing answered/, /start the machine/],
   ['ssh: Could not resolve hostname x: Name or service not known', /does not resolve/, /inventory/],
-  ['ssh: something new', /^$/, /^ssh .*10\.0\.0\.11 by hand shows more/],
+  ['ssh: something new', /ended with “ssh: something new”/, /^ssh .*10\.0\.0\.11 -v$/m],
+  ['Password change required but no TTY available.', /password .* has expired/, /new password/],
+  ['Your account has expired.\nConnection closed by 10.0.0.11', /account .* has expired/, /^chage/m],
+  ['Received disconnect: 2: Too many authentication failures', /MaxAuthTries/, /ssh\.identityFile/],
+  [`Load key "/home/me/key.pub": bad permissions\n${denied}`, /is a public key/, /^ssh-add -l/m],
 ]
 for (const [said, because, next] of MEANINGS)
   test(`ssh that says “${said.slice(0, 50)}” is told as what it means, with a cure`, () => {
@@ -102,7 +106,7 @@ test('a host key that has changed is told with both fingerprints, and how to go 
   assert.equal(output, `we know  ${KNOWN}   ${known}:3\nit shows ${NEW}`)
   assert.match(because ?? '', /not the one we know/)
   assert.ok(next?.includes(`ssh-keygen -R '[10.0.0.11]:2222' -f '${known}'\n`), next)
-  assert.ok(next?.includes(`ssh -p 2222 -o 'UserKnownHostsFile=${known}' ops@10.0.0.11 once`), next)
+  assert.ok(next?.includes(`ssh -p 2222 -o 'UserKnownHostsFile="${known}"' ops@10.0.0.11 once`), next)
   assert.equal(changed('').output, `we know  another key\nit shows ${NEW}`)
 })
 
@@ -111,4 +115,11 @@ test('sockets of open connections go to the first directory that is there and sh
   mkdirSync(long)
   assert.equal(controlPath([undefined, '/none', long, folder, '/']), `${folder}/etcd-runbooks-%C`)
   assert.equal(controlPath(['/none', long]), 'none')
+})
+
+test('LogLevel QUIET is overridden, and ssh accepts quotes in a path', () => {
+  const words = sshArguments({ host: 'etcd1', knownHostsFile: "/Ann's  files/hosts" }, ':')
+  const settings = String(execFileSync('ssh', ['-G', '-F', written('config', 'LogLevel QUIET'), ...words]))
+  assert.match(settings, /^loglevel INFO$/m)
+  assert.match(settings, /^userknownhostsfile \/Ann's {2}files\/hosts$/m)
 })

@@ -108,13 +108,22 @@ test('a sudo password reaches sudo alone, and the session then works', asRoot, a
   await session.close()
 })
 
-test('a wrong sudo password is refused at once instead of waiting for another', asRoot, async t => {
-  localSsh(t, { sudo }, notRoot)
-  const error = await refusal({ sudoPassword: async () => new Secret('wrong') })
-  assert.equal(error.exit, 3)
-  assert.match(error.details.because ?? '', /sudo refused/)
-  assert.doesNotMatch(JSON.stringify(error.details), /wrong/)
-})
+for (const [answer, because] of [
+  ['echo "Sorry, try again."; read -r _', /refused the password/],
+  ['echo "sudo: Authentication failed, try again."; read -r _', /refused the password/],
+  [`echo "sudo: I'm sorry ops. I'm afraid I can't do that"`, /may not use it/],
+  ['echo "sudo: PAM error"', /sudo did not start a shell/],
+] as const)
+  test(`a refusal after the sudo password is reported immediately: ${answer}`, {
+    ...asRoot,
+    timeout: 30_000,
+  }, async t => {
+    localSsh(t, { sudo: `[ "$1" = -n ] || { read -r _; ${answer}; } >&2; exit 1` }, notRoot)
+    const { exit, details } = await refusal({ sudoPassword: async () => new Secret('wrong') })
+    assert.equal(exit, 3)
+    assert.match(details.because ?? '', because)
+    assert.doesNotMatch(JSON.stringify(details), /wrong/)
+  })
 
 test('an operator without OpenSSH is told to install it', async t => {
   localSsh(t)
