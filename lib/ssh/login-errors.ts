@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { Problem, unreachable } from '../errors/problem.ts'
+import { failed, Problem, unreachable } from '../errors/problem.ts'
 import type { SshTarget } from '../inventory/cluster.ts'
 import { quote } from '../util/quote.ts'
 import { linesOf } from '../util/text.ts'
@@ -118,6 +118,24 @@ export const loginError = (name: string, target: SshTarget, ending: Ending): Pro
   })
 }
 
+/** Why a session has ended early: exit 3, or exit 1 for a full file system. `silentFor` is in seconds, or 0. */
+export const sessionError = (name: string, ssh: SshTarget, stderr: string, silentFor: number): Problem => {
+  const details = { host: `${name} (${ssh.host})`, output: lastLines(stderr) }
+  if (stderr.includes('No space left on device'))
+    return failed(`${name} has no space for temporary files`, {
+      ...details,
+      because: '/run or /var/tmp is full',
+      state: 'earlier steps are done, later steps did not start',
+      next: `find the full file system, and free some space:\n${loginByHand(ssh)} df -h /run /var/tmp`,
+    })
+  return unreachable(silentFor ? `${name} does not answer any more` : `The connection to ${name} was lost`, {
+    ...details,
+    because: silentFor ? `the result of a command did not arrive within ${silentFor} s` : undefined,
+    state: 'a command that ran there ends by itself under its deadline, and keeps the lock until then',
+    next: 'run the same command again; it goes on from what it finds',
+  })
+}
+
 /** Whether sshd dropped the connection, so that a retry can succeed. */
 export const wasDropped = (error: unknown): boolean =>
   error instanceof Problem && error.details.because?.includes(DROPPED) === true
@@ -178,7 +196,7 @@ const isLocked = (keyFile: string): boolean =>
 
 /** The output of a script on the operator's machine. */
 const here = (script: string, ...words: string[]): string =>
-  spawnSync('sh', ['-c', `{ ${script}; } 2>&1`, 'sh', ...words], { encoding: 'utf8' }).stdout
+  spawnSync('sh', ['-c', `{ ${script}; } 2>&1`, 'sh', ...words], { encoding: 'utf8', timeout: 10_000 }).stdout
 
 // The messages of sudo and of sudo-rs.
 const WRONG_PASSWORD = /incorrect (password|authentication)|Sorry, try again|Authentication failed, try again/

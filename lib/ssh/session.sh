@@ -1,7 +1,7 @@
 #!/bin/sh
-# The host's side of a session. session.ts sets NONCE, which marks control lines, and BEAT, in seconds. The shell
-# exits after five beats without a frame. Frames on standard input have a length, so their content never runs as a
-# command:
+# The host's side of a session. session.ts sets NONCE, which marks control lines, and BEAT and STALL, in seconds.
+# The shell exits after five beats without a frame. Frames on standard input have a length, so their content never
+# runs as a command:
 #
 #   put NAME LENGTH            store the bytes that follow in the session's directory
 #   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
@@ -26,7 +26,7 @@ begin() {
   export LC_ALL PATH SESSION
   for name in $(env | sed -n 's/^\(ETCD[A-Z0-9_]*\)=.*/\1/p'); do unset "$name"; done
   for stale in "$ROOT"/session.*; do
-    [ ! -d "$stale" ] || [ -d "/proc/${stale##*.}" ] || rm -rf "$stale"
+    [ ! -d "$stale" ] || [ -d "/proc/${stale##*.}" ] || discard "$stale"
   done
   mkdir -p "$SESSION" || exit 1
   trap leave EXIT
@@ -63,9 +63,26 @@ read_frame() {
   echo >"$SESSION/waiting"
 }
 
-# A truncated frame never runs.
+# A truncated frame never runs. The timeout allows for 20 kB/s, and frees the lock if the controller hangs in a frame.
 take() { # NAME LENGTH
-  head -c "$2" >"$SESSION/$1" && IFS= read -r rest && [ "$rest" = . ]
+  [ ! -L "$SESSION/$1" ] || rm "$SESSION/$1"
+  fits_in_memory "$2" || link_to_disk "$1" || return
+  timeout $((STALL + $2 / 20000)) head -c "$2" >"$SESSION/$1" && IFS= read -r rest && [ "$rest" = . ]
+}
+
+# systemd needs free space in /run, so an upload may take only half of it. Small files, such as keys, never go to a disk.
+fits_in_memory() { # LENGTH
+  [ "$1" -lt 1048576 ] || [ "$1" -lt $(($(stat -f -c '%a * %S' "$SESSION") / 2)) ]
+}
+
+link_to_disk() { # NAME
+  [ -L "$SESSION/disk" ] || ln -s "$(mktemp -d /var/tmp/etcd-runbooks.XXXXXX)" "$SESSION/disk" || return
+  ln -sf "disk/$1" "$SESSION/$1"
+}
+
+discard() { # SESSION
+  [ ! -L "$1/disk" ] || rm -rf "$(readlink "$1/disk")"
+  rm -rf "$1"
 }
 
 # Overwrites the first line, so a reader never finds the file empty.
@@ -101,7 +118,7 @@ leave() {
   [ -z "$job" ] || [ -z "$record" ] || hold "gone $record"
   ended
   [ -z "$watcher" ] || kill "$watcher"
-  rm -rf "$SESSION"
+  discard "$SESSION"
 }
 
 serve() {

@@ -8,7 +8,7 @@ import type { SshTarget } from '../inventory/cluster.ts'
 import { limiter } from '../util/functions.ts'
 import type { Secret } from '../util/secret.ts'
 import { HEARTBEAT, sshArguments } from './arguments.ts'
-import { loginError, noRoot, sudoRefused, wasDropped } from './login-errors.ts'
+import { loginError, noRoot, sessionError, sudoRefused, wasDropped } from './login-errors.ts'
 import { type Result, resultReader, type Signal } from './protocol.ts'
 import { becomeRoot } from './sudo.ts'
 
@@ -77,19 +77,27 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
   const send = (...parts: (string | Buffer)[]) => {
     if (child.stdin.writable) for (const part of parts) child.stdin.write(part)
   }
-  const begin = () => send(`NONCE=${nonce}\nBEAT=${HEARTBEAT.limit / 5}\n`, program)
+  const begin = () => send(`NONCE=${nonce}\nBEAT=${HEARTBEAT.limit / 5}\nSTALL=${HEARTBEAT.limit}\n`, program)
 
-  let isSilent = false
+  const kill = () => {
+    child.kill('SIGKILL')
+    // A proxy command or a shared master can keep the pipes open, and `close` waits for them.
+    for (const pipe of child.stdio) pipe?.destroy()
+  }
+
+  /** The seconds that this side has waited, if it gave up. */
+  let silentFor = 0
   let silence: NodeJS.Timeout | undefined
   /** Gives up on the host when the next answer is overdue, so that no run waits for ever. */
   const watch = () => {
     clearTimeout(silence)
     const [next] = waiting
-    const hangUp = () => {
-      isSilent = true
-      child.kill()
-    }
-    if (next) silence = setTimeout(hangUp, (next.deadline + GRACE) * 1000)
+    if (!next) return
+    const seconds = next.deadline + GRACE
+    silence = setTimeout(() => {
+      silentFor = seconds
+      kill()
+    }, seconds * 1000)
   }
 
   let onSignal: (signal: Signal) => void = () => {}
@@ -150,24 +158,20 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
   try {
     await loggedIn
   } catch (error) {
-    child.kill()
+    kill()
     throw error
   } finally {
     clearTimeout(timer)
   }
   isReady = true
+  stderr = '' // a login banner does not explain a later failure
 
   const heartbeat = setInterval(send, HEARTBEAT.every * 1000, 'ping\n')
   heartbeat.unref()
   void closed.then(() => {
     clearInterval(heartbeat)
     clearTimeout(silence)
-    lost = unreachable(isSilent ? `${name} does not answer any more` : `The connection to ${name} was lost`, {
-      host: `${name} (${target.host})`,
-      output: stderr.trim() || undefined,
-      state: 'a command that ran there ends by itself under its deadline, and keeps the lock until then',
-      next: 'run the same command again; it goes on from what it finds',
-    })
+    lost = sessionError(name, target, stderr, silentFor)
     for (const { fail } of waiting) fail(lost)
   })
 
@@ -210,8 +214,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
     close: async (): Promise<void> => {
       send('exit 0\n')
       child.stdin.end()
-      // A shared master (ControlPersist) may keep the pipes; our own ssh ends at once.
-      const timer = setTimeout(() => child.kill(), 2000)
+      const timer = setTimeout(kill, 2000)
       await closed
       clearTimeout(timer)
     },

@@ -13,7 +13,7 @@ export const installed = (...shells: string[]): string[][] =>
 
 /** The session program with its head, as the controller sends it. */
 const sessionProgram = (folder: string, beat: number): string =>
-  `NONCE=${NONCE}\nBEAT=${beat / 5}\n${program.replaceAll('/run/etcd-runbooks', folder)}`
+  `NONCE=${NONCE}\nBEAT=${beat / 5}\nSTALL=${Math.ceil(beat)}\n${program.replaceAll('/run/etcd-runbooks', folder)}`
 
 /** The far side's shell for real, in a dash on this machine, with frames written by hand. */
 export const farShell = (t: TestContext, folder: string, { beat = 20, command = ['dash'] } = {}) => {

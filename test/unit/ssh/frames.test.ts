@@ -100,3 +100,9 @@ test('a session leaves nothing behind, and clears what a killed one left', async
   assert.equal(await shell.exited, 0)
   assert.deepEqual(readdirSync(folder), [])
 })
+
+test('the shell exits if a frame stops halfway', { timeout: 30_000 }, async t => {
+  const shell = farShell(t, temporaryFolder(), { beat: 1 })
+  await shell.send('put p0 100\nhalf')
+  assert.equal(await shell.exited, 1)
+})

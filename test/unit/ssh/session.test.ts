@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Problem } from '../../../lib/errors/problem.ts'
@@ -150,4 +150,20 @@ test('a host that misses the deadline of a command is given up 30 s later', asRo
   const result = session.run({ text: 'sleep 0.5', deadline: 5 })
   t.mock.timers.tick(35_000)
   await assert.rejects(result, { exit: 3, message: 'etcd1 does not answer any more' })
+})
+
+test('a large upload avoids a small /run, and a full /run is reported through sudo', asRoot, async t => {
+  const mount = 'exec /bin/mount -t tmpfs -o size=1m tmpfs /run/etcd-runbooks'
+  localSsh(t, { mount, sudo: 'shift; exec "$@"' }, notRoot)
+  const session = await connect('etcd1', target)
+  t.after(session.close)
+  const upload = async (name: string, size: number) => {
+    session.put(name, Buffer.alloc(size))
+    return (await session.run({ text: `readlink -nf "$SESSION/${name}"`, deadline: 5 })).stdout
+  }
+  const onDisk = await upload('p0', 2e6)
+  assert.equal(readFileSync(onDisk).length, 2e6)
+  assert.match(await upload('p0', 6e5), /^\/run\//)
+  await assert.rejects(upload('p1', 6e5), { exit: 1, message: 'etcd1 has no space for temporary files' })
+  assert.ok(!existsSync(onDisk))
 })
