@@ -45,6 +45,7 @@ import { recordBootstrap } from '../lib/members/lost-data.ts'
 import { dataDirectories, etcdctls, etcdUser, settingsAndUnit } from '../lib/members/settings.ts'
 import { smokeTest } from '../lib/members/smoke-test.ts'
 import { unifiedDiff } from '../lib/output/diff.ts'
+import { keyWouldBeLogged } from '../lib/ssh/sudo.ts'
 import { replaceFile, textOf, writeOnce } from '../lib/system/local-files.ts'
 import { bytes, linesOf, names } from '../lib/util/text.ts'
 import install from './01-install.ts'
@@ -262,6 +263,8 @@ async function copyCertificates({ cluster, changeLocally }: Run, members: NamedM
 
   const missing = files.filter(({ name }) => !existsSync(join(folder, name)))
   if (!missing.length) return
+  const logged = missing.find(({ host }) => host.sudoLogs?.output)
+  if (logged) throw keyWouldBeLogged(logged.host)
   await changeLocally(`Copy certificates and keys to ${pkiFolder}`, async () => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     for (const { host, path, name } of missing) {

@@ -3,6 +3,7 @@ import { type Details, failed, Problem } from '../errors/problem.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import type { File, Unit } from '../ssh/batch.ts'
 import type { Clock, Connection } from '../ssh/connection.ts'
+import type { SudoLogs } from '../ssh/sudo.ts'
 import { linesOf, names } from '../util/text.ts'
 import type { FactCache } from './facts.ts'
 import { render, type Script, sh, type Word } from './script.ts'
@@ -27,6 +28,7 @@ export type Host = HostSpec & {
   cluster: Cluster
   /** Why ssh does not reach the host. Commands and reads then throw this problem. */
   unreachable?: Problem
+  sudoLogs?: SudoLogs
   /** Runs a command that only reads. @throws Problem exit 1 if the command fails */
   $: Shell
   /** Runs a command that changes the host. It works only inside a step that changes hosts, so never in a dry run. */
@@ -84,6 +86,7 @@ export const withShell = (
     get unreachable() {
       return connection.unreachable
     },
+    sudoLogs: connection.sudoLogs,
     $: shell(false),
     change: shell(true),
     testLogin: connection.testLogin,

@@ -6,6 +6,7 @@ import { linesOf } from '../util/text.ts'
 import { batch } from './batch.ts'
 import type { Result } from './protocol.ts'
 import { type ConnectOptions, connect, type Session } from './session.ts'
+import { keyWouldBeLogged, type SudoLogs } from './sudo.ts'
 
 /** How far a host's clock is ahead of this machine's clock, and the possible error. */
 export type Clock = { offsetMs: number; uncertaintyMs: number }
@@ -17,6 +18,7 @@ export type Request = { text: string; files: Map<string, Buffer>; timeout: numbe
 export type Connection = Pick<Session, 'name' | 'lock' | 'note' | 'close'> & {
   /** Why the login failed. `run` and `query` then throw this problem. */
   unreachable?: Problem
+  sudoLogs?: SudoLogs
   run: (request: Request) => Promise<Result>
   /** Answers `file PATH`, `text PATH`, `unit NAME`, `output SCRIPT` and `clock` with one script. */
   query: (queries: string[]) => Promise<Map<string, unknown>>
@@ -87,8 +89,11 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
     return {
       name,
       unreachable,
+      sudoLogs: unreachable ? undefined : session().sudoLogs,
       query: async queries => query(session(), queries),
       run: async ({ text, files, timeout, changes }) => {
+        if (session().sudoLogs.input && [...files.values()].some(bytes => bytes.includes('PRIVATE KEY-----')))
+          throw keyWouldBeLogged({ name, ssh })
         for (const [file, bytes] of files) session().put(file, bytes)
         // A command that reads can print keys or a snapshot, so its output is not shown.
         return session().run({

@@ -31,7 +31,16 @@ begin() {
   mkdir -p "$SESSION" || exit 1
   trap leave EXIT
   trap 'exit 129' HUP
-  printf '\n@%s ready\n' "$NONCE"
+  logged=''
+  ! is_logged 0 || logged=' input'
+  ! is_logged 1 || logged="$logged output"
+  printf '\n@%s ready%s\n' "$NONCE" "$logged"
+}
+
+# Without a terminal, sudo replaces a stream with a pipe only to log it. This also detects log servers and plugins.
+# shellcheck disable=SC3013 # -ef is in POSIX.1-2024
+is_logged() { # DESCRIPTOR: sudo.ts sets LOGIN_PID
+  [ -e "/proc/${LOGIN_PID:-0}/fd/$1" ] && ! [ "/proc/$LOGIN_PID/fd/$1" -ef "/proc/$$/fd/$1" ]
 }
 
 # POSIX read has no timeout, so a watchdog process ends the shell. The lock or the first heartbeat starts it.

@@ -10,7 +10,7 @@ import type { Secret } from '../util/secret.ts'
 import { HEARTBEAT, sshArguments } from './arguments.ts'
 import { loginError, noRoot, sessionError, sudoRefused, wasDropped } from './login-errors.ts'
 import { type Result, resultReader, type Signal } from './protocol.ts'
-import { becomeRoot } from './sudo.ts'
+import { becomeRoot, type SudoLogs } from './sudo.ts'
 
 /** A script for a machine. */
 type Script = {
@@ -116,7 +116,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
   const closed = new Promise<void>(resolve => child.once('close', () => resolve()))
 
   let timer: NodeJS.Timeout | undefined
-  const loggedIn = new Promise<void>((resolve, reject) => {
+  const loggedIn = new Promise<SudoLogs>((resolve, reject) => {
     /** Set when sudo needs a password. From then on, ssh is not the cause of a failure. */
     let sudoFailure = ''
     const refuseRoot = (why: string) => reject(noRoot(name, target, why, stderr))
@@ -137,8 +137,9 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
       // After a wrong password sudo waits for another one, which we don't have.
       if (!isReady && sudoRefused(stderr)) refuseRoot('sudo refused')
     })
-    onSignal = ({ signal, words: [user] }) => {
-      if (signal === 'ready') resolve()
+    onSignal = ({ signal, words }) => {
+      const [user] = words
+      if (signal === 'ready') resolve({ input: words.includes('input'), output: words.includes('output') })
       else if (signal === 'root') begin()
       else if (signal === 'no-sudo') refuseRoot(`${user} is not root and there is no sudo`)
       else if (sudoPassword) {
@@ -197,6 +198,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
   return {
     name,
     counts,
+    sudoLogs: await loggedIn,
     /** Uploads `$SESSION/<name>` for all later scripts. */
     put: (name: string, bytes: Buffer): void => send(...frame(`put ${name}`, bytes)),
     run: ({ text, deadline, onOutput }: Script): Promise<Result> =>

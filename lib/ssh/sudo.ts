@@ -1,4 +1,6 @@
 import type { Prompter } from '../cli/prompts.ts'
+import { type Problem, refused } from '../errors/problem.ts'
+import type { HostSpec } from '../inventory/cluster.ts'
 import { fromDescriptor, Secret } from '../util/secret.ts'
 
 /** The last line of session.sh. */
@@ -11,14 +13,14 @@ const LAST_LINE = 'serve'
  */
 export const becomeRoot = (nonce: string): string => {
   const say = (words: string) => `echo; echo "@${nonce} ${words}"`
-  const root = `echo; echo @${nonce} root; exec /bin/sh`
+  const root = `echo; echo @${nonce} root; LOGIN_PID=$$ exec /bin/sh`
   const program = [
     'LC_ALL=C; export LC_ALL', // we read what sudo says of a refusal
     'if [ -r /proc/1/environ ]; then exec /bin/sh; fi', // only root may read that
     `command -v sudo >/dev/null 2>&1 || { ${say('no-sudo $(id -un)')}; exit; }`,
     // sudo runs only once, because each call can wait for DNS. `exit 0` keeps a failed session from reaching the next
     // line.
-    'sudo -n /bin/sh -c "/bin/sh; exit 0" && exit',
+    'sudo -n /bin/sh -c "LOGIN_PID=$$ /bin/sh; exit 0" && exit',
     `while read -r line; do case $line in ${LAST_LINE}) break ;; esac; done`,
     say('password $(id -un)'),
     `exec sudo -S -p "" /bin/sh -c "${root}"`,
@@ -40,3 +42,18 @@ export const sudoPassword = (
     return answer
   }
 }
+
+/** Which streams of the session sudo copies into its I/O log (sudoers(5), log_input and log_output). */
+export type SudoLogs = { input: boolean; output: boolean }
+
+/** Advice that turns off sudo's I/O log for the ssh user. */
+export const disableSudoLog = ({ ssh }: Pick<HostSpec, 'ssh'>): string =>
+  `log in as root, or use visudo to remove the user's LOG_INPUT and LOG_OUTPUT tags and to add this last line:
+Defaults:${ssh.user ?? 'USER'} !log_input, !log_output`
+
+/** The refusal (exit 5) to copy a private key through a logged stream. */
+export const keyWouldBeLogged = (host: Pick<HostSpec, 'name' | 'ssh'>): Problem =>
+  refused(`sudo on ${host.name} would write a private key to its I/O log`, {
+    state: 'the key was not copied',
+    next: disableSudoLog(host),
+  })

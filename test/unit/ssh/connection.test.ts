@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { connectCluster } from '../../../lib/core/connect.ts'
 import { factCache } from '../../../lib/core/facts.ts'
 import { upload } from '../../../lib/core/script.ts'
+import { sudoLogProblem } from '../../../lib/preflight/sudo-log.ts'
 import { sshConnector } from '../../../lib/ssh/connection.ts'
 import { loaded } from '../inventory/helper.ts'
 import { localSsh } from './local-ssh.ts'
@@ -32,3 +33,18 @@ test('a failed login makes the host unreachable, and its reads throw', async t =
   assert.equal(connection.unreachable?.exit, 3)
   await assert.rejects(connection.query(['clock']), { exit: 3 })
 })
+
+for (const [logs, sudo, level, exit] of [
+  ['nothing', '"$@"', undefined, 0],
+  ['output', '"$@" | cat', 'warn', 0],
+  ['input', 'cat | "$@"', 'fail', 5],
+] as const)
+  test(`if sudo logs ${logs}, the upload of a private key exits with code ${exit}`, { skip }, async t => {
+    localSsh(t, { sudo: `shift; ${sudo}` }, { user: 'nobody' })
+    const { cluster, connections } = await connectCluster(demo, ssh, factCache())
+    const host = cluster.members[0]!
+    t.after(connections.get(host.machine)!.close)
+    assert.equal(sudoLogProblem(host)?.level, level)
+    const result = await host.$`: ${upload('-----BEGIN PRIVATE KEY-----')}`.catch(error => error)
+    assert.equal(result.exit ?? result.exitCode, exit)
+  })
