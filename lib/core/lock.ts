@@ -10,6 +10,9 @@ export const operator = (): string => `${userInfo().username}@${hostname()}`
 /** Seconds to wait for the last command of a killed run. A large restore takes minutes. */
 const ORPHAN_TIMEOUT = 300
 
+/** Seconds for another run to release the locks that it took at the same moment. */
+const RACE_TIMEOUT = 2
+
 const withAge = (holder: string): string =>
   holder.replace(/\d{4}-[\d-]+T([\d:]{8})\S*Z/, (since, time) => {
     const seconds = Math.round((Date.now() - Date.parse(since)) / 1000)
@@ -18,42 +21,48 @@ const withAge = (holder: string): string =>
 
 /**
  * Locks every machine until its session ends (flock(1) in ssh/session.sh). Other operators see `record`.
- * The machine that sorts first is locked first, so exactly one of two runs wins.
+ * A run that waits for a machine keeps only the locks that sort before it. So one of two runs wins, even if they reach
+ * different machines.
  * @throws Problem exit 4 if another run still holds a lock after `waitSeconds`
  */
 export const takeLocks = async (
-  machines: Map<string, Pick<Connection, 'name' | 'lock'>>,
+  machines: Map<string, Pick<Connection, 'name' | 'lock' | 'unlock'>>,
   record: string,
   waitSeconds: number,
   onWait: (message: string) => void,
 ): Promise<void> => {
   const startedAt = Date.now()
   const reported = new Set<string>()
-  const take = async (machine: string): Promise<void> => {
-    const { name, lock } = machines.get(machine)!
-    for (let holder = await lock(record); holder !== undefined; holder = await lock(record)) {
-      const [, killed] = /^gone (.*)/.exec(holder) ?? []
-      const reason = killed
-        ? `${name} is still running a command of a killed run: ${withAge(killed).replace(' is ', ' was ')}`
-        : withAge(holder)
-      const limit = killed ? Math.max(waitSeconds, ORPHAN_TIMEOUT) : waitSeconds
-      if (Date.now() >= startedAt + limit * 1000)
-        throw new Problem(
-          EXIT.locked,
-          `${reason}. Wait with --wait ${killed ? '30m' : '5m'}, or try later.`,
-          {
-            state: 'nothing was changed',
-          },
-        )
-      const key = killed ? name : holder
-      if (!reported.has(key)) onWait(`${reason}; waiting for it to end, up to ${limit} s`)
-      reported.add(key)
-      await sleep(500)
+  const sorted = [...machines.keys()].sort().map(machine => machines.get(machine)!)
+  let locked = 0
+  // The first lock and a busy lock are tried alone. The locks after them share a round trip.
+  let isContested = true
+  while (locked < sorted.length) {
+    const tried = sorted.slice(locked, isContested ? locked + 1 : undefined)
+    const holders = await Promise.all(tried.map(({ lock }) => lock(record)))
+    const busy = holders.findIndex(holder => holder !== undefined)
+    isContested = busy >= 0
+    locked += isContested ? busy : tried.length
+    if (!isContested) continue
+    for (const [at, { unlock }] of tried.entries()) if (at > busy && holders[at] === undefined) unlock()
+
+    const { name } = tried[busy]!
+    const holder = holders[busy]!
+    const [, killed] = /^gone (.*)/.exec(holder) ?? []
+    const reason = killed
+      ? `${name} is still running a command of a killed run: ${withAge(killed).replace(' is ', ' was ')}`
+      : withAge(holder)
+    const limit = Math.max(waitSeconds, killed ? ORPHAN_TIMEOUT : 0, locked ? RACE_TIMEOUT : 0)
+    if (Date.now() >= startedAt + limit * 1000) {
+      for (const { unlock } of sorted.slice(0, locked)) unlock()
+      const advice = `Wait with --wait ${killed ? '30m' : '5m'}, or try later.`
+      throw new Problem(EXIT.locked, `${reason}. ${advice}`, { state: 'nothing was changed' })
     }
+    const key = killed ? name : holder
+    if (!reported.has(key)) onWait(`${reason}; waiting for it to end, up to ${limit} s`)
+    reported.add(key)
+    await sleep(500)
   }
-  const [first, ...others] = [...machines.keys()].sort()
-  if (first) await take(first)
-  await Promise.all(others.map(take))
 }
 
 /** The locks of one run. `activity` is, for example, `04-cluster on demo`. */

@@ -15,7 +15,7 @@ export type Clock = { offsetMs: number; uncertaintyMs: number }
 export type Request = { text: string; files: Map<string, Buffer>; timeout: number; changes: boolean }
 
 /** The connection to one machine: ssh, or a simulation in unit tests. */
-export type Connection = Pick<Session, 'name' | 'lock' | 'note' | 'close'> & {
+export type Connection = Pick<Session, 'name' | 'lock' | 'unlock' | 'note' | 'close'> & {
   /** Why the login failed. `run` and `query` then throw this problem. */
   unreachable?: Problem
   sudoLogs?: SudoLogs
@@ -109,6 +109,7 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
         await second.close()
       },
       lock: holder => session().lock(holder),
+      unlock: () => session().unlock(),
       note: holder => session().note(holder),
       close: async () => {
         if (unreachable) return

@@ -7,6 +7,7 @@
 #   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
 #                              "@NONCE RC BEGAN ENDED" (seconds of /proc/uptime)
 #   lock RECORD                take the machine's lock for as long as this shell lives; the record tells of its holder
+#   unlock                     release the lock
 #   note RECORD                replace the holder's record
 #   ping                       a heartbeat; without one the shell exits, which frees the lock of a vanished controller
 #
@@ -158,6 +159,10 @@ serve() {
           exec 8>&-
           printf '%s\n@%s 75\n' "$holder" "$NONCE"
         fi
+        ;;
+      unlock)
+        exec 9>&-
+        record=''
         ;;
       note) hold "${frame#note }" ;;
       ping)

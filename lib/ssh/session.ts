@@ -211,6 +211,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
       const { code, stdout } = await request([`lock ${record}\n`], LOGIN_TIMEOUT)
       return code === 0 ? undefined : stdout
     },
+    unlock: (): void => send('unlock\n'),
     /** Updates the record that other operators see. */
     note: (record: string): void => send(`note ${record}\n`),
     close: async (): Promise<void> => {

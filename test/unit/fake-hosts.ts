@@ -27,6 +27,7 @@ export const fakeConnection = ({ name }: HostSpec, answerer: Answerer): Connecti
     },
     testLogin: async () => undefined,
     lock: async () => undefined,
+    unlock: () => {},
     note: () => {},
     close: async () => {},
   }

@@ -16,7 +16,7 @@ const fleet = (busy: Record<string, number>, holder = record) => {
       taken.push(machine)
       return undefined
     }
-    return [machine, { name: machine, lock }] as const
+    return [machine, { name: machine, lock, unlock: () => {} }] as const
   })
   return { fleet: new Map(sessions), taken }
 }
@@ -74,4 +74,17 @@ test('a run without the lock may read, and exits with code 4 at its first change
   const lock = clusterLock('04-cluster on demo', 0, () => {})
   await lock.take(fleet({ a: 1 }).fleet as unknown as Map<string, Connection>)
   assert.throws(() => lock.require('Restart etcd1'), { exit: 4, message: /is running 08-backup/ })
+})
+
+test('one of two runs wins, although only one reaches the first machine', async () => {
+  const holders = new Map<string, string>()
+  const machine = (name: string) => ({
+    name,
+    lock: async (run: string) => holders.get(name) ?? void holders.set(name, run),
+    unlock: () => void holders.delete(name),
+  })
+  const run = (names: string) =>
+    takeLocks(new Map([...names].map(name => [name, machine(name)])), names, 0, () => {})
+  await Promise.all([assert.rejects(run('abc'), { exit: 4 }), run('bc')])
+  assert.deepEqual(Object.fromEntries(holders), { b: 'bc', c: 'bc' })
 })

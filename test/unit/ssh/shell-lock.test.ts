@@ -109,3 +109,13 @@ for (const command of shells)
     await first.exited
     assert.equal((await second.lock('second')).code, 0)
   })
+
+test('unlock frees the lock while the session continues', async t => {
+  const folder = temporaryFolder()
+  const first = farShell(t, folder)
+  await first.lock('first')
+  await first.send('unlock\n')
+  await first.run(':')
+  assert.equal((await farShell(t, folder).lock('second')).code, 0)
+  assert.equal((await first.lock('first')).stdout, 'second')
+})
