@@ -1,7 +1,8 @@
 import { EXIT } from '../errors/exit-codes.ts'
 import { interrupted } from '../errors/problem.ts'
 
-const SIGNALS = ['SIGINT', 'SIGTERM'] as const
+/** The signals that stop a run. */
+export const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 
 /**
  * Handles Ctrl-C and SIGTERM. The first signal stops the run after the current host. The second signal calls `end`,

@@ -4,6 +4,7 @@ import { interrupted, usage } from '../errors/problem.ts'
 import type { Emit } from '../output/events.ts'
 import { limiter } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
+import { SIGNALS } from './interrupts.ts'
 
 type Terminal = { input: NodeJS.ReadableStream; output: NodeJS.WritableStream }
 
@@ -13,7 +14,7 @@ const ownTerminal = (): Terminal | null => {
   return process.stdin.isTTY && output ? { input: process.stdin, output } : null
 }
 
-/** One line of input; undefined at ^C or end of input. */
+/** One line of input; undefined at ^C, SIGTERM or end of input. */
 const line = ({ input, output }: Terminal, question: string, hidden: boolean): Promise<string | undefined> =>
   new Promise(resolve => {
     const lines = question.split('\n')
@@ -30,8 +31,11 @@ const line = ({ input, output }: Terminal, question: string, hidden: boolean): P
       answer = text
       reader.close()
     })
-    reader.once('SIGINT', () => reader.close())
+    const close = () => reader.close()
+    reader.once('SIGINT', close)
+    for (const signal of SIGNALS) process.on(signal, close)
     reader.once('close', () => {
+      for (const signal of SIGNALS) process.off(signal, close)
       if (hidden || answer === undefined) output.write('\n')
       resolve(answer)
     })
@@ -45,7 +49,7 @@ const inTurn = limiter(1)
  * exit 2 if --confirm-cluster names another cluster
  */
 export const prompter = (
-  { yes, confirmCluster }: { yes: boolean; confirmCluster?: string },
+  { yes, confirmCluster, isStopping }: { yes: boolean; confirmCluster?: string; isStopping?: () => boolean },
   cluster: string,
   emit: Emit = () => {},
   terminal: Terminal | null = ownTerminal(),
@@ -55,15 +59,20 @@ export const prompter = (
       `--confirm-cluster ${confirmCluster} names another cluster than this run is about, which is ${cluster}`,
       { next: 'look at --hosts and --cluster; one run can change one cluster that must be named' },
     )
+  const stopAfterSignal = () => {
+    if (isStopping?.()) throw interrupted('Stopped by a signal.')
+  }
   const ask = async (question: string, insteadOf: string, hidden = false): Promise<string | undefined> => {
     if (!terminal)
       throw usage(`“${question.trim()}” needs an answer, and there is no terminal to ask on`, {
         next: insteadOf,
       })
     return inTurn(async () => {
+      stopAfterSignal()
       emit({ event: 'question', question })
       const answer = await line(terminal, question, hidden)
       emit({ event: 'answer', question, answer: hidden ? 'hidden' : (answer ?? 'none') })
+      stopAfterSignal()
       return hidden ? answer : answer?.trim()
     })
   }

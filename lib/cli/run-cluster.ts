@@ -97,7 +97,7 @@ export const runOnCluster = async (run: Invocation, cluster: ClusterSpec): Promi
     message => emit({ event: 'warning', message }),
     () => finish({ exit: EXIT.interrupted, ...NO_COUNTS }),
   )
-  const prompts = prompter(options, cluster.name, emit)
+  const prompts = prompter({ ...options, isStopping: signals.isAsked }, cluster.name, emit)
   login.sudoPassword ??= sudoPassword(options, prompts)
   const ctrlC = runbook.watches?.(options) ? signals.asAbortSignal() : undefined
   const outcome = await execute(run, cluster, { options, emit, prompts, interrupts: signals, ctrlC })

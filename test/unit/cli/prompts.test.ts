@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { PassThrough } from 'node:stream'
 import { test } from 'node:test'
+import { interrupts } from '../../../lib/cli/interrupts.ts'
 import { prompter } from '../../../lib/cli/prompts.ts'
 import type { Event } from '../../../lib/output/events.ts'
 
@@ -64,4 +65,17 @@ test('a secret is neither echoed nor told to the sinks, and keeps its spaces', a
   const secret = await person.asker.secret('sudo password: ', 'use a file')
   assert.equal(secret.reveal().toString(), ' s3cret ')
   assert.doesNotMatch(JSON.stringify(person.events) + person.shown(), /s3cret/)
+})
+
+test('SIGTERM ends the open question and the queued questions', async t => {
+  const others = process.listeners('SIGTERM')
+  const { isAsked, dispose } = interrupts(() => {})
+  t.after(dispose)
+  const terminal = { input: new PassThrough(), output: new PassThrough() }
+  const { agree } = prompter({ yes: false, isStopping: isAsked }, 'demo', () => {}, terminal)
+  // The test runner has a listener, too.
+  setImmediate(() => {
+    for (const listener of process.listeners('SIGTERM')) if (!others.includes(listener)) listener('SIGTERM')
+  })
+  await Promise.all(['First?', 'Second?'].map(question => assert.rejects(agree(question), /by a signal/)))
 })
