@@ -101,9 +101,9 @@ export const withShell = (
 /** Whether timeout(1) ended the command. */
 export const timedOut = ({ exitCode }: ProcessOutput): boolean => exitCode === 124 || exitCode === 137
 
-/** The last lines of a command's error output, or else of its normal output. */
-export const lastLines = ({ stdout, stderr }: ProcessOutput, count = 6): string =>
-  (stderr.trim() || stdout.trim()).split('\n').slice(-count).join('\n')
+/** The last lines of a command's error output, or else of its normal output. Empty and repeated lines are left out. */
+export const lastLines = ({ stdout, stderr }: ProcessOutput, count = 10): string =>
+  [...new Set(linesOf(stderr.trim() || stdout.trim()).reverse())].slice(0, count).reverse().join('\n')
 
 const commandFailed = (host: string, text: string, output: ProcessOutput, options: ShellOptions): Problem => {
   const lines = linesOf(text).map(line => line.trim())
