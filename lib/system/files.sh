@@ -59,17 +59,23 @@ END
   switch_in "$staged" "$1"
 }
 
-put_block() { # PATH LINES NEXT UPLOAD: replaces the lines after LINES and before NEXT
+# Finds the markers again, because another program may have changed the file since it was read.
+put_block() { # PATH BEGIN END UPLOAD: replaces the lines from BEGIN to END, or appends the upload
   split "$1"
-  staged=$place/.$name.new
+  staged=$place/.$name.new old=$SESSION/old
   [ -e "$1" ] || install -T -m 644 /dev/null "$1"
   cp -pT "$1" "$staged"
+  cat "$staged" >"$old"
+  range=$(awk -v begin="$2" -v end="$3" '
+    $0 == begin { first = NR }
+    $0 == end && first { found = 1; exit }
+    END { print (found ? first - 1 : NR), NR + 1 }' "$old")
   {
-    head -n "$2" "$1"
+    head -n "${range% *}" "$old"
     # The last line may lack its newline.
-    [ -z "$(head -n "$2" "$1" | tail -c 1)" ] || echo
+    [ -z "$(head -n "${range% *}" "$old" | tail -c 1)" ] || echo
     cat "$SESSION/$4"
-    tail -n "+$3" "$1"
+    tail -n "+${range#* }" "$old"
   } >"$staged"
   switch_in "$staged" "$1"
 }

@@ -73,10 +73,11 @@ export const file =
     const before = found && !secret ? ((await host.text(path)) ?? '') : ''
     const diff = secret ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
     const isManaged = !found || (found.type === 'file' && (secret || before.includes(marker)))
+    const isMasked = path.startsWith(UNITS) && found?.target === '/dev/null'
     const unmanaged =
       isManaged || (from && (await isAsPackaged(host, path, from)))
         ? undefined
-        : unmanagedFile(host, `${path} was not written by these runbooks`, diff)
+        : unmanagedFile(host, `${path} ${isMasked ? 'is masked' : 'was not written by these runbooks'}`, diff)
     return {
       resource,
       how: !found ? 'create' : isManaged ? 'update' : 'replace',
@@ -181,6 +182,6 @@ export const block =
       resource: `block ${name} in ${path}`,
       how: last < 0 ? 'add the block' : 'update the block',
       diff: unifiedDiff(text, `${present.toSpliced(from, to - from, ...wanted).join('\n')}\n`),
-      script: sh`put_block ${path} ${from} ${to + 1} ${upload(`${wanted.join('\n')}\n`)}`,
+      script: sh`put_block ${path} ${begin} ${end} ${upload(`${wanted.join('\n')}\n`)}`,
     }
   }

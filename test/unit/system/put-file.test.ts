@@ -96,6 +96,8 @@ test("a block stands once in somebody else's file, and the rest of it stays byte
   const ours = (line: string) => `# BEGIN demo\n${line}\n# END demo\n`
   const host = { file: () => ({ type: 'file' }), text: () => read('work/hosts') } as unknown as Host
   const change = (line: string) => block(path, 'demo', [line])(host)
+  // The script is made before the file gets its content.
+  const { script } = (await change('new'))!
   for (const [before, after] of [
     ['', ours('new')],
     ['theirs', `theirs\n${ours('new')}`],
@@ -105,7 +107,7 @@ test("a block stands once in somebody else's file, and the rest of it stays byte
     ['# END demo\n # BEGIN demo\n', `# END demo\n # BEGIN demo\n${ours('new')}`],
   ] as const) {
     write('work/hosts', before)
-    const { code, stderr } = await run([(await change('new'))!.script!])
+    const { code, stderr } = await run([script!])
     assert.equal(code, 0, stderr)
     assert.equal(read('work/hosts'), after)
     assert.equal(await change('new'), undefined)
