@@ -5,7 +5,11 @@ import { sh } from '../core/script.ts'
 export const user =
   (name: string, home: string): Resource =>
   async host => {
-    if ((await host.output(sh`getent passwd -- ${name}`)) !== undefined) return
+    const [entry, newGroup] = await Promise.all([
+      host.output(sh`getent passwd -- ${name}`),
+      group(name)(host),
+    ])
+    if (entry !== undefined) return newGroup
     return { resource: `user ${name}`, how: 'create', script: sh`make_user ${name} ${home}` }
   }
 
