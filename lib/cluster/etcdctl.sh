@@ -30,7 +30,7 @@ etcdctl_with() { # OPTIONS AND WORDS...
     *' endpoint status '* | *' member list '* | *' alarm list '*) gc=off ;;
     *) gc=100 ;;
   esac
-  GOMAXPROCS=1 GOGC=$gc "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@"
+  NO_PROXY='*' GOMAXPROCS=1 GOGC=$gc "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@"
 }
 
 etcdctl_over() { # SCHEME URL WORDS...

@@ -41,6 +41,8 @@ etcdctl() (
     esac
   done
   if [ -z "$own" ] && [ -x ${quote(wrapperFile(cluster))} ]; then exec ${quote(wrapperFile(cluster))} "$@"; fi
+  # Another etcdctl may come earlier on PATH.
+  PATH=${quote(bin)}:$PATH
   command etcdctl "$@"
 )
 `
@@ -73,6 +75,8 @@ etcdctl=${quote(binary(cluster, 'etcdctl'))}
 here=${quote(endpoint(member))}
 all=${quote([member, ...others].map(endpoint).join())}
 
+# Connect to the members directly, even if this login has a proxy.
+export NO_PROXY='*'
 # etcdctl fails if a setting is both an option and a variable.
 unset ETCDCTL_API ${[...CONNECTION, ...CONFLICTING].map(variable).join(' ')}
 ${apiVersion(cluster)}

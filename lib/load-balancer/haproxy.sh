@@ -33,7 +33,7 @@ haproxy_command() { # SOCKET COMMAND
   if command -v socat >/dev/null; then
     echo "$2" | socat -t 5 - UNIX-CONNECT:"$1"
   else
-    curl -s -m 5 --unix-socket "$1" "gopher://localhost/_$(printf %s "$2" | sed 's/ /%20/g')"
+    curl -q --noproxy '*' -s -m 5 --unix-socket "$1" "gopher://localhost/_$(printf %s "$2" | sed 's/ /%20/g')"
   fi
 }
 

@@ -180,3 +180,11 @@ test('shellcheck finds nothing in any of the scripts', {
     assert.equal(result.status, 0, name)
   }
 })
+
+test('etcdctl in a login shell uses neither a proxy nor an older etcdctl on PATH', () => {
+  const { root, shell } = host('tls')
+  script(join(root, 'old', 'etcdctl'), 'echo old')
+  script(join(root, 'opt', cluster().etcd.version, 'etcdctl'), 'echo "$NO_PROXY"')
+  assert.equal(shell('dash', 'etcdctl version').stdout, '*\n')
+  assert.match(shell('dash', 'etcdctl --endpoints=a', { PATH: `${root}/old:/usr/bin` }).stdout, /^bare /)
+})
