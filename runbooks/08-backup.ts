@@ -13,6 +13,7 @@ import { failed, notice, refused } from '../lib/errors/problem.ts'
 import { backupDirectory, backupScript, backupService, backupTimer } from '../lib/inventory/paths.ts'
 import { readProvided } from '../lib/pki/provided.ts'
 import { directory, file } from '../lib/system/files.ts'
+import { serviceFile } from '../lib/system/namespaces.ts'
 import { running, unit } from '../lib/system/systemd.ts'
 
 export default runbook(
@@ -63,7 +64,7 @@ A backup taken after an accident does not replace the good one. Each member keep
       file(backupScript(cluster), renderProgram(cluster, member), { mode: '0700' }),
     ])
     await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [
-      file(`/etc/systemd/system/${backupService}`, renderService(cluster, member)),
+      serviceFile(`/etc/systemd/system/${backupService}`, renderService(cluster, member)),
       file(`/etc/systemd/system/${backupTimer}`, renderTimer(cluster)),
       unit(backupTimer),
       running(backupTimer),

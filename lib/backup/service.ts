@@ -7,7 +7,8 @@ import { bracket } from '../inventory/formats.ts'
 import * as paths from '../inventory/paths.ts'
 import { localAddress } from '../pki/provided.ts'
 import { HEADER } from '../system/files.ts'
-import { HARDENING } from '../system/systemd.ts'
+import { PRIVATE_USERS } from '../system/namespaces.ts'
+import { HARDENING, SERVICE_DEFAULTS } from '../system/systemd.ts'
 import { quote } from '../util/quote.ts'
 
 const { backupDirectory, backupScript, backupService, binary } = paths
@@ -61,7 +62,7 @@ BindPaths=${backupDirectory(cluster)} -${textfiles}
 ProtectSystem=strict
 ReadWritePaths=+${backupDirectory(cluster)} -+${textfiles}
 ${protectHomeAndTmp(places)}
-PrivateUsers=yes
+${PRIVATE_USERS}
 MemoryDenyWriteExecute=yes
 RestrictAddressFamilies=${isIPv6(address) ? 'AF_INET6' : 'AF_INET'}
 IPAddressDeny=any
@@ -97,6 +98,7 @@ TimeoutStartSec=3h
 Nice=19
 IOSchedulingClass=idle
 LimitCORE=0
+${SERVICE_DEFAULTS}
 
 ${cluster.backup.copy ? COPY_SANDBOX : strictSandbox(cluster, member)}
 ProcSubset=pid

@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import {
   binary,
@@ -7,12 +8,15 @@ import {
   ETCD_USER,
   environmentFile,
   isInDirectory,
+  logDirectory,
+  logFiles,
   restoreMarker,
   walDirectory,
   walFilesDirectory,
 } from '../inventory/paths.ts'
 import { HEADER } from '../system/files.ts'
-import { HARDENING } from '../system/systemd.ts'
+import { PRIVATE_USERS } from '../system/namespaces.ts'
+import { HARDENING, SERVICE_DEFAULTS } from '../system/systemd.ts'
 import { canonical, commandOf, readFlags, unitLines } from './formats.ts'
 
 /** ProtectHome and PrivateTmp for a unit. Each is off if it would hide a needed path. */
@@ -81,12 +85,17 @@ TimeoutStartSec=infinity
 TimeoutStopSec=60
 LimitNOFILE=65536
 LimitCORE=0
+${SERVICE_DEFAULTS}
 OOMScoreAdjust=-900
+# etcd would connect to its peers through a proxy.
+UnsetEnvironment=HTTP_PROXY HTTPS_PROXY ALL_PROXY http_proxy https_proxy all_proxy
+# Ignore Go settings that are meant for other services. A drop-in can still set them.
+Environment=GOGC= GOMAXPROCS= GOMEMLIMIT=
 
-ReadWritePaths=${writable.join(' ')}
+ReadWritePaths=${writable.join(' ')}${logFiles(cluster.etcd).length ? `\nLogsDirectory=${basename(logDirectory)}` : ''}
 ProtectSystem=strict
 ${protectHomeAndTmp([...writable, cluster.install.directory])}
-PrivateUsers=yes
+${PRIVATE_USERS}
 MemoryDenyWriteExecute=yes
 RemoveIPC=yes
 # AF_UNIX carries the readiness message. Without it, systemd kills a healthy member.

@@ -6,6 +6,7 @@ import { type Problem, refused } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { firewallDirectory, firewallProgram, firewallRules } from '../inventory/paths.ts'
 import { file, HEADER, noFile, whole } from '../system/files.ts'
+import { SERVICE_DEFAULTS } from '../system/systemd.ts'
 import { names } from '../util/text.ts'
 import { openPorts, PRINT_SSH, sshPorts } from './open-ports.ts'
 import { renderNftables, renderUfw } from './rules.ts'
@@ -36,6 +37,7 @@ Type=oneshot
 RemainAfterExit=yes
 ExecStart=${firewallProgram(cluster)} boot
 ExecReload=${firewallProgram(cluster)} load
+${SERVICE_DEFAULTS}
 
 [Install]
 WantedBy=multi-user.target nftables.service

@@ -90,6 +90,14 @@ export const restoredMarker = (cluster: ClusterSpec, member: HostSpec) =>
 export const restoreStaging = (cluster: ClusterSpec, member: HostSpec) =>
   `${dataDirectory(cluster, member)}.restore`
 
+/** The only directory where etcd may write a log file. systemd creates it. */
+export const logDirectory = '/var/log/etcd'
+/** The entries of `log-outputs`, which is a list or a text with commas. */
+export const logOutputs = ({ config }: ClusterSpec['etcd']) =>
+  String(config['log-outputs'] ?? 'stderr').split(',')
+export const logFiles = (etcd: ClusterSpec['etcd']) =>
+  logOutputs(etcd).filter(output => !['default', 'stderr', 'stdout', 'systemd/journal'].includes(output))
+
 export const wrapperFile = (cluster: ClusterSpec) => `${cluster.install.bin}/etcdctls`
 export const backupScript = (cluster: ClusterSpec) => `${cluster.install.directory}/libexec/etcd-backup`
 export const backupDirectory = (cluster: ClusterSpec) => `${cluster.backup.directory}/${cluster.name}`

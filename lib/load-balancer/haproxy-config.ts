@@ -15,7 +15,7 @@ import { compareVersions, supports } from '../inventory/releases.ts'
 import { verifiedName } from '../pki/provided.ts'
 import { file, HEADER, sha256, whole } from '../system/files.ts'
 import { interfaceWith } from '../system/network.ts'
-import { HARDENING } from '../system/systemd.ts'
+import { HARDENING, SERVICE_DEFAULTS } from '../system/systemd.ts'
 import { keepalivedCheck } from './keepalived-check.ts'
 
 /** HAProxy's files. They include keepalived's check, because a check of an old port would move the virtual IP. */
@@ -59,6 +59,7 @@ RestartSec=2
 
 UMask=0077
 LimitCORE=0
+${SERVICE_DEFAULTS}
 ProtectSystem=strict
 # For the sockets and the PID file.
 ReadWritePaths=/run

@@ -5,6 +5,7 @@ import { isInNetwork } from '../inventory/formats.ts'
 import { keepalivedCheckScript, keepalivedConfig, keepalivedDropIn } from '../inventory/paths.ts'
 import { file, HEADER, whole } from '../system/files.ts'
 import { addressesOf, interfaceWith } from '../system/network.ts'
+import { SERVICE_DEFAULTS } from '../system/systemd.ts'
 
 /** keepalived's files. The cluster must have a `virtualAddress`. */
 export const keepalivedSettings = async (host: Host): Promise<Resource[]> => [
@@ -24,6 +25,7 @@ StartLimitIntervalSec=0
 # A killed keepalived leaves the virtual IP behind. It removes the address at its next start.
 Restart=on-failure
 RestartSec=1
+${SERVICE_DEFAULTS}
 `
 
 /** The interface in the virtual IP's subnet, or else `preferred`. The current place of the virtual IP does not count. */

@@ -11,6 +11,7 @@ import * as paths from '../inventory/paths.ts'
 import { revocationList } from '../pki/revocation.ts'
 import { loadedCas } from '../pki/trusted-cas.ts'
 import { directory, file, noFile } from '../system/files.ts'
+import { serviceFile } from '../system/namespaces.ts'
 import { unit } from '../system/systemd.ts'
 import { user } from '../system/users.ts'
 import { discoverySettings } from './discovery.ts'
@@ -47,10 +48,11 @@ export const settingsFiles = (
   const { path, effective, render } = STYLES[cluster.etcd.style]
   // Member IDs are derived from the token, so a member that starts late needs the same token.
   const etcd = { ...cluster.etcd, token: bootstrapToken(cluster) ?? cluster.etcd.token }
+  const resource = path === unitFile ? serviceFile : file
   return [
     // etcd refuses all clients if its settings name a missing list.
     ...(phase === 'plain' ? [] : [revocationList]),
-    file(path, render({ cluster: { ...cluster, etcd }, member, phase, joining }), {
+    resource(path, render({ cluster: { ...cluster, etcd }, member, phase, joining }), {
       ...(path !== unitFile && { group: ETCD_USER, mode: '0640' }),
       ...(path === environmentFile && { from: 'etcd-server' }),
       effective,
@@ -62,7 +64,7 @@ export const settingsFiles = (
 export const etcdUnit = (member: Member, phase: TlsPhase, joining?: Settings): Resource[] => [
   ...(member.cluster.etcd.style === 'flags'
     ? settingsFiles(member, phase, joining)
-    : [file(unitFile, renderUnit(member.cluster, member), { effective: effectiveUnit })]),
+    : [serviceFile(unitFile, renderUnit(member.cluster, member), { effective: effectiveUnit })]),
   unit(UNIT, { atBoot: member.hasData || !member.cluster.members.some(isEstablished) }),
 ]
 

@@ -56,3 +56,11 @@ SystemCallArchitectures=native
 SystemCallFilter=@system-service
 SystemCallFilter=~@privileged @resources
 SystemCallErrorNumber=EPERM`
+
+/** Overrides the defaults in systemd-system.conf(5) that would hide a service's log, or kill it as it grows. */
+export const SERVICE_DEFAULTS = `StandardOutput=journal
+StandardError=inherit
+LimitAS=infinity
+LimitCPU=infinity
+LimitDATA=infinity
+LimitFSIZE=infinity`

@@ -1,5 +1,6 @@
+import { dirname } from 'node:path'
 import { configProblems } from '../etcd-keys.ts'
-import { isInDirectory } from '../paths.ts'
+import { isInDirectory, logDirectory, logFiles, logOutputs } from '../paths.ts'
 import { checkVersion, minor, releaseOf, supports } from '../releases.ts'
 import type { Check } from './reporter.ts'
 
@@ -69,6 +70,20 @@ const directories: Check = ({ etcd, backup, install }, { error }) => {
     }
 }
 
+/** With log rotation, etcd silently drops the lines that it cannot write. */
+const logs: Check = ({ etcd }, { keyError }) => {
+  const refuse = (problem: string) =>
+    keyError(
+      `etcd.config: \`log-outputs\` ${problem}. Use [stderr, ${logDirectory}/etcd.log]`,
+      'etcd.config.log-outputs',
+    )
+  const files = logFiles(etcd)
+  const outside = files.find(path => dirname(path) !== logDirectory)
+  if (outside) refuse(`has ${outside}, but etcd may write logs only in ${logDirectory}`)
+  else if (files.length && !logOutputs(etcd).some(output => ['stderr', 'stdout'].includes(output)))
+    refuse("needs stderr, because the runbooks read etcd's errors from the journal")
+}
+
 const install: Check = ({ etcd, install }, { has, error, warn }) => {
   const { from, packageVersion, directory } = install
   if (from === 'mirror' && !has('install.url'))
@@ -104,4 +119,4 @@ const cas: Check = ({ pki }, { error }) => {
 }
 
 /** Finds settings that conflict with each other, or with the etcd version. */
-export const SETTINGS_CHECKS = [version, discovery, directories, install, cas]
+export const SETTINGS_CHECKS = [version, discovery, directories, logs, install, cas]

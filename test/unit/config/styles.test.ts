@@ -130,7 +130,7 @@ test('each style has one command line in the unit, and no second source', () => 
     STYLES.flags
       .render(input({ style }))
       .split('\n')
-      .filter(line => /^(ExecStart=|Environment)|^ {2}--/.test(line))
+      .filter(line => /^(ExecStart=|EnvironmentFile=|Environment=.*ETCD_)|^ {2}--/.test(line))
   assert.deepEqual(unit('file'), ['ExecStart=/opt/etcd/3.5.33/etcd --config-file /etc/etcd/etcd.yaml'])
   assert.deepEqual(unit('env'), ['EnvironmentFile=/etc/default/etcd', 'ExecStart=/opt/etcd/3.5.33/etcd'])
   const [first, second, ...rest] = unit('flags')

@@ -80,3 +80,21 @@ test('comments, descriptions, blank lines and [Install] mean no restart; setting
   assert.notEqual(effectiveUnit(text.replace('=65536', '=1024')), effectiveUnit(text))
   assert.notEqual(effectiveUnit(unit(cluster({ version: '3.5.32' }))), effectiveUnit(text))
 })
+
+test('etcd inherits no proxy, Go setting, size limit or log target from systemd', () => {
+  for (const line of [
+    /^UnsetEnvironment=.*HTTPS_PROXY.*https_proxy/m,
+    /^Environment=GOGC= /m,
+    /^LimitFSIZE=infinity/m,
+    /^StandardOutput=journal/m,
+  ])
+    assert.match(unit(), line)
+})
+
+test('only a log file gets a log directory', () => {
+  assert.doesNotMatch(unit(), /LogsDirectory/)
+  assert.match(
+    unit(cluster({ config: { 'log-outputs': 'stderr,/var/log/etcd/a' } })),
+    /^LogsDirectory=etcd$/m,
+  )
+})
