@@ -1,3 +1,5 @@
+import { invalidSchedule } from '../lib/backup/schedule.ts'
+import { conflictingSettings } from '../lib/cluster/conflicting-settings.ts'
 import { differentMembers, renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
 import { quotaTooSmall } from '../lib/cluster/quota.ts'
 import { inspect, inspectMembers, isMember, membersOf, serving } from '../lib/cluster/state.ts'
@@ -8,11 +10,12 @@ import { hasUnverifiedChange, type Service } from '../lib/core/rolling-restart.t
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh, upload } from '../lib/core/script.ts'
-import { failed, firstFailure } from '../lib/errors/problem.ts'
+import { allProblems, failed, firstFailure } from '../lib/errors/problem.ts'
 import { FIREWALL_SCRIPT, firewallSettings, renderFirewallUnit } from '../lib/firewall/firewall.ts'
 import { type OpenPort, openPorts } from '../lib/firewall/open-ports.ts'
 import { hostsOf } from '../lib/inventory/cluster.ts'
 import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../lib/inventory/paths.ts'
+import { virtualIpInUse } from '../lib/load-balancer/virtual-ip.ts'
 import { leaderLast, untilHealthy } from '../lib/members/etcd-service.ts'
 import { quorumWouldBeLost } from '../lib/members/restart-checks.ts'
 import { formatOffset } from '../lib/preflight/clock.ts'
@@ -34,6 +37,8 @@ export default runbook(
 Checks every host before anything changes: ssh and root access, systemd, tools, limits, clock, addresses, DNS, ports and
 disks. Members must reach each other, and must not have another etcd. A running cluster must have the inventory's name,
 members and minor version. On new members it measures fsync with a temporary file, because slow disks cause leader elections.
+
+It also looks for settings that would stop etcd after a reboot: in sysctl.d, in /etc/fstab, and masked units.
 
 The findings appear in one table. A warning (!) does not stop the run. All problems that would endanger the cluster are
 reported together, with exit code 5.
@@ -89,14 +94,30 @@ function prefetch(host: Host) {
 }
 
 async function checkHosts({ options, check, table }: Run, hosts: Host[]) {
-  const findings = await findingsOn(hosts, options)
+  const [findings, later] = await Promise.all([findingsOn(hosts, options), laterFailure(hosts)])
   if (options.verbose || findings.some(({ problem }) => problem.level !== 'info'))
     table({
       columns: ['host', 'system', 'clock', 'disk', 'finding'],
       rows: (await onAll(hosts, host => tableRows(host, findings, options.dryRun))).flat(),
       optional: ['system', 'clock'],
     })
-  await check('Check names, addresses, clocks, ports and disks', warnings(findings), refusal(findings))
+  await check(
+    'Check names, addresses, clocks, ports and disks',
+    warnings(findings),
+    refusal(findings) ?? later,
+  )
+}
+
+/** The first error that would stop 04-cluster, 07-haproxy or 08-backup. They print their own warnings. */
+async function laterFailure(hosts: Host[]) {
+  const problems = await allProblems(
+    hosts.map(host => {
+      if (isMember(host)) return [conflictingSettings([host]), invalidSchedule(host)]
+      const { virtualAddress } = host.cluster
+      return virtualAddress && virtualIpInUse(host, virtualAddress.address)
+    }),
+  )
+  return problems.find(({ level }) => level === 'fail')
 }
 
 async function tableRows(host: Host, findings: Finding[], dryRun?: boolean) {

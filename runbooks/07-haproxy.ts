@@ -19,10 +19,15 @@ import {
 import { backendsDown, haproxyService } from '../lib/load-balancer/haproxy.ts'
 import { checkCertificateHash, checksUseTls, haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
 import { keepalivedSettings } from '../lib/load-balancer/keepalived-config.ts'
-import { configuredVirtualIp, holdersLast, notOneHolder } from '../lib/load-balancer/virtual-ip.ts'
+import {
+  configuredVirtualIp,
+  holdersLast,
+  notOneHolder,
+  runsKeepalived,
+  virtualIpInUse,
+} from '../lib/load-balancer/virtual-ip.ts'
 import { inspectCertificate } from '../lib/pki/certificate.ts'
 import { readProvided } from '../lib/pki/provided.ts'
-import { byHand } from '../lib/ssh/arguments.ts'
 import { interfaceWith } from '../lib/system/network.ts'
 import { osPackage } from '../lib/system/packages.ts'
 import { running, unit } from '../lib/system/systemd.ts'
@@ -155,10 +160,6 @@ function lasting({ cluster, options }: Run, problems: () => Problems) {
   return options.dryRun ? problems() : waitFor(cluster, problems)
 }
 
-async function runsKeepalived(host: Host) {
-  return (await host.unit(keepalivedUnit)).ActiveState === 'active'
-}
-
 /** A member acts as the client, because it has a certificate. Without a serving member there is nothing to test. */
 async function readFails(cluster: Cluster, address: string) {
   const [client] = serving(await inspect(cluster))
@@ -189,33 +190,6 @@ async function missingOwnAddress(host: Host) {
     because: 'keepalived sends its VRRP advertisements from this address',
     state: 'nothing was changed',
     next: `correct the address of ${host.name} in the inventory`,
-  })
-}
-
-async function virtualIpInUse(host: Host, virtualIp: string) {
-  const { haproxy, loadBalancers } = host.cluster
-  const possibleHolders = await hostsWhere(
-    loadBalancers,
-    async other => other.unreachable || (await configuredVirtualIp(other)) || runsKeepalived(other),
-  )
-  if (possibleHolders.includes(host)) return
-  if (await interfaceWith(host, virtualIp))
-    return refused(`${host.name} has ${virtualIp} as a static address`, {
-      because: 'keepalived could give the same address to a second load balancer',
-      next: `remove it from the network configuration of ${host.name}. To find its interface:\n${byHand(host, `ip addr show to ${virtualIp}`)}`,
-    })
-  if (possibleHolders.length) return
-
-  // Connecting fills the neighbor cache. After a timeout, a stale entry may belong to a former owner of the address.
-  const neighbor = await host.output(`timeout 1 bash -c ': </dev/tcp/${virtualIp}/${haproxy.port}'
-case $? in 124) state=REACHABLE ;; *) state= ;; esac
-ip -o neigh show to ${virtualIp} | grep "$state" | grep -o 'lladdr [^ ]*'`)
-  if (!neighbor) return
-  return refused(`${virtualIp} already belongs to another machine`, {
-    host: `${host.name} (${host.address})`,
-    command: `ip neigh show to ${virtualIp}`,
-    output: neighbor,
-    next: 'choose another virtualAddress, or remove the address from that machine',
   })
 }
 

@@ -1,10 +1,10 @@
 import { inspect, serving } from '../cluster/state.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
-import { failed, type Problem } from '../errors/problem.ts'
-import { keepalivedConfig } from '../inventory/paths.ts'
+import { failed, type Problem, refused } from '../errors/problem.ts'
+import { keepalivedConfig, keepalivedUnit } from '../inventory/paths.ts'
 import { byHand } from '../ssh/arguments.ts'
 import { MANAGED } from '../system/files.ts'
-import { addressesOf } from '../system/network.ts'
+import { addressesOf, interfaceWith } from '../system/network.ts'
 import { listed } from '../util/text.ts'
 
 /** The virtual IP in the host's keepalived.conf. Undefined unless that file is managed. */
@@ -12,6 +12,10 @@ export const configuredVirtualIp = async (host: Host): Promise<string | undefine
   const text = await host.text(keepalivedConfig)
   return text?.includes(MANAGED) ? /^ *([0-9a-f.:]+)\/\d+ dev /m.exec(text)?.[1] : undefined
 }
+
+/** Whether keepalived runs, managed or not. */
+export const runsKeepalived = async (host: Host): Promise<boolean> =>
+  (await host.unit(keepalivedUnit)).ActiveState === 'active'
 
 /** Whether the configured virtual IP is on this host now. */
 export const holdsVirtualIp = async (host: Host): Promise<boolean> => {
@@ -45,5 +49,33 @@ export const notOneHolder = async (cluster: Cluster): Promise<Problem | undefine
   return failed(`No load balancer holds ${address}, so clients cannot connect to it`, {
     because: 'a load balancer gets the virtual IP only while its HAProxy sees a member up',
     ...advice,
+  })
+}
+
+/** The virtual IP is a static address of this load balancer, or belongs to another machine. */
+export const virtualIpInUse = async (host: Host, virtualIp: string): Promise<Problem | undefined> => {
+  const { haproxy, loadBalancers } = host.cluster
+  const possibleHolders = await hostsWhere(
+    loadBalancers,
+    async other => other.unreachable || (await configuredVirtualIp(other)) || runsKeepalived(other),
+  )
+  if (possibleHolders.includes(host)) return
+  if (await interfaceWith(host, virtualIp))
+    return refused(`${host.name} has ${virtualIp} as a static address`, {
+      because: 'keepalived could give the same address to a second load balancer',
+      next: `remove it from the network configuration of ${host.name}. To find its interface:\n${byHand(host, `ip addr show to ${virtualIp}`)}`,
+    })
+  if (possibleHolders.length) return
+
+  // Connecting fills the neighbor cache. After a timeout, a stale entry may belong to a former owner of the address.
+  const neighbor = await host.output(`timeout 1 bash -c ': </dev/tcp/${virtualIp}/${haproxy.port}'
+case $? in 124) state=REACHABLE ;; *) state= ;; esac
+ip -o neigh show to ${virtualIp} | grep "$state" | grep -o 'lladdr [^ ]*'`)
+  if (!neighbor) return
+  return refused(`${virtualIp} already belongs to another machine`, {
+    host: `${host.name} (${host.address})`,
+    command: `ip neigh show to ${virtualIp}`,
+    output: neighbor,
+    next: 'choose another virtualAddress, or remove the address from that machine',
   })
 }

@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { isMember, type Member } from '../cluster/state.ts'
 import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
@@ -28,7 +29,7 @@ type Volume = Directory & Mount & { free: number; inodes?: number }
 /** Checks the file systems that the runbooks write to. */
 export const diskProblems = (host: Host): Problems => [
   volumeProblems(host),
-  isMember(host) && linkedData(host),
+  isMember(host) && [linkedData(host), manualMounts(host)],
   mountedHostsFile(host),
 ]
 
@@ -83,7 +84,9 @@ const volumeProblems = async (host: Host) => {
   const unmounted = fstab.map(({ mountPoint }) => mountPoint).filter(path => !mounted.includes(path))
   return volumes.map(volume => {
     const problem = wrongMountOptions(host, volume) ?? unsafeForData(host, volume, unmounted)
-    return problem?.level === 'fail' ? problem : [problem, lowSpace(host, volume)]
+    return problem?.level === 'fail'
+      ? problem
+      : [problem, wrongBootOptions(volume, fstab), lowSpace(host, volume)]
   })
 }
 
@@ -100,6 +103,24 @@ const wrongMountOptions = (host: Host, { content, mountPoint, options }: Volume)
     })
 }
 
+const wrongBootOptions = (volume: Volume, fstab: Mount[]) => {
+  const fatal = isData(volume) ? 'ro' : volume.content === 'binaries' && 'noexec'
+  const entry = fstab.findLast(({ mountPoint }) => mountPoint === volume.mountPoint)
+  if (!fatal || !entry?.options.includes(fatal)) return
+  return warning(`/etc/fstab mounts ${volume.mountPoint} with the option ${fatal}`, {
+    because: 'etcd would not start after a reboot',
+    next: `remove ${fatal} from that line of /etc/fstab`,
+  })
+}
+
+const manualMounts = async (member: Member) =>
+  linesOf(await member.output(sh`manual_mounts ${directoriesOf(member).map(({ path }) => path)}`)).map(path =>
+    warning(`${path} is mounted, but is not in /etc/fstab`, {
+      because: "etcd's files on it would be missing after a reboot",
+      next: `findmnt -o UUID,TARGET,FSTYPE ${path}   # on ${member.name}; add this disk to /etc/fstab`,
+    }),
+  )
+
 const unsafeForData = (host: Host, volume: Volume, unmounted: string[]) => {
   if (!isMember(host) || !isData(volume)) return
   const { path, content, mountPoint, type } = volume
@@ -115,6 +136,13 @@ const unsafeForData = (host: Host, volume: Volume, unmounted: string[]) => {
     return problem(`etcd's ${content} would be in memory (${type} at ${mountPoint})`, {
       because: "a reboot would erase the member's identity and its acknowledged writes",
       next: 'set etcd.dataBase (or etcd.walBase) to a directory on a disk',
+    })
+  if (content === 'data' && mountPoint === path)
+    return problem(`its data directory ${path} is a mount point`, {
+      because: 'a restore must rename this directory, and a mount point cannot be renamed',
+      next: host.hasData
+        ? `on one member at a time: stop etcd, mount that disk on ${dirname(path)}, move its files into ${path}, and run 03-datadir and 04-cluster`
+        : `mount that disk on ${dirname(path)} instead`,
     })
   if (REMOTE.includes(type))
     return warning(`etcd's ${content} would be on ${type}`, {

@@ -1,16 +1,21 @@
 import { KUBERNETES_ETCD_PATHS, otherEtcdData, otherEtcdProcess } from '../cluster/other-etcd.ts'
 import type { Member } from '../cluster/state.ts'
 import { wouldEndUpgrade } from '../cluster/versions.ts'
-import { allProblems, type Problems, refused, warning } from '../errors/problem.ts'
+import { allProblems, notice, type Problems, refused, warning } from '../errors/problem.ts'
 import { UNIT, unitFile } from '../inventory/paths.ts'
 import { checkVersion, compareVersions, minor } from '../inventory/releases.ts'
 import { uncoveredSourceAddress } from '../pki/host-certificates.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
 export const existingEtcdProblems = (member: Member): Problems =>
-  [refusedByLaterRunbooks, unmanagedUnit, kubernetesEtcd, otherPatchVersion, awaitsUpgrade].map(check =>
-    check(member),
-  )
+  [
+    refusedByLaterRunbooks,
+    unmanagedUnit,
+    otherBinaries,
+    kubernetesEtcd,
+    otherPatchVersion,
+    awaitsUpgrade,
+  ].map(check => check(member))
 
 const refusedByLaterRunbooks = async (member: Member) => {
   const problems = await allProblems([
@@ -28,6 +33,23 @@ const unmanagedUnit = ({ service, isActive, hasManagedUnit, cluster }: Member) =
   return warning(`there is an unmanaged ${UNIT}`, {
     because: `${service.FragmentPath} does not run, and the managed unit will replace it`,
     next: 'if both have the same path, --adopt keeps the old file as .before',
+  })
+}
+
+/** The login profile puts install.bin at the end of PATH. */
+const otherBinaries = async (member: Member) => {
+  const { bin, from } = member.cluster.install
+  const standard = ['/usr/local/bin', ...(from === 'package' ? [] : ['/usr/bin'])]
+  const earlier = standard.includes(bin) ? standard.slice(0, standard.indexOf(bin)) : standard
+  const paths = earlier.flatMap(directory =>
+    ['etcd', 'etcdctl', 'etcdutl'].map(name => `${directory}/${name}`),
+  )
+  const files = await Promise.all(paths.map(member.file))
+  const found = paths.filter((_, at) => files[at] && !files[at].target?.startsWith(`${bin}/`))
+  if (!found.length) return
+  return (member.hasData ? notice : warning)(`PATH has other etcd binaries: ${found.join(', ')}`, {
+    because: `a shell finds them before the managed binaries in ${bin}`,
+    next: 'remove them, unless another program needs them',
   })
 }
 

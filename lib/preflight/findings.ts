@@ -7,6 +7,7 @@ import { diskProblems, fsyncProblem } from './disks.ts'
 import { existingEtcdProblems } from './existing-etcd.ts'
 import { networkProblems } from './network.ts'
 import { systemProblems } from './operating-system.ts'
+import { serviceProblems } from './services.ts'
 import { sudoLogProblem } from './sudo-log.ts'
 
 /** A problem and the name of its host. The message leaves out that name, so equal findings can be merged. */
@@ -17,6 +18,7 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
   const findings = await onAll(hosts, async host => {
     const problems = await allProblems([
       systemProblems(host),
+      serviceProblems(host),
       clockSkew(host),
       sudoLogProblem(host),
       networkProblems(host),

@@ -81,22 +81,42 @@ const duplicateMachine = async (host: Host) => {
   })
 }
 
-const dnsProblems = (host: Host) => {
+/** Long enough for the third name server: each gets 5 s (resolv.conf(5)). */
+const DNS_TIMEOUT = 12
+
+/** Leaves out the host's own name, which Debian resolves to 127.0.1.1. */
+const namesOfOthers = (host: Host) => {
   const addresses = new Set(otherMembers(host).flatMap(({ address, peerAddress }) => [address, peerAddress]))
-  return [...addresses].filter(address => !isIP(address)).map(name => wrongResolution(host, name))
+  return [...addresses].filter(address => !isIP(address))
 }
 
+/** `addresses` is empty unless `name` is another member's DNS name, and the host resolves it. */
+const resolve = async (host: Host, name: string) => {
+  const names = namesOfOthers(host)
+  const output = names.includes(name) ? await host.output(sh`resolve_names ${DNS_TIMEOUT} ${names}`) : ''
+  const answers = linesOf(output).flatMap(line => (line.startsWith(`${name} `) ? line.split(' ')[1] : []))
+  const timedOut = answers.includes('timeout')
+  return { host, timedOut, addresses: timedOut ? '' : answers.join(', ') }
+}
+
+const dnsProblems = (host: Host) => namesOfOthers(host).map(name => wrongResolution(host, name))
+
 const wrongResolution = async (host: Host, name: string) => {
-  const resolve = async (on: Host) =>
-    linesOf(await on.output(sh`getent ahosts ${name} | cut -d' ' -f1 | sort -u`)).join(', ')
-  const [first = host] = await hostsWhere(reachable(hostsOf(host.cluster)), resolve)
-  const [found, expected] = await onAll([host, first], resolve)
+  const all = await onAll(reachable(hostsOf(host.cluster)), other => resolve(other, name))
+  const own = await resolve(host, name)
   const next = `getent ahosts ${name}   # on ${host.name}; correct its resolver, or write the member's IP address in the inventory`
-  if (!found)
-    return refused(`it can't resolve ${name}`, { because: 'hosts connect to a member by this name', next })
-  if (found === expected) return
-  return refused(`it resolves ${name} to ${found}`, {
-    because: `${first.name} resolves it to ${expected}`,
+  if (!own.addresses)
+    return refused(`it can't resolve ${name}`, {
+      because: own.timedOut
+        ? `DNS did not answer within ${DNS_TIMEOUT} s`
+        : 'hosts connect to a member by this name',
+      next,
+    })
+  const votes = (addresses: string) => all.filter(other => addresses && other.addresses === addresses).length
+  const [usual = own] = all.toSorted((a, b) => votes(b.addresses) - votes(a.addresses))
+  if (own.addresses === usual.addresses) return
+  return refused(`it resolves ${name} to ${own.addresses}`, {
+    because: `${usual.host.name} resolves it to ${usual.addresses}`,
     next,
   })
 }
@@ -110,6 +130,8 @@ const filteredPorts = async (member: Member) => {
     `${peer.peerAddress}/${etcd.peerPort}`,
   ]
   const filtered = linesOf(await member.output(sh`filtered_ports ${otherMembers(member).flatMap(targetsOf)}`))
+  // A wrong name would look like a firewall.
+  if ((await Promise.all(dnsProblems(member))).some(Boolean)) return
   const problem = members.some(({ hasData }) => hasData) ? warning : refused
   return otherMembers(member).flatMap(peer => {
     const ports = targetsOf(peer)

@@ -39,13 +39,29 @@ const untestedDistribution = async (host: Host) => {
 const PACKAGES = [
   {
     name: 'coreutils',
-    tools: ['stat', 'sha256sum', 'timeout', 'sync', 'head', 'tail', 'dd', 'df', 'readlink'],
+    tools: [
+      'stat',
+      'sha256sum',
+      'timeout',
+      'sync',
+      'head',
+      'tail',
+      'dd',
+      'df',
+      'readlink',
+      'install',
+      'base64',
+      'od',
+    ],
   },
-  { name: 'util-linux', tools: ['flock'] },
+  { name: 'util-linux', tools: ['flock', 'findmnt', 'mountpoint', 'unshare'] },
+  { name: 'findutils', tools: ['find'] },
+  { name: 'gawk', tools: ['awk'] },
+  { name: 'libc-bin', onRhel: 'glibc-common', tools: ['getent'] },
   { name: 'iproute2', onRhel: 'iproute', tools: ['ip', 'ss'] },
   { name: 'passwd', onRhel: 'shadow-utils', tools: ['useradd', 'groupadd'] },
-  { name: 'systemd', tools: ['systemctl', 'journalctl'] },
-  ...['tar', 'gzip', 'grep', 'sed', 'curl'].map(name => ({ name, onRhel: name, tools: [name] })),
+  { name: 'systemd', tools: ['systemctl', 'journalctl', 'systemd-analyze', 'systemd-run'] },
+  ...['bash', 'tar', 'gzip', 'grep', 'sed', 'curl'].map(name => ({ name, onRhel: name, tools: [name] })),
 ]
 
 const missingTools = async (host: Host) => {

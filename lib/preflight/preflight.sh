@@ -33,3 +33,24 @@ filtered_ports() { # ADDRESS/PORT...: prints those that neither accept nor refus
     case $answers in *"/$to: open"* | *"/$to: Connection refused"*) ;; *) echo "$to" ;; esac
   done
 }
+
+# All lookups run at the same time, so a dead DNS server costs only one timeout.
+resolve_names() { # SECONDS NAME...: prints "NAME ADDRESS" for each address, or "NAME timeout"
+  seconds=$1
+  shift
+  for name; do
+    { timeout "$seconds" getent ahosts "$name" || [ $? != 124 ] || echo timeout; } | awk -v name="$name" '{ print name, $1 }' &
+  done | sort -u
+}
+
+# Container runtimes and ZFS need neither /etc/fstab nor a mount unit.
+manual_mounts() { # PATH...: prints the mount points of these paths that a reboot would not restore
+  ! systemd-detect-virt --quiet --container || return 0
+  for path; do
+    nearest_existing "$path"
+    findmnt --noheadings --output TARGET --types nozfs --target "$existing"
+  done | sort -u | while read -r target; do
+    [ "$target" = / ] || findmnt --fstab --mountpoint "$target" >/dev/null ||
+      [ "$(systemctl show -p FragmentPath --value "$target")" ] || echo "$target"
+  done
+}

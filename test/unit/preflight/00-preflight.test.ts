@@ -120,3 +120,16 @@ test('the last members on an older minor version get a warning', async () => {
   ])
   assert.deepEqual(await all('3.6.14', '3.6.14', '3.6.14'), [])
 })
+
+test('errors of later runbooks stop preflight', async () => {
+  const virtualAddress = { address: '10.0.0.100', prefix: 24, routerId: 1 }
+  const backup = { ...cluster().backup, schedule: 'soon' }
+  for (const [prints, expected] of [
+    [{ 'show -p Environment': '== /a.conf\nExecStart=/bin/etcd' }, /etcd1 has conflicting settings/],
+    [{ analyze_calendar: 'Failed to parse' }, /does not accept `soon`/],
+    [{ 'neigh show': 'lladdr 02:00' }, /10.0.0.100 already belongs to another machine/],
+  ] as const) {
+    const query = answersOf({ etcd1: { prints }, lb1: { prints } })
+    await assert.rejects(simulate(cluster({ virtualAddress, backup }), { query }).run(preflight), expected)
+  }
+})

@@ -121,3 +121,17 @@ test('a failed write is refused with its error', async () => {
   const { level, details } = found!.problem
   assert.deepEqual([level, details.because], ['fail', 'No space left on device'])
 })
+
+test('a mount without a line in fstab or a unit is manual, except in a container', async t => {
+  const { run, read, write, at, stub } = sandbox(t)
+  write('fstab', 'none /dev tmpfs defaults 0 0\n')
+  stub('systemctl', '[ "$5" != /sys ] || echo /etc/systemd/system/sys.mount')
+  for (const [inContainer, expected] of [
+    ['false', '/proc\n'],
+    ['true', ''],
+  ] as const) {
+    stub('systemd-detect-virt', inContainer)
+    await run([sh`manual_mounts / /proc/a/b /proc/c /sys /dev`], { LIBMOUNT_FSTAB: at('fstab') })
+    assert.equal(read('printed'), expected)
+  }
+})

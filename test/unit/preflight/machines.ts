@@ -73,7 +73,7 @@ const clean = ({ name, address }: HostSpec): Required<Machine> => ({
     ...mounts(),
   },
   files: {},
-  units: { 'etcd.service': NO_UNIT, 'haproxy.service': NO_UNIT },
+  units: {},
   prints: {
     'command -v "$tool"': '',
     'uname -m': 'x86_64',
@@ -97,7 +97,7 @@ export const answersOf = (given: Record<string, Machine>) => (host: HostSpec, qu
   if (kind === 'file')
     return typeof file === 'string' ? { ...FILE, type: 'link', target: file } : file && FILE
   if (kind === 'text') return own.texts?.[about] ?? base.texts[about]
-  if (kind === 'unit') return own.units?.[about] ?? base.units[about]
+  if (kind === 'unit') return own.units?.[about] ?? NO_UNIT
   if (kind === 'clock') return own.clock ?? base.clock
   return Object.entries({ ...base.prints, ...own.prints }).findLast(([part]) => about.includes(part))?.[1]
 }

@@ -67,7 +67,7 @@ test('routes are not checked without ip, on load balancers, or within a machine'
 
 test('a name that some host can’t resolve, or resolves to another machine, ends the run', async () => {
   const named = withMember(2, { address: 'c.example', peerAddress: 'c.example' })
-  const resolves = (said?: string) => ({ prints: { 'getent ahosts c.example': said } })
+  const resolves = (said?: string) => ({ prints: { resolve_names: said && `c.example ${said}` } })
   const found = { etcd1: resolves('10.0.0.13'), lb1: resolves('10.0.0.13') }
   assert.deepEqual(await brief({ ...found, etcd2: resolves('10.0.0.13') }, named), [])
   assert.deepEqual(await brief({ ...found, etcd2: resolves('10.9.9.9') }, named), [
@@ -76,6 +76,25 @@ test('a name that some host can’t resolve, or resolves to another machine, end
   assert.deepEqual(await brief({ ...found, etcd2: resolves() }, named), [
     "etcd2 fail: it can't resolve c.example",
   ])
+})
+
+test('a member may resolve its own name to loopback, and the majority of the other hosts is right', async () => {
+  const named = withMember(0, { address: 'a.example', peerAddress: 'a.example' })
+  const to = (answer: string, more = {}) => ({ prints: { resolve_names: `a.example ${answer}`, ...more } })
+  const all = { etcd1: to('127.0.1.1'), etcd2: to('10.0.0.11'), etcd3: to('10.0.0.11'), lb1: to('10.0.0.11') }
+  assert.deepEqual(await brief(all, named), [])
+  assert.deepEqual(await brief({ ...all, etcd2: to('10.9.9.9') }, named), [
+    'etcd2 fail: it resolves a.example to 10.9.9.9',
+  ])
+  const etcd2 = to('timeout', { filtered_ports: 'a.example/2380' })
+  assert.equal((await onlyFinding({ ...all, etcd2 }, named)).because, 'DNS did not answer within 12 s')
+})
+
+test('a lookup that hangs does not hide the other answers', async t => {
+  const { run, read, stub } = sandbox(t)
+  stub('getent', 'case $2 in a) printf "::1 STREAM a\\n::1 RAW\\n" ;; b) exec sleep 30 ;; *) exit 2 ;; esac')
+  await run([sh`resolve_names 1 b a c`])
+  assert.equal(read('printed'), 'a ::1\nb timeout\n')
 })
 
 test('filtered ports are refused in a new cluster, and a warning in an existing cluster', async () => {
