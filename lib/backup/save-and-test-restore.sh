@@ -222,6 +222,8 @@ printf 'saved %s/%s.db: revision %s, %s bytes, test-restored; %s kept\n' \
   "$DIRECTORY" "$name" "$(field revision "$content")" "$size" "$kept"
 [ -n "$COPY" ] || exit 0
 # The command runs without the lock, because it may leave a background process behind.
-SNAPSHOT=$DIRECTORY/$name.db MANIFEST=$DIRECTORY/$name.json \
-  timeout -k 5 "$STEP_TIMEOUT" sh -c "$COPY" </dev/null >&2 9>&- ||
+# It can hold a password, so it is not passed as an argument: ps shows arguments to every user.
+# shellcheck disable=SC2016 # expands in the inner shell
+SNAPSHOT=$DIRECTORY/$name.db MANIFEST=$DIRECTORY/$name.json COPY=$COPY \
+  timeout -k 5 "$STEP_TIMEOUT" sh -c 'eval "$COPY"' </dev/null >&2 9>&- ||
   die 6 "the snapshot is good and stays in $DIRECTORY, but backup.copy failed"

@@ -1,16 +1,20 @@
 import { createRequire } from 'node:module'
 import { count, linesOf, plain, wrap } from '../util/text.ts'
 import type { ChangeNote } from './events.ts'
+import { redact } from './redact.ts'
 import type { Layout } from './screen.ts'
 
 const require = createRequire(import.meta.url)
 
-/** The hunks of a unified diff; empty when the texts are equal. */
+/** The hunks of a unified diff, without secrets. Empty when the texts are equal. */
 export const unifiedDiff = (before: string, after: string): string => {
   if (before === after) return ''
   // Loaded late, as most runs show none.
   const { createTwoFilesPatch, OMIT_HEADERS }: typeof import('diff') = require('diff/lib/patch/create.js')
-  return createTwoFilesPatch('', '', before, after, '', '', { context: 3, headerOptions: OMIT_HEADERS })
+  return createTwoFilesPatch('', '', redact(before), redact(after), '', '', {
+    context: 3,
+    headerOptions: OMIT_HEADERS,
+  })
 }
 
 /** Groups identical changes on several hosts. */

@@ -1,6 +1,7 @@
 import type { ExitCode } from '../errors/exit-codes.ts'
 import type { Details } from '../errors/problem.ts'
 import { quote } from '../util/quote.ts'
+import { redact } from './redact.ts'
 import type { Status } from './status-table.ts'
 import type { Table } from './table.ts'
 
@@ -115,29 +116,30 @@ export type Emit = (event: Event) => void
 /** The values of --hosts and --cluster. */
 export type Target = { hosts?: string; cluster?: string }
 
-const RUNBOOK = /\bzx runbooks\/[\w-]+\.ts\b/g
+/** The group looks ahead at the options that the command already has. */
+const RUNBOOK = /\bzx runbooks\/[\w-]+\.ts\b(?=((?: --[\w-]+(?: [^\s-]\S*)?)*))/g
 
-/** Adds --hosts and --cluster to the commands that an event suggests. */
-const withTarget = ({ hosts, cluster }: Target): ((event: Event) => Event) => {
-  const words = [
-    ...(hosts === undefined || hosts === 'hosts.yaml' ? [] : ['--hosts', quote(hosts)]),
-    ...(cluster === undefined ? [] : ['--cluster', quote(cluster)]),
-  ].join(' ')
-  if (!words) return event => event
-  const complete = (text: unknown) =>
-    typeof text === 'string' ? text.replace(RUNBOOK, command => `${command} ${words}`) : text
-  const isAdvice = (key: string) => key === 'message' || key === 'next'
-  return event =>
-    JSON.parse(JSON.stringify(event), (key, value) =>
-      isAdvice(key) ? (Array.isArray(value) ? value.map(complete) : complete(value)) : value,
-    )
-}
+/** Adds --hosts and --cluster to the runbook commands in a text. A command with its own inventory stays unchanged. */
+const withTarget = (text: string, { hosts = 'hosts.yaml', cluster }: Target): string =>
+  text.replace(RUNBOOK, (command, options: string) => {
+    const has = (option: string) => options.split(' ').includes(option)
+    if (has('--hosts')) return command
+    return [
+      command,
+      ...(hosts === 'hosts.yaml' ? [] : ['--hosts', quote(hosts)]),
+      ...(cluster === undefined || has('--cluster') ? [] : ['--cluster', quote(cluster)]),
+    ].join(' ')
+  })
 
-/** Sends each event to all sinks, with a timestamp. */
-export const emitter = (sinks: Sink[], about: Target = {}): Emit => {
-  const complete = withTarget(about)
+/** Sends each event to all sinks: with a timestamp, with complete commands, and without secrets. */
+export const emitter = (sinks: Sink[], target: Target = {}): Emit => {
+  const forOutput = (key: string, value: unknown): unknown => {
+    if (key === 'next' && Array.isArray(value)) return value.map(line => withTarget(line, target))
+    if (typeof value !== 'string') return value
+    return redact(key === 'message' || key === 'next' ? withTarget(value, target) : value)
+  }
   return event => {
-    const stamped = { ...complete(event), at: new Date().toISOString() }
+    const stamped = { ...JSON.parse(JSON.stringify(event), forOutput), at: new Date().toISOString() }
     for (const sink of sinks) sink(stamped)
   }
 }

@@ -71,9 +71,11 @@ export const file =
       return how ? { resource, how, script: sh`set_attributes ${words}` } : undefined
     }
     const before = found && !secret ? ((await host.text(path)) ?? '') : ''
-    const diff = secret ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
     const isManaged = !found || (found.type === 'file' && (secret || before.includes(marker)))
     const isMasked = path.startsWith(UNITS) && found?.target === '/dev/null'
+    // An unmanaged file that is not world-readable can hold secrets in any format.
+    const isHidden = secret || (!isManaged && !/[4-7]$/.test(found.mode))
+    const diff = isHidden ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
     const unmanaged =
       isManaged || (from && (await isAsPackaged(host, path, from)))
         ? undefined
