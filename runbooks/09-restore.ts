@@ -229,7 +229,8 @@ async function stopOldCluster(run: Run, members: Host[], marker: RestoreMarker, 
       ...onFailure,
     })`${disableMember(member, { ...marker, stage: 'stopping' })}`
   }
-  const stop = (member: Host) => member.change({ ...QUICK, ...onFailure })`${stopMember(member)}`
+  // etcd waits 7 s for open watches. Kubernetes controllers lose their lease after 10 s, so etcd is killed after 1 s.
+  const stop = (member: Host) => member.change({ ...QUICK, ...onFailure })`${stopMember(member, 1)}`
 
   await change('Disable etcd and pause the backups', members, disable, QUICK)
 

@@ -13,13 +13,13 @@ data_in_use() { # DATA: bbolt locks its file while a process has it open
   [ -e "$1/member/snap/db" ] && ! flock -n -s "$1/member/snap/db" true
 }
 
-stop_member() { # UNIT DATA [PORT...]: also waits until the ports and the database are closed
-  unit=$1 data=$2
-  shift 2
+stop_member() { # UNIT DATA SECONDS [PORT...]: also waits until the ports and the database are closed
+  unit=$1 data=$2 grace=$3
+  shift 3
   awaiting "$unit is stopped"
   # A leader can wait for ever to transfer leadership to a dead machine. A kill loses no acknowledged write.
-  timeout 15 systemctl stop "$unit" || {
-    systemctl kill -s KILL "$unit"
+  timeout "$grace" systemctl stop "$unit" || {
+    systemctl kill -s KILL "$unit" || : # etcd may have just exited
     systemctl stop "$unit"
   }
   for port in "$@"; do

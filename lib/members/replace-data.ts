@@ -11,10 +11,10 @@ export const disableMember = (host: Host, marker: Marker): Script => sh`
   disable_unit ${paths.UNIT}
   pause_backups ${paths.backupTimer} ${paths.backupService}`
 
-/** Stops etcd, by force after 15 s. Then waits until its ports and its database are closed. */
-export const stopMember = (host: Host): Script => {
+/** Stops etcd, by force after `grace` seconds. Then waits until its ports and its database are closed. */
+export const stopMember = (host: Host, grace = 15): Script => {
   const { clientPort, peerPort } = host.cluster.etcd
-  return sh`stop_member ${paths.UNIT} ${paths.dataDirectory(host.cluster, host)} ${clientPort} ${peerPort}`
+  return sh`stop_member ${paths.UNIT} ${paths.dataDirectory(host.cluster, host)} ${grace} ${clientPort} ${peerPort}`
 }
 
 /** The write-ahead log if it has its own directory, then the data directory. */

@@ -38,7 +38,7 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
     const { etcdutl } = await installedEtcd(host)
     await host.change({ ...SLOW, state: `the data of ${host.name} is kept` })`
       replay_wal ${UNIT} ${cluster.etcd.metricsPort}
-      stop_member ${UNIT} ${data}
+      stop_member ${UNIT} ${data} 15
       save_survivor ${data} ${staging(host)} ${etcdutl}`
   }
   await change('Stop the survivors and copy their databases', unsaved, save, SLOW)

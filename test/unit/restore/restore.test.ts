@@ -76,6 +76,7 @@ test('each step is done on every member before the next begins, and the leader i
     )
   const stops = all.filter(call => call.endsWith('stop_member'))
   assert.deepEqual(stops, ['etcd2: stop_member', 'etcd3: stop_member', 'etcd1: stop_member'])
+  assert.match(w.log.join(), /stop_member \S+ \S+ 1 /, 'open watches delay a stop by 1 s at most')
 })
 
 test('a restore resumes after a kill at any command, also after a reboot', () =>

@@ -124,7 +124,7 @@ test('a staging directory is not removed with restored data in it', async t => {
 
 test('etcd is killed only if it does not stop in time', async t => {
   const { run, at, read, stub } = sandbox(t)
-  const stop = call(['stop_member', UNIT, at('work/data'), '1'])
+  const stop = call(['stop_member', UNIT, at('work/data'), '15', '1'])
   stub('ss', ':')
   stub('systemctl', `echo "$*" >>${at('work/calls')}`)
   assert.equal((await run([stop])).code, 0)
