@@ -2,6 +2,7 @@ import { strandedClients } from '../lib/clients/endpoints.ts'
 import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
 import { unlistedMembers } from '../lib/cluster/member-list.ts'
+import { tooFullToJoin } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, leader, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
@@ -37,6 +38,7 @@ import {
 } from '../lib/membership/joining.ts'
 import {
   cannotRemove,
+  canStopBeforeRemoval,
   isRemoved,
   leavingHosts,
   nameOrId,
@@ -73,7 +75,7 @@ Adds, removes, replaces and moves members until the cluster matches the inventor
 this. It shows its plan before it asks.
 
 To add a member, add its name. Its machine is prepared as in all.ts. It joins as a learner (non-voting member), and is
-promoted when it has all keys. Members join one at a time.
+promoted when it has all keys. Members join one at a time. The database must use less than 90 % of its quota.
 
 To remove a member, delete its name. You must type the cluster name to confirm. Load balancers drain the member, and it
 transfers leadership. On its host etcd is disabled, and the data directory is renamed, never deleted.
@@ -111,6 +113,8 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     )
     await check('Check that the remaining members have quorum', noQuorumAfterRemoval(state))
     await check('Check that empty members have a cluster to join', nothingToJoin(state))
+    if ((await joiningMembers(run.members)).some(member => !joinProgress(member).joined))
+      await check('Check that the quota has room for a new member', tooFullToJoin(state))
 
     const leaving = await Promise.all((await leavingHosts(state)).map(connect))
     const stillMembers = leaving.filter(host => !isRemoved(state, host))
@@ -270,7 +274,10 @@ async function removeMember({ cluster, check, change }: Run, entry: ListedMember
     const [url] = entry.clientUrls
     if (url && !leader(state) && votes(state, entry))
       await peer.change`retry_unless 'no leader endpoint given' etcdctl_at ${url} move-leader ${peer.status!.id}`
-    await peer.change`retry_unless 'member not found' etcdctl member remove ${entry.id}`
+    // A member that is removed while it runs fails its open requests. A regular stop finishes them.
+    if (host && (await canStopBeforeRemoval(host, entry))) await host.change`${stopMember(host)}`
+    const onFailure = { state: `${nameOrId(entry)} may be stopped, but still counts towards quorum` }
+    await peer.change(onFailure)`retry_unless 'member not found' etcdctl member remove ${entry.id}`
   })
 }
 

@@ -6,7 +6,7 @@ import { bytes, names } from '../util/text.ts'
 import type { ClusterState, Member } from './state.ts'
 
 const KEY = 'quota-backend-bytes'
-/** A lower quota must leave room for the writes that arrive during the rolling restart. */
+/** A quota must leave room for the writes that arrive during a rolling restart or a join. */
 const MAX_USAGE = 0.9
 
 /** etcd reads 0 as the default, and a negative value as no limit. */
@@ -44,6 +44,18 @@ export const quotaTooSmall = async (state: ClusterState): Promise<Problem | unde
     because: `etcd refuses all writes at the quota (NOSPACE). The database must use less than ${100 * MAX_USAGE} % of a lower quota`,
     state: `the quota on ${names(lowered)} is unchanged`,
     next: `set ${KEY}: ${Number.isFinite(current) ? current : -1} under etcd.config, then run the same command again`,
+  })
+}
+
+/** A new member starts with the inventory's quota. Raising it therefore also helps while a member is lost. */
+export const tooFullToJoin = async (state: ClusterState): Promise<Problem | undefined> => {
+  const quota = limitOf(state.etcd.config[KEY])
+  const size = await largestDatabase(state)
+  if (size < MAX_USAGE * quota) return
+  return refused(`The database is too full to add a member: ${bytes(size)} of ${bytes(quota)}`, {
+    because: 'the copy on a new member can be larger. One member over its quota stops all writes (NOSPACE)',
+    state: 'nothing was changed',
+    next: `set ${KEY}: ${Math.ceil(1.5 * size)} under etcd.config, then run the same command again`,
   })
 }
 

@@ -1,7 +1,8 @@
 import type { ListedMember } from '../cluster/etcdctl-json.ts'
 import { hostAt, unlistedMembers } from '../cluster/member-list.ts'
-import { type ClusterState, quorum, serving } from '../cluster/state.ts'
-import type { Host } from '../core/host.ts'
+import { type ClusterState, inspectMember, quorum, serving } from '../cluster/state.ts'
+import { isStalled } from '../cluster/writes.ts'
+import { type Host, hostsWhere } from '../core/host.ts'
 import { type Problem, refused } from '../errors/problem.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { url } from '../inventory/formats.ts'
@@ -51,3 +52,12 @@ export const cannotRemove = (state: ClusterState): Problem | undefined =>
   state.lists.length
     ? noQuorumAfterRemoval(state)
     : refused('Cannot remove a member, because the cluster has no leader', { next: 'zx runbooks/status.ts' })
+
+/** Whether this host runs the leaving member, and the remaining members can commit the removal without its vote. */
+export const canStopBeforeRemoval = async (host: Host, entry: ListedMember): Promise<boolean> => {
+  const { cluster, isActive, status } = await inspectMember(host)
+  const voters = cluster.lists[0]?.members.filter(({ isLearner }) => !isLearner)
+  if (!voters || !isActive || status?.id !== entry.id) return false
+  const healthy = await hostsWhere(serving(cluster), async member => !(await isStalled(member)))
+  return healthy.length >= quorum(voters.length)
+}

@@ -212,3 +212,21 @@ test('a learner is enabled before its promotion, so a reboot cannot leave a voti
   await w.join()
   assert.match(w.log.join('\n'), /etcd2: wait_ready.*etcd2: enable_unit.*member promote/s)
 })
+
+test('a member stops before its removal, unless the removal needs its vote', async () => {
+  for (const [size, first] of [
+    [3, 'stop_member'],
+    [2, 'member remove'],
+  ] as const) {
+    const w = restorable(size)
+    await w.join({ ...w.cluster, members: w.cluster.members.slice(0, -1) })
+    assert.equal(/stop_member|member remove/.exec(w.log.join())?.[0], first)
+  }
+})
+
+test('no member joins a cluster that is nearly full', async () => {
+  const w = restorable(3, ({ etcd }) => Object.assign(etcd, { config: { 'quota-backend-bytes': 21_000 } }))
+  lose(w, 1)
+  await assert.rejects(w.join(), { exit: 5, message: /too full to add a member/ })
+  assert.deepEqual(w.log, [])
+})

@@ -178,6 +178,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       `id ${idOf(host.name)}`,
       ...peers.filter(peer => peer !== host).map(({ name }) => `link ${idOf(name)}`),
       `hasLeader ${hasLeader ? 1 : 0}`,
+      'size 20480',
       `isLeader ${peers[0] === host ? 1 : 0}`,
       `isLearner ${learners.has(host.name) ? 1 : 0}`,
       `revision ${(keysOf(host) === 'old' ? 7 : 1e9 + 7) + play.writes}`,
