@@ -14,7 +14,9 @@ import { CA_KINDS, type CaKind, caPaths, isCaExpired, isExternalCa, isManagedCa 
 import {
   activateNextCa,
   addNextCa,
+  finishRotation,
   hasNextCa,
+  isFinishing,
   isRotating,
   managedCas,
   oldCas,
@@ -90,9 +92,11 @@ If the run is killed, the same command resumes.`,
     // 1. Create the new CAs.
     for (const kind of CA_KINDS) {
       if (!isManagedCa(cluster, kind) || isRotating(cluster, kind)) continue
-      // While a host still trusts an old CA, this run resumes that rotation.
-      const isResuming = (await hostsWhere(hosts, host => hasOldCa(host, kind))).length > 0
+      const isResuming =
+        isFinishing(cluster, kind) || (await hostsWhere(hosts, host => hasOldCa(host, kind))).length > 0
       if (expired.includes(kind) || (requested.includes(kind) && !isResuming)) await createCa(run, kind)
+      else if (requested.includes(kind))
+        await run.report(notice(`This run resumes an interrupted rotation. It creates no new ${kind} CA`))
     }
 
     // 2. Make every host trust them. With an expired CA, a rolling restart is impossible.
@@ -121,6 +125,7 @@ If the run is killed, the same command resumes.`,
 
     await include(haproxy)
     await showClientsOfOldCa(run)
+    if (!options.dryRun) for (const kind of CA_KINDS) finishRotation(cluster, kind)
   },
 )
 

@@ -1,5 +1,5 @@
 import { createPublicKey, type X509Certificate } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
 import { failed, Problem } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupPath, replaceFile, sync, writeOnce } from '../system/local-files.ts'
@@ -97,9 +97,24 @@ export const activateNextCa = (cluster: ClusterSpec, kind: CaKind): void => {
   sync(cluster.pki.directory)
 }
 
+const rotationMarker = (cluster: ClusterSpec, kind: CaKind) => `${cluster.pki.directory}/${kind}-ca.rotating`
+/** Other runbooks also complete a rotation. A forgotten marker file must not cancel the next rotation. */
+const MARKER_LIFETIME_MS = 86_400_000
+
+/** True between `removeOldCa` and `finishRotation`, for one day at most. */
+export const isFinishing = (cluster: ClusterSpec, kind: CaKind): boolean => {
+  const marker = statSync(rotationMarker(cluster, kind), { throwIfNoEntry: false })
+  return marker !== undefined && Date.now() - marker.mtimeMs < MARKER_LIFETIME_MS
+}
+
+/** After this, --ca starts a new rotation. */
+export const finishRotation = (cluster: ClusterSpec, kind: CaKind): void =>
+  rmSync(rotationMarker(cluster, kind), { force: true })
+
 /** Leaves only the signing CA in the CA file. 05-pki then removes the old CA from the hosts. */
 export const removeOldCa = (cluster: ClusterSpec, kind: CaKind): void => {
   const files = caPaths(cluster, kind)
+  replaceFile(rotationMarker(cluster, kind), '', 0o600)
   // A client that was not restarted still trusts only the old CA, and needs the cross-signed certificate.
   if (kind === 'peer') rmSync(crossSignedPath(files), { force: true })
   replaceFile(files.certificate, loadCa(files, new Date()).certificate, 0o644)

@@ -52,6 +52,16 @@ test('a killed rotation resumes with the same new CA', async () => {
   }
 })
 
+test('a rotation that is killed at its last command does not start again', async () => {
+  const { w, demo } = await runningCluster()
+  const run = () => w.run(rotate, ['--ca', 'peer'])
+  const before = w.counts.commands
+  await run()
+  assert.ok(await killed(w, w.counts.commands - before - 1, run))
+  await run()
+  assert.equal(readdirSync(demo.pki.directory).filter(name => name.includes('.before-')).length, 2)
+})
+
 test('the old client CA stays until the operator confirms that the clients were updated', async () => {
   const { w } = await runningCluster({
     output: (_, script) => (script.startsWith('connected') ? '10.0.0.99:1\n[::ffff:10.0.0.98]:2' : undefined),
