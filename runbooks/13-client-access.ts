@@ -86,6 +86,10 @@ A change of permissions does not affect an open watch until its client reconnect
     // Revocations come first, so that no later refusal delays them. The moved folders let a killed run resume.
     const removed = removedClients(cluster)
     if (removed.length) {
+      await check(
+        'Check that the inventory has an access section',
+        !cluster.access && accessIsMissing(removed),
+      )
       await agree(`The certificates of ${listed(removed)} stop working permanently. Revoke them?`)
       await changeLocally(`Revoke the certificates of ${listed(removed)}`, () =>
         moveToRevoked(cluster, removed),
@@ -189,6 +193,17 @@ function requireCommonName(cluster: ClusterSpec, client: string): void {
       because: 'etcd uses the common name as the user name',
       next: `reissue the certificate with the common name ${client}, or rename the client to ${commonName} under access`,
     })
+}
+
+function accessIsMissing(clients: string[]) {
+  return refused(`Removing access from the inventory would lock out ${listed(clients)}`, {
+    because: 'removed clients are revoked permanently, and authentication is not switched off',
+    state: 'nothing was changed',
+    next: `put the access section back. To give a client full access, write:
+${clients[0]}: { all: true }
+To revoke all clients, write:
+access: {}`,
+  })
 }
 
 function cannotVerifyClients({ name, tlsPhase, settings, hasUnverifiedChange }: Member) {

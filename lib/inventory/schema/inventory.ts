@@ -156,7 +156,7 @@ const cluster = section({
   },
   access: {
     about:
-      'Clients by name, each with its writable key prefixes or a map of `write`, `read` and `all`. 13-client-access issues their certificates, and revokes clients that you remove. Default: every client certificate has full access.',
+      'Clients by name, each with its writable key prefixes or a map of `write`, `read` and `all`. 13-client-access issues their certificates, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
     type: mapOf('client', userRule, shorthand('write', access)),
     example: {
       'team-a': '/team-a/',

@@ -270,3 +270,12 @@ test('a dry run counts folders, users and authentication, and changes nothing', 
   assert.equal(await w.run(access, ['--dry-run']), 2 + 3 + 1)
   assert.deepEqual([etcd.on, etcd.users.size, existsSync(join(directory, 'access'))], [false, 0, false])
 })
+
+test('a missing access section revokes no client, but an empty section does', async () => {
+  const { w, demo, etcd } = await site()
+  await w.run(access)
+  const refusal = { exit: 5, message: /would lock out reports and team-a/ }
+  await assert.rejects(w.run(access, ['--yes'], { ...demo, access: undefined }), refusal)
+  await w.run(access, [], { ...demo, access: {} })
+  assert.deepEqual([...etcd.users.keys()], ['root'])
+})
