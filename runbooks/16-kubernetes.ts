@@ -7,6 +7,7 @@ import { type Host, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { firstFailure, refused, warning } from '../lib/errors/problem.ts'
+import { compareVersions } from '../lib/inventory/releases.ts'
 import { day, inspectCertificate } from '../lib/pki/certificate.ts'
 import { APISERVER_USER } from '../lib/pki/profiles.ts'
 import { casNotLoaded, trustsAnotherCa } from '../lib/pki/trusted-cas.ts'
@@ -20,6 +21,9 @@ const NODE = {
   certFile: '/etc/kubernetes/pki/apiserver-etcd-client.crt',
   keyFile: '/etc/kubernetes/pki/apiserver-etcd-client.key',
 }
+
+/** The oldest external etcd that passes the preflight checks of this kubeadm. */
+const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
 
 export default runbook(
   import.meta,
@@ -63,6 +67,7 @@ this machine.`,
 
     showFiles(run)
     showConfiguration(run)
+    await run.report(tooOldForKubeadm(cluster.etcd.version))
   },
 )
 
@@ -75,6 +80,16 @@ async function usesPlainHttp(member: Host) {
     state: 'no certificate was issued',
     next: 'move the cluster to TLS:\nzx runbooks/05-pki.ts && zx runbooks/06-tls.ts',
   })
+}
+
+function tooOldForKubeadm(version: string) {
+  if (compareVersions(version, KUBEADM.oldestEtcd) >= 0) return
+  return warning(
+    `kubeadm may refuse etcd ${version}. kubeadm ${KUBEADM.version} needs ${KUBEADM.oldestEtcd} or newer`,
+    {
+      next: 'if you use kubeadm, upgrade etcd first: see docs/runbooks/10-upgrade.md',
+    },
+  )
 }
 
 function notChecked({ name, unreachable }: Host) {

@@ -111,3 +111,11 @@ test('no certificate is issued while a member uses plain HTTP', async () => {
   assert.equal(await go(), 1)
   assert.match(JSON.stringify(w.events), /"kube-apiserver-etcd-client","–","[0-9A-F]+","[\d-]{10}"/)
 })
+
+test('16 warns about an etcd that is too old for kubeadm', async () => {
+  for (const version of ['3.5.23', '3.5.24']) {
+    const w = simulate(cluster({ version }))
+    await w.run(kubernetes, ['--dry-run'])
+    assert.equal(JSON.stringify(w.events).includes('kubeadm may refuse'), version === '3.5.23')
+  }
+})
