@@ -2,7 +2,7 @@ import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
 import { clientCaFile } from '../inventory/paths.ts'
 import type { Finding } from '../output/status-table.ts'
 import { byHand } from '../ssh/arguments.ts'
-import { count } from '../util/text.ts'
+import { count, names } from '../util/text.ts'
 import { type Findings, fail, showLog, warn } from './finding.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
 
@@ -15,6 +15,26 @@ export const isServing = (member: MemberReading): boolean =>
   member.isVoting
     ? !member.isStalled && !failsReads(member)
     : member.role === 'unknown' && member.healthy === true
+
+/** The serving peers that have no connection with a serving member. Both can still serve through the leader. */
+export const disconnectedPeers = (member: MemberReading, members: MemberReading[]): MemberReading[] => {
+  const lacksLink = ({ host: from }: MemberReading, { host: to }: MemberReading) =>
+    from.status && to.status && !from.status.links.includes(to.status.id)
+  const peers = isServing(member)
+    ? members.filter(
+        peer => peer !== member && isServing(peer) && peer.status?.clusterId === member.status?.clusterId,
+      )
+    : []
+  return peers.filter(peer => lacksLink(member, peer) && lacksLink(peer, member))
+}
+
+/** Members without a connection cannot elect each other if the leader fails. */
+export function* peerConnections(member: MemberReading, { members }: ClusterReading): Findings {
+  const peers = names(disconnectedPeers(member, members))
+  if (!peers) return
+  const message = `${member.name} is not connected to ${peers}. Check firewalls, proxy variables and peer certificates`
+  yield fail('peer-disconnected', message, showLog(member.host))
+}
 
 /** A restore or a replacement that was interrupted. */
 export function* unfinishedRun({ host, name }: MemberReading): Findings {

@@ -7,7 +7,7 @@ import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
 import { membership, unfinishedSetup, versions } from './drift.ts'
 import { type Findings, fail } from './finding.ts'
 import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
-import { memberHealth, unfinishedRun } from './members.ts'
+import { memberHealth, peerConnections, unfinishedRun } from './members.ts'
 import { type ClusterReading, readCluster } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import { alarms, databaseSize, failedBackup, fullDisk, missingBackup, raftLag } from './storage.ts'
@@ -36,6 +36,7 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
     ...each(members, memberHealth),
     ...alarms(cluster),
     ...membership(cluster),
+    ...each(members, peerConnections),
     ...each(state.loadBalancers, unreachableHost),
     ...each(loadBalancers, loadBalancerHealth),
     ...each(members, backendDown),

@@ -1,7 +1,7 @@
 import { listEntry, unlistedMembers } from '../cluster/member-list.ts'
 import { type ClusterState, quorum } from '../cluster/state.ts'
 import { count, listed, names } from '../util/text.ts'
-import { isServing } from './members.ts'
+import { disconnectedPeers, isServing } from './members.ts'
 import type { ClusterReading } from './read.ts'
 
 const isConnected = ({ members }: ClusterState, id = ''): boolean =>
@@ -29,6 +29,8 @@ const failureTolerance = ({ state, members, alarms }: ClusterReading): string =>
     return `${serve} reads. The alarm ${listed([...new Set(alarms.map(({ type }) => type))])} stops writes`
   if (voters === 1) return `${serve}. If it fails, writes stop`
   if (serving === needed) return `${serve}. One more failure stops writes`
+  if (members.some(member => disconnectedPeers(member, members).length))
+    return `${serve}, but some are not connected to each other. One failure may stop writes`
   return `${serve}. The cluster tolerates ${count(serving - needed, 'failure')}`
 }
 

@@ -60,7 +60,7 @@ const STATUS = {
 
 const etcdOutputs = (id: string, own: Overrides): Record<string, string> => {
   if (own.error !== undefined) return { query_endpoint: `none\n${own.error}` }
-  const { list = [1, 2, 3].map(entry), links = [] } = own
+  const { list = [1, 2, 3].map(entry), links = [1, 2, 3] } = own
   const { clusterId = '7', leaderId = '1', ...status } = { ...STATUS, ...own.status }
   const header = { cluster_id: clusterId, member_id: id, revision: 42, raft_term: 2 }
   const members = list ? JSON.stringify({ header, members: list }) : ''

@@ -24,6 +24,11 @@ const CASES: [string, Hosts, RegExp][] = [
   ['none is reachable', onAllMembers(NO_SSH), /^down, .* the state of the cluster is unknown$/],
   ['only ssh fails', { etcd1: { links: [3] }, etcd3: NO_SSH }, /^degraded, .*Not counted: etcd3 .*to peers/],
   ['two clusters', { etcd3: { status: { clusterId: '8' } } }, /^degraded, .* form 2 different clusters/],
+  [
+    'two followers are not connected',
+    { etcd2: { links: [1] }, etcd3: { links: [1] } },
+    /^degraded, .* may stop writes$/,
+  ],
   ['a learner', LEARNER, /^healthy, learner: 2 of 2 members serve. One more/],
   ['one unlisted member is connected', ofFive(2, 3, 5), /^degraded, .* 4 of 5 .* 1 failure$/],
   ['two unlisted members are connected', ofFive(4, 5), /5 of 5 .* 2 failures$/],
