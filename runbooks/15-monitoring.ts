@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { schedulePeriod } from '../lib/backup/schedule.ts'
 import { quorum } from '../lib/cluster/state.ts'
 import { hostsWhere } from '../lib/core/host.ts'
@@ -10,6 +11,7 @@ import { bracket } from '../lib/inventory/formats.ts'
 import { dashboard } from '../lib/monitoring/grafana.ts'
 import { HEADER } from '../lib/system/files.ts'
 import { ensureLocalFiles } from '../lib/system/local-files.ts'
+import { quote } from '../lib/util/quote.ts'
 import { names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import startCluster from './04-cluster.ts'
@@ -109,10 +111,19 @@ scrape_configs:
 `
 }
 
+/** The options that select this cluster, for a command that is typed in the root of the repository. */
+function targetOptions({ name, inventory }: ClusterSpec) {
+  const inside = relative(fileURLToPath(new URL('..', import.meta.url)), inventory.file)
+  const file = inside.startsWith('..') ? inventory.file : inside
+  return `${file === 'hosts.yaml' ? '' : `--hosts ${quote(file)} `}--cluster ${name}`
+}
+
 /** alerts.yml for a cluster that takes a backup every `backupPeriod` seconds. */
-function renderAlerts({ name, members, pki }: ClusterSpec, backupPeriod = DAY) {
+function renderAlerts(cluster: ClusterSpec, backupPeriod = DAY) {
+  const { name, members, pki } = cluster
   const values: Record<string, string | number> = {
     CLUSTER: name,
+    TARGET: targetOptions(cluster),
     MEMBERS: members.length,
     QUORUM: quorum(members.length),
     // Short-lived certificates must not fire the alert all the time.
@@ -120,5 +131,5 @@ function renderAlerts({ name, members, pki }: ClusterSpec, backupPeriod = DAY) {
     PERIOD: backupPeriod,
   }
   const template = readFileSync(new URL('../lib/monitoring/alerts.yml', import.meta.url), 'utf8')
-  return template.replace(/\b(CLUSTER|MEMBERS|QUORUM|RENEWAL|PERIOD)\b/g, word => String(values[word]))
+  return template.replace(/\b(CLUSTER|TARGET|MEMBERS|QUORUM|RENEWAL|PERIOD)\b/g, word => String(values[word]))
 }

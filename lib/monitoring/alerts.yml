@@ -11,7 +11,7 @@ groups:
           summary: etcd CLUSTER accepts no writes, or Prometheus cannot reach it
           description: >-
             {{ $value }} of MEMBERS members have a leader, and QUORUM are needed.
-            Find the cause: zx runbooks/status.ts --cluster CLUSTER
+            Find the cause: zx runbooks/status.ts TARGET
 
       - alert: EtcdMemberDown
         expr: up{job="etcd", cluster="CLUSTER"} == 0 or etcd_server_has_leader{cluster="CLUSTER"} == 0
@@ -21,7 +21,7 @@ groups:
           summary: '{{ $labels.instance }} of etcd CLUSTER does not serve clients'
           description: >-
             {{ $labels.instance }} is down, or cannot connect to its peers. The cluster now tolerates fewer failures.
-            Find the cause: zx runbooks/status.ts --cluster CLUSTER
+            Find the cause: zx runbooks/status.ts TARGET
 
       - alert: EtcdFull
         # etcd refuses writes until the NOSPACE alarm is disarmed, even with free space. The alarm has no reliable metric:
@@ -35,7 +35,7 @@ groups:
           summary: etcd CLUSTER is full
           description: >-
             It refuses writes, or soon will.
-            Free space and disarm the alarm: zx runbooks/14-maintenance.ts --cluster CLUSTER
+            Free space and disarm the alarm: zx runbooks/14-maintenance.ts TARGET
 
       - alert: EtcdNearlyFull
         expr: etcd_mvcc_db_total_size_in_bytes{cluster="CLUSTER"} / etcd_server_quota_backend_bytes > 0.8
@@ -45,7 +45,7 @@ groups:
           summary: '{{ $labels.instance }} of etcd CLUSTER has used {{ $value | humanizePercentage }} of its quota'
           description: >-
             At 100 % the cluster refuses writes.
-            Compact and defragment: zx runbooks/14-maintenance.ts --cluster CLUSTER
+            Compact and defragment: zx runbooks/14-maintenance.ts TARGET
 
       - alert: EtcdCorrupt
         expr: max by (cluster) (etcd_debugging_server_alarms{cluster="CLUSTER", alarm_type="CORRUPT"}) > 0
@@ -55,7 +55,7 @@ groups:
           summary: Members of etcd CLUSTER have different data
           description: >-
             Do not restart any member now. After the repair, this alert may fire until the members restart.
-            Find the corrupt member: zx runbooks/status.ts --cluster CLUSTER
+            Find the corrupt member: zx runbooks/status.ts TARGET
 
       - alert: EtcdCertificateEnds
         # A CA fires earlier, because all its clients need new certificates.
@@ -68,7 +68,7 @@ groups:
           summary: '{{ $labels.certificate }} on {{ $labels.member }} of etcd CLUSTER expires in {{ $value | humanizeDuration }}'
           description: >-
             Connections fail after it expires. Renew it without downtime. The next backup then clears this alert:
-            zx runbooks/12-rotate-certificates.ts{{ if match "-ca" $labels.certificate }} --ca{{ end }} --cluster CLUSTER
+            zx runbooks/12-rotate-certificates.ts{{ if match "-ca" $labels.certificate }} --ca{{ end }} TARGET
 
       - alert: EtcdNoBackup
         expr: time() - max by (cluster) (etcd_backup_last_success_timestamp_seconds{cluster="CLUSTER"}) > 2 * PERIOD
@@ -78,7 +78,7 @@ groups:
           summary: etcd CLUSTER has no good backup{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
           description: >-
             Every member has missed at least two backups.
-            Take a backup now, or see its error: zx runbooks/08-backup.ts --now --cluster CLUSTER
+            Take a backup now, or see its error: zx runbooks/08-backup.ts --now TARGET
 
       - alert: EtcdSlowDisk
         expr: >-
@@ -90,7 +90,7 @@ groups:
           summary: The disk of {{ $labels.instance }} of etcd CLUSTER takes {{ $value | humanizeDuration }} to fsync
           description: >-
             Slow disk syncs delay every write and cause leader elections.
-            Measure the disks: zx runbooks/00-preflight.ts --verbose --cluster CLUSTER
+            Measure the disks: zx runbooks/00-preflight.ts --verbose TARGET
 
       - alert: EtcdLeaderChanges
         expr: max by (cluster) (increase(etcd_server_leader_changes_seen_total{cluster="CLUSTER"}[15m])) > 8
@@ -100,4 +100,4 @@ groups:
           summary: etcd CLUSTER has changed its leader {{ $value | printf "%.0f" }} times in 15 minutes
           description: >-
             Clients wait during each election. The usual causes are slow disks, high load and network problems.
-            Check the hosts: zx runbooks/00-preflight.ts --verbose --cluster CLUSTER
+            Check the hosts: zx runbooks/00-preflight.ts --verbose TARGET

@@ -13,7 +13,7 @@ import { temporaryFolder } from '../temporary-folder.ts'
 /** Runs 15 without the runbooks that it includes, and returns its changes. */
 const written = async (directory: string, from: string[] = []) => {
   const cluster = clusterOf(3)
-  cluster.inventory.directory = directory
+  cluster.inventory = { directory, file: '/srv/prod.yaml' }
   cluster.monitoring.from = from
   const w = simulate(cluster)
   await w.run(run => monitoring.script({ ...run, include: async () => {} }))
@@ -60,7 +60,8 @@ test('each alert names the cluster, and ends with a command that there is', asyn
   const rules: Alert[] = parse(read(folder, 'alerts.yml')).groups[0].rules
   for (const { alert, annotations } of rules) {
     assert.match(annotations.summary, /\betcd demo\b/, alert)
-    const [, last = ''] = /(zx runbooks\/[\s\S]*) --cluster demo$/.exec(annotations.description) ?? []
+    const [, last = ''] =
+      /(zx runbooks\/[\s\S]*) --hosts \/srv\/prod.yaml --cluster demo$/.exec(annotations.description) ?? []
     const books = last.match(/[\w-]+\.ts/g) ?? []
     assert.ok(books.length, alert)
     for (const book of books) assert.ok(existsSync(`runbooks/${book}`), book)
