@@ -6,7 +6,8 @@ RUN apt-get update \
 WORKDIR /etcd-runbooks
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --omit=dev && npm cache clean --force
-COPY README.md ./
+COPY README.md hosts.example.yaml ./
+COPY docs docs
 COPY bin bin
 COPY lib lib
 COPY runbooks runbooks

@@ -1,18 +1,13 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { parse } from 'yaml'
 import { ROOT } from '../../lab/paths.ts'
 
-const page = readFileSync(`${ROOT}docs/fleet.md`, 'utf8')
-/** The files that the page shows, by their language. */
-const files = (language: string): string[] =>
-  [...page.matchAll(/^```(\w+)\n([\s\S]*?)^```/gm)].flatMap(([, own, text]) =>
-    own === language ? text! : [],
-  )
+const example = (name: string) => readFileSync(`${ROOT}examples/${name}`, 'utf8')
 const folderOf = (t: TestContext) => {
   const folder = mkdtempSync(join(tmpdir(), 'fleet-'))
   t.after(() => rmSync(folder, { recursive: true }))
@@ -25,7 +20,7 @@ const ran = (command: string, ...words: string[]) => {
 
 test('The units of docs/fleet.md are ones that systemd takes', t => {
   const folder = folderOf(t)
-  const [service = '', timer = ''] = files('ini')
+  const [service = '', timer = ''] = ['etcd-drift.service', 'etcd-drift.timer'].map(example)
   // Verified is also that the program is there.
   const here = service.replaceAll('/opt/etcd-runbooks', ROOT.replace(/\/$/, ''))
   writeFileSync(`${folder}/etcd-drift.service`, here)
@@ -37,15 +32,16 @@ test('The units of docs/fleet.md are ones that systemd takes', t => {
 
 test('Its script is one that sh and shellcheck take', t => {
   const folder = folderOf(t)
-  const [rings = ''] = files('sh')
-  writeFileSync(`${folder}/rings`, rings)
+  writeFileSync(`${folder}/rings`, example('upgrade-rings.sh'))
   assert.deepEqual(ran('sh', '-n', `${folder}/rings`), { code: 0, said: '', isThere: true })
   const { isThere, said } = ran('shellcheck', `${folder}/rings`)
   if (isThere) assert.equal(said, '')
 })
 
 test('Its pipelines and its job are YAML, and every place that is mounted is there to be mounted', () => {
-  const [gitlab, github, job] = files('yaml').map(text => parse(text))
+  const [gitlab, github, job] = ['gitlab-ci.yml', 'github-actions.yml', 'kubernetes-cronjob.yaml'].map(name =>
+    parse(example(name)),
+  )
   assert.ok(gitlab.drift.script.every((line: unknown) => typeof line === 'string'))
   assert.ok(github.jobs.drift.steps.every((step: object) => 'uses' in step || 'run' in step))
   const { template, completions } = job.spec.jobTemplate.spec
@@ -67,6 +63,7 @@ test('The image has all that its runbooks need', t => {
       cpSync(`${ROOT}${source}`, join(image, source), { recursive: true })
     }
   }
+  for (const file of ['hosts.example.yaml', 'docs/restore.md']) assert.ok(existsSync(join(image, file)), file)
   symlinkSync(`${ROOT}node_modules`, `${image}/node_modules`)
   assert.match(ran(`${image}/bin/zx`, '--help').said, /^zx .*runbooks\/all\.ts/m)
   const help = ran(`${image}/bin/zx`, `${image}/runbooks/all.ts`, '--help')

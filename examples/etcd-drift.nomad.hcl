@@ -1,0 +1,31 @@
+job "etcd-drift" {
+  type = "batch"
+  periodic {
+    crons            = ["17 2 * * *"]
+    prohibit_overlap = true
+  }
+  group "share" {
+    count = 20
+    restart {
+      attempts = 0
+      mode     = "fail"
+    }
+    reschedule {
+      attempts  = 0
+      unlimited = false
+    }
+    task "runbooks" {
+      driver = "docker"
+      config {
+        image   = "registry.example.com/etcd-runbooks"
+        command = "sh"
+        args    = ["-c", "zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster \"$((NOMAD_ALLOC_INDEX + 1))/20\""]
+        volumes = ["/srv/etcd:/srv/etcd", "/srv/etcd/ssh:/root/.ssh:ro"]
+      }
+      resources {
+        cpu    = 500
+        memory = 512
+      }
+    }
+  }
+}

@@ -1,0 +1,9 @@
+drift:
+  image: registry.example.com/etcd-runbooks
+  tags: [etcd]
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "schedule"
+  script:
+    - install -m 644 hosts.yaml /srv/etcd/hosts.yaml
+    - cd /etcd-runbooks
+    - zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml

@@ -1,0 +1,32 @@
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: etcd-drift
+spec:
+  schedule: '17 2 * * *'
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      completionMode: Indexed
+      completions: 20
+      parallelism: 5
+      backoffLimitPerIndex: 0
+      template:
+        spec:
+          restartPolicy: Never
+          containers:
+            - name: runbooks
+              image: registry.example.com/etcd-runbooks
+              command: [sh, -c]
+              args:
+                - zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster "$((JOB_COMPLETION_INDEX + 1))/20"
+              resources:
+                requests: { cpu: 500m, memory: 512Mi }
+              volumeMounts:
+                - { name: clusters, mountPath: /srv/etcd }
+                - { name: ssh, mountPath: /root/.ssh, readOnly: true }
+          volumes:
+            - name: clusters
+              persistentVolumeClaim: { claimName: etcd-clusters }
+            - name: ssh
+              secret: { secretName: etcd-ssh, defaultMode: 0400 }

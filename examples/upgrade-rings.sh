@@ -1,0 +1,13 @@
+#!/bin/sh
+set -eu
+cd /opt/etcd-runbooks
+run() { bin/zx "runbooks/$1.ts" --hosts /srv/etcd/hosts.yaml --cluster "$ring" ${2+"$2"}; }
+for ring in test small all; do
+  code=0
+  run 10-upgrade --dry-run || code=$?
+  case $code in
+    0) run status ;;
+    10) run 10-upgrade --yes; exit ;;
+    *) exit "$code" ;;
+  esac
+done
