@@ -4,7 +4,7 @@
 #
 #   clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }
 #
-# Copy this file to hosts.yaml, and keep only the keys that you change. Each setting shows its default.
+# Start hosts.yaml with that line, and copy only the keys that you change. Each setting shows its default.
 # A key that is commented out shows an example. Local paths are relative to this file, and may start with ~/.
 # Generated from lib/inventory/schema.
 
@@ -199,8 +199,8 @@ clusters:
       # For ufw: addresses and networks that may use ssh, in addition to this machine. Default: all.
       #ssh: [ 10.9.0.0/16 ]
     # Clients by name, each with its writable key prefixes or a map of `write`, `read` and `all`.
-    # 13-client-access issues their certificates, and revokes clients that you remove. Default:
-    # every client certificate has full access.
+    # 13-client-access issues their certificates, and revokes clients that you remove. Until it
+    # switches authentication on, every client certificate has full access.
     #access: { team-a: /team-a/, reports: { read: [ /team-a/, /team-b/ ] }, kube-apiserver-etcd-client: { all: true } }
 
     # Prometheus metrics. See 15-monitoring.

@@ -9,7 +9,7 @@ const HEAD = `# yaml-language-server: $schema=docs/hosts.schema.json
 #
 #   clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }
 #
-# Copy this file to hosts.yaml, and keep only the keys that you change. Each setting shows its default.
+# Start hosts.yaml with that line, and copy only the keys that you change. Each setting shows its default.
 # A key that is commented out shows an example. Local paths are relative to this file, and may start with ~/.
 # Generated from lib/inventory/schema.
 `

@@ -35,4 +35,4 @@ const column = Math.max(...names.map(name => commandOf(name).length)) + 2
 const room = Math.max(20, Math.min(process.stdout.columns ?? 110, 110) - column)
 for (const name of names)
   say(hangingIndent(commandOf(name).padEnd(column), wrap(purposeOf(name) ?? '', room)).join('\n'))
-say('\nAdd --help for details. For the options of zx itself: npx zx --help')
+say('\nAdd --help to a runbook for details.')

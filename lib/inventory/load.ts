@@ -18,6 +18,9 @@ import {
 } from './errors.ts'
 import { inventory } from './schema/inventory.ts'
 
+const FIRST_INVENTORY =
+  'clusters: { demo: { members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 } } }'
+
 // Only decimal integers are numbers. 0600, 3.10 and 1e3 stay strings.
 const wholeNumber: ScalarTag = {
   tag: 'tag:yaml.org,2002:int',
@@ -122,7 +125,7 @@ export const read = (text: string, file: string): ClusterSpec[] => {
     clusterOf(name, cluster, { file: path, directory }),
   )
   if (!all.length)
-    addError({ source, path: [] }, 'there are no clusters. Start from a copy of hosts.example.yaml')
+    addError({ source, path: [] }, `there are no clusters. Start with this line: ${FIRST_INVENTORY}`)
   for (const cluster of all)
     for (const check of [...TOPOLOGY_CHECKS, ...SETTINGS_CHECKS])
       check(cluster, reporterFor(cluster, source), all)
@@ -144,7 +147,7 @@ const readText = (file: string): string => {
     if (!code) throw error
     throw usage(
       code === 'ENOENT'
-        ? `${file} does not exist (looked for ${resolve(file)}). Use --hosts FILE, or copy the example:\ncp hosts.example.yaml ${file}`
+        ? `${file} does not exist (looked for ${resolve(file)}). Use --hosts FILE, or create it with this line and your addresses:\n${FIRST_INVENTORY}`
         : `${file} cannot be read (${code}): check its owner and mode`,
     )
   }

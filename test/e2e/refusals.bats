@@ -54,7 +54,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   uncontacted 'hosts.yaml:6:17: etcd.config: `snapshot-cuont` is not a key of etcd 3.6: did you mean `snapshot-count`?' all
   rm hosts.yaml
   run -2 watched 04-cluster
-  [[ $output == 'hosts.yaml does not exist'*'--hosts FILE'*'cp hosts.example.yaml hosts.yaml'* ]]
+  [[ $output == 'hosts.yaml does not exist'*'--hosts FILE'*'clusters: { demo:'* ]]
   [ ! -e "$CONTACTS" ]
 }
 

@@ -11,7 +11,7 @@ npm run reliability -- --only N2             only what has this word in its id o
 npm run reliability -- --seed 42             the same choices again as in the run that printed this seed
 KEEP_LAB=1 npm run reliability -- …          leaves the labs for a look around
 
-The last line counts: acknowledged N, lost N, boundaries N of N converged, nemeses N of N`
+The last line counts: acknowledged N, lost N, boundaries N of N converged (N not tried), nemeses N of N`
 
 /** Parses the command line. The seed defaults to `random`. @throws Problem exit 2 */
 export const optionsOf = (args: readonly string[], random: number): Options | 'help' => {

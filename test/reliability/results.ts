@@ -94,5 +94,5 @@ export const lastLine = (cases: CaseResult[]): string => {
   const { seen } = totalOf(cases)
   const boundaries = totalOf(cases.filter(({ part }) => BOUNDARIES.includes(part)))
   const nemeses = totalOf(cases.filter(({ part }) => part === 'nemeses'))
-  return `acknowledged ${seen.acknowledged}, lost ${seen.lost}, boundaries ${boundaries.ok} of ${boundaries.tried} converged, nemeses ${nemeses.ok} of ${nemeses.tried}`
+  return `acknowledged ${seen.acknowledged}, lost ${seen.lost}, boundaries ${boundaries.ok} of ${boundaries.tried} converged (${boundaries.of - boundaries.tried} not tried), nemeses ${nemeses.ok} of ${nemeses.tried}`
 }

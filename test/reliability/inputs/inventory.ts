@@ -11,7 +11,7 @@ export const inventory: Entry[] = [
     'refuse',
     {},
     'hosts.yaml does not exist (looked for /',
-    'cp hosts.example.yaml hosts.yaml',
+    'clusters: { demo:',
   ),
   local(
     '6',

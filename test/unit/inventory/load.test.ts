@@ -138,7 +138,7 @@ for (const [lines, actual, expected] of VALUES)
 test('A file that cannot be an inventory is refused with the reason', () => {
   symlinkSync('loop', join(folder, 'loop'))
   const files: [file: string, error: RegExp][] = [
-    ['none.yaml', /does not exist \(looked for \/.*cp hosts\.example\.yaml none\.yaml/s],
+    ['none.yaml', /does not exist \(looked for \/.*\nclusters: \{ demo:/s],
     [folder, /is a directory.*--hosts /],
     ['/dev/zero', /is not a regular file/],
     [join(folder, 'loop'), /cannot be read \(ELOOP\)/],

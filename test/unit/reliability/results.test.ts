@@ -17,7 +17,10 @@ test('the last line counts writes over all cases, and cases by their part', () =
     kept('boundaries', 'c'),
     kept('nemeses', 'N1', { ok: true }),
   ]
-  assert.equal(lastLine(cases), 'acknowledged 15, lost 1, boundaries 1 of 2 converged, nemeses 1 of 1')
+  assert.equal(
+    lastLine(cases),
+    'acknowledged 15, lost 1, boundaries 1 of 2 converged (1 not tried), nemeses 1 of 1',
+  )
   assert.equal(totalOf(cases).of, 4)
   assert.equal(totalOf(cases).seen.longestGapMs, 50)
 })
