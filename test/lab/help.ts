@@ -9,7 +9,7 @@ export const HELP = `Machines to try the runbooks on: real Debian hosts with sys
   npm run lab -- kill etcd2                     cut its power; start boots it again
   npm run lab -- down                           takes all of it away
 
-up        [--members N] [--lbs N] [--image bookworm|trixie] [--etcd VERSION]
+up        [--members N] [--lbs N] [--image bookworm|trixie|testing] [--etcd VERSION]
           [--user NAME [--sudo-password SECRET]] [--port N] [--hostnames same|other] [--second-nic]
           [--disks shared|file]   file: a file system of its own for each host
 status    how the hosts are

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { mkdir, rm } from 'node:fs/promises'
 import { $ } from 'zx'
+import { linesOf } from '../../lib/util/text.ts'
 import { privateApt, sourceOf } from './archive.ts'
 import { cached } from './cache.ts'
 import type { Image } from './settings.ts'
@@ -58,21 +59,39 @@ echo 'KexAlgorithms curve25519-sha256' >"$1/etc/ssh/sshd_config.d/lab.conf"`
 /** Documentation and translations are most of the files, and nobody reads them here. */
 const LEFT_OUT = ['doc', 'info', 'locale', 'man'].map(name => `--dpkgopt=path-exclude=/usr/share/${name}/*`)
 
+/** mmdebstrap options that replace GNU's coreutils and sudo with the Rust versions, the defaults since Ubuntu 25.10. */
+const RUST_TOOLS = [
+  '--include=rust-coreutils,sudo-rs',
+  `--customize-hook=set -e
+for path in $(chroot "$1" dpkg -L coreutils | grep bin/); do
+  rust=/usr/lib/cargo/bin/coreutils/\${path##*/}
+  [ ! -e "$1$rust" ] || ln -sf "$rust" "$1$path"
+done
+chmod u+s "$1/usr/lib/cargo/bin/sudo"
+ln -sf /usr/lib/cargo/bin/sudo "$1/usr/bin/sudo"`,
+]
+
 /** Another recipe is another image; running labs keep the one they were made from. */
-const recipe = createHash('sha256')
-  .update(JSON.stringify([INCLUDED, OFFERED, MASKED, CHEAPER, LEFT_OUT]))
-  .digest('hex')
-  .slice(0, 8)
+const recipe = (extras: string[]) =>
+  createHash('sha256')
+    .update(JSON.stringify([INCLUDED, OFFERED, MASKED, CHEAPER, LEFT_OUT, ...extras]))
+    .digest('hex')
+    .slice(0, 8)
 
 /**
  * A minimal Debian to run hosts from: `root`, the file tree below their own changes, and `apt`, a flat repository with
  * what hosts can install. Both are made at the same time, so that their versions fit.
  */
 export const image = async (suite: Image): Promise<{ root: string; apt: string }> => {
-  const directory = await cached(`images/${suite}-${recipe}`, `Build the ${suite} image`, async directory => {
+  const extras = suite === 'testing' ? RUST_TOOLS : []
+  const path = `images/${suite}-${recipe(extras)}`
+  const directory = await cached(path, `Build the ${suite} image`, async directory => {
     const root = `${directory}/root`
     const options = ['--mode=root', '--variant=minbase', `--include=${INCLUDED.join(',')}`, ...LEFT_OUT]
-    await $`mmdebstrap --quiet ${options} ${suite} ${root} ${sourceOf(suite)}`
+    // mmdebstrap ignores this machine's apt settings. In a snapshot of the archive, the index of testing has expired.
+    const expiry = await $`apt-config dump --format='--aptopt=%f "%v"%n' Acquire::Check-Valid-Until`
+    options.push(...linesOf(expiry.stdout))
+    await $`mmdebstrap --quiet ${options} ${extras} ${suite} ${root} ${sourceOf(suite)}`
     await $`systemctl --root=${root} --quiet mask ${MASKED}`
     await $`sh -c ${CHEAPER} sh ${root}`
     // Two machines with the same keys or the same id would be one machine to many a check.

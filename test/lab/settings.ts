@@ -1,7 +1,7 @@
 import { usage } from '../../lib/errors/problem.ts'
 
 /** Debian releases that hosts can run, with a cached image for each. */
-export const IMAGES = ['bookworm', 'trixie'] as const
+export const IMAGES = ['bookworm', 'trixie', 'testing'] as const
 export type Image = (typeof IMAGES)[number]
 
 /** What a lab is like; remembered, so that a later `up` needs no flags. */

@@ -44,7 +44,7 @@ const refused: [string, RegExp][] = [
   ['up --members many', /--members takes a number/],
   ['up --members 0', /--members takes a number/],
   ['up --port 99999', /--port takes a number/],
-  ['up --image buster', /bookworm or trixie/],
+  ['up --image buster', /bookworm.* trixie or testing/],
   ['up --name demo', /default lab/],
   ['up --name ../x', /cannot be called/],
   ['up --name', /name/],
