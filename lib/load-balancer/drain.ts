@@ -4,12 +4,12 @@ import type { Run } from '../core/run.ts'
 import { haproxySocket } from '../inventory/paths.ts'
 import { backends, hasHaproxy } from './haproxy.ts'
 
-/** A load balancer without socat or curl cannot take commands, so it is left out. */
+/** A load balancer without a client for HAProxy's socket is left out. */
 const loadBalancersWhere = ({ loadBalancers }: Cluster, member: string, state: 'UP' | 'DRAIN') =>
   hostsWhere(reachable(loadBalancers), async host => {
     const { isManaged, tool, states } = await gather({
       isManaged: hasHaproxy(host),
-      tool: host.output('command -v socat || command -v curl'),
+      tool: host.output('socket_client'),
       states: backends(host),
     })
     return isManaged && tool && states.get(member) === state

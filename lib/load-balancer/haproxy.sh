@@ -29,6 +29,10 @@ haproxy_statistics() { # STATS_PORT SOCKET: prints CSV; with port 0 it uses the 
   if [ "$1" = 0 ]; then haproxy_command "$2" 'show stat'; else http_get 5 127.0.0.1 "$1" '/;csv' cat; fi
 }
 
+socket_client() { # fails if haproxy_command cannot work. RHEL's curl-minimal has no gopher
+  command -v socat || curl --version | grep -ow gopher
+}
+
 haproxy_command() { # SOCKET COMMAND
   if command -v socat >/dev/null; then
     echo "$2" | socat -t 5 - UNIX-CONNECT:"$1"

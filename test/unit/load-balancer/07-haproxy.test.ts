@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sh } from '../../../lib/core/script.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { keepalivedConfig, sslDirectory } from '../../../lib/inventory/paths.ts'
 import { endDrains, withoutClients } from '../../../lib/load-balancer/drain.ts'
@@ -7,6 +8,7 @@ import { issue } from '../../../lib/pki/issue.ts'
 import haproxy from '../../../runbooks/07-haproxy.ts'
 import { killedRuns } from '../kill.ts'
 import { authority, NOW, spec } from '../pki/fixtures.ts'
+import { sandbox } from '../sandbox.ts'
 import {
   type Answers,
   hasCheckCertificate,
@@ -91,9 +93,21 @@ test('removing the virtual IP asks first, and leaves an unmanaged keepalived alo
   )
 })
 
+test('a curl without gopher cannot drain members', async t => {
+  const { stub, run, at } = sandbox(t)
+  for (const [protocols, code] of [
+    ['file ftp ftps http https', 1],
+    ['file gopher gophers http', 0],
+  ]) {
+    stub('curl', `echo Protocols: ${protocols}`)
+    stub('grep', 'exec /bin/grep "$@"')
+    assert.equal((await run([sh`PATH=${at('stubs')} socket_client`])).code, code)
+  }
+})
+
 test('a drain ends after a failure, and the next run ends the drain of a killed run', async () => {
   const w = hosts({
-    'lb1 output command -v socat': 'socat',
+    'lb1 output socket_client': 'socat',
     'lb1 output haproxy_backends': 'etcd1 UP\netcd2 DRAIN\netcd3 UP',
   })
   await w.run(haproxy)
