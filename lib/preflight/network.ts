@@ -123,26 +123,39 @@ const wrongResolution = async (host: Host, name: string) => {
 
 /** Only for new members. Managed firewall rules are verified when they are loaded. */
 const filteredPorts = async (member: Member) => {
-  const { etcd, firewall, members } = member.cluster
+  const { etcd, haproxy, firewall, members, loadBalancers } = member.cluster
   if (member.hasData || firewall.tool !== 'off') return
-  const targetsOf = (peer: Host) => [
-    `${peer.address}/${etcd.clientPort}`,
-    `${peer.peerAddress}/${etcd.peerPort}`,
-  ]
-  const filtered = linesOf(await member.output(sh`filtered_ports ${otherMembers(member).flatMap(targetsOf)}`))
+  const others = [...otherMembers(member), ...reachable(loadBalancers)]
+  const targetsOf = ({ role, address, peerAddress }: Host) =>
+    role === 'member'
+      ? [`${address}/${etcd.clientPort}`, `${peerAddress}/${etcd.peerPort}`]
+      : [`${address}/${haproxy.port}`]
+  const filtered = linesOf(await member.output(sh`filtered_ports ${others.flatMap(targetsOf)}`))
   // A wrong name would look like a firewall.
   if ((await Promise.all(dnsProblems(member))).some(Boolean)) return
-  const problem = members.some(({ hasData }) => hasData) ? warning : refused
-  return otherMembers(member).flatMap(peer => {
-    const ports = targetsOf(peer)
+  const isNewCluster = !members.some(({ hasData }) => hasData)
+  return others.map(async other => {
+    const ports = targetsOf(other)
       .filter(target => filtered.includes(target))
-      .map(target => target.split('/')[1])
-    if (!ports.length) return []
-    return problem(`no answer from ${peer.name}, port ${ports.join(' and ')}`, {
-      because: 'a firewall drops the packets, but members must be able to connect to each other',
-      next: `nft list ruleset   # on ${peer.name}; allow ${member.name}`,
+      .map(target => target.split('/')[1]!)
+    if (!ports.length) return
+    const isPeer = other.role === 'member'
+    const problem = isPeer && isNewCluster ? refused : warning
+    return problem(`no answer from ${other.name}, port ${ports.join(' and ')}`, {
+      because: `a firewall drops the packets, but ${isPeer ? 'members must be able to connect to each other' : '07-haproxy tests each load balancer from a member'}`,
+      next:
+        (await openInFirewalld(other, ports)) ??
+        `nft list ruleset   # on ${other.name}; allow ${member.name}`,
     })
   })
+}
+
+/** The commands that open these ports, if the host runs firewalld. A reload would drop the host's runtime rules. */
+const openInFirewalld = async (host: Host, ports: string[]) => {
+  if (host.unreachable || !(await host.output('firewall-cmd --state'))) return
+  const vrrp = host.role !== 'member' && host.cluster.virtualAddress ? ' --add-protocol=vrrp' : ''
+  const rules = ports.map(port => `--add-port=${port}/tcp`).join(' ') + vrrp
+  return `firewall-cmd ${rules} && firewall-cmd --permanent ${rules}   # on ${host.name}`
 }
 
 /** Whether a socket on `listening` is in the way of the port with this inventory key. */

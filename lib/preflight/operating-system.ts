@@ -11,6 +11,7 @@ import { bytes, linesOf } from '../util/text.ts'
 export const systemProblems = (host: Host): Problems => [
   [missingTools, untestedDistribution, unsupportedInit, pendingReboot].map(check => check(host)),
   isMember(host) && [lowMemory, enforcingSelinux, noReleaseArchive, lowFileLimit].map(check => check(host)),
+  !isMember(host) && confinedHaproxy(host),
 ]
 
 /** The distribution, from os-release(5). */
@@ -127,6 +128,19 @@ const enforcingSelinux = async (member: Member) => {
   return warning('SELinux is enforcing', {
     because: `etcd may not start if files in ${install.directory} or ${etcd.dataBase} have wrong labels`,
     next: `restorecon -Rv ${install.directory} ${etcd.dataBase} /etc/etcd   # on ${member.name}, if etcd does not start`,
+  })
+}
+
+/** Only a warning, because the ports may have a label that HAProxy can use (haproxy_selinux(8)). */
+const confinedHaproxy = async (host: Host) => {
+  const [selinux, { ActiveState }] = await Promise.all([
+    host.output('getenforce && getsebool haproxy_connect_any'),
+    host.unit(haproxyUnit),
+  ])
+  if (ActiveState === 'active' || selinux !== 'Enforcing\nhaproxy_connect_any --> off') return
+  return warning('SELinux restricts the ports of HAProxy', {
+    because: 'with the default policy, HAProxy cannot open its ports or connect to the members',
+    next: `setsebool -P haproxy_connect_any on   # on ${host.name}`,
   })
 }
 

@@ -53,6 +53,23 @@ for (const [fault, etcd2, expected] of ADVICE)
     assert.match(lines.join('\n'), expected)
   })
 
+test('preflight prints the commands for firewalld and SELinux, which are on by default on RHEL', async () => {
+  const rhel = (value: string) => ({
+    prints: { 'firewall-cmd': 'running', getsebool: `Enforcing\nhaproxy_connect_any --> ${value}` },
+  })
+  const etcd2 = { prints: { filtered_ports: '10.0.0.11/2380\n10.0.0.21/2379' } }
+  const found = await foundWith({ etcd1: rhel('off'), etcd2, lb1: rhel('off') })
+  assert.deepEqual(
+    found.map(({ problem }) => `${problem.level}: ${problem.details.next}`),
+    [
+      'fail: firewall-cmd --add-port=2380/tcp && firewall-cmd --permanent --add-port=2380/tcp   # on etcd1',
+      'warn: firewall-cmd --add-port=2379/tcp && firewall-cmd --permanent --add-port=2379/tcp   # on lb1',
+      'warn: setsebool -P haproxy_connect_any on   # on lb1',
+    ],
+  )
+  assert.deepEqual(await foundWith({ lb1: rhel('on') }), [])
+})
+
 test('a cluster may mix architectures whose checksums are known', async () => {
   const etcd = { ...cluster().etcd, sha256: { amd64: 'a'.repeat(64), arm64: 'b'.repeat(64) } }
   assert.deepEqual(await foundWith({ etcd2: { prints: { 'uname -m': 'aarch64' } } }, cluster({ etcd })), [])
