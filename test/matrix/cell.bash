@@ -7,7 +7,16 @@ load ../e2e/cluster.bash
 
 # cell_up KIND [FLAG…]: a lab for it
 cell_up() {
-  lab_up "matrix-$1-${MATRIX_VERSION//./-}-$MATRIX_IMAGE" --image "$MATRIX_IMAGE" --etcd "$MATRIX_VERSION" "${@:2}"
+  local user=root
+  [ "$MATRIX_IMAGE" != testing ] || user=ubuntu # so that runbooks use sudo-rs
+  lab_up "matrix-$1-${MATRIX_VERSION//./-}-$MATRIX_IMAGE" --image "$MATRIX_IMAGE" --etcd "$MATRIX_VERSION" --user "$user" "${@:2}"
+}
+
+# on HOST COMMAND…: as in lab.bash, but always as root
+on() {
+  local host=$1
+  shift
+  ssh -F "$LAB_KEYS/config" "$host" "sudo ${*@Q}"
 }
 
 # told COLUMN WORDS…: for the table, besides passed or failed

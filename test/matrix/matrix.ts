@@ -23,7 +23,7 @@ Versions: Debian's own (3.4.23, 3.5.16, the newest 3.5), and every official arch
 const root = new URL('../..', import.meta.url).pathname
 const page = `${root}docs/matrix.md`
 const results = `${root}test/results/matrix`
-const DEBIAN: Record<Image, string> = { bookworm: '12', trixie: '13' }
+const DEBIAN: Record<Image, string> = { bookworm: '12', trixie: '13', testing: 'testing' }
 const FILES = ['fresh', 'migration', 'restore', 'one-ca'] as const
 const started = performance.now()
 
