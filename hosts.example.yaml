@@ -107,7 +107,7 @@ clusters:
     install:
       # Source of etcd. release: each host downloads the official archive. mirror: each host
       # downloads from `url`. push: this machine uploads the archive. The sha256 of an archive is
-      # always checked. package: apt, dnf or yum installs `etcd.version` and holds it.
+      # always checked. package: apt or dnf installs `etcd.version` and holds it.
       from: release
       # Base URL of v<version>/etcd-v<version>-linux-<arch>.tar.gz. Required for mirror. Default:
       # https://github.com/etcd-io/etcd/releases/download.

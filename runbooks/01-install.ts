@@ -27,7 +27,7 @@ print the right version.
 Each version has its own directory, so the binary of a running member is never replaced. The unit names that directory.
 The links in install.bin are only for login shells. A second run downloads nothing.
 
-With install.from: package, apt, dnf or yum installs the distribution's packages. Their version must match etcd.version.
+With install.from: package, apt or dnf installs the distribution's packages. Their version must match etcd.version.
 They are held, so an unattended upgrade restarts no member. The package's own unit never starts, and its defaults file and
 data directory stay unchanged.
 
@@ -62,17 +62,8 @@ async function installPackages({ cluster, members, check, change, ensure, report
   const { version } = cluster.etcd
   await check('Check for an unmanaged etcd', unmanagedEtcd(await inspectMembers(members)))
 
-  const outdated = await hostsWhere(members, async member => {
-    const { packages, isRefreshed } = await readPackages(member)
-    return !isRefreshed && packages.some(({ wanted }) => !wanted)
-  })
-  const next = 'give the host access to its package sources, or set install.from: push'
-  await change(
-    'Refresh the package lists',
-    outdated,
-    member => member.change({ timeout: 300, state: 'nothing was installed', next })`refresh_packages`,
-    { timeout: 300 },
-  )
+  const outdated = await hostsWhere(members, needsRefresh)
+  await change('Refresh the package lists', outdated, refreshPackageLists, { timeout: 300 })
   await check(
     `Check that the distribution has etcd ${version}`,
     members.map(noPackageManager),
@@ -85,6 +76,21 @@ async function installPackages({ cluster, members, check, change, ensure, report
   const others = inspected.filter(member => !running.includes(member))
   await ensure(`Install and hold the packages of etcd ${version}`, others, etcdBinaries)
   await report(running.map(postponedPackages))
+}
+
+async function needsRefresh(member: Host) {
+  const { packages, isRefreshed } = await readPackages(member)
+  return !isRefreshed && packages.some(({ wanted }) => !wanted)
+}
+
+async function refreshPackageLists(member: Host) {
+  const next = 'give the host access to its package sources, or set install.from: push'
+  try {
+    await member.change({ timeout: 300, state: 'nothing was installed', next })`refresh_packages`
+  } catch (error) {
+    // A broken package source does not matter if another source has the version.
+    if (await needsRefresh(member)) throw error
+  }
 }
 
 async function unmanagedEtcd(members: Member[]) {
@@ -108,7 +114,7 @@ async function postponedPackages(member: Host) {
 async function noPackageManager(member: Host) {
   return (
     !(await readPackages(member)).manager &&
-    failed(`${member.name} has no apt-get, dnf or yum`, {
+    failed(`${member.name} has no apt-get or dnf`, {
       state: 'nothing was installed',
       next: 'set install.from to release, mirror or push in the inventory',
     })

@@ -58,7 +58,7 @@ install_release() { # DIRECTORY VERSION ARCHITECTURE SHA256 SOURCE...: each sour
 }
 
 # Prints `refreshed`, `manager NAME`, `installed NAME VERSION [DPKG_STATUS]` and `locked NAME`.
-# A lock is `etcd-0:3.5.16-1.el9.*` in dnf 4, `0:etcd-3.5.16-1.el7.*` in yum, and `name = "etcd"` in dnf 5.
+# A lock is `etcd-0:3.5.16-1.el9.*` in dnf 4, and `name = "etcd"` in dnf 5.
 # shellcheck disable=SC2086 # each argument is a list of words
 installed_packages() { # DEB_NAMES RPM_NAMES
   [ -z "$(find /run/etcd-runbooks/packages-refreshed -mmin -10)" ] || echo refreshed
@@ -66,10 +66,10 @@ installed_packages() { # DEB_NAMES RPM_NAMES
     echo manager apt
     dpkg-query -W -f 'installed ${Package} ${Version} ${db:Status-Abbrev}\n' -- $1 | sed -n '/ .i *$/p'
   else
-    for manager in dnf yum; do ! command -v "$manager" >/dev/null || echo "manager $manager"; done
+    ! command -v dnf >/dev/null || echo manager dnf
     rpm -q --qf 'installed %{NAME} %{VERSION}-%{RELEASE}\n' $2 | sed -n '/^installed/p'
-    cat /etc/dnf/versionlock.toml /etc/dnf/plugins/versionlock.list /etc/yum/pluginconf.d/versionlock.list |
-      sed -nE 's/^([0-9]+:)?(.+)-([0-9]+:)?[^-]+-[^-]+$/locked \2/p; s/^name = "(.*)"$/locked \1/p'
+    cat /etc/dnf/versionlock.toml /etc/dnf/plugins/versionlock.list |
+      sed -nE 's/^(.+)-[^-]+-[^-]+$/locked \1/p; s/^name = "(.*)"$/locked \1/p'
   fi
 } 2>/dev/null
 
@@ -77,7 +77,7 @@ available_versions() { # MANAGER NAME: prints `available NAME VERSION` from the 
   if [ "$1" = apt ]; then
     apt-cache madison "$2" | sed -n 's/^ *\([^ ]*\) | *\([^ ]*\) |.*/available \1 \2/p'
   else
-    "$1" -C -q list --showduplicates "$2" |
+    dnf -C -q list --showduplicates "$2" |
       sed -n 's/^\([^ ]*\)\.[a-z0-9_]* *\([0-9][^ ]*\) .*/available \1 \2/p' | sort -u -t ' ' -k 3Vr
   fi
 } 2>/dev/null
@@ -95,21 +95,19 @@ install_packages() { # MANIFEST VERSION UNIT install|reinstall NAME=VERSION...
     apt_install --allow-change-held-packages --allow-downgrades "$@"
     apt-mark -qq hold $names >&2
   else
-    rpm_do versionlock delete $names 2>/dev/null || : # fails without a lock, or without the plugin
+    run_dnf versionlock delete $names 2>/dev/null || : # fails without a lock, or without the plugin
     if [ "$mode" = reinstall ]; then
-      rpm_do reinstall $names
+      run_dnf reinstall $names
     else
       for package in "$@"; do
         shift
         set -- "$@" "${package%%=*}-${package#*=}"
       done
-      rpm_do install "$@" || rpm_do downgrade "$@"
+      run_dnf install "$@" # also downgrades
     fi
-    # Locking is a plugin, which a minimal RHEL lacks (dnf-versionlock(8), yum-versionlock(1)). dnf 5 has it built in.
-    plugin='dnf-command(versionlock)'
-    command -v dnf >/dev/null || plugin=yum-plugin-versionlock
-    rpm_do versionlock list 2>/dev/null || rpm_do install "$plugin"
-    rpm_do versionlock add $names
+    # Locking is a plugin, which a minimal RHEL lacks (dnf-versionlock(8)). dnf 5 has it built in.
+    run_dnf versionlock list 2>/dev/null || run_dnf install 'dnf-command(versionlock)'
+    run_dnf versionlock add $names
   fi
   require_version "$version" /usr/bin
   release_unit "$held"

@@ -26,7 +26,7 @@ const rows = (output: string | undefined, prefix: string): string[][] =>
     line.startsWith(`${prefix} `) ? [line.slice(prefix.length).trim().split(/ +/)] : [],
   )
 
-/** Asks apt, dnf or yum about etcd's packages. Without one of them, `manager` is undefined. Downloads nothing. */
+/** Asks apt or dnf about etcd's packages. Without one of them, `manager` is undefined. Downloads nothing. */
 export const readPackages = async (host: Host) => {
   const { etcd, install } = host.cluster
   const matches = (version = '') =>

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Brings distribution packages onto a host, by apt-get, dnf or yum.
+# Brings distribution packages onto a host, by apt-get or dnf.
 
 # Keeps a package from starting or stopping a unit. A mask in /run would not override a unit in /etc.
 hold_unit() { # [UNIT]
@@ -21,13 +21,13 @@ release_unit() { # [UNIT]
 }
 
 refresh_packages() { # what the distribution offers now
-  if command -v apt-get >/dev/null; then apt_update; else rpm_do makecache; fi
+  if command -v apt-get >/dev/null; then apt_update; else run_dnf makecache; fi
   date +%s >/run/etcd-runbooks/packages-refreshed
 }
 
 install_package() { # NAME [UNIT]: the unit is held while it installs, so that nothing starts unconfigured
   hold_unit "${2-}"
-  if command -v apt-get >/dev/null; then apt_install "$1"; else rpm_do install "$1"; fi
+  if command -v apt-get >/dev/null; then apt_install "$1"; else run_dnf install "$1"; fi
   sync -f / /etc /usr /var # otherwise a power cut could leave an installed package with empty files
   release_unit "${2-}"
 }
@@ -36,7 +36,7 @@ apt_install() { # [OPTION...] NAME[=VERSION]...
   export DEBIAN_FRONTEND=noninteractive
   apt_try "$@" || {
     dpkg --configure -a >&2
-    apt_update # a new machine knows of no package yet
+    apt_update || : # a new machine has no package lists. If one source fails, apt still reads the others
     apt_try "$@"
   }
 }
@@ -49,7 +49,7 @@ apt_update() {
   apt-get -qq -o DPkg::Lock::Timeout=120 update >&2
 }
 
-rpm_do() { # WORDS...
-  manager=$(command -v dnf || command -v yum) || die "no apt-get, dnf or yum is here to $* with: do it by hand, or use another machine"
-  "$manager" -y -q "$@" >&2
+run_dnf() { # WORDS...
+  command -v dnf >/dev/null || die "cannot $*: this host has neither apt-get nor dnf. Use its package manager by hand"
+  dnf -y -q "$@" >&2
 }

@@ -121,7 +121,7 @@ export const etcd = section({
 export const install = section({
   from: {
     about:
-      'Source of etcd. release: each host downloads the official archive. mirror: each host downloads from `url`. push: this machine uploads the archive. The sha256 of an archive is always checked. package: apt, dnf or yum installs `etcd.version` and holds it.',
+      'Source of etcd. release: each host downloads the official archive. mirror: each host downloads from `url`. push: this machine uploads the archive. The sha256 of an archive is always checked. package: apt or dnf installs `etcd.version` and holds it.',
     type: choice('release', 'mirror', 'push', 'package'),
     default: 'release',
   },

@@ -86,35 +86,29 @@ test('dnf unlocks, installs name-version and locks it', async t => {
   ])
 })
 
-const PLUGINS: [string, string][] = [
-  ['dnf', 'dnf-command(versionlock)'],
-  ['yum', 'yum-plugin-versionlock'],
-]
-for (const [manager, plugin] of PLUGINS)
-  test(`${manager} without its plugin for locks gets it; an older version is a downgrade`, async t => {
-    const { install, called, at } = scene(t, {
-      [manager]: `case "$*" in
-  *install*yum-plugin* | *install*dnf-command*) : >$0.plugin ;;
-  *'versionlock add'*) [ -e $0.plugin ] ;;
-  *versionlock*) exit 1 ;;
-  *' install '*) exit 1 ;;
-esac`,
-    })
-    const { code, stderr } = await install('install', 'etcd=3.4.23-1.el9')
-    assert.equal(code, 0, `${stderr} ${at('')}`)
-    assert.deepEqual(called().slice(1), [
-      `${manager} -y -q install etcd-3.4.23-1.el9`,
-      `${manager} -y -q downgrade etcd-3.4.23-1.el9`,
-      `${manager} -y -q versionlock list`,
-      `${manager} -y -q install ${plugin}`,
-      `${manager} -y -q versionlock add etcd`,
-    ])
+test('dnf installs its versionlock plugin if it is missing', async t => {
+  const { install, called } = scene(t, {
+    dnf: 'case "$*" in *dnf-command*) : >$0.plugin ;; *versionlock*) [ -e $0.plugin ] ;; esac',
   })
+  const { code, stderr } = await install('install', 'etcd=3.4.23-1.el9')
+  assert.equal(code, 0, stderr)
+  assert.deepEqual(called().slice(-2), [
+    'dnf -y -q install dnf-command(versionlock)',
+    'dnf -y -q versionlock add etcd',
+  ])
+})
+
+test('a broken apt source does not stop an installation from another source', async t => {
+  const { run } = scene(t, {
+    'apt-get': 'case "$*" in *update) : >$0.lists; exit 100 ;; *) [ -e $0.lists ] ;; esac',
+    dpkg: '',
+  })
+  assert.equal((await run('install_package', 'haproxy')).code, 0)
+})
 
 for (const [manager, install, refresh] of [
   ['apt-get', APT, 'apt-get -qq -o DPkg::Lock::Timeout=120 update'],
   ['dnf', 'dnf -y -q install', 'dnf -y -q makecache'],
-  ['yum', 'yum -y -q install', 'yum -y -q makecache'],
 ] as const) {
   test(`${manager} installs a package of any version with its unit held`, async t => {
     const { run, called, heldDuring, at } = scene(t, { [manager]: '' })

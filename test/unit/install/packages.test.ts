@@ -45,7 +45,7 @@ const readWith = (t: TestContext, tools: Record<string, string>, spec = packaged
     for (const tool of ['sed', 'sort', 'find', 'dash', 'cat', 'setsid'])
       symlinkSync(`/usr/bin/${tool}`, box.at(`stubs/${tool}`))
     for (const [name, text] of Object.entries(tools))
-      box.stub(name, `case "${name} $1" in ???' -C') ;; dnf* | yum*) exit 1 ;; esac\necho '${text}'`)
+      box.stub(name, `case "${name} $1" in ???' -C') ;; dnf*) exit 1 ;; esac\necho '${text}'`)
     box.write('work/versionlock.toml', `${locks}\n`)
     await box.run([script], { PATH: box.at('stubs') })
     return box.read('printed')
@@ -68,26 +68,16 @@ test('apt: holds are detected, and the lists are read only if the installed vers
   assert.deepEqual([exact?.versions.length, exact?.wanted], [2, undefined])
 })
 
-for (const manager of ['dnf', 'yum'])
-  test(`${manager}: versions come from its cache, newest first`, async t => {
-    const found = await readWith(
-      t,
-      { rpm: 'installed etcd 3.5.9-2.el9', [manager]: LIST },
-      packaged('3.5.16'),
-    )
-    const versions = ['3.5.16-10.el9', '3.5.16-1.el9', '3.5.9-2.el9']
-    assert.equal(found.manager, manager)
-    assert.deepEqual(found.packages, [
-      { name: 'etcd', installed: versions[2], isHeld: false, versions, wanted: versions[0] },
-    ])
-  })
+test('dnf: versions come from its cache, newest first', async t => {
+  const found = await readWith(t, { rpm: 'installed etcd 3.5.9-2.el9', dnf: LIST }, packaged('3.5.16'))
+  const versions = ['3.5.16-10.el9', '3.5.16-1.el9', '3.5.9-2.el9']
+  assert.equal(found.manager, 'dnf')
+  assert.deepEqual(found.packages, [
+    { name: 'etcd', installed: versions[2], isHeld: false, versions, wanted: versions[0] },
+  ])
+})
 
-for (const lock of [
-  'etcd-0:3.4.23-1.el9.*',
-  '0:etcd-3.4.23-1.el7.*',
-  'name = "etcd"',
-  'etcd-devel-0:3.4.23-1.el9.*',
-])
+for (const lock of ['etcd-0:3.4.23-1.el9.*', 'name = "etcd"', 'etcd-devel-0:3.4.23-1.el9.*'])
   test(`the version lock ${lock} holds only its own package`, async t => {
     const { packages } = await readWith(t, { rpm: 'installed etcd 3.4.23-1', dnf: '' }, packaged(), lock)
     assert.equal(packages[0]?.isHeld, !lock.includes('devel'))
@@ -150,6 +140,28 @@ const refusal = async (spec: ClusterSpec, ...outputs: string[]) => {
 test('only outdated package lists that lack the version are refreshed', async () => {
   const { log } = await refusal(packaged(), DEBIAN, 'manager apt', 'manager apt\nrefreshed')
   assert.deepEqual(log, ['etcd2: refresh_packages'])
+})
+
+test('a failed refresh stops the run only if the version is still missing', async () => {
+  for (const [afterwards, error] of [
+    ['manager apt', /A command failed on etcd1/],
+    [DEBIAN, /reached the installation/],
+  ] as const) {
+    const refreshed = new Set<unknown>()
+    const w = simulate(packaged(), {
+      functions: {
+        refresh_packages: machine => {
+          refreshed.add(machine)
+          return 'E: The repository does not have a Release file.'
+        },
+        keep_also: () => assert.fail('reached the installation'),
+      },
+      output: (machine, script) => {
+        if (/^(installed|available)_/.test(script)) return refreshed.has(machine) ? afterwards : 'manager apt'
+      },
+    })
+    await assert.rejects(w.run(install), error)
+  }
 })
 
 test('a missing version is refused with the available versions', async () => {
