@@ -40,7 +40,8 @@ export const shellFunctions = (): string =>
     .join('\n')
 
 const LOAD = '. "$SESSION/functions"\n'
-const TIME = 'output date +%s.%3N'
+/** Not `%3N`: Rust's coreutils 0.12 print 5 ms as .500. */
+const TIME = 'output date +%s.%N'
 /** Seconds for one batch of queries. */
 const QUERY_TIMEOUT = 60
 

@@ -32,8 +32,8 @@ switch_in() { # STAGED PATH: an atomic rename that survives a power cut
 }
 
 make_directory() { # PATH MODE OWNER GROUP
-  # It gives missing parents 0755, whatever the umask: they must let the owner through.
-  install -d -m "$2" -o "$3" -g "$4" "$1"
+  # Missing parents must let the owner through. Rust's coreutils apply the umask to them.
+  (umask 022 && install -d -m "$2" -o "$3" -g "$4" "$1")
   flush_name "$1"
 }
 
@@ -97,7 +97,9 @@ keep_before() { # PATH: keeps a copy as .before, and an older copy as .before.~1
   if [ -d "$1" ] && [ ! -L "$1" ]; then
     mv -T --backup=numbered "$1" "$1.before" # nothing can be renamed over a directory
   else
-    cp -aT --backup=numbered "$1" "$1.before"
+    rm -f "$1.before.new" # cp of Rust's coreutils cannot replace a link to a directory
+    cp -aT "$1" "$1.before.new"
+    mv -T --backup=numbered "$1.before.new" "$1.before"
   fi
   [ -L "$1.before" ] || sync "$1.before"
   flush_name "$1"

@@ -66,7 +66,8 @@ test('what its own program refuses is never switched in, and its words are shown
 })
 
 test('missing parents of a directory let everybody through, whatever the umask', async t => {
-  const { run, at } = sandbox(t)
+  const { run, at, stub } = sandbox(t)
+  stub('install', 'mkdir -p -m "$3" "$8"') // like Rust's coreutils
   const wanted = call(['make_directory', at('work/x/y/z'), ...mine('0700')])
   const before = process.umask(0o077)
   try {
