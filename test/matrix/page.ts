@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { compareVersions } from '../../lib/inventory/releases.ts'
 import type { Tested } from '../junit.ts'
 import { markdownTable } from '../markdown.ts'
@@ -5,6 +6,7 @@ import { markdownTable } from '../markdown.ts'
 /** One version of etcd on one release of Debian: what each column came to, and the day it was tried (UTC). */
 export type Row = { version: string; debian: string; on: string; cells: Record<string, string> }
 
+const SOURCE_BUILDS = readFileSync(new URL('source-builds.md', import.meta.url), 'utf8')
 const FIXED = ['etcd', 'Debian', 'tried on']
 
 const columnOf = (name: string) => name.split(':')[0]!
@@ -47,19 +49,21 @@ export const matrixPage = (rows: Row[]): string => {
   ])
   return `# Versions of etcd and releases of Debian
 
-<!-- Made from the results of the tests by \`npm run matrix\`. -->
+<!-- Made from the results of the tests and test/matrix/source-builds.md by \`npm run matrix\`. -->
 
 Each row is one version of etcd on hosts of one release of Debian, on labs of their own: three members and a load
 balancer. What the columns do is in [test/matrix](../test/matrix). 3.4.23, 3.5.16 and the newest 3.5 are Debian's; an
 official release archive in \`test/lab/mirror\` joins by itself, 3.6 and 3.7 among them.
 
 ${markdownTable([...FIXED, ...columns], lines)}
-`
+
+${SOURCE_BUILDS}`
 }
 
 /** The rows of a page that `matrixPage` made; none of any other text. Pure. */
 export const rowsIn = (page: string): Row[] => {
   const [heading, , ...lines] = page
+    .split('\n## ')[0]!
     .split('\n')
     .filter(line => line.startsWith('| '))
     .map(line =>
