@@ -6,7 +6,8 @@ import type { Settings } from '../config/etcd-yaml.ts'
 import { asYaml, nanoseconds } from '../config/formats.ts'
 import { refused, usage } from '../errors/problem.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
-import { configProblems, isDuration } from '../inventory/etcd-keys.ts'
+import { configProblems } from '../inventory/etcd-keys.ts'
+import { typeOf } from '../inventory/etcd-values.ts'
 import { nameRule } from '../inventory/formats.ts'
 import { read } from '../inventory/load.ts'
 import { program } from '../inventory/paths.ts'
@@ -61,11 +62,12 @@ const customSettings = ({ settings }: UnmanagedProcess) =>
   Object.entries(settings).filter(([key]) => !DERIVED.test(key))
 
 const yamlValue = (key: string, flag: string): unknown => {
-  if (/^(true|false)$/i.test(flag)) return /^true$/i.test(flag)
-  if (key === 'auto-compaction-retention') return flag
-  if (key === 'cipher-suites') return flag.split(',')
-  if (isDuration(key)) return nanoseconds(flag) ?? flag
-  return /^\d+$/.test(flag) ? Number(flag) : flag
+  const type = typeOf(key)
+  if (type === 'text') return flag
+  if (type === 'boolean') return /^(1|t|true)$/i.test(flag)
+  if (type === 'list') return flag.split(',')
+  if (/^-?\d+$/.test(flag)) return Number(flag)
+  return type === 'duration' ? (nanoseconds(flag) ?? flag) : flag
 }
 
 /** `etcd.config` from the first member, and a comment for each setting that it leaves out. */

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
-import { isDuration, SECTION_FLAGS } from '../inventory/etcd-keys.ts'
+import { SECTION_FLAGS } from '../inventory/etcd-keys.ts'
+import { typeOf } from '../inventory/etcd-values.ts'
 import { HEADER } from '../system/files.ts'
 import { attempt, memoize } from '../util/functions.ts'
 import { BOOTSTRAP_ONLY, type Flags, type Settings, type SettingsInput, settingsOf } from './etcd-yaml.ts'
@@ -41,7 +42,7 @@ export const flagsOf = (settings: Settings): Flags =>
         return Object.entries(Object(value)).flatMap(([inner, content]) =>
           flags[inner] ? [[flags[inner], flagValue(content)]] : [],
         )
-      const isTime = typeof value === 'number' && isDuration(key)
+      const isTime = typeof value === 'number' && typeOf(key) === 'duration'
       // The key experimental-snapshot-catch-up-entries is spelled differently as a flag.
       return [[key.replace('catch-up', 'catchup'), isTime ? goDuration(value) : flagValue(value)]]
     }),

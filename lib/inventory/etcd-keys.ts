@@ -1,6 +1,7 @@
 import { nearest } from '../errors/did-you-mean.ts'
 import { memoize } from '../util/functions.ts'
 import type { ClusterSpec } from './cluster.ts'
+import { conflictProblem, typeProblem } from './etcd-values.ts'
 import { compareVersions, minor, supports } from './releases.ts'
 
 /**
@@ -127,7 +128,6 @@ const RESERVED = {
   'creates certificates that cannot be verified. Remove it, and use 05-pki': 'auto-tls',
 }
 
-type Settings = Record<string, unknown>
 /** These two settings decide which keys etcd reads. */
 type Etcd = Pick<ClusterSpec['etcd'], 'version' | 'style'>
 
@@ -149,10 +149,6 @@ export const keysOf = (version: string): string[] =>
   Object.values(KEYS)
     .flatMap(words)
     .filter(key => !key.includes('.') && isInFile(key, version))
-
-/** Whether a key is in nanoseconds in the file, but like `90s` as a flag. The two exceptions are in milliseconds. */
-export const isDuration = (key: string): boolean =>
-  /-(duration|interval|time|timeout)$/.test(key) && !/^(heartbeat-interval|election-timeout)$/.test(key)
 
 /** The name that a key has from etcd 3.6 on. */
 const currentName = (key: string) => key.replace('experimental-', '').replace('catch-up', 'catchup')
@@ -187,9 +183,8 @@ const keyProblem = (key: string, { version, style }: Etcd, section?: string): st
   return `is not a key of etcd ${release}${suggestion ? `: did you mean \`${suggestion}\`?` : ', which would ignore it'}`
 }
 
-/** Finds values that etcd would silently misread. etcd rejects other invalid values at startup. */
-const valueProblem = (key: string, value: unknown, { version, style }: Etcd): string | undefined => {
-  if (value === null) return 'has no value. Set a value, or remove the key'
+/** Finds values that a flag or variable would silently change. */
+const styleProblem = (key: string, value: unknown, { version, style }: Etcd): string | undefined => {
   if (style === 'file') return undefined
   const form = style === 'env' ? 'a variable' : 'a flag'
   const items = Array.isArray(value) ? value : [value]
@@ -205,16 +200,12 @@ const valueProblem = (key: string, value: unknown, { version, style }: Etcd): st
     : undefined
 }
 
-/** The default retention is 1h, which etcd would read as 3600000000000 revisions. */
-const compactionProblem = (config: Settings): string | undefined => {
-  const retention = config['auto-compaction-retention']
-  return config['auto-compaction-mode'] === 'revision' &&
-    !(typeof retention === 'string' && /^\d+$/.test(retention))
-    ? 'needs a number of revisions as `auto-compaction-retention`, in quotes, such as "10000"'
-    : undefined
-}
+const valueProblem = (key: string, value: unknown, etcd: Etcd): string | undefined =>
+  value === null
+    ? 'has no value. Set a value, or remove the key'
+    : (styleProblem(key, value, etcd) ?? typeProblem(key, value))
 
-/** The entries of `etcd.config` that are managed, or that etcd would silently ignore or misread. */
+/** The entries of `etcd.config` that are managed, or that etcd would refuse, ignore or misread. */
 export const configProblems = ({
   config,
   ...etcd
@@ -223,9 +214,8 @@ export const configProblems = ({
     const report = (problem: string | undefined, path = key) => (problem ? [{ key: path, problem }] : [])
     const error = keyProblem(key, etcd)
     if (error) return report(error)
-    if (key === 'auto-compaction-mode')
-      return report(valueProblem(key, value, etcd) ?? compactionProblem(config))
-    if (!Object.hasOwn(SECTION_FLAGS, key)) return report(valueProblem(key, value, etcd))
+    if (!Object.hasOwn(SECTION_FLAGS, key))
+      return report(valueProblem(key, value, etcd) ?? conflictProblem(key, config))
     if (!(value instanceof Object) || Array.isArray(value)) return report('needs keys below it')
     return Object.entries(value).flatMap(([name, inner]) =>
       report(keyProblem(name, etcd, key) ?? valueProblem(name, inner, etcd), `${key}.${name}`),

@@ -54,11 +54,11 @@ taken_over() {
   done
 
   if [ "${REFUSED-}" ]; then
-    sed -i 's/^      config:$/&\n        election-timeout: 120/' "$INVENTORY"
+    sed -i 's/^      config:$/&\n        cipher-suites: [TLS_OF_TOMORROW]/' "$INVENTORY"
     run -1 runbook 17-adopt --yes
-    [[ $output == *'election-timeout[120ms]'*'is rolled back and healthy'* ]]
+    [[ $output == *'TLS_OF_TOMORROW'*'is rolled back and healthy'* ]]
     [ "$(ids "${CTL[@]}")" = "$before" ]
-    sed -i '/election-timeout: 120/d' "$INVENTORY"
+    sed -i '/TLS_OF_TOMORROW/d' "$INVENTORY"
   fi
   run -10 runbook 17-adopt --dry-run
   start_writing

@@ -85,9 +85,9 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
 
 @test 'a value that etcd refuses at its first start is told in its own words; corrected, the same command goes on' {
   empty_again
-  setting 'config: { quota-backend-bytes: 8GB }'
+  setting 'config: { cipher-suites: [TLS_OF_TOMORROW] }'
   run -1 runbook 04-cluster
-  [[ $output == *'cannot unmarshal string into Go'*'quota-backend-bytes'* ]]
+  [[ $output == *'unexpected TLS cipher suite "TLS_OF_TOMORROW"'* ]]
   [[ $output == *'if etcd refuses a value, correct it in the inventory and run the same command again'* ]]
   alter
   runbook 04-cluster

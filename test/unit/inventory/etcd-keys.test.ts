@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { EtcdStyle } from '../../../lib/inventory/cluster.ts'
-import { configProblems, isDuration, keysOf } from '../../../lib/inventory/etcd-keys.ts'
+import { configProblems, keysOf } from '../../../lib/inventory/etcd-keys.ts'
 import { loaded, withMembers } from './helper.ts'
 
 const { etcd } = loaded(withMembers('a: 10.0.0.1'))[0]!
@@ -68,7 +68,10 @@ test('keys of another version say which one has them', () => {
 test('keys renamed in 3.6 have both names there, and other versions suggest their name', () => {
   const experimental = keysOf('3.6.14').filter(key => key.startsWith('experimental-'))
   for (const key of [...experimental, 'corrupt-check-time', 'snapshot-catchup-entries'])
-    assert.equal(errorOf({ [key]: 5 }, '3.6.14'), '')
+    assert.ok(
+      [5, true, 'a'].some(value => !errorOf({ [key]: value }, '3.6.14')),
+      key,
+    )
   for (const key of experimental)
     assert.match(errorOf({ [key]: 5 }, '3.7.4'), /is called|is the gate|only in 3\.6. Remove it/)
   assert.equal(
@@ -118,7 +121,7 @@ test('a value that flags or variables would change is refused there', () => {
   assert.equal(errorOf({ 'auth-token': 'a\nb', 'log-outputs': ['/a,b'] }), '')
 })
 
-test('only values that etcd would misread are refused', () => {
+test('values that etcd would misread are refused', () => {
   assert.equal(errorOf({ 'log-level': null }), 'log-level has no value. Set a value, or remove the key')
   const by = 'auto-compaction-mode'
   for (const retention of [{}, { 'auto-compaction-retention': '1h' }, { 'auto-compaction-retention': 5 }])
@@ -128,13 +131,29 @@ test('only values that etcd would misread are refused', () => {
     )
   assert.equal(errorOf({ [by]: 'revision', 'auto-compaction-retention': '10000' }), '')
   assert.equal(errorOf({ [by]: 'periodic' }), '')
-  assert.equal(errorOf({ 'quota-backend-bytes': '8GB', 'log-level': 'loud', 'pre-vote': 'yes' }), '')
 })
 
-test('keys with durations are detected', () => {
-  assert.equal(isDuration('grpc-keepalive-interval'), true)
-  assert.equal(isDuration('raft-read-timeout'), true)
-  assert.equal(isDuration('heartbeat-interval'), false)
+test('a value of the wrong type or size is refused in every style', () => {
+  const cases: [key: string, valid: unknown, invalid: unknown, error: RegExp][] = [
+    ['heartbeat-interval', 200, '250ms', /number of milliseconds/],
+    ['heartbeat-interval', 1, 0, /positive/],
+    ['heartbeat-interval', 200, 250, /needs an `election-timeout` of at least 1250/],
+    ['election-timeout', 500, 499, /at least 500/],
+    ['election-timeout', 50_000, 50_001, /at most 50000/],
+    ['quota-backend-bytes', -1, '8G', /number of bytes/],
+    ['grpc-keepalive-interval', 5e9, '5s', /number of nanoseconds/],
+    ['snapshot-count', 0, -1, /whole number/],
+    ['auto-compaction-retention', '5', 5, /in quotes/],
+    ['pre-vote', false, 'yes', /true or false/],
+    ['log-outputs', ['stderr'], 'stderr', /a list/],
+    ['socket-options', { 'reuse-port': true }, { 'reuse-port': 1 }, /reuse-port must be true or false/],
+  ]
+  for (const style of ['file', 'env', 'flags'] as const)
+    for (const [key, valid, invalid, error] of cases) {
+      assert.equal(errorOf({ [key]: valid }, '3.5.33', style), '')
+      assert.match(errorOf({ [key]: invalid }, '3.5.33', style), error)
+    }
+  assert.equal(errorOf({ 'heartbeat-interval': 250, 'election-timeout': 1250 }), '')
 })
 
 test('random settings never make the check throw', () => {

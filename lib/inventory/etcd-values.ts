@@ -1,0 +1,73 @@
+// The values of `etcd.config`. Source: the struct `Config` and its method `Validate` in etcd's embed/config.go.
+
+const isText = (value: unknown) => typeof value === 'string'
+const isCount = (value: unknown) => Number.isInteger(value) && Number(value) >= 0
+
+/** A key has the first type that matches it. */
+const TYPES = {
+  milliseconds: {
+    keys: /^(heartbeat-interval|election-timeout)$/,
+    accepts: (value: unknown) => isCount(value) && value !== 0,
+    form: 'a positive number of milliseconds, without a unit',
+  },
+  duration: {
+    keys: /-(duration|interval|time|timeout)$/,
+    accepts: Number.isInteger,
+    form: 'a number of nanoseconds, without a unit. 5 seconds are 5000000000',
+  },
+  bytes: {
+    keys: /-bytes$/,
+    // A negative quota disables the quota.
+    accepts: Number.isInteger,
+    form: 'a number of bytes, without a unit. 1 GiB is 1073741824',
+  },
+  count: {
+    keys: /^max-|-(cost|count|entries|limit|megabytes|rate|ttl|validity)$/,
+    accepts: isCount,
+    form: 'a whole number, without a unit or quotes',
+  },
+  boolean: {
+    keys: /\b(debug|enabled?|reuse|skip)\b|-(advance|buffer|check|compatible|defrag|mlock|vote)$/,
+    accepts: (value: unknown) => typeof value === 'boolean',
+    form: 'true or false',
+  },
+  list: {
+    keys: /^(allowed-.*|cipher-suites|log-outputs?)$/,
+    accepts: (value: unknown) => Array.isArray(value) && value.every(isText),
+    form: 'a list, such as [a, b]',
+  },
+  text: { keys: /^/, accepts: isText, form: 'a string. Put it in quotes' },
+}
+type ValueType = keyof typeof TYPES
+
+/** The type of a key in etcd's file. A `duration` is in nanoseconds there, but like `90s` as a flag. */
+export const typeOf = (key: string): ValueType =>
+  (Object.keys(TYPES) as ValueType[]).find(type => TYPES[type].keys.test(key))!
+
+/** A value has the wrong type. The error continues the key's name. */
+export const typeProblem = (key: string, value: unknown): string | undefined => {
+  const { accepts, form } = TYPES[typeOf(key)]
+  return accepts(value) ? undefined : `must be ${form}`
+}
+
+const MAX_ELECTION_MS = 50_000
+
+/** A value is out of range, or conflicts with another value or its default. The error continues the key's name. */
+export const conflictProblem = (key: string, config: Record<string, unknown>): string | undefined => {
+  const retention = config['auto-compaction-retention']
+  // The default retention is 1h, which etcd would read as 3600000000000 revisions.
+  if (
+    key === 'auto-compaction-mode' &&
+    config[key] === 'revision' &&
+    !(isText(retention) && /^\d+$/.test(retention))
+  )
+    return 'needs a number of revisions as `auto-compaction-retention`, in quotes, such as "10000"'
+
+  const heartbeat = Number(config['heartbeat-interval'] ?? 100)
+  const election = Number(config['election-timeout'] ?? 1000)
+  if (key === 'election-timeout' && election > MAX_ELECTION_MS) return `must be at most ${MAX_ELECTION_MS}`
+  if (key === 'election-timeout' && election < 5 * heartbeat)
+    return `must be at least ${5 * heartbeat}, which is 5 times \`heartbeat-interval\``
+  if (key === 'heartbeat-interval' && !('election-timeout' in config) && election < 5 * heartbeat)
+    return `needs an \`election-timeout\` of at least ${5 * heartbeat}. The default is ${election}`
+}
