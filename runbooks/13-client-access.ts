@@ -10,6 +10,7 @@ import {
   permissionsFor,
   removedClients,
   revokedClients,
+  serialsOfClients,
 } from '../lib/clients/access.ts'
 import { ensureClientFolder, prepareClients, providedClientPair } from '../lib/clients/folder.ts'
 import { gatewayIsLockedOut, gatewayWouldBeLockedOut } from '../lib/clients/gateway.ts'
@@ -95,7 +96,9 @@ A change of permissions does not affect an open watch until its client reconnect
         moveToRevoked(cluster, removed),
       )
     }
-    const crl = () => revokeSerials(revokedLocally(cluster))
+    // A dry run has not moved the folders.
+    const pending = run.options.dryRun ? removed : []
+    const crl = () => revokeSerials([...revokedLocally(cluster), ...serialsOfClients(cluster, pending)])
     await rolling('Update the certificate revocation list', members, crl, etcdService(run))
 
     // Users and roles are replicated, so one member is enough.
@@ -107,7 +110,7 @@ A change of permissions does not affect an open watch until its client reconnect
         state: 'revoked certificates stay revoked, and no permission was changed',
         next: 'find the cause, then run the same command again:\nzx runbooks/status.ts',
       })
-    await ensure('Update users and roles', [member], allUsers)
+    await ensure('Update users and roles', [member], host => allUsers(host, pending))
 
     if (await shouldEnableAuth(member)) {
       await agree(
@@ -126,13 +129,13 @@ A change of permissions does not affect an open watch until its client reconnect
 )
 
 /** Admins keep full access, even if the inventory lists or drops a client with the same name. */
-async function allUsers(member: Host): Promise<Resource[]> {
+async function allUsers(member: Host, alsoRevoked: string[] = []): Promise<Resource[]> {
   const admins = await adminUsers(member)
   const clients = Object.entries(member.cluster.access ?? {})
   return [
     ...(clients.length ? admins.map(name => user(name, { all: true, read: [], write: [] })) : []),
     ...clients.filter(([name]) => !admins.includes(name)).map(([name, access]) => user(name, access)),
-    ...revokedClients(member.cluster)
+    ...[...revokedClients(member.cluster), ...alsoRevoked]
       .filter(name => !admins.includes(name))
       .map(deletedUser),
   ]

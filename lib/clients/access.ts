@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { REVOKED } from '../pki/revocation.ts'
+import { REVOKED, serialsIn } from '../pki/revocation.ts'
 import { sync } from '../system/local-files.ts'
 import { quote } from '../util/quote.ts'
 import { listed } from '../util/text.ts'
@@ -95,10 +95,17 @@ export const removedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, 
 /** Clients that were removed from the inventory, and whose folders are in pki/<cluster>/revoked. */
 export const revokedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, revokedDirectory(cluster))
 
+const foldersOf = (cluster: ClusterSpec, clients: string[]): string[] =>
+  foldersIn(accessDirectory(cluster)).filter(folder => clients.includes(ownerOf(folder)))
+
+/** Serial numbers of the certificates that `moveToRevoked` would move. */
+export const serialsOfClients = (cluster: ClusterSpec, clients: string[]): string[] =>
+  foldersOf(cluster, clients).flatMap(folder => serialsIn(cluster, join('access', folder)))
+
 /** Moves all folders of these clients to pki/<cluster>/revoked. */
 export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {
   const [from, to] = [accessDirectory(cluster), revokedDirectory(cluster)]
-  for (const folder of foldersIn(from).filter(folder => clients.includes(ownerOf(folder)))) {
+  for (const folder of foldersOf(cluster, clients)) {
     mkdirSync(join(to, ownerOf(folder)), { recursive: true, mode: 0o700 })
     renameSync(join(from, folder), join(to, ownerOf(folder), `${folder}.${Date.now()}`))
   }

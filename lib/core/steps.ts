@@ -39,6 +39,7 @@ export const createSteps = (
 ) => {
   const { dryRun } = options
   const shown = new Set<string>()
+  const previewed = new Set<string>()
   let lastChange = 'the first checks'
   let isChanging = false
 
@@ -46,8 +47,16 @@ export const createSteps = (
   const excuse = (error: unknown): boolean => {
     if (!dryRun || !progress.totals.changed || !(error instanceof Problem)) return false
     if (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable) return false
-    emit({ event: 'note', message: `known after the changes above: ${error.message}` })
+    emit({ event: 'note', message: `the changes above may fix this: ${error.message}` })
     return true
+  }
+
+  /** A dry run writes nothing, so later steps find the same difference again. Only the first step would change it. */
+  const isFirstPreview = (note: ChangeNote): boolean => {
+    const key = JSON.stringify(note)
+    const isFirst = note.what === 'action' || !previewed.has(key)
+    previewed.add(key)
+    return isFirst
   }
 
   /** The hosts can change while the operator thinks, so they are read again afterwards. */
@@ -91,7 +100,7 @@ export const createSteps = (
         })
         lastChange = `“${title}”`
       }
-      changes.push(...notes)
+      changes.push(...(dryRun ? notes.filter(isFirstPreview) : notes))
       return !dryRun
     }
 

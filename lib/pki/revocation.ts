@@ -36,9 +36,12 @@ const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only = '') =>
       return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
     })
 
+/** Serial numbers of the client certificates in a subdirectory of the PKI directory. */
+export const serialsIn = (cluster: Pick<ClusterSpec, 'pki'>, subdirectory: string): string[] =>
+  clientCertificates(cluster, subdirectory).map(({ serial }) => serial)
+
 /** Serial numbers of the certificates that the operator has revoked. */
-export const revokedLocally = (cluster: Pick<ClusterSpec, 'pki'>): string[] =>
-  clientCertificates(cluster, REVOKED).map(({ serial }) => serial)
+export const revokedLocally = (cluster: Pick<ClusterSpec, 'pki'>): string[] => serialsIn(cluster, REVOKED)
 
 /** The operator has revoked a certificate that this host still uses. */
 export const revokedButInUse = async (host: Host): Promise<Problem | undefined> => {

@@ -279,3 +279,10 @@ test('a missing access section revokes no client, but an empty section does', as
   await w.run(access, [], { ...demo, access: {} })
   assert.deepEqual([...etcd.users.keys()], ['root'])
 })
+
+test('the dry run of a removal shows as many changes as the real run makes', async () => {
+  const { w, demo } = await site()
+  await w.run(access)
+  const without = { ...demo, access: { reports: TEAMS.reports } }
+  assert.equal(await w.run(access, ['--dry-run'], without), await w.run(access, [], without))
+})

@@ -121,7 +121,7 @@ test('a dry run continues after a refusal only if earlier changes may be the cau
   await w.run([change, refusal, change], ['--dry-run'])
   assert.deepEqual(
     [titles(w, 'would-change').length, messages(w)],
-    [2, ['known after the changes above: not installed']],
+    [2, ['the changes above may fix this: not installed']],
   )
   await assert.rejects(w.run([refusal, change], ['--dry-run']), { exit: 5 })
 })

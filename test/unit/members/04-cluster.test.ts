@@ -99,3 +99,10 @@ test('a member that crashes while another member starts still gets the new setti
   await w.run(cluster, ['--confirm'], after)
   for (const [name, { loaded }] of w.machines) assert.match(loaded ?? '', /snapshot-count: 5000/, name)
 })
+
+test('a dry run shows a change once, even if several runbooks would make it', async () => {
+  const w = simulate(before)
+  await w.run(CHAIN, [...PLAINTEXT, '--dry-run'])
+  const changes = w.events.flatMap(event => (event.event === 'step-end' ? event.changes : []))
+  assert.equal(changes.filter(({ what }) => what === 'user etcd').length, 3)
+})
