@@ -33,8 +33,8 @@ export type Service = {
   /** A stopped service gets its files without a restart. */
   isRunning: (host: Host) => Promise<boolean>
   order: (hosts: Host[]) => Promise<Host[]>
-  /** Asks the operator before the first restart. */
-  confirm?: (hosts: Host[]) => Promise<void>
+  /** Asks the operator before the first restart. `title` is the title of the step. */
+  confirm?: (hosts: Host[], title: string) => Promise<void>
   /** Why this host must not restart now. */
   blocked?: (host: Host) => Problems
   /** Moves work to the other hosts. */
@@ -123,7 +123,7 @@ export const rolling = async (
         await sleep(1000)
         next.host.cluster.facts.clear()
       } else if (!isConfirmed) {
-        await service.confirm?.(order)
+        await service.confirm?.(order, title)
         isConfirmed = true
       } else {
         const action = `${service.verb} ${next.host.name}`

@@ -27,7 +27,7 @@ export const etcdService = (
     files: startupFiles,
     isRunning: async host => (await inspectMember(host)).isActive,
     order: async hosts => leaderLast(await inspectMembers(hosts)),
-    confirm: hosts => agree(`Restart ${names(hosts)}, one at a time?`),
+    confirm: (hosts, title) => agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`),
     blocked,
     drain: host =>
       transferLeadership(host).catch(async () => {

@@ -32,7 +32,9 @@ test('followers restart first, and the leader transfers leadership before it res
     'etcd1: restart_unit',
   ])
   assert.equal(w.counts.leastUp, 2)
-  assert.deepEqual(w.asked, ['Restart etcd2, etcd3, etcd1, one at a time?'])
+  assert.deepEqual(w.asked, [
+    'Next step: Update the settings of running members. Restart etcd2, etcd3, etcd1, one at a time?',
+  ])
 })
 
 test('a failed leadership transfer stops the run, unless an election came first', async () => {
