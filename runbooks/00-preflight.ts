@@ -17,6 +17,7 @@ import { hostsOf } from '../lib/inventory/cluster.ts'
 import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../lib/inventory/paths.ts'
 import { virtualIpInUse } from '../lib/load-balancer/virtual-ip.ts'
 import { leaderLast, untilHealthy } from '../lib/members/etcd-service.ts'
+import { mustJoinFirst } from '../lib/members/lost-data.ts'
 import { quorumWouldBeLost } from '../lib/members/restart-checks.ts'
 import { formatOffset } from '../lib/preflight/clock.ts'
 import { fsyncMs, volumesOf } from '../lib/preflight/disks.ts'
@@ -28,6 +29,8 @@ import { listeners } from '../lib/system/network.ts'
 import { osPackage } from '../lib/system/packages.ts'
 import { running, unit } from '../lib/system/systemd.ts'
 import { bytes, names } from '../lib/util/text.ts'
+
+type Variables = { membersWillChange?: boolean; membersWillStart?: boolean }
 
 export default runbook(
   import.meta,
@@ -58,7 +61,7 @@ firewall: off.`,
     ],
     next: ['zx runbooks/01-install.ts', 'or everything in order: zx runbooks/all.ts'],
   },
-  async (run, { membersWillChange = false }: { membersWillChange?: boolean } = {}) => {
+  async (run, { membersWillChange, membersWillStart }: Variables = {}) => {
     const { cluster, check, ensure } = run
     const hosts = reachable(run.hosts)
     // A member and a load balancer can share a machine.
@@ -73,6 +76,7 @@ firewall: off.`,
         renamedCluster(state),
         membersWillChange ? severalClusters(state) : differentMembers(state),
         otherMinorVersion(state),
+        membersWillStart && mustJoinFirst(state),
       ),
     )
     await check('Check that the database fits the quota', quotaTooSmall(state))

@@ -41,7 +41,7 @@ before it migrates a running cluster to TLS. It exits with code 1 if the cluster
   async ({ cluster, include, check, summary }) => {
     await prefetch(cluster)
 
-    await include(preflight)
+    await include(preflight, { membersWillStart: true })
     await include(install)
     await include(unit)
     await include(datadir)

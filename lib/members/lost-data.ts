@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { listEntry } from '../cluster/member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
 import { gather } from '../core/facts.ts'
 import { type Host, hostsWhere, reachable } from '../core/host.ts'
@@ -126,6 +127,11 @@ export const lostData = async (
   const withData = state.members.filter(member => member.hasData && !member.isBootstrapping)
   const traces = withData.length || canResumeBootstrap(state) ? [] : await tracesOf(state)
   if (!withData.length && !traces.length) return
+  if (serving(state).length && state.lists.length && !empty.some(member => listEntry(member)))
+    return refused(`${names(empty)} must first join the running cluster ${state.name}`, {
+      state: 'no empty member was started',
+      next: 'zx runbooks/11-members.ts',
+    })
   const what = empty.every(member => member.hasData) ? 'write-ahead log' : 'data'
   const survivors = withData.filter(member => !empty.includes(member))
   const evidence = survivors.length
@@ -151,3 +157,9 @@ export const isAllEmpty = ({ members }: ClusterState): boolean =>
 /** Empty members cannot join while no member serves. */
 export const nothingToJoin = async (state: ClusterState): Promise<Problem | undefined> =>
   serving(state).length ? undefined : lostData(state)
+
+/** Members without data must join a serving cluster before they can start. */
+export const mustJoinFirst = async (state: ClusterState): Promise<Problem | undefined> => {
+  const empty = state.members.filter(member => !member.hasData)
+  return serving(state).length ? lostData(state, empty) : undefined
+}

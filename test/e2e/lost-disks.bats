@@ -40,7 +40,7 @@ stays_empty() {
 @test 'a member with an empty disk does not start at boot, and 11-members replaces it' {
   lose_disk etcd2
   run -5 runbook all --yes
-  [[ $output == *'etcd2 has no data'*'11-members.ts'* ]]
+  [[ $output == *'etcd2 has no data'*'11-members.ts'* && $output != *'03 Data directory'* ]]
   fault restart etcd2
   stays_empty etcd2
   run -1 runbook status

@@ -3,8 +3,10 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { inspect } from '../../../lib/cluster/state.ts'
 import { renderUnit } from '../../../lib/config/unit.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
+import { mustJoinFirst } from '../../../lib/members/lost-data.ts'
 import bootstrap from '../../../runbooks/04-cluster.ts'
 import { cluster } from '../cluster-spec.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
@@ -141,4 +143,14 @@ test('in a fresh clone, the copied pki folder alone prevents a bootstrap', async
   ALL.forEach(w.wipe)
   rmSync(w.fetchTo, { recursive: true })
   await w.refuses(/--snapshot FILE/)
+})
+
+test('a new member must join, and is not reported as a member that lost its data', async () => {
+  const w = restorable()
+  const check = () => w.run(async run => run.check('Check', mustJoinFirst(await inspect(run.cluster))))
+  await check()
+  w.wipe('etcd3')
+  await assert.rejects(check, { exit: 5, message: /^etcd3 has no data/ })
+  w.listed.get('old')!.delete('etcd3')
+  await assert.rejects(check, { exit: 5, message: 'etcd3 must first join the running cluster demo' })
 })
