@@ -1,3 +1,4 @@
+import { outdatedClientFolders } from '../lib/clients/access.ts'
 import { strandedClients } from '../lib/clients/endpoints.ts'
 import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
@@ -148,6 +149,7 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     await include(tls)
     await include(haproxy)
     await include(backup)
+    await run.report(outdatedClientFolders(cluster))
   },
 )
 

@@ -1,8 +1,12 @@
+import { outdatedClientFolders } from '../lib/clients/access.ts'
+import { endpointsOf } from '../lib/clients/folder.ts'
 import { prefetch } from '../lib/cluster/prefetch.ts'
-import { inspect } from '../lib/cluster/state.ts'
+import { inspect, isEstablished } from '../lib/cluster/state.ts'
 import { refusesWrites } from '../lib/cluster/writes.ts'
 import { type Cluster, onAll } from '../lib/core/host.ts'
 import { runbook } from '../lib/core/runbook.ts'
+import { notice } from '../lib/errors/problem.ts'
+import { CA_KINDS, isManagedCa } from '../lib/pki/ca.ts'
 import { advertisedAddresses } from '../lib/pki/host-certificates.ts'
 import { memberTable } from '../lib/status/rows.ts'
 import preflight from './00-preflight.ts'
@@ -36,10 +40,11 @@ before it migrates a running cluster to TLS. It exits with code 1 if the cluster
     takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     wholeCluster: true,
     includes: [preflight, install, unit, datadir, pki, startCluster, tls, haproxy, backup],
-    next: ['zx runbooks/status.ts', 'etcdctl member list   # on a member', 'docs/onboarding.md'],
+    next: ['zx runbooks/status.ts', 'sudo -i etcdctl member list   # on a member', 'docs/onboarding.md'],
   },
-  async ({ cluster, include, check, summary }) => {
+  async ({ cluster, options, include, check, report, summary }) => {
     await prefetch(cluster)
+    const isNew = !(await inspect(cluster)).members.some(isEstablished)
 
     await include(preflight, { membersWillStart: true })
     await include(install)
@@ -57,10 +62,22 @@ before it migrates a running cluster to TLS. It exits with code 1 if the cluster
     await include(backup)
 
     await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
+    await report(isNew && !options.dryRun && firstSteps(cluster), outdatedClientFolders(cluster))
     await summary(() => memberTable(cluster))
   },
 )
 
 async function addressesInUse({ members }: Cluster) {
   return (await onAll(members, advertisedAddresses)).flat()
+}
+
+function firstSteps(cluster: Cluster) {
+  const { members, loadBalancers } = endpointsOf(cluster)
+  return [
+    CA_KINDS.some(kind => isManagedCa(cluster, kind)) &&
+      notice(`Back up ${cluster.pki.directory} now. It has the only copy of the CA keys.`),
+    notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}
+Each client needs a certificate. List the clients under access in the inventory, then run:
+zx runbooks/13-client-access.ts`),
+  ]
 }

@@ -1,8 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
+import { notice, type Problem } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { REVOKED, serialsIn } from '../pki/revocation.ts'
-import { sync } from '../system/local-files.ts'
+import { sync, textOf } from '../system/local-files.ts'
 import { quote } from '../util/quote.ts'
 import { listed } from '../util/text.ts'
 import { type ClientFolder, endpointsOf } from './folder.ts'
@@ -54,10 +55,24 @@ export const clientFolders = (cluster: ClusterSpec): ClientFolder[] =>
 const environmentFile = (cluster: ClusterSpec, user: string): string => {
   const { members, loadBalancers } = endpointsOf(cluster)
   return `export ETCDCTL_ENDPOINTS=${(loadBalancers.length ? loadBalancers : members).join(',')}
-export ETCDCTL_CACERT=ca.crt
-export ETCDCTL_CERT=${user}.crt
-export ETCDCTL_KEY=${user}.key
+# bash and zsh find this folder. Other shells must be in it when they read this file.
+etcd_folder=$(CDPATH= cd "$(dirname "\${BASH_SOURCE:-\${ZSH_VERSION:+$0}}")" && pwd)
+export ETCDCTL_CACERT="$etcd_folder/ca.crt"
+export ETCDCTL_CERT="$etcd_folder/${user}.crt"
+export ETCDCTL_KEY="$etcd_folder/${user}.key"
 `
+}
+
+/** A notice about client folders that were written before the members or load balancers changed. */
+export const outdatedClientFolders = (cluster: ClusterSpec): Problem | undefined => {
+  const outdated = clientNames(cluster).filter(user => {
+    const text = textOf(join(accessDirectory(cluster), user, 'etcdctl.env'))
+    return text && text !== environmentFile(cluster, user)
+  })
+  if (!outdated.length) return
+  return notice(
+    `The endpoints for ${listed(outdated)} are out of date. Update the client folders:\nzx runbooks/13-client-access.ts`,
+  )
 }
 
 const readme = (cluster: ClusterSpec, user: string, access: Access): string => {
@@ -74,6 +89,8 @@ ${user} may ${describeAccess(access)}. To test this, run these commands in this 
 ${commands.map(line => `    ${line}\n`).join('')}
 Other programs need the endpoints from etcdctl.env, and the files ca.crt, ${user}.crt and ${user}.key.
 There is no password. Keep ${user}.key secret.
+
+Set a request timeout and gRPC keepalive (10 s or more) in your client. Otherwise it can hang when a machine loses power.
 `
 }
 

@@ -143,7 +143,8 @@ export const install = section({
     default: '/opt/etcd',
   },
   bin: {
-    about: 'Directory for links to etcd, etcdctl and etcdutl. It is added to the PATH of login shells.',
+    about:
+      'Directory for links to etcd, etcdctl and etcdutl. It is added to the PATH of login shells, so use `sudo -i etcdctl`.',
     type: directory,
     default: '/opt/etcd/bin',
   },

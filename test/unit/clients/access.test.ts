@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { outdatedClientFolders } from '../../../lib/clients/access.ts'
 import { compare } from '../../../lib/core/ensure.ts'
 import { pair, revokedFile, startedLink, UNIT } from '../../../lib/inventory/paths.ts'
 import { memberSettings } from '../../../lib/members/settings.ts'
@@ -285,4 +287,15 @@ test('the dry run of a removal shows as many changes as the real run makes', asy
   await w.run(access)
   const without = { ...demo, access: { reports: TEAMS.reports } }
   assert.equal(await w.run(access, ['--dry-run'], without), await w.run(access, [], without))
+})
+
+test('etcdctl.env works outside its folder, and is reported when its endpoints are out of date', async () => {
+  const { w, demo, directory } = await site()
+  await w.run(access)
+  const readFiles = 'cd / && cat "$ETCDCTL_CACERT" "$ETCDCTL_CERT" "$ETCDCTL_KEY"'
+  execFileSync('bash', ['-c', `. access/team-a/etcdctl.env && ${readFiles}`], { cwd: directory })
+  execFileSync('sh', ['-c', `cd access/team-a && . ./etcdctl.env && ${readFiles}`], { cwd: directory })
+  assert.equal(outdatedClientFolders(demo), undefined)
+  const smaller = { ...demo, members: demo.members.slice(1) }
+  assert.match(outdatedClientFolders(smaller)!.message, /team-a and reports.*13-client-access/s)
 })
