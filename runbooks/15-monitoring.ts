@@ -5,7 +5,7 @@ import { schedulePeriod } from '../lib/backup/schedule.ts'
 import { quorum } from '../lib/cluster/state.ts'
 import { hostsWhere } from '../lib/core/host.ts'
 import { runbook } from '../lib/core/runbook.ts'
-import { notice } from '../lib/errors/problem.ts'
+import { notice, warning } from '../lib/errors/problem.ts'
 import type { ClusterSpec } from '../lib/inventory/cluster.ts'
 import { bracket } from '../lib/inventory/formats.ts'
 import { dashboard } from '../lib/monitoring/grafana.ts'
@@ -60,7 +60,16 @@ node_exporter.`,
       'dashboard.json': `${JSON.stringify(dashboard, null, 2)}\n`,
     })
 
-    const { textfiles } = cluster.monitoring
+    const { from, textfiles } = cluster.monitoring
+    if (!from.length)
+      await report(
+        warning(
+          'Members serve metrics only on 127.0.0.1, so a Prometheus on another machine cannot use these targets',
+          {
+            next: 'set monitoring.from to its address and turn on firewall in the inventory, then run this again',
+          },
+        ),
+      )
     const withoutExporter = await hostsWhere(members, async member => !(await member.file(textfiles)))
     if (withoutExporter.length)
       await report(
@@ -73,7 +82,7 @@ node_exporter.`,
       columns: ['copy', 'to'],
       rows: [
         [folder, `/etc/prometheus/etcd/${cluster.name}, again after each change`],
-        ['its prometheus.yml', '/etc/prometheus/prometheus.yml: merge it once, then reload Prometheus'],
+        ['its prometheus.yml', '/etc/prometheus/prometheus.yml: add to the existing lists, then reload'],
         ['its dashboard.json', 'Grafana: Dashboards, New, Import'],
       ],
     }))
@@ -99,7 +108,10 @@ const LOOPBACK_NOTE = `
 /** The lines for prometheus.yml. */
 function renderScrapeConfig({ name, monitoring }: ClusterSpec) {
   return `${HEADER}
-# Merge this into /etc/prometheus/prometheus.yml, and copy this folder to /etc/prometheus/etcd/${name}.
+# Copy this folder to /etc/prometheus/etcd/${name}.
+# Add the items below to the lists rule_files and scrape_configs in /etc/prometheus/prometheus.yml.
+# Do not append this file: Prometheus refuses a key that appears twice. Test the result:
+#   promtool check config /etc/prometheus/prometheus.yml
 # For another cluster, add a line to both lists.${monitoring.from.length ? '' : LOOPBACK_NOTE}
 rule_files:
   - etcd/${name}/alerts.yml

@@ -17,6 +17,7 @@ const written = async (directory: string, from: string[] = []) => {
   cluster.monitoring.from = from
   const w = simulate(cluster)
   await w.run(run => monitoring.script({ ...run, include: async () => {} }))
+  assert.equal(JSON.stringify(w.events).includes('serve metrics only on 127.0.0.1'), !from.length)
   return w.events
     .flatMap(event => (event.event === 'step-end' ? event.changes : []))
     .map(({ what, how, diff }) => `${how} ${what}${diff ? `\n${diff}` : ''}`)
