@@ -1,3 +1,4 @@
+import { missingCopyProgram } from '../lib/backup/copy.ts'
 import { invalidSchedule } from '../lib/backup/schedule.ts'
 import { conflictingSettings } from '../lib/cluster/conflicting-settings.ts'
 import { differentMembers, renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
@@ -80,6 +81,7 @@ firewall: off.`,
       ),
     )
     await check('Check that the database fits the quota', quotaTooSmall(state))
+    await run.report(missingCopyProgram(run.members))
 
     // /etc/hosts comes first, so a machine can always resolve its own name.
     if (cluster.hostsFile) await ensure("Write the cluster's names to /etc/hosts", machines, hostsEntries)

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { missingCopyProgram } from '../lib/backup/copy.ts'
 import { CHUNK_TIMEOUT, fetchBackup } from '../lib/backup/fetch.ts'
 import { backupsOn, newestBackupOf } from '../lib/backup/manifest.ts'
 import { takeBackup } from '../lib/backup/save.ts'
@@ -54,7 +55,7 @@ A backup taken after an accident does not replace the good one. Each member keep
     const state = await inspect(cluster)
     await check('Check that no restore is running', unfinishedRestore(state, run.name))
     await check('Check that etcd is installed', membersOf(state, members).map(notInstalled))
-    await check('Check the backup schedule', members.map(invalidSchedule))
+    await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
 
     await ensure('Install the backup program', members, member => [
       directory(backupDirectory(cluster), { mode: '0700' }),

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { missingCopyProgram } from '../backup/copy.ts'
 import { backupsOn } from '../backup/manifest.ts'
 import type { Cluster, Host } from '../core/host.ts'
 import { hasUnverifiedChange } from '../core/rolling-restart.ts'
@@ -26,6 +27,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     ...members.flatMap(host => [etcdUser(host)(host), serialsOf(host), backupsOn(host)]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), backends(host)]),
     revokedOnMembers(cluster),
+    missingCopyProgram(members),
     inspect(cluster).then(state =>
       Promise.all([
         findingsOn([...state.members, ...loadBalancers], { dryRun: true }),

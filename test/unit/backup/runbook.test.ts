@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -23,6 +24,7 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
     },
     output: (_, script, { name }) => {
       if (script === listManifests(demo)) return backups[name]?.map(one => JSON.stringify(one)).join('\n')
+      if (script.endsWith('echo missing')) return String(execSync(script))
       if (script.startsWith('print_chunk')) return btoa('keys')
     },
   })
@@ -64,4 +66,16 @@ test('08 changes nothing where etcd is not installed', async () => {
   const w = simulate(demo)
   await assert.rejects(w.run(backup), { exit: 5, message: /^etcd 3.5.33 is not installed on etcd1/ })
   assert.deepEqual(w.log, [])
+})
+
+test('a dry run warns if the program of backup.copy is missing', async () => {
+  for (const copy of ['no-such-program a', 'cp a b', 'A=1 cp a b', 'if true; then :; fi']) {
+    const w = running()
+    await w.run(backup, ['--dry-run'], { ...demo, backup: { ...demo.backup, copy } })
+    assert.equal(
+      JSON.stringify(w.events).includes('is missing on etcd1, etcd2'),
+      copy.startsWith('no-'),
+      copy,
+    )
+  }
 })
