@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { failed, unreachable, usage } from '../lib/errors/problem.ts'
+import { load } from '../lib/inventory/load.ts'
 import { type Status, statusTable } from '../lib/output/status-table.ts'
 import { readStatus } from '../lib/status/status.ts'
 import { count } from '../lib/util/text.ts'
@@ -19,7 +20,7 @@ Each finding is printed below the table, with the next command. ✗ is urgent, a
 include the etcd items of the CIS Kubernetes Benchmark: file permissions, and ports that require no certificate.
 
 It changes nothing, takes no lock, and also works when members or hosts are down. The exit code is 0 if the cluster is
-healthy, 1 if it is degraded (any ✗), and 3 if no member answers.
+healthy, 1 if it is degraded (any ✗), and 3 if no member answers. Without --cluster, it shows all clusters.
 
 --watch refreshes the status every 5 seconds until Ctrl-C. Without a terminal, it prints a new block after each change. It
 reconnects to hosts that come back. The last status decides the exit code.
@@ -42,6 +43,8 @@ is off. These runbooks refuse enable-v2 in etcd 3.4 and 3.5, and etcd 3.6 has re
     ],
     options: { watch: 'refresh the status every 5 s until Ctrl-C' },
     readOnly: true,
+    clusters: ({ hosts, cluster, limit, own }) =>
+      cluster || limit.length || own.has('watch') ? undefined : load(hosts),
     watches: options => options.own.has('watch'),
     prepare: (_, { own, cluster = '' }) => {
       if (own.has('watch') && /^all$|[,/]/.test(cluster))

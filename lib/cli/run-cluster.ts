@@ -55,7 +55,7 @@ export const runOnCluster = async (run: Invocation, cluster: ClusterSpec): Promi
   const shown = options.json
     ? jsonLines(process.stdout, shared && { cluster: cluster.name })
     : terminal({ stream: shared?.stream ?? process.stdout, verbose, timings })
-  const about = { hosts: options.hosts, cluster: options.cluster && cluster.name }
+  const about = { hosts: options.hosts, cluster: (options.cluster ?? shared) && cluster.name }
   const emit = emitter(
     [record?.sink, shown, shared?.sink].filter(sink => sink !== undefined),
     about,

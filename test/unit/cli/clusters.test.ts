@@ -66,3 +66,9 @@ test('how to go on without a host that is away is said in options that the runbo
   assert.equal(exit, 3)
   assert.doesNotMatch(JSON.stringify(events), /--without/)
 })
+
+test('status shows all clusters by default, and its advice names the cluster', { skip }, async t => {
+  const { events, rows } = await run(t, 'status')
+  assert.equal(rows?.length, 3)
+  assert.match(JSON.stringify(events), /zx runbooks\/\S+ --hosts \S+ --cluster new/)
+})
