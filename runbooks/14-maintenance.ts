@@ -176,8 +176,7 @@ zx runbooks/04-cluster.ts`,
 async function showSizes({ cluster, table }: Run) {
   const rows = await onAll((await inspect(cluster)).members, async member => {
     const { size = 0, used = 0, quota = 0 } = member.status ?? {}
-    const percent = Math.round((100 * used) / (size || 1))
-    return [member.name, bytes(size), `${percent} %`, bytes(quota), await lastResult(member)]
+    return [member.name, bytes(size), bytes(used), bytes(quota), await lastResult(member)]
   })
   table({ columns: ['member', 'db', 'in use', 'quota', 'last defragmented'], rows, optional: ['quota'] })
 }

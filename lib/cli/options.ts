@@ -86,6 +86,12 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
   // minimist does not report words after `--` as unknown. A --dry-run there must not be ignored.
   const [first] = [...unknown, ...parsed._]
   if (first !== undefined) {
+    if (!first.startsWith('-'))
+      throw usage(`${first} needs an option before it`, {
+        next: /\.ya?ml$/.test(first)
+          ? `use --hosts ${first}`
+          : `for a cluster, use --cluster ${first}. For other options, see --help`,
+      })
     const name = first.replace(/^--?/, '').replace(/=.*/, '')
     const known = nearest(
       name,

@@ -57,7 +57,9 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
   if (first.service.ActiveState?.startsWith('activ'))
     advice.push(
       'adopt it with its members, data and certificates:',
-      `  zx runbooks/17-adopt.ts --from ${first.address}`,
+      `  zx runbooks/17-adopt.ts --from ${first.address} --hosts adopted/hosts.yaml`,
+      'or, if 17-adopt already wrote this inventory:',
+      '  zx runbooks/17-adopt.ts',
       'or move its keys to a new cluster.',
     )
   else if (start) advice.push('start it again:', onEach(start))

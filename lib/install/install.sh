@@ -31,7 +31,8 @@ install_release() { # DIRECTORY VERSION ARCHITECTURE SHA256 SOURCE...: each sour
     fetched=$source
     break
   done
-  [ "$fetched" ] || die "all downloads failed: $*"
+  [ "$fetched" ] || die "all downloads failed: $*
+If this host has no internet access, set install.from to push, mirror or package in the inventory."
   found=$(sha256_of "$archive")
   [ "$found" = "$wanted" ] || {
     rm -rf "$staging"

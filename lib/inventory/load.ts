@@ -1,7 +1,11 @@
-import { readFileSync, statSync } from 'node:fs'
-import { dirname, relative, resolve } from 'node:path'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { basename, dirname, join, relative, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { isAlias, isMap, isNode, isScalar, isSeq, parseDocument, type ScalarTag, type Tags } from 'yaml'
+import { nearest } from '../errors/did-you-mean.ts'
 import { usage } from '../errors/problem.ts'
+import { attempt } from '../util/functions.ts'
+import { quote } from '../util/quote.ts'
 import { reporterFor } from './checks/reporter.ts'
 import { SETTINGS_CHECKS } from './checks/settings.ts'
 import { TOPOLOGY_CHECKS } from './checks/topology.ts'
@@ -135,6 +139,17 @@ export const read = (text: string, file: string): ClusterSpec[] => {
 
 const MAX_BYTES = 1_000_000
 
+/** Suggests a file with a similar name, or the same path in this repository. */
+const missingFile = (file: string): string => {
+  const neighbors = attempt(() => readdirSync(dirname(file)))?.filter(name => /\.ya?ml$/.test(name))
+  const similar = nearest(basename(file), neighbors ?? [])
+  const meant = similar
+    ? join(dirname(file), similar)
+    : resolve(fileURLToPath(new URL('../..', import.meta.url)), file)
+  const advice = existsSync(meant) ? `Did you mean --hosts ${quote(meant)}? If not, use` : 'Use'
+  return `${file} does not exist (looked for ${resolve(file)}). ${advice} --hosts FILE, or create it with this line and your addresses:\n${FIRST_INVENTORY}`
+}
+
 const readText = (file: string): string => {
   try {
     const status = statSync(file)
@@ -146,9 +161,7 @@ const readText = (file: string): string => {
     const { code } = error as NodeJS.ErrnoException
     if (!code) throw error
     throw usage(
-      code === 'ENOENT'
-        ? `${file} does not exist (looked for ${resolve(file)}). Use --hosts FILE, or create it with this line and your addresses:\n${FIRST_INVENTORY}`
-        : `${file} cannot be read (${code}): check its owner and mode`,
+      code === 'ENOENT' ? missingFile(file) : `${file} cannot be read (${code}): check its owner and mode`,
     )
   }
 }

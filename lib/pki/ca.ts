@@ -59,7 +59,7 @@ const read = (path: string, given: boolean): string => {
       because: given ? 'the inventory names it under pki' : 'it is a part of the CA of this cluster',
       next: given
         ? 'correct the path in the inventory'
-        : 'copy it from a backup, or from the machine that set up this cluster. Do not create a new CA',
+        : 'copy it from a backup, or from the machine that set up this cluster. If no copy exists, see docs/certificates.md, “Replace lost CA keys”',
     })
   }
 }

@@ -113,7 +113,7 @@ export const trustsAnotherCa = async (host: Host): Promise<Problem | undefined> 
       state: 'no certificate was changed',
       next: external
         ? `use the CA that ${host.name} trusts. To replace that CA, first make every client trust both. Then append ${path} of ${host.name} to ${external}, and run this again (docs/certificates.md, “Another CA”)`
-        : `copy the directory from the machine that set up this cluster to ${directory}`,
+        : `copy the directory from the machine that set up this cluster to ${directory}\nIf no copy exists, see docs/certificates.md, “Replace lost CA keys”`,
     },
   )
 }

@@ -71,7 +71,7 @@ const refused: [string[], string | RegExp][] = [
   [['--host', 'x'], '--host is not an option of this runbook; did you mean --hosts?'],
   [['--plain-text'], '--plain-text is not an option of this runbook; did you mean --plaintext?'],
   [['--frobnicate'], '--frobnicate is not an option of this runbook'],
-  [['etcd1'], 'etcd1 is not an option of this runbook'],
+  [['etcd1'], 'etcd1 needs an option before it'],
   [['--', '--dry-run'], /--dry-run is not an option/],
   [['--limit'], '--limit needs a value'],
   [['--hosts', ''], '--hosts needs a value'],

@@ -117,7 +117,8 @@ test('the advice saves the other etcd before it stops it', async () => {
   assert.equal(error.message, 'etcd1, etcd2: /var/lib/etcd holds the data of another etcd')
   inOrder(
     error.details.next,
-    'zx runbooks/17-adopt.ts --from 10.0.0.11\n',
+    'zx runbooks/17-adopt.ts --from 10.0.0.11 --hosts adopted/hosts.yaml\n',
+    'zx runbooks/17-adopt.ts\n',
     '--endpoints=http://10.0.0.11:2379 snapshot save /root/old-etcd.db',
     'systemctl disable --now etcd.service && mv /var/lib/etcd/member /var/lib/etcd/member.old   # on etcd1, etcd2\n',
     'zx runbooks/all.ts --adopt',

@@ -147,6 +147,7 @@ test('the second source is tried when the first does not answer, and both are na
   const words = ['install_release', release, '3.5.30', 'amd64', sum(archive)]
   const env = { ARCHIVE: at('work/.3.5.30.new/archive.tar.gz') }
   const none = await run([sh`${words} ${urls[0]!} ${urls[0]!}`], env)
+  assert.match(none.stderr, /set install\.from to push, mirror or package/)
   assert.match(none.stderr, /all downloads failed: https:\/\/mirror1\/a\.tar\.gz https:/)
   const { code, stderr } = await run([sh`${words} ${urls}`], env)
   assert.equal(code, 0, stderr)

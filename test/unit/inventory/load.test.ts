@@ -139,6 +139,7 @@ test('A file that cannot be an inventory is refused with the reason', () => {
   symlinkSync('loop', join(folder, 'loop'))
   const files: [file: string, error: RegExp][] = [
     ['none.yaml', /does not exist \(looked for \/.*\nclusters: \{ demo:/s],
+    ['hosts.exmple.yaml', /Did you mean --hosts hosts\.example\.yaml\?/],
     [folder, /is a directory.*--hosts /],
     ['/dev/zero', /is not a regular file/],
     [join(folder, 'loop'), /cannot be read \(ELOOP\)/],
