@@ -70,7 +70,8 @@ endpoints and the admin certificate.`,
     const httpPeers = await membersBefore(cluster, 'peer')
     await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, required)
 
-    const proxies = await hostsWhere(loadBalancers, hasHaproxy)
+    const isMigrating = (await membersBefore(cluster, 'tls')).length > 0
+    const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
     await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, required)
 
     const stillHttp = await membersBefore(cluster, 'tls')
@@ -125,12 +126,10 @@ function notReadyForTls(state: ClusterState): Problems {
 
   const down = members.filter(member => !serving(state).includes(member))
   if (down.length)
-    return refused(
-      `${names(down)} ${down[1] ? 'are' : 'is'} not serving, and a migration needs every member`,
-      {
-        next: `find the cause:\nzx runbooks/status.ts\nor start a stopped member:\n${next}`,
-      },
-    )
+    return refused(`${names(down)} ${down[1] ? 'are' : 'is'} not serving`, {
+      because: 'a migration needs every member',
+      next: `find the cause:\nzx runbooks/status.ts\nor start a stopped member:\n${next}`,
+    })
 
   const unknown = members.filter(member => !member.tlsPhase)
   if (unknown.length) return refused(`The TLS settings of ${names(unknown)} are not recognized`, { next })

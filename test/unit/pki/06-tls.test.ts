@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from '../../../lib/cluster/state.ts'
 import { TLS_PHASES } from '../../../lib/config/etcd-yaml.ts'
-import { configFile, pair } from '../../../lib/inventory/paths.ts'
+import { configFile, haproxyConfig, pair } from '../../../lib/inventory/paths.ts'
+import { HEADER } from '../../../lib/system/files.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import tls from '../../../runbooks/06-tls.ts'
 import { killed } from '../kill.ts'
@@ -79,3 +80,10 @@ for (const [message, cause] of REFUSALS)
     await assert.rejects(site.w.run(tls, ['--confirm']), new RegExp(message))
     assert.deepEqual(site.w.log, [])
   })
+
+test('on a cluster that already uses TLS, an outdated HAProxy is left to 07', async () => {
+  const { w } = await runningCluster({ loadBalancer: true })
+  w.write('lb1', haproxyConfig, HEADER)
+  await w.run(tls, ['--dry-run'])
+  assert.doesNotMatch(JSON.stringify(w.events), /Switch the health checks/)
+})
