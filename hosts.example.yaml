@@ -118,7 +118,8 @@ clusters:
       archives: archives
       # Directory with a subdirectory for each release, for fast rollbacks. Packages use /usr/bin.
       directory: /opt/etcd
-      # Directory for links to etcd, etcdctl and etcdutl. It is added to the PATH of login shells.
+      # Directory for links to etcd, etcdctl and etcdutl. It is added to the PATH of login shells,
+      # so use `sudo -i etcdctl`.
       bin: /opt/etcd/bin
       # For package: package names. Default: etcd-server and etcd-client, or etcd on the RHEL
       # family.
