@@ -55,6 +55,8 @@ Each row is one version of etcd on hosts of one release of Debian, on labs of th
 balancer. What the columns do is in [test/matrix](../test/matrix). 3.4.23, 3.5.16 and the newest 3.5 are Debian's; an
 official release archive in \`test/lab/mirror\` joins by itself, 3.6 and 3.7 among them.
 
+Debian testing has Rust's coreutils and sudo-rs, like Ubuntu since 25.10. There the runbooks log in as a user with sudo.
+
 ${markdownTable([...FIXED, ...columns], lines)}
 
 ${SOURCE_BUILDS}`
