@@ -59,6 +59,20 @@ Debian testing has Rust's coreutils and sudo-rs, like Ubuntu since 25.10. There 
 
 ${markdownTable([...FIXED, ...columns], lines)}
 
+## Distributions
+All test hosts are amd64 containers with a real systemd and sshd, not VMs or physical machines.
+
+| distribution | tests |
+|---|---|
+| Debian 12 | all runbooks |
+| Debian 13 | setup, settings, TLS migration, backup and restore, with the etcd versions above |
+| Debian testing with Rust's coreutils and sudo-rs | the same, with etcd 3.6.14 |
+| Ubuntu | **never run**, not even 24.04. Since 25.10 it has Rust's coreutils and sudo-rs, but not the tested versions |
+| RHEL family | **never run**. The package commands ran once with dnf 4.14 on Debian. SELinux and firewalld are only simulated |
+
+On RHEL, expect to install tar, open ports in firewalld, and allow HAProxy's ports in SELinux. Preflight prints the commands.
+RHEL 9 has no etcd package, so \`install.from: package\` needs another repository.
+
 ${SOURCE_BUILDS}`
 }
 
