@@ -52,7 +52,7 @@ teardown_file() {
 
 @test "a run that changes nothing tells with --verbose how it asked" {
   run -0 runbook all --verbose
-  [ "$(grep -cE '^ +(etcd[123]|lb1) +1 +[0-9]+ ' <<<"$output")" = 4 ]
+  [ "$(grep -cE '^ +(etcd[123]|lb1) +3 ' <<<"$output")" = 4 ]
 }
 
 @test "a run that changes nothing needs no lock, and says so in one line" {
