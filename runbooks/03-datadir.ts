@@ -2,8 +2,8 @@ import { unmanagedData } from '../lib/cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { runbook } from '../lib/core/runbook.ts'
+import { lostData } from '../lib/diagnosis/recovery.ts'
 import { warning } from '../lib/errors/problem.ts'
-import { lostData } from '../lib/members/lost-data.ts'
 import { dataDirectories, etcdUser } from '../lib/members/settings.ts'
 
 export default runbook(

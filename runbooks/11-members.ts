@@ -11,11 +11,11 @@ import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { waitFor } from '../lib/core/wait.ts'
+import { nothingToJoin } from '../lib/diagnosis/recovery.ts'
 import { firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
 import { dataDirectory } from '../lib/inventory/paths.ts'
 import { drainForRemoval } from '../lib/load-balancer/drain.ts'
 import { etcdService, untilHealthy } from '../lib/members/etcd-service.ts'
-import { nothingToJoin } from '../lib/members/lost-data.ts'
 import { type Marker, markerOf, timestampOf, writeMarker } from '../lib/members/marker.ts'
 import {
   disableMember,

@@ -30,6 +30,7 @@ import type { Service } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
+import { recordBootstrap } from '../lib/diagnosis/recovery.ts'
 import { refused } from '../lib/errors/problem.ts'
 import { etcdBinaries } from '../lib/install/release.ts'
 import {
@@ -41,7 +42,6 @@ import {
   walFilesDirectory,
 } from '../lib/inventory/paths.ts'
 import { etcdService } from '../lib/members/etcd-service.ts'
-import { recordBootstrap } from '../lib/members/lost-data.ts'
 import { dataDirectories, etcdctls, etcdUser, settingsAndUnit } from '../lib/members/settings.ts'
 import { smokeTest } from '../lib/members/smoke-test.ts'
 import { unifiedDiff } from '../lib/output/diff.ts'

@@ -1,12 +1,12 @@
 import { type Host, hostsWhere, reachable } from '../core/host.ts'
 import { sh } from '../core/script.ts'
+import { runsWithoutData } from '../diagnosis/data.ts'
 import { firstFailure, type Problem, refused } from '../errors/problem.ts'
 import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import { byHand } from '../ssh/arguments.ts'
 import { attempt } from '../util/functions.ts'
 import { commandLine } from '../util/quote.ts'
 import { linesAfter, names } from '../util/text.ts'
-import { runsWithoutData } from './lost-wal.ts'
 import type { Member } from './state.ts'
 
 // Checks for the data and processes of an etcd that these runbooks did not set up.

@@ -1,7 +1,7 @@
+import { type Member, quorum, serving } from '../cluster/state.ts'
 import { sh } from '../core/script.ts'
 import { type Problem, refused } from '../errors/problem.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
-import { type Member, quorum, serving } from './state.ts'
 
 // Members that run or have files, but can never start again.
 

@@ -8,11 +8,11 @@ import { sh } from '../core/script.ts'
 import { failed, type Problem, refused } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
+import { tlsPhaseFor } from '../members/settings.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 import { replaceFile } from '../system/local-files.ts'
 import { attempt } from '../util/functions.ts'
 import { names } from '../util/text.ts'
-import { tlsPhaseFor } from './settings.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
 
