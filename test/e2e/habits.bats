@@ -33,7 +33,7 @@ teardown_file() {
 
 @test "--timings tells how long each host took" {
   run -0 runbook all --timings
-  [ "$(grep -cE '^ +etcd[123] +1 +[0-9]+ +[0-9.]+ s +[0-9.]+ s$' <<<"$output")" = 3 ]
+  [ "$(grep -cE '^ +etcd[123] +[0-9]+ +[0-9.]+ s +[0-9.]+ s$' <<<"$output")" = 3 ]
 }
 
 @test "A1: a host that does not have its address, or is another one, is told before anything changes" {
