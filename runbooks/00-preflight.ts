@@ -6,6 +6,7 @@ import { quotaTooSmall } from '../lib/cluster/quota.ts'
 import { inspect, inspectMembers, isMember, membersOf, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
+import { compare } from '../lib/core/ensure.ts'
 import { type Cluster, type Host, onAll, reachable } from '../lib/core/host.ts'
 import { hasUnverifiedChange, type Service } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
@@ -16,7 +17,15 @@ import { allProblems, failed, firstFailure } from '../lib/errors/problem.ts'
 import { FIREWALL_SCRIPT, firewallSettings, renderFirewallUnit } from '../lib/firewall/firewall.ts'
 import { type OpenPort, openPorts } from '../lib/firewall/open-ports.ts'
 import { hostsOf } from '../lib/inventory/cluster.ts'
-import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../lib/inventory/paths.ts'
+import {
+  firewallProgram,
+  firewallRules,
+  firewallUnit,
+  firewallUnitFile,
+  haproxyConfig,
+} from '../lib/inventory/paths.ts'
+import { hasHaproxy } from '../lib/load-balancer/haproxy.ts'
+import { haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
 import { virtualIpInUse } from '../lib/load-balancer/virtual-ip.ts'
 import { leaderLast, untilHealthy } from '../lib/members/etcd-service.ts'
 import { quorumWouldBeLost } from '../lib/members/restart-checks.ts'
@@ -100,7 +109,10 @@ function prefetch(host: Host) {
 }
 
 async function checkHosts({ options, check, table }: Run, hosts: Host[]) {
-  const [findings, later] = await Promise.all([findingsOn(hosts, options), laterFailure(hosts)])
+  const [findings, later] = await Promise.all([
+    findingsOn(hosts, options),
+    laterFailure(hosts, options.adopt),
+  ])
   if (options.verbose || findings.some(({ problem }) => problem.level !== 'info'))
     table({
       columns: ['host', 'system', 'clock', 'disk', 'finding'],
@@ -115,15 +127,23 @@ async function checkHosts({ options, check, table }: Run, hosts: Host[]) {
 }
 
 /** The first error that would stop 04-cluster, 07-haproxy or 08-backup. They print their own warnings. */
-async function laterFailure(hosts: Host[]) {
+async function laterFailure(hosts: Host[], adopt = false) {
   const problems = await allProblems(
     hosts.map(host => {
       if (isMember(host)) return [conflictingSettings([host]), invalidSchedule(host)]
       const { virtualAddress } = host.cluster
-      return virtualAddress && virtualIpInUse(host, virtualAddress.address)
+      return [
+        virtualAddress && virtualIpInUse(host, virtualAddress.address),
+        !adopt && unmanagedHaproxy(host),
+      ]
     }),
   )
   return problems.find(({ level }) => level === 'fail')
+}
+
+async function unmanagedHaproxy(host: Host) {
+  if ((await hasHaproxy(host)) || !(await host.text(haproxyConfig))) return
+  return (await compare(host, await haproxySettings(host))).map(change => change.unmanaged)
 }
 
 async function tableRows(host: Host, findings: Finding[], dryRun?: boolean) {

@@ -5,7 +5,7 @@ import { listed } from '../util/text.ts'
 import { clockSkew } from './clock.ts'
 import { diskProblems, fsyncProblem } from './disks.ts'
 import { existingEtcdProblems } from './existing-etcd.ts'
-import { networkProblems } from './network.ts'
+import { downloadProblem, networkProblems } from './network.ts'
 import { systemProblems } from './operating-system.ts'
 import { serviceProblems } from './services.ts'
 import { sudoLogProblem } from './sudo-log.ts'
@@ -23,7 +23,7 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
       sudoLogProblem(host),
       networkProblems(host),
       diskProblems(host),
-      isMember(host) && [!dryRun && fsyncProblem(host), existingEtcdProblems(host)],
+      isMember(host) && [!dryRun && fsyncProblem(host), existingEtcdProblems(host), downloadProblem(host)],
     ])
     return problems.map(problem => ({ host: host.name, problem }))
   })

@@ -205,3 +205,14 @@ const otherFirewalls = async (host: Host) => {
       refused(`${other} is on`, { because: `it can block ports that ${tool} allows`, next: advice[other] }),
     )
 }
+
+/** A member that needs the release cannot connect to any download site. Only a warning: the download waits longer. */
+export const downloadProblem = async ({ cluster: { install }, isInstalled, output }: Member) => {
+  if (isInstalled || install.from === 'push' || install.from === 'package') return
+  const error = await output(sh`unreachable_sites ${install.url ?? []} ${install.fallbackUrl ?? []}`)
+  if (!error) return
+  return warning('it cannot download etcd', {
+    because: error,
+    next: 'check its network and proxy, or set install.from to push, mirror or package',
+  })
+}

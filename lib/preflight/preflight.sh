@@ -54,3 +54,11 @@ manual_mounts() { # PATH...: prints the mount points of these paths that a reboo
       [ "$(systemctl show -p FragmentPath --value "$target")" ] || echo "$target"
   done
 }
+
+unreachable_sites() { # URL...: prints curl's error if none of them answers
+  command -v curl >/dev/null || return 0
+  for url; do
+    ! error=$(curl -sSI -m 8 -o /dev/null "$url" 2>&1) || return 0
+  done
+  printf '%s\n' "$error" | head -n 1
+}

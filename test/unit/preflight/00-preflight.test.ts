@@ -133,3 +133,15 @@ test('errors of later runbooks stop preflight', async () => {
     await assert.rejects(simulate(cluster({ virtualAddress, backup }), { query }).run(preflight), expected)
   }
 })
+
+test('a member that cannot download etcd gets a warning', async () => {
+  const { warnings } = await run({ etcd2: { prints: { unreachable_sites: 'curl: (6) no host' } } })
+  assert.match(warnings.join(), /^etcd2: it cannot download etcd: curl: \(6\).*install\.from/)
+})
+
+test('an unmanaged haproxy.cfg is refused before any change, unless --adopt is given', async () => {
+  const path = '/etc/haproxy/haproxy.cfg'
+  const lb1: Machine = { texts: { [path]: 'listen web\n' }, files: { [path]: true } }
+  assert.match(String((await run({ lb1 })).error), /haproxy.cfg was not written by these runbooks/)
+  assert.equal((await run({ lb1 }, '--adopt')).error, undefined)
+})
