@@ -39,9 +39,9 @@ export const notServing = async (member: Member): Promise<Problem | undefined> =
 /** Lines such as `memberID:1 alarm:NOSPACE`. Empty if no member serves. */
 export const raisedAlarms = async (state: ClusterState): Promise<string[]> => {
   const [member] = serving(state)
-  return linesOf(await member?.output(sh`${member.etcdctl} alarm list`)).filter(line =>
-    line.includes('alarm:'),
-  )
+  return linesOf(
+    await member?.output(sh`${member.etcdctl} alarm list || read_failed 'etcdctl alarm list'`),
+  ).filter(line => line.includes('alarm:'))
 }
 
 /** The cluster is over its space quota, and refuses writes. */

@@ -42,7 +42,10 @@ export type Host = HostSpec & {
   file: (path: string) => Promise<File | undefined>
   text: (path: string) => Promise<string | undefined>
   unit: (name: string) => Promise<Unit>
-  /** The output of a short script that only reads, without the last newline. Undefined if the script fails. */
+  /**
+   * The output of a short script that only reads, without the last newline. Undefined if the script fails.
+   * Where a failure must not count as "no", add `|| read_failed NAME`. The read then throws.
+   */
   output: (script: Script | string) => Promise<string | undefined>
   clock: () => Promise<Clock>
 }

@@ -45,7 +45,7 @@ WantedBy=multi-user.target nftables.service
 
 const loadedRules: Resource = async host => {
   const program = firewallProgram(host.cluster)
-  const drift = await host.output(sh`[ ! -x ${program} ] || ${program} check`)
+  const drift = await host.output(sh`[ ! -x ${program} ] || ${program} check || read_failed etcd-firewall`)
   if (!drift) return
   return { resource: 'firewall', how: `load the rules again: ${drift.split('\n')[0]}`, restarts: true }
 }

@@ -91,8 +91,8 @@ const units = (names: string[]): Part => ({
 
 const KINDS = { file: files, text: texts, unit: units }
 
-/** The exit code after SIGKILL, as from the OOM killer. */
-const KILLED = 137
+/** Exit codes that never mean "no": from `read_failed`, and after SIGKILL, as from the OOM killer. */
+const FATAL = [125, 137]
 
 /**
  * Builds a read-only script for queries such as `file /etc/hosts`. `read` parses its output. It returns undefined if a
@@ -105,7 +105,7 @@ export const batch = (queries: string[]) => {
   const parts = [
     ...about('output').map(query => ({
       asked: [query],
-      script: `exec 2>/dev/null\n${query.slice('output '.length)}`,
+      script: `exec 5>&2 2>/dev/null\n${query.slice('output '.length)}`,
       mayFail: true,
       read: (printed: string) => [printed.replace(/\n+$/, '')],
     })),
@@ -123,7 +123,8 @@ export const batch = (queries: string[]) => {
       const pieces = printed.split(new RegExp(`\\n@${mark} (\\d+)\\n`))
       if (pieces.length !== 2 * parts.length + 1) return undefined
       const code = (at: number) => Number(pieces[2 * at + 1])
-      if (parts.some(({ mayFail }, at) => (mayFail ? code(at) === KILLED : code(at) !== 0))) return undefined
+      if (parts.some(({ mayFail }, at) => (mayFail ? FATAL.includes(code(at)) : code(at) !== 0)))
+        return undefined
       return new Map(
         parts.flatMap(({ asked, read }, at) => {
           const answers = code(at) === 0 ? read(pieces[2 * at]!) : []

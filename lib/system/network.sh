@@ -6,5 +6,6 @@ listening() { # PORT
 }
 
 connected() { # PORT: prints the remote address of each connection
-  ss -Htn state established "( sport = :$1 )" | awk '{ print $4 }'
+  sockets=$(ss -Htn state established "( sport = :$1 )") || return
+  printf %s "$sockets" | awk '{ print $4 }' | sort -u
 }

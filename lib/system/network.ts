@@ -3,7 +3,7 @@ import { sh } from '../core/script.ts'
 
 /** All IP addresses of a host. Empty if ip(8) is missing. */
 export const addressesOf = async (host: Host) => {
-  const lines = (await host.output('ip -o addr show')) ?? ''
+  const lines = (await host.output('ip -o addr show || read_failed ip 127')) ?? ''
   return [...lines.matchAll(/^\d+: (\S+)\s+inet6? ([^/\s]+)\/?(\d*)/gm)].map(
     ([, name = '', address = '', prefix = '']) => ({ interface: name, address, prefix }),
   )
@@ -16,7 +16,7 @@ export const interfaceWith = async (host: Host, address: string): Promise<string
 /** Source addresses of the open connections to the client port of a member or load balancer. */
 export const connectedTo = async ({ role, cluster, output }: Host): Promise<string[]> => {
   const port = role === 'member' ? cluster.etcd.clientPort : cluster.haproxy.port
-  const sockets = (await output(sh`connected ${port} | sort -u`))?.match(/\S+/g) ?? []
+  const sockets = (await output(sh`connected ${port} || read_failed ss`))?.match(/\S+/g) ?? []
   return [
     ...new Set(sockets.map(socket => socket.replace(/:\d+$/, '').replace(/^\[(::ffff:)?|\]$|%.*$/g, ''))),
   ]
@@ -24,7 +24,7 @@ export const connectedTo = async ({ role, cluster, output }: Host): Promise<stri
 
 /** The listening TCP sockets of a host. `name` and `pid` are empty if the process is unknown. */
 export const listeners = async (host: Host) => {
-  const lines = (await host.output('ss -Hltnp')) ?? ''
+  const lines = (await host.output('ss -Hltnp || read_failed ss 127')) ?? ''
   return [...lines.matchAll(/^LISTEN +\d+ +\d+ +(\S+):(\d+) (?:.*?"([^"]+)",pid=(\d+))?/gm)].map(
     ([, address = '', port, name = '', pid = '']) => ({ address, port: Number(port), name, pid }),
   )

@@ -18,7 +18,8 @@ export const osPackage =
 /** Whether dpkg or rpm lists the package as installed. */
 const hasPackage = async (host: Host, name: string): Promise<boolean> =>
   (await host.output(sh`if command -v dpkg-query; then
-  dpkg-query -W -f '\${db:Status-Status}' ${name} | grep -x installed
+  status=$(dpkg-query -W -f '\${db:Status-Status}' ${name}) || read_failed dpkg-query 1
+  [ "$status" = installed ]
 else
   rpm -q ${name}
 fi`)) !== undefined

@@ -6,7 +6,7 @@ export const user =
   (name: string, home: string): Resource =>
   async host => {
     const [entry, newGroup] = await Promise.all([
-      host.output(sh`getent passwd -- ${name}`),
+      host.output(sh`getent passwd -- ${name} || read_failed getent 2`),
       group(name)(host),
     ])
     if (entry !== undefined) return newGroup
@@ -17,6 +17,6 @@ export const user =
 export const group =
   (name: string): Resource =>
   async host => {
-    if ((await host.output(sh`getent group -- ${name}`)) !== undefined) return
+    if ((await host.output(sh`getent group -- ${name} || read_failed getent 2`)) !== undefined) return
     return { resource: `group ${name}`, how: 'create', script: sh`make_group ${name}` }
   }

@@ -108,7 +108,8 @@ const noSnapshot = ({ options }: Run) =>
 async function isUnchanged(host: Host): Promise<boolean> {
   const member = await inspectMember(host)
   const start = (await lastRestore(host))?.revision
-  const ownWrites = (await isFull(member.cluster)) ? 0 : 2
+  // A broken cluster may not list its alarms. That must not prevent its restore.
+  const ownWrites = (await isFull(member.cluster).catch(() => false)) ? 0 : 2
   return member.hasData && start !== undefined && member.status?.revision === start + ownWrites
 }
 

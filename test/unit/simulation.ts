@@ -92,7 +92,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     if (path) return m.files.has(path) ? btoa(m.files.get(path)!.text!) : undefined
     const own = more.output?.(m, about, self!)
     if (own !== undefined) return own
-    if (about.startsWith('getent')) return m.files.has(`user ${about.split(' ').at(-1)}`) ? 'etcd' : undefined
+    if (about.startsWith('getent')) return m.files.has(`user ${about.split(' ')[3]}`) ? 'etcd' : undefined
     if (about.startsWith('ip -o route'))
       return `${about.split(' ').at(-1)} dev eth0 src ${machine.split(':')[0]} uid 0`
     return etcd.output(m, about, self)

@@ -16,7 +16,7 @@ const change = async (
     loadBalancer: true,
     output: (_, script, member) => {
       const { name, address } = member ?? { name: 'lb1', address: '10.0.0.21' }
-      if (script === 'ip -o addr show') return `2: eth0 inet ${address}/24`
+      if (script.startsWith('ip -o addr show')) return `2: eth0 inet ${address}/24`
       return script.startsWith('connected') ? connections[name] : undefined
     },
   })

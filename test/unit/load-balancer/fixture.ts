@@ -63,7 +63,7 @@ export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more:
       const { files, runs } = w.machines.get(host.machine)!
       const given = answerTo(answers, host, query)
       if (given !== undefined) return given
-      if (query === 'output ip -o addr show') return `2: eth0 inet ${host.address}/24`
+      if (query.startsWith('output ip -o addr show')) return `2: eth0 inet ${host.address}/24`
       if (files.has(`package ${/rpm -q (\S+)/.exec(query)?.[1]}`)) return 'installed'
       const unit = /^unit (.*)/.exec(query)?.[1]
       const isActive = unit === 'etcd.service' ? runs : files.has(`active ${unit}`)

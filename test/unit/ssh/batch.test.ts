@@ -26,7 +26,7 @@ test('questions are answered by one script, and one that was cut short is no ans
     'text /etc/none',
     `text ${HERE}`,
     'text /etc/passwd',
-    'output exit 3',
+    'output (exit 3) || read_failed test 2 3',
     'file /dev/stdin',
   ]
   const systemctl = "systemctl() { printf 'ActiveState=inactive\\n\\nActiveState=active\\n'; }\n"
@@ -59,6 +59,8 @@ for (const [query, stubs, error] of [
   ['text /proc/self/mem', '', /cat: .*Input\/output error/],
   [`text /${'x'.repeat(300)}`, '', /too long/],
   ["output exec sh -c 'kill -KILL $$'", '', /Killed/],
+  ['output getent passwd x || read_failed getent 2', 'getent() { return 1; }', /getent exited with code 1/],
+  ['output connected 2379 || read_failed ss', 'ss() { return 255; }', /ss exited with code 255/],
 ] as const)
   test(`a failed read does not count as missing or different: ${error.source}`, () => {
     const { stdout, stderr, read } = ask([query], stubs)
