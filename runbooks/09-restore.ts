@@ -43,7 +43,7 @@ import { installedEtcd, versionMismatch } from '../lib/restore/version.ts'
 import { directory } from '../lib/system/files.ts'
 import { chooseSnapshot, findSnapshot, latestBackup } from './restore/choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './restore/from-survivor.ts'
-import { giveUp } from './restore/give-up.ts'
+import { cancelGiveUp, giveUp } from './restore/give-up.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './restore/preview.ts'
 
 // The steps of --give-up and --from-survivor are in the folder restore, next to this file.
@@ -109,7 +109,7 @@ brings the previous data back. Giving up is refused once the restored cluster ma
     if (!options.own.has('give-up')) {
       await check('Check that the members can be restored', cannotRestore(run))
       const interrupted = await interruptedRestore(cluster)
-      return !interrupted ? restore(run) : resume(run, interrupted)
+      return !interrupted ? restore(run) : resume(run, await cancelGiveUp(run, interrupted))
     }
     await giveUp(run)
   },

@@ -14,13 +14,13 @@ import { untilHealthy } from '../../lib/members/etcd-service.ts'
 import { markerOf, writeMarker } from '../../lib/members/marker.ts'
 import { dataPaths, oldDataPath, stopMember } from '../../lib/members/replace-data.ts'
 import { interruptedRestore, notYet, peersOf, type RestoreMarker } from '../../lib/restore/progress.ts'
-import { QUICK, stagedPath, staging } from '../../lib/restore/staging.ts'
+import { QUICK, stagedPath, stagedPaths, staging } from '../../lib/restore/staging.ts'
 import { names } from '../../lib/util/text.ts'
 
 /** --give-up: rolls back an unfinished restore, and starts the members with their previous data. */
 export async function giveUp(run: Run): Promise<void> {
   const marker = await interruptedRestore(run.cluster)
-  if (marker) await rollBack(run, { ...marker, again: marker.again.replace(' --give-up', '') })
+  if (marker) await rollBack(run, withoutGiveUp(marker))
 
   const { members } = await inspect(run.cluster)
   const withData = members.filter(member => member.hasData)
@@ -91,8 +91,49 @@ async function rollBack({ cluster, check, change, agree }: Run, marker: RestoreM
   await change('Resume the backups and remove the marker files', marked, finish, QUICK)
 }
 
+/**
+ * If a majority was started by hand after --give-up was recorded, the restored data may have acknowledged writes. Then the
+ * restore can only be finished, so this withdraws the decision.
+ */
+export async function cancelGiveUp({ cluster, change }: Run, marker: RestoreMarker): Promise<RestoreMarker> {
+  if (marker.stage !== 'giving-up') return marker
+  const peers = peersOf(marker.newCluster)
+  const members = reachable(cluster.members).filter(({ name }) => peers.has(name))
+  if ((await mayHaveWritten(members)).length < quorum(peers.size)) return marker
+
+  const resumed: RestoreMarker = { ...withoutGiveUp(marker), stage: 'exchanged' }
+  const cancel = async (host: Host) => {
+    for (const path of dataPaths(host)) {
+      const givenUp = givenUpPath(path, marker.timestamp)
+      if (await host.file(givenUp))
+        await host.change(QUICK)`
+          ${stopMember(host)}
+          rename_data ${path} ${oldDataPath(path, marker.timestamp)}
+          rename_data ${givenUp} ${path}`
+    }
+    const staged = await Promise.all(stagedPaths(host).map(host.file))
+    await host.change(
+      QUICK,
+    )`${writeMarker(host, staged.some(Boolean) ? { ...resumed, stage: 'stopping' } : resumed)}`
+  }
+  await change(
+    'Cancel the rollback, because the restored cluster has run',
+    await hostsWhere(members, stageOf),
+    cancel,
+    { ...QUICK, required: true },
+  )
+  return resumed
+}
+
+const withoutGiveUp = (marker: RestoreMarker) => ({
+  ...marker,
+  again: marker.again.replace(' --give-up', ''),
+})
+
+const givenUpPath = (path: string, timestamp: string) => `${path}.given-up-${timestamp}`
+
 function undoExchange(host: Host, path: string, timestamp: string) {
-  const [previous, givenUp] = [oldDataPath(path, timestamp), `${path}.given-up-${timestamp}`]
+  const [previous, givenUp] = [oldDataPath(path, timestamp), givenUpPath(path, timestamp)]
   return sh`undo_exchange ${staging(host)} ${stagedPath(host, path)} ${path} ${previous} ${givenUp}`
 }
 

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { killedRuns, moments } from '../kill.ts'
+import { rename } from './data-functions.ts'
 import { restorable } from './restorable.ts'
 
 type World = ReturnType<typeof restorable>
@@ -96,4 +97,25 @@ for (const step of ['Stop the members', 'Record that', 'Keep the restored data']
     })
     await assert.rejects(w.restore([...GIVE_UP, '--confirm']), { exit: 5, message: /acknowledged writes/ })
     assert.deepEqual(w.log, [])
+  })
+
+for (const isRolledBack of [false, true])
+  test(`a restore resumes if a majority ran after giving up${isRolledBack ? ', and etcd3 was rolled back' : ''}`, async () => {
+    const w = await failedRestore(['etcd2', 'etcd3'])
+    w.onConfirm('Keep the restored data', () =>
+      w.write('etcd2', '/var/lib/etcd/etcd2.etcd/member/written', ''),
+    )
+    await assert.rejects(w.restore([...GIVE_UP, '--confirm']), /acknowledged writes/)
+    if (isRolledBack) {
+      const [etcd3, data] = [w.machines.get('etcd3')!, '/var/lib/etcd/etcd3.etcd']
+      const { timestamp } = JSON.parse(etcd3.files.get(`${data}.restoring`)!.text!)
+      w.write('etcd3', data, '')
+      rename(etcd3, data, `${data}.given-up-${timestamp}`)
+      rename(etcd3, `${data}.before-${timestamp}`, data)
+    }
+    w.refusing = []
+    await w.restore([])
+    assert.deepEqual(w.wrong, [])
+    for (const left of w.left())
+      assert.match(left, /before-TIME\/member: old.*etcd\/member: restored.*runs: true/s)
   })
