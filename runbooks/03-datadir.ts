@@ -34,5 +34,5 @@ stops if a host has the data of an unmanaged etcd.`,
 async function warnOfLostData(state: ClusterState) {
   const loss = await lostData(state)
   const next = loss?.details.next?.replace(/^.*03-datadir.*\n/m, '')
-  return loss && warning(`${loss.message}. Empty members will not start.\n${next}`)
+  return loss && warning(`${loss.message}. Members without usable data will not start.\n${next}`)
 }

@@ -205,7 +205,7 @@ async function startMembers(run: Run) {
   const onFailure = {
     state: 'started members keep running, and systemd retries the other members',
     next: `if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:
-journalctl -u etcd -n 50   # on the host`,
+zx runbooks/status.ts`,
   }
 
   const start = async (member: Member) => {

@@ -71,7 +71,8 @@ The snapshot must fit the etcd version that the members' units start. If etcd st
 brings the previous data back. Giving up is refused once the restored cluster may have acknowledged a write.
 
 --without leaves out a machine that is off. 11-members adds it again later. If a majority of the members is lost for good, use
---from-survivor. docs/restore.md helps you choose.`,
+--from-survivor. It also recovers from corrupt write-ahead logs, and from a majority that was set back in time. If a backup has
+a higher revision than every survivor, it restores that backup. docs/restore.md helps you choose.`,
     options: {
       foreign: 'accept a snapshot of another cluster, or a snapshot without a manifest',
       again: 'restore the same snapshot as the last time',

@@ -82,7 +82,7 @@ To remove a member, delete its name. You must type the cluster name to confirm. 
 transfers leadership. On its host etcd is disabled, and the data directory is renamed, never deleted.
 
 To replace a lost machine, give its name the address of a new machine, or put in an empty disk. A member is also replaced
-if it lost its write-ahead log, or was started in an empty directory.
+if etcd cannot start because its data is corrupt, incomplete or set back in time.
 
 To move a member, change its address. It keeps its data, and updates its peer URL.
 

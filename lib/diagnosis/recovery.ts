@@ -3,16 +3,18 @@ import { join } from 'node:path'
 import { listEntry } from '../cluster/member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
 import { gather } from '../core/facts.ts'
-import { type Host, hostsWhere, reachable } from '../core/host.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { failed, type Problem, refused } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { tlsPhaseFor } from '../members/settings.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
+import { localBackups, pickLatest } from '../restore/catalog.ts'
 import { replaceFile } from '../system/local-files.ts'
 import { attempt } from '../util/functions.ts'
 import { names } from '../util/text.ts'
+import { dataFault, survivorsOf } from './data.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
 
@@ -91,18 +93,30 @@ const preparation = async (state: ClusterState): Promise<string[]> => {
   )
 }
 
+/** The value for --snapshot. `latest` finds only backups on the members. */
+const bestBackup = async (state: ClusterState): Promise<string> => {
+  if ((await hostsWhere(reachable(state.members), hasBackups)).length) return 'latest'
+  const local = localBackups(state).map(manifest => ({ manifest }))
+  return pickLatest(state, local)?.manifest.file ?? 'FILE'
+}
+
 /** The commands that recover the most data. */
 const recovery = async (state: ClusterState): Promise<string[]> => {
   const { members } = state
-  if (serving(state).length) return ['zx runbooks/11-members.ts']
-  const intact = members.filter(member => member.hasWal)
-  if (intact.length >= quorum(members.length))
-    return [`zx runbooks/04-cluster.ts${option('--limit', intact)}`, 'zx runbooks/11-members.ts']
+  const intact = await hostsWhere(members, async member => member.hasWal && !(await dataFault(member)))
+  const stopped = intact.filter(member => !member.hasProcess)
+  const start = `zx runbooks/04-cluster.ts${option('--limit', intact)}`
+  const replace = 'zx runbooks/11-members.ts'
+  // etcd adds no member while a voting member is down.
+  if (serving(state).length) return stopped.some(member => listEntry(member)) ? [start, replace] : [replace]
+  if (intact.length >= quorum(members.length)) {
+    const reconnect = `${names(intact)} have all keys, but no leader. Repair their connections on port ${state.etcd.peerPort}, then run:`
+    return [stopped.length ? start : reconnect, replace]
+  }
 
   const away = members.filter(member => member.unreachable)
-  const hasSurvivor = members.some(member => member.hasData)
-  const snapshot = (await hostsWhere(reachable(members), hasBackups)).length ? 'latest' : 'FILE'
-  const source = hasSurvivor ? '--from-survivor' : `--snapshot ${snapshot}`
+  const hasSurvivor = (await survivorsOf(state)).length > 0
+  const source = hasSurvivor ? '--from-survivor' : `--snapshot ${await bestBackup(state)}`
   const restore = [
     ...(await preparation(state)),
     `zx runbooks/09-restore.ts ${source}${option('--without', away)}`,
@@ -117,13 +131,26 @@ const recovery = async (state: ClusterState): Promise<string[]> => {
   ]
 }
 
-/** Some of `members` are empty, but their cluster has existed. `next` has the commands that recover it. */
+/** Some of `members` have files that etcd cannot start with. */
+const unusableData = async (state: ClusterState, members: Member[]): Promise<Problem | undefined> => {
+  const faults = await onAll(members, dataFault)
+  const sentences = members.flatMap(({ name }, at) =>
+    faults[at] ? `${name} cannot start: it has ${faults[at]}` : [],
+  )
+  if (!sentences.length) return
+  return refused(sentences.join('. '), {
+    state: 'no data was changed',
+    next: (await recovery(state)).join('\n'),
+  })
+}
+
+/** Some of `members` have no usable data, but their cluster has existed. `next` has the commands that recover it. */
 export const lostData = async (
   state: ClusterState,
   members = state.members,
 ): Promise<Problem | undefined> => {
   const empty = members.filter(isEmpty)
-  if (!empty.length) return
+  if (!empty.length) return unusableData(state, members)
   const withData = state.members.filter(member => member.hasData && !member.isBootstrapping)
   const traces = withData.length || canResumeBootstrap(state) ? [] : await tracesOf(state)
   if (!withData.length && !traces.length) return

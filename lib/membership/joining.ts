@@ -4,7 +4,7 @@ import { inspectMember, inspectMembers, type Member, serving } from '../cluster/
 import { peerUrl } from '../config/etcd-yaml.ts'
 import type { Resource } from '../core/ensure.ts'
 import { type Host, hostsWhere } from '../core/host.ts'
-import { hasLostWal } from '../diagnosis/data.ts'
+import { dataFault } from '../diagnosis/data.ts'
 import { firstFailure, type Problem, refused } from '../errors/problem.ts'
 import { markerOf } from '../members/marker.ts'
 import { missingCertificates } from '../members/prerequisites.ts'
@@ -26,8 +26,8 @@ export const reasonToJoin = async (member: Member): Promise<string | undefined> 
   if (!member.hasData) return entry?.name ? 'is replaced: its data directory is empty' : 'joins'
   if (!entry) return 'joins empty: it is not a member, so its data directory is renamed'
   if (entry.isLearner) return 'joins again: it is a leftover learner, and its data directory is renamed'
-  if (await hasLostWal(member))
-    return 'is replaced: its write-ahead log is lost, and its data directory is renamed'
+  const fault = await dataFault(member)
+  return fault && `is replaced: it has ${fault}, so its data directory is renamed`
 }
 
 /** The members that must join, in order. etcd allows only one learner, so an unfinished join comes first. */

@@ -53,7 +53,10 @@ const highestFirst = (a: Manifest, b: Manifest) => b.revision - a.revision || ne
  * The highest revision of the current cluster. Time cannot decide, because a partitioned member keeps saving old data.
  * Without a backup of the running cluster, the current cluster is the one whose backups started last.
  */
-export const pickLatest = ({ lists }: ClusterState, backups: Backup[]): Backup | undefined => {
+export const pickLatest = <One extends Pick<Backup, 'manifest'>>(
+  { lists }: ClusterState,
+  backups: One[],
+): One | undefined => {
   const oldestFirst = backups.toSorted((a, b) => newestFirst(b.manifest, a.manifest))
   const ids = [...new Set(oldestFirst.map(({ manifest }) => manifest.clusterId))]
   const id = ids.findLast(id => lists.some(running => running.id === id)) ?? ids.at(-1)

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { fetchBackup } from '../../lib/backup/fetch.ts'
-import { goodBackups } from '../../lib/backup/manifest.ts'
+import { goodBackups, type Manifest } from '../../lib/backup/manifest.ts'
 import { type Snapshot, snapshotAt } from '../../lib/backup/snapshot.ts'
 import { inspect, inspectMember } from '../../lib/cluster/state.ts'
 import { isFull } from '../../lib/cluster/writes.ts'
@@ -42,14 +42,16 @@ export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot
   await run.agreeByName(await restoreQuestion(run, snapshot))
-  const fetch = async () => {
-    await member.change(SLOW)`
-      pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
-      ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
-    snapshotAt(await fetchBackup(member, manifest, run.emit, snapshotCopy(member, manifest)))
-  }
-  await change('Fetch the backup to this machine', [member], fetch, SLOW)
+  await change('Fetch the backup to this machine', [member], () => fetchPinned(run, member, manifest), SLOW)
   return snapshot
+}
+
+/** Protects a member's backup from the timer's cleanup, fetches it, and verifies it. */
+export async function fetchPinned({ cluster, options, emit }: Run, member: Host, manifest: Manifest) {
+  await member.change(SLOW)`
+    pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
+    ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
+  snapshotAt(await fetchBackup(member, manifest, emit, snapshotCopy(member, manifest)))
 }
 
 /** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */

@@ -1,29 +1,31 @@
+import { join } from 'node:path'
 import { fetchBackup } from '../../lib/backup/fetch.ts'
 import type { Manifest } from '../../lib/backup/manifest.ts'
 import { snapshotAt } from '../../lib/backup/snapshot.ts'
 import { queryEndpoint } from '../../lib/cluster/endpoint.ts'
-import { type ClusterState, inspect, quorum } from '../../lib/cluster/state.ts'
+import { inspect, inspectMember, quorum } from '../../lib/cluster/state.ts'
 import { type Host, hostsWhere, onAll } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { sh } from '../../lib/core/script.ts'
-import { failed, refused, stopIf } from '../../lib/errors/problem.ts'
+import { isAheadOfLeader, lastDataFault, survivorsOf } from '../../lib/diagnosis/data.ts'
+import { failed, refused, stopIf, warning } from '../../lib/errors/problem.ts'
 import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
 import { timestampOf } from '../../lib/members/marker.ts'
+import { localBackups, memberBackups, pickLatest, RESTORE } from '../../lib/restore/catalog.ts'
 import { leftOut } from '../../lib/restore/options.ts'
 import { SLOW, staging } from '../../lib/restore/staging.ts'
 import { installedEtcd, oldestVersionOn } from '../../lib/restore/version.ts'
 import { attempt } from '../../lib/util/functions.ts'
 import { names } from '../../lib/util/text.ts'
-import type { Source } from './choose-snapshot.ts'
+import { fetchPinned, type Source } from './choose-snapshot.ts'
 
 /**
  * --from-survivor: turns the database of each member with data into a snapshot, and fetches the highest revision. Within one
- * cluster, that snapshot contains all the others. Undefined in a dry run.
+ * cluster, that snapshot contains all the others. A backup with a higher revision wins. Undefined in a dry run.
  */
 export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> {
   const { cluster, check, change } = run
-  const checkQuorum = async () =>
-    check('Check that quorum is lost for good', quorumNotLost(await inspect(cluster)))
+  const checkQuorum = () => check('Check that quorum is lost for good', quorumNotLost(run))
 
   await checkQuorum()
   const found = await findSurvivors(run)
@@ -32,11 +34,19 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
   await checkQuorum()
   const { survivors, unsaved } = await findSurvivors(run)
 
+  // One check for all survivors, because the first stop changes its result.
+  let lastCheck: Promise<unknown> | undefined
   const save = async (host: Host) => {
-    await stopIf(quorumNotLost(await inspect(cluster)))
+    lastCheck ??= stopIf(quorumNotLost(run))
+    await lastCheck
     const data = dataDirectory(cluster, host)
     const { etcdutl } = await installedEtcd(host)
-    await host.change({ ...SLOW, state: `the data of ${host.name} is kept` })`
+    const onFailure = {
+      state: `the data of ${host.name} is kept. The survivors may be stopped`,
+      next: `fix the cause, then run the same command again. If the database is corrupt, leave it out first:
+  mv -T ${data}/member ${data}/member.corrupt   # on ${host.name}`,
+    }
+    await host.change({ ...SLOW, ...onFailure })`
       replay_wal ${UNIT} ${cluster.etcd.metricsPort}
       stop_member ${UNIT} ${data} 15
       save_survivor ${data} ${staging(host)} ${etcdutl}`
@@ -50,12 +60,45 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
     manifest: await manifestFor(member, version),
   }))
   const { member, manifest } = copies.sort((a, b) => b.manifest.revision - a.manifest.revision)[0]!
+  const backup = await newerBackup(run, member, manifest.revision)
+  if (backup) return useBackup(run, backup, manifest)
+
   let path: string | undefined
   const fetch = async () => {
     path = await fetchBackup(member, manifest, run.emit, `${staging(member)}/survivor.db`)
   }
   await change(`Fetch the data of ${member.name}, revision ${manifest.revision}`, [member], fetch, SLOW)
   return path ? { ...snapshotAt(path), member } : undefined
+}
+
+/** Without `member`, the backup is on this machine. */
+type AnyBackup = { member?: Host; manifest: Manifest }
+
+/** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
+async function newerBackup({ cluster }: Run, host: Host, revision: number): Promise<AnyBackup | undefined> {
+  const survivor = await inspectMember(host)
+  const directory = await host.file(`${dataDirectory(cluster, host)}/member`)
+  // A higher revision from before this directory existed belongs to an earlier cluster, unless etcd was started empty.
+  const created = survivor.hasWal && revision > 1 ? directory!.modified * 1000 : 0
+  const all = [...localBackups(cluster).map(manifest => ({ manifest })), ...(await memberBackups(cluster))]
+  const latest = pickLatest(
+    survivor.cluster,
+    all.filter(({ manifest }) => manifest.restored && Date.parse(manifest.at) > created),
+  )
+  return latest && latest.manifest.revision > revision ? latest : undefined
+}
+
+/** The result has no `member`, so the operator confirms this backup before it replaces any data. */
+async function useBackup(run: Run, { member, manifest }: AnyBackup, survivor: Manifest) {
+  const { file, revision } = manifest
+  await run.report(
+    warning(
+      `${survivor.member} has only revision ${survivor.revision}. Using the backup ${file} with revision ${revision}`,
+    ),
+  )
+  const fetch = (host: Host) => fetchPinned(run, host, manifest)
+  await run.change('Fetch the newer backup to this machine', member ? [member] : [], fetch, SLOW)
+  return run.options.dryRun ? undefined : snapshotAt(join(run.cluster.backup.fetchTo, file))
 }
 
 /** A survivor that started again, or a disk that came back, can hold writes that the snapshot lacks. */
@@ -70,34 +113,43 @@ export async function uncopiedSurvivors(run: Run) {
 }
 
 async function findSurvivors({ cluster }: Run) {
-  const survivors: Host[] = (await inspect(cluster)).members.filter(member => member.hasData)
+  const survivors: Host[] = await survivorsOf(await inspect(cluster))
   return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
 }
 
-function quorumNotLost({ members }: ClusterState) {
+async function quorumNotLost(run: Run) {
+  const { members } = await inspect(run.cluster)
+  if ((await hostsWhere(members, isAheadOfLeader)).length) return
   const withLeader = members.filter(member => member.status)
   if (withLeader.length)
     return refused('The cluster still has quorum', {
       because: `etcd reports a leader on ${names(withLeader)}`,
       next: 'find the cause:\n  zx runbooks/status.ts\nor add a member that was left out:\n  zx runbooks/11-members.ts',
     })
-  const intact = members.filter(member => member.hasData && member.hasWal)
-  if (intact.length >= quorum(members.length))
+  const { survivors, unsaved } = await findSurvivors(run)
+  const intact = await hostsWhere(
+    members,
+    async member => member.hasData && member.hasWal && !(await lastDataFault(member)),
+  )
+  // If every database is copied, an interrupted run has stopped these members.
+  if (unsaved.length && intact.length >= quorum(members.length))
     return refused(`${names(intact)} still have their data, and together they are a majority`, {
       because: 'a majority has every acknowledged write, but a single member may not',
-      next: 'start the members. If etcd cannot start with its data, rename that data first.\n  zx runbooks/04-cluster.ts',
+      next: `start these members:\n  zx runbooks/04-cluster.ts --limit ${intact.map(({ name }) => name)}`,
     })
-  if (!members.some(member => member.hasData))
-    return failed('No reachable member has any data', {
+  if (!survivors.length)
+    return failed('No reachable member has any usable data', {
       state: 'nothing was changed',
-      next: 'restore a backup with --snapshot FILE',
+      next: `choose a backup:\n  ${RESTORE} list`,
     })
 }
 
-async function question({ options }: Run, survivors: Host[]): Promise<string> {
+async function question({ cluster, options }: Run, survivors: Host[]): Promise<string> {
   const absent = leftOut(options).join(', ')
   const lines = [
     `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
+    (await inspect(cluster)).lists.length &&
+      'All members stop, and the highest revision is restored. Writes since the majority was set back are lost.',
     absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
     ...(await onAll(survivors, async host => {
       const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}

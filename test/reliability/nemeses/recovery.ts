@@ -58,7 +58,7 @@ export const recovery: Nemesis[] = [
       await mustRun(testbed.lab, REJOIN.book, REJOIN.flags)
     },
     exits: [1],
-    says: [new RegExp(`${LOST} does not answer`), /next: /],
+    says: [new RegExp(`${LOST} cannot start: it has a corrupt database`), /next: /],
     gapMs: 10_000,
   },
   {
