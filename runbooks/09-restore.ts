@@ -6,6 +6,7 @@ import type { Host } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
+import { reportDiagnosis } from '../lib/diagnosis/members.ts'
 import { type Problems, stopIf } from '../lib/errors/problem.ts'
 import { etcdDirectory, startupFiles, UNIT } from '../lib/inventory/paths.ts'
 import { untilHealthy } from '../lib/members/etcd-service.ts'
@@ -118,6 +119,7 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
 
 async function restore(run: Run) {
   const { options, check, agreeByName } = run
+  await reportDiagnosis(run)
   const snapshot = options.own.has('from-survivor')
     ? await snapshotOfSurvivor(run)
     : await chooseSnapshot(run)

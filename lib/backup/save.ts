@@ -1,6 +1,8 @@
-import { inspectMembers } from '../cluster/state.ts'
+import { inspect, membersOf } from '../cluster/state.ts'
 import type { Host } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
+import { reportDiagnosis } from '../diagnosis/members.ts'
+import { readQuorum } from '../diagnosis/quorum.ts'
 import { backupDirectory, backupService } from '../inventory/paths.ts'
 import { STEP_TIMEOUT } from './service.ts'
 
@@ -8,14 +10,21 @@ import { STEP_TIMEOUT } from './service.ts'
 const timeout = 3 * STEP_TIMEOUT + 60
 
 /**
- * The step that runs the backup service once, on one of these hosts. It prefers a follower, to keep load off the leader.
+ * The step that runs the backup service once, on one of these hosts. It prefers a healthy follower, to keep load off the leader.
  * Scheduled backups never replace a `manual` backup. Later steps rely on such a backup, so --confirm cannot skip it.
  */
-export const takeBackup = async ({ change }: Run, hosts: Host[], { manual = false } = {}): Promise<Host> => {
-  const running = (await inspectMembers(hosts)).filter(member => member.status)
-  const member = running.find(({ status }) => !status?.isLeader) ?? running[0] ?? hosts[0]!
+export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {}): Promise<Host> => {
+  await reportDiagnosis(run)
+  const state = await inspect(run.cluster)
+  const candidates = membersOf(state, hosts)
+  const healthy = (await readQuorum(state)).healthy.filter(member => candidates.includes(member))
+  const member =
+    healthy.find(({ status }) => !status?.isLeader) ??
+    healthy[0] ??
+    candidates.find(({ isActive }) => isActive) ??
+    hosts[0]!
   const marker = manual ? `${backupDirectory(member.cluster)}/.manual` : []
-  await change(
+  await run.change(
     `Save and test-restore a snapshot on ${member.name}`,
     [member],
     () => member.change({ timeout })`run_backup ${backupService} ${marker}`,

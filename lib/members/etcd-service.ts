@@ -6,6 +6,7 @@ import type { Service } from '../core/rolling-restart.ts'
 import type { Run } from '../core/run.ts'
 import { type Script, sh } from '../core/script.ts'
 import { waitFor } from '../core/wait.ts'
+import { reportDiagnosis } from '../diagnosis/members.ts'
 import { failed, firstFailure, type Problems } from '../errors/problem.ts'
 import { startupFiles, UNIT } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
@@ -13,10 +14,8 @@ import { names } from '../util/text.ts'
 import { cannotRestart, notConnected } from './restart-checks.ts'
 
 /** How etcd restarts: followers first, and never at the cost of quorum. `recheck` also runs before each restart. */
-export const etcdService = (
-  { cluster, options, agree }: Run,
-  recheck?: (state: ClusterState) => Problems,
-): Service => {
+export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problems): Service => {
+  const { cluster, options, agree } = run
   const blocked = async (host: Host) => {
     const member = await inspectMember(host)
     return firstFailure(recheck?.(member.cluster), cannotRestart(member, options.allowDowntime))
@@ -27,7 +26,10 @@ export const etcdService = (
     files: startupFiles,
     isRunning: async host => (await inspectMember(host)).isActive,
     order: async hosts => leaderLast(await inspectMembers(hosts)),
-    confirm: (hosts, title) => agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`),
+    confirm: async (hosts, title) => {
+      await reportDiagnosis(run)
+      await agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`)
+    },
     blocked,
     drain: host =>
       transferLeadership(host).catch(async () => {

@@ -1,8 +1,9 @@
 import { type Member, quorum, serving } from '../cluster/state.ts'
 import { corruptAlarm, isStalled } from '../cluster/writes.ts'
 import { gather } from '../core/facts.ts'
-import { type Host, hostsWhere } from '../core/host.ts'
+import type { Host } from '../core/host.ts'
 import { mustBeReplaced } from '../diagnosis/data.ts'
+import { formQuorum, readQuorum } from '../diagnosis/quorum.ts'
 import { type Details, firstFailure, type Problem, refused } from '../errors/problem.ts'
 import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
 import { readableCertificates } from '../pki/certificate.ts'
@@ -33,13 +34,22 @@ export const quorumWouldBeLost = async (
   const { cluster } = member
   const up = serving(cluster)
   if (!up.includes(member)) return
-  // Voting members that the inventory does not list count as down.
-  const size = (cluster.lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? cluster.members).length
-  const others = up.filter(other => other !== member)
-  const stalled = await hostsWhere(others, isStalled)
-  const left = others.length - stalled.length
-  if (left >= quorum(size) || (size <= 2 && allowDowntime)) return
+  // Members that ssh does not reach, or that the inventory does not list, count as down.
+  const found = await readQuorum(cluster)
+  const size = found.voters
+  const others = found.healthy.filter(other => other !== member)
+  if (formQuorum(others, found) || (size <= 2 && allowDowntime)) return
 
+  const left = others.length
+  if (left >= quorum(size)) {
+    const cut = found.cutLinks.filter(link => !link.includes(member.name))
+    return refused(`${doing}: the other members would have no quorum.`, {
+      because: cut.map(([a, b]) => `${a} and ${b} cannot connect to each other`).join('\n'),
+      state: 'nothing was changed on it',
+      next: STATUS,
+    })
+  }
+  const stalled = found.stalled.filter(other => other !== member)
   const down = cluster.members.filter(other => !up.includes(other))
   const causes = [
     down.length && `${names(down)} ${down.length > 1 ? 'are' : 'is'} down`,

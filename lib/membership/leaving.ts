@@ -1,8 +1,8 @@
 import type { ListedMember } from '../cluster/etcdctl-json.ts'
 import { hostAt, unlistedMembers } from '../cluster/member-list.ts'
-import { type ClusterState, inspectMember, quorum, serving } from '../cluster/state.ts'
-import { isStalled } from '../cluster/writes.ts'
-import { type Host, hostsWhere } from '../core/host.ts'
+import { type ClusterState, inspectMember, serving } from '../cluster/state.ts'
+import type { Host } from '../core/host.ts'
+import { formQuorum, readQuorum } from '../diagnosis/quorum.ts'
 import { type Problem, refused } from '../errors/problem.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { url } from '../inventory/formats.ts'
@@ -36,19 +36,23 @@ export const isRemoved = (state: ClusterState, host: Host): boolean =>
   state.lists.length > 0 && !unlistedMembers(state).some(({ name }) => name === host.name)
 
 /** The members that stay would have no quorum. */
-export const noQuorumAfterRemoval = (state: ClusterState): Problem | undefined => {
+export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem | undefined> => {
   const leaving = unlistedMembers(state)
   if (!leaving.length) return
   const size = state.lists[0]!.members.filter(entry => !entry.isLearner && !leaving.includes(entry)).length
-  const up = serving(state).length
-  if (up >= quorum(size)) return
-  return refused(`Without ${listed(leaving.map(nameOrId))}, only ${up} of ${size} members would serve`, {
-    next: 'bring the other members back first. To see why they are down:\nzx runbooks/status.ts',
-  })
+  const { healthy, cutLinks } = await readQuorum(state)
+  if (formQuorum(healthy, { voters: size, cutLinks })) return
+  const cut = cutLinks.length ? ', and some cannot connect to each other' : ''
+  return refused(
+    `Without ${listed(leaving.map(nameOrId))}, only ${healthy.length} of ${size} members would serve${cut}`,
+    {
+      next: 'bring the other members back first. To see why they are down:\nzx runbooks/status.ts',
+    },
+  )
 }
 
 /** Without a member list, nothing shows that a removal is safe. */
-export const cannotRemove = (state: ClusterState): Problem | undefined =>
+export const cannotRemove = async (state: ClusterState): Promise<Problem | undefined> =>
   state.lists.length
     ? noQuorumAfterRemoval(state)
     : refused('Cannot remove a member, because the cluster has no leader', { next: 'zx runbooks/status.ts' })
@@ -56,8 +60,7 @@ export const cannotRemove = (state: ClusterState): Problem | undefined =>
 /** Whether this host runs the leaving member, and the remaining members can commit the removal without its vote. */
 export const canStopBeforeRemoval = async (host: Host, entry: ListedMember): Promise<boolean> => {
   const { cluster, isActive, status } = await inspectMember(host)
-  const voters = cluster.lists[0]?.members.filter(({ isLearner }) => !isLearner)
-  if (!voters || !isActive || status?.id !== entry.id) return false
-  const healthy = await hostsWhere(serving(cluster), async member => !(await isStalled(member)))
-  return healthy.length >= quorum(voters.length)
+  if (!cluster.lists.length || !isActive || status?.id !== entry.id) return false
+  const found = await readQuorum(cluster)
+  return formQuorum(found.healthy, found)
 }

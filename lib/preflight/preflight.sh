@@ -25,15 +25,6 @@ test_fsync() ( # DIRECTORY WRITES: prints dd's report and "synced", or an error
   dd if=/dev/zero of=/proc/self/fd/3 bs=4096 count="$2" oflag=dsync conv=notrunc && echo synced
 )
 
-filtered_ports() { # ADDRESS/PORT...: prints those that neither accept nor refuse a connection within 3 s
-  command -v bash >/dev/null || return 0
-  # shellcheck disable=SC2016 # expands in bash, which writes whole lines
-  answers=$(timeout 3 bash -c 'for to; do (exec 3<>"/dev/tcp/$to" && echo "/$to: open") & done; wait' bash "$@" 2>&1) || :
-  for to; do
-    case $answers in *"/$to: open"* | *"/$to: Connection refused"*) ;; *) echo "$to" ;; esac
-  done
-}
-
 # All lookups run at the same time, so a dead DNS server costs only one timeout.
 resolve_names() { # SECONDS NAME...: prints "NAME ADDRESS" for each address, or "NAME timeout"
   seconds=$1

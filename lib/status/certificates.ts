@@ -1,11 +1,11 @@
 import { gather } from '../core/facts.ts'
 import type { Host } from '../core/host.ts'
+import { type Findings, fail, warn } from '../diagnosis/finding.ts'
 import { isExternalCa, isProvided } from '../pki/ca.ts'
 import { daysLeft, inspectCertificate, readableCertificates } from '../pki/certificate.ts'
 import { installedCertificates } from '../pki/host-certificates.ts'
 import { caFilesOn } from '../pki/trusted-cas.ts'
 import { count, listed } from '../util/text.ts'
-import { type Findings, fail, warn } from './finding.ts'
 
 /** `name` is, for example, `server` or `peer CA`. `days` until it expires are undefined if the file is damaged. */
 type Certificate = { name: string; pem: string; days?: number }

@@ -1,12 +1,12 @@
 import type { Member } from '../cluster/state.ts'
 import { gather } from '../core/facts.ts'
 import type { Host } from '../core/host.ts'
+import { type Findings, warn } from '../diagnosis/finding.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import type { File } from '../ssh/batch.ts'
 import { difference } from '../system/files.ts'
 import type { HostCertificates } from './certificates.ts'
-import { type Findings, warn } from './finding.ts'
 
 // The items about etcd in the CIS Kubernetes Benchmark v1.12. The unit and the settings file replace the pod manifest.
 

@@ -1,6 +1,6 @@
 import { suggestedVersions, unfinishedUpgrade } from '../cluster/versions.ts'
+import { type Findings, fail, warn } from '../diagnosis/finding.ts'
 import { listed, names } from '../util/text.ts'
-import { type Findings, fail, warn } from './finding.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
 
 // Findings where the running cluster differs from the inventory.

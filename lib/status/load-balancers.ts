@@ -1,4 +1,4 @@
-import { type Findings, fail, showLog, warn } from './finding.ts'
+import { type Findings, fail, showLog, warn } from '../diagnosis/finding.ts'
 import type { ClusterReading, LoadBalancerReading, MemberReading } from './read.ts'
 
 const SET_UP = 'zx runbooks/07-haproxy.ts'

@@ -1,27 +1,16 @@
-import { type Cluster, type Host, reachable } from '../core/host.ts'
+import { type Cluster, reachable } from '../core/host.ts'
+import { type Findings, onEach, unreachableHost } from '../diagnosis/finding.ts'
+import { memberFindings } from '../diagnosis/members.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import type { Finding, Status } from '../output/status-table.ts'
-import { byHand } from '../ssh/arguments.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
 import { membership, unfinishedSetup, versions } from './drift.ts'
-import { type Findings, fail } from './finding.ts'
 import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
-import { memberHealth, peerConnections, unfinishedRun } from './members.ts'
 import { type ClusterReading, readCluster } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import { alarms, databaseSize, failedBackup, fullDisk, missingBackup, raftLag } from './storage.ts'
 import { summarize } from './summary.ts'
-
-function* unreachableHost(host: Host): Findings {
-  if (!host.unreachable) return
-  const { because, next = byHand(host, 'uptime') } = host.unreachable.details
-  yield fail(
-    'host-unreachable',
-    `${host.name} can't be reached over ssh${because ? `: ${because}` : ''}`,
-    next,
-  )
-}
 
 /** All findings. Urgent findings come first, and causes come before their effects. */
 const findingsIn = (cluster: ClusterReading): Finding[] => {
@@ -29,14 +18,11 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
   const each = <One extends { name: string }>(
     hosts: One[],
     find: (host: One, cluster: ClusterReading) => Findings,
-  ) => hosts.flatMap(host => Array.from(find(host, cluster), finding => ({ ...finding, host: host.name })))
+  ) => onEach(hosts, host => find(host, cluster))
   const all = [
-    ...each(members, unfinishedRun),
-    ...each(state.members, unreachableHost),
-    ...each(members, memberHealth),
+    ...memberFindings(cluster),
     ...alarms(cluster),
     ...membership(cluster),
-    ...each(members, peerConnections),
     ...each(state.loadBalancers, unreachableHost),
     ...each(loadBalancers, loadBalancerHealth),
     ...each(members, backendDown),

@@ -1,10 +1,10 @@
 import { listEntry } from '../cluster/member-list.ts'
 import { isFragmented } from '../cluster/quota.ts'
 import type { Host } from '../core/host.ts'
+import { type Findings, fail, showLog, warn } from '../diagnosis/finding.ts'
 import { dataDirectory } from '../inventory/paths.ts'
 import { byHand } from '../ssh/arguments.ts'
 import { ago, bytes, listed, names } from '../util/text.ts'
-import { type Findings, fail, showLog, warn } from './finding.ts'
 import { type ClusterReading, type MemberReading, quotaOf } from './read.ts'
 
 // Findings about alarms, the database, the raft log, the disk and backups.

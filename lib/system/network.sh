@@ -9,3 +9,20 @@ connected() { # PORT: prints the remote address of each connection
   sockets=$(ss -Htn state established "( sport = :$1 )") || return
   printf %s "$sockets" | awk '{ print $4 }' | sort -u
 }
+
+probe_ports() { # ADDRESS/PORT...: prints each with `open`, `refused` or, after 3 s, `filtered`
+  command -v bash >/dev/null || return 0
+  # shellcheck disable=SC2016 # expands in bash, which writes whole lines
+  answers=$(timeout 3 bash -c 'for to; do (exec 3<>"/dev/tcp/$to" && echo "/$to: open") & done; wait' bash "$@" 2>&1) || :
+  for to; do
+    case $answers in
+      *"/$to: open"*) echo "$to open" ;;
+      *"/$to: Connection refused"*) echo "$to refused" ;;
+      *) echo "$to filtered" ;;
+    esac
+  done
+}
+
+filtered_ports() { # ADDRESS/PORT...
+  probe_ports "$@" | sed -n 's/ filtered$//p'
+}

@@ -38,7 +38,11 @@ const service = (ActiveState: string, Result = 'success', NRestarts = '0', log =
 const PANIC = 'failed to open database: permission denied'
 const crashing = (log: string, restarts = '1') => service('activating', 'exit-code', restarts, log)
 
-onMember('no ssh', NO_SSH, /^fail host-unreachable etcd2: .* over ssh: nothing answered → start it$/)
+onMember(
+  'no ssh',
+  NO_SSH,
+  /^fail host-unreachable etcd2: .* over ssh: nothing answered → start it\nIf it is gone .*\n.*11-members.ts$/,
+)
 onMember('stopped', service('inactive'), /^fail member-down etcd2: .* not running → zx \S+04-cluster.ts$/)
 onMember('failed', service('failed', 'exit-code', '5'), /failed \(exit-code\) → ssh 10.0.0.12 journalctl/)
 onMember('crashed', service('failed', 'exit-code', '5', PANIC), /crashed: failed to open database: perm/)

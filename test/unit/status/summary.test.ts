@@ -22,7 +22,12 @@ const CASES: [string, Hosts, RegExp][] = [
   ['no leader', { ...onAllMembers(DOWN), etcd3: NO_LEADER }, /^degraded, no leader: No member serves/],
   ['none answers', { ...onAllMembers(DOWN), etcd3: NO_SSH }, /^down, unreachable: No member serves/],
   ['none is reachable', onAllMembers(NO_SSH), /^down, .* the state of the cluster is unknown$/],
-  ['only ssh fails', { etcd1: { links: [3] }, etcd3: NO_SSH }, /^degraded, .*Not counted: etcd3 .*to peers/],
+  [
+    'only ssh fails',
+    { etcd1: { outputs: { etcdctl_at: 'serves' } }, etcd3: NO_SSH },
+    /^degraded, unreachable: 3 of 3/,
+  ],
+  ['a machine is off, but its link still shows', { etcd3: NO_SSH }, /^degraded, unreachable: 2 of 3/],
   ['two clusters', { etcd3: { status: { clusterId: '8' } } }, /^degraded, .* form 2 different clusters/],
   [
     'two followers are not connected',

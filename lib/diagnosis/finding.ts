@@ -1,3 +1,4 @@
+import type { Host } from '../core/host.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import type { Finding } from '../output/status-table.ts'
 import { byHand } from '../ssh/arguments.ts'
@@ -18,3 +19,20 @@ export const warn: typeof fail = (...parts) => ({ ...fail(...parts), level: 'war
 /** The command that shows the last lines of a service's log. */
 export const showLog = (host: HostSpec, unit = 'etcd'): string =>
   byHand(host, `journalctl -u ${unit} -n 20 --no-pager`)
+
+/** The findings of each host, with its name. */
+export const onEach = <One extends { name: string }>(
+  hosts: One[],
+  find: (host: One) => Findings,
+): Finding[] => hosts.flatMap(host => Array.from(find(host), finding => ({ ...finding, host: host.name })))
+
+/** The login to a host failed. */
+export function* unreachableHost(host: Host): Findings {
+  if (!host.unreachable) return
+  const { because, next = byHand(host, 'uptime') } = host.unreachable.details
+  yield fail(
+    'host-unreachable',
+    `${host.name} can't be reached over ssh${because ? `: ${because}` : ''}`,
+    next,
+  )
+}

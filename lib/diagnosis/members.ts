@@ -1,0 +1,172 @@
+import { inspect, type Member } from '../cluster/state.ts'
+import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
+import type { Run } from '../core/run.ts'
+import { warning } from '../errors/problem.ts'
+import { clientCaFile } from '../inventory/paths.ts'
+import type { Finding } from '../output/status-table.ts'
+import { byHand } from '../ssh/arguments.ts'
+import { count, listed, names } from '../util/text.ts'
+import type { Diagnosis, MemberDiagnosis } from './diagnose.ts'
+import { diagnose } from './diagnose.ts'
+import { type Findings, fail, onEach, showLog, unreachableHost, warn } from './finding.ts'
+import { cutOffFrom, readQuorum } from './quorum.ts'
+
+const STATUS = 'zx runbooks/status.ts'
+
+/** What keeps members from serving. Causes come before their effects. */
+export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
+  const { state, members, quorum } = diagnosis
+  const cuts = ({ name }: MemberDiagnosis) => cutOffFrom(name, quorum).length
+  const mostIsolatedFirst = members.toSorted((a, b) => cuts(b) - cuts(a))
+  const downFirst = members.toSorted((a, b) => Number(b.role === 'down') - Number(a.role === 'down'))
+  return [
+    ...onEach(members, unfinishedRun),
+    ...onEach(state.members, member => unreachableMember(member, diagnosis)),
+    ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
+    ...onEach(downFirst, member => memberHealth(member, diagnosis)),
+  ]
+}
+
+/** Prints the urgent findings of status as warnings. A healthy cluster needs only the fast part of the diagnosis. */
+export const reportDiagnosis = async ({ cluster, report }: Run): Promise<void> => {
+  const state = await inspect(cluster)
+  if (!state.members.some(member => member.hasData)) return
+  const { healthy, cutLinks } = await readQuorum(state)
+  if (healthy.length === state.members.length && !cutLinks.length) return
+  const urgent = memberFindings(await diagnose(state)).filter(({ level }) => level === 'fail')
+  await report(urgent.map(({ message }) => warning(message)))
+}
+
+/** An alarm makes every member unhealthy, and has its own finding. */
+const failsReads = ({ scheme, healthy, status }: MemberDiagnosis) =>
+  scheme && healthy === false && !status?.errors.length
+
+/** Whether a member counts towards quorum now. */
+export const isServing = (member: MemberDiagnosis): boolean =>
+  member.isVoting
+    ? !member.isStalled && !failsReads(member)
+    : member.role === 'unknown' && member.healthy === true
+
+function* unreachableMember(member: Member, { state, members, servingWithoutSsh }: Diagnosis): Findings {
+  const [finding] = unreachableHost(member)
+  if (!finding) return
+  if (servingWithoutSsh.includes(member)) {
+    const message = `${finding.message}. Its etcd still serves`
+    return yield { ...finding, message, next: `repair ssh on ${member.name}, then run:\n${STATUS}` }
+  }
+  const away = state.members.filter(({ unreachable }) => unreachable)
+  const hasLostQuorum = !members.some(isServing) && members.length <= away.length
+  const ifGone = members.some(isServing)
+    ? `If it is gone for good, give ${member.name} a new machine in the inventory, and run:\nzx runbooks/11-members.ts`
+    : hasLostQuorum &&
+      members.some(({ host }) => host.hasData) &&
+      `Only if ${names(away)} can never come back (the last writes may be lost):
+zx runbooks/09-restore.ts --from-survivor --without ${away.map(({ name }) => name)}`
+  yield { ...finding, next: [finding.next, ifGone].filter(Boolean).join('\n') }
+}
+
+function* cutLinks({ name }: MemberDiagnosis, { state, quorum }: Diagnosis): Findings {
+  const peers = cutOffFrom(name, quorum)
+  if (!peers.length) return
+  yield fail(
+    'peer-disconnected',
+    `${name} is not connected to ${listed(peers)}`,
+    `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:\n${STATUS}`,
+  )
+}
+
+/** A restore or a replacement that was interrupted. */
+function* unfinishedRun({ host, name }: MemberDiagnosis): Findings {
+  const command = unfinishedRunbook(host)
+  if (!command) return
+  const message = `${command.replace(/\.ts.*/, '')} is not finished on ${name}. Do not change or start this member`
+  yield fail('interrupted', message, `zx runbooks/${command}`)
+}
+
+/** Why a member does not serve, and restarts after crashes. */
+function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findings {
+  const { host, name, role } = member
+  const loss = member.lostWal ?? member.lostData
+  if (loss) yield fail('member-down', loss.message, loss.details.next)
+  else if (role === 'down') yield whyDown(member, recovery)
+
+  const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)
+  if (role === 'unknown' && !lacksLeader) yield whyUnknown(member, recovery)
+  else if (lacksLeader)
+    yield fail(
+      'no-leader',
+      `${name} has no leader. It serves no writes and no linearizable reads`,
+      recovery ?? showLog(host),
+    )
+  else if (role === 'learner')
+    yield warn('learner', `${name} is a learner (non-voting member)`, 'zx runbooks/11-members.ts')
+  else if (member.isStalled)
+    yield fail(
+      'stalled',
+      `${name} answers, but cannot commit writes. Check its disk and its connection to the leader`,
+      `${showLog(host)}\nIf the disk has failed, give ${name} an empty disk, and run:\nzx runbooks/11-members.ts`,
+    )
+  else if (failsReads(member))
+    yield fail('unhealthy', `${name} answers, but a linearizable read fails`, showLog(host))
+
+  const restarts = Number(host.service.NRestarts)
+  if (restarts && role !== 'down')
+    yield warn(
+      'restarts',
+      `systemd has restarted etcd on ${name} ${count(restarts, 'time')} after a failure`,
+      byHand(host, 'journalctl -u etcd -p warning -n 20 --no-pager'),
+    )
+}
+
+/** After a start, etcd serves its client port only once it has a leader. */
+const isWaitingForQuorum = ({ role, host }: MemberDiagnosis): boolean =>
+  role === 'unknown' && !host.status && host.service.ActiveState === 'activating'
+
+const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?: string): Finding => {
+  const down = (
+    why: string,
+    next = `${showLog(host)}\nFix the cause, then start it:\nzx runbooks/04-cluster.ts`,
+  ) => fail('member-down', `${name} does not answer: ${why}`, recovery ?? next)
+  const { ActiveState = 'inactive', Result, NRestarts } = host.service
+  if (ActiveState === 'inactive') return down('etcd.service is not running', 'zx runbooks/04-cluster.ts')
+  if (ActiveState === 'failed')
+    return down(loggedError ? `etcd crashed: ${loggedError}` : `etcd.service failed (${Result})`)
+  if (ActiveState === 'activating') {
+    const isCrashing = loggedError && (Number(NRestarts) > 0 || Result !== 'success')
+    return down(
+      isCrashing ? `etcd keeps crashing: ${loggedError}` : 'etcd.service is starting and has not joined yet',
+    )
+  }
+  if (ActiveState === 'active' && error) return down(error.split('\n').at(-1)!)
+  return down(`etcd.service is ${ActiveState}, but its client port does not respond`)
+}
+
+const whyUnknown = (member: MemberDiagnosis, recovery?: string): Finding => {
+  const { host, name, error } = member
+  const unknown = (why: string, next = recovery ?? 'zx runbooks/05-pki.ts') =>
+    fail('member-unasked', `${name} runs, but ${why}`, next)
+  if (!host.hasManagedUnit)
+    return unknown('it is unmanaged and cannot be queried', 'zx runbooks/00-preflight.ts --dry-run')
+  // The health page is read a moment after etcdctl has run.
+  if (!error)
+    return unknown(
+      `its client port ${host.cluster.etcd.clientPort} was closed. It may be starting`,
+      recovery ?? STATUS,
+    )
+  if (error.includes('no etcdctl')) return unknown(error, 'zx runbooks/01-install.ts')
+
+  // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
+  const closed = error.includes('client preface') ? 'it closes the connection' : undefined
+  const [, alert = closed] = /remote error: tls: ([^"\\\n]+)/.exec(error) ?? []
+  if (alert && member.hasUnloadedCas)
+    return unknown(
+      `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,
+      `zx runbooks/05-pki.ts   # restarts ${name}`,
+    )
+  if (alert) return unknown(`rejects the admin certificate: ${alert}`)
+
+  const [, reason] = /(?:x509|tls): (?!failed to verify)([^"\\\n]+)/.exec(error) ?? []
+  if (reason) return unknown(`etcdctl rejects its certificate: ${reason}`)
+  if (!member.hasAdminCertificate) return unknown('its host has no admin certificate')
+  return unknown(`cannot be queried: ${error.split('\n').at(-1)}`)
+}
