@@ -1,0 +1,54 @@
+import type { Finding } from '../../../lib/output/status-table.ts'
+
+/** An error of a runbook, or a finding of status. */
+export type Advice = { message: string; next?: string }
+
+/** A cluster after an accident, on the lab or on simulated hosts. */
+export type Site = {
+  /** The findings of status, in the printed order. */
+  status: () => Promise<Finding[]>
+  /** Runs a runbook such as `11-members`, and answers its questions. Returns its error, if any. */
+  run: (runbook: string, words: string[]) => Promise<Advice | undefined>
+  /** Repairs the machine, disk or network that this finding names. Returns what it did, or undefined if nothing. */
+  repair: (finding: Finding) => Promise<string | undefined>
+}
+
+/** The first runbook in `next` other than status, with its arguments. */
+const firstRunbook = ({ next = '' }: Advice): string[] | undefined => {
+  const [, name, words = ''] = /zx runbooks\/(?!status)(\S+)\.ts([^#&\n]*)/.exec(next) ?? []
+  return name ? [name, ...(words.match(/\S+/g) ?? [])] : undefined
+}
+
+/**
+ * Follows the first urgent finding of status until there is none. After a runbook fails, it follows that error instead.
+ * Returns the commands. A repair counts as a command, and status does not.
+ * @throws Error with a transcript, at a dead end or after `limit` commands
+ */
+export const followNext = async (site: Site, limit = 5): Promise<string[]> => {
+  const commands: string[] = []
+  const transcript: string[] = []
+  const record = ({ message, next = '' }: Advice) =>
+    transcript.push(`✗ ${message}`, next.replace(/^/gm, '    '))
+  const giveUp = (why: string) => new Error([why, ...transcript].join('\n'))
+
+  let advised: string[] | undefined
+  for (;;) {
+    let repaired: string | undefined
+    if (!advised) {
+      const finding = (await site.status()).find(({ level }) => level === 'fail')
+      if (!finding) return commands
+      record(finding)
+      repaired = await site.repair(finding)
+      if (!repaired) advised = firstRunbook(finding)
+    }
+    const command = repaired ?? advised?.join(' ')
+    if (!command) throw giveUp('Dead end: the advice has no runbook, and names nothing to repair')
+    if (commands.length === limit) throw giveUp(`Not healthy after ${limit} commands`)
+    commands.push(command)
+    transcript.push(`$ ${command}`)
+
+    const error: Advice | undefined = advised && (await site.run(advised[0]!, advised.slice(1)))
+    if (error) record(error)
+    advised = error && firstRunbook(error)
+  }
+}
