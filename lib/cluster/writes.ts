@@ -21,8 +21,13 @@ const probeCommit = async ({ cluster: { etcd }, etcdctl, output }: Member) => {
 }
 
 /** The member runs, but does not commit a raft entry in time. It does not count towards quorum. */
-export const isStalled = async (member: Member): Promise<boolean> =>
-  !member.unreachable && (await probeCommit(member)).stalled
+export const isStalled = async (member: Member): Promise<boolean> => {
+  if (member.unreachable) return false
+  // etcd answers clients only after its first commit. Its health page can pass before that.
+  const awaitsFirstCommit = member.status !== undefined && member.service.ActiveState === 'activating'
+  const { stalled, unknown } = await probeCommit(member)
+  return stalled || (unknown && awaitsFirstCommit)
+}
 
 /** The member is down, a learner, stalled or far behind. Check all members before work that pauses one member. */
 export const notServing = async (member: Member): Promise<Problem | undefined> => {

@@ -103,7 +103,10 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
     kind: 'member-down',
     next: canJoin
       ? `zx runbooks/11-members.ts   # replaces ${name}; it gets all keys from the other members`
-      : `etcdctls snapshot save /root/rescue.db   # on ${name}, before etcd stops; then see docs/restore.md`,
+      : `save the keys now, because etcd will soon exit:
+zx runbooks/08-backup.ts --now --limit ${name}
+then restore that backup. This discards later writes:
+zx runbooks/09-restore.ts --snapshot latest`,
   }
   if (runsWithoutData(member))
     return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, details)

@@ -28,6 +28,14 @@ const findings = async (hosts: Hosts) =>
     .join('\n')
 
 const FAULTS: [string, Hosts, RegExp][] = [
+  [
+    'a newer member that starts after a majority was set back',
+    {
+      etcd1: at(1, 10),
+      etcd3: { ...at(3, 28, 'unknown'), units: { 'etcd.service': { ActiveState: 'activating' } } },
+    },
+    /^etcd3 has revision 28/,
+  ],
   ['one torn log', { etcd3: crashes(TORN) }, /^etcd3 .* corrupt write-ahead log → zx runbooks\/11/],
   [
     'three torn logs',
