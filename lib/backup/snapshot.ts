@@ -4,6 +4,7 @@ import { basename } from 'node:path'
 import { type Problem, usage } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { memoize } from '../util/functions.ts'
+import { quote } from '../util/quote.ts'
 import { type Manifest, parseManifest } from './manifest.ts'
 
 /** A verified snapshot file on this machine. A snapshot from another tool has no manifest. */
@@ -16,18 +17,28 @@ const TRAILER = 32
 /** The first bytes of compressed files (RFC 1952 section 2.3.1, RFC 8878 section 3.1.1, the .xz format 2.1.1.1). */
 const COMPRESSORS = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a585a00' }
 
-const next =
+const CHOOSE =
   'name a snapshot file on this machine, or choose a backup:\nzx runbooks/09-restore.ts --snapshot list'
 
-const invalid = (path: string, because: string): Problem =>
+const invalid = (path: string, because: string, next = CHOOSE): Problem =>
   usage(`${path} is not a valid snapshot`, { because, state: 'no host was contacted', next })
+
+const addChecksum = (path: string): string => {
+  const [database, snapshot] = [quote(path), quote(`${path}.snapshot`)]
+  return `${CHOOSE}
+If only this file is left, add a checksum and restore it. It may lack recent writes, or have undetected damage:
+openssl dgst -sha256 -binary ${database} | cat ${database} - > ${snapshot}
+zx runbooks/09-restore.ts --snapshot ${snapshot} --foreign`
+}
 
 const open = (path: string): number => {
   try {
     return openSync(path, 'r')
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    throw usage(code === 'ENOENT' ? `There is no file ${path}` : `Cannot read ${path}: ${message}`, { next })
+    throw usage(code === 'ENOENT' ? `There is no file ${path}` : `Cannot read ${path}: ${message}`, {
+      next: CHOOSE,
+    })
   }
 }
 
@@ -41,7 +52,11 @@ const verify = (path: string, handle: number, size: number): string => {
       throw invalid(path, `it is compressed with ${program}. Unpack it first: ${program} -d ${path}`)
   if (!size) throw invalid(path, 'it is empty')
   if (size % 512 === 0)
-    throw invalid(path, 'it has no checksum at its end. It is a copy of a database file, or it is truncated')
+    throw invalid(
+      path,
+      'it has no checksum at its end. It is a copy of a database file, or it is truncated',
+      addChecksum(path),
+    )
   if (size % 512 !== TRAILER || size < 4096)
     throw invalid(path, `it is truncated, or it is another kind of file: ${size} bytes is not a valid size`)
 
@@ -68,7 +83,7 @@ export const snapshotAt = memoize((path): Snapshot => {
   const handle = open(path)
   try {
     const stat = fstatSync(handle)
-    if (!stat.isFile()) throw usage(`${path} is not a file`, { next })
+    if (!stat.isFile()) throw usage(`${path} is not a file`, { next: CHOOSE })
     const sha256 = verify(path, handle, stat.size)
     return { path, size: stat.size, sha256, modified: stat.mtime, manifest: readManifest(path, sha256) }
   } finally {

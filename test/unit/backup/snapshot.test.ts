@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -64,4 +65,17 @@ test('a snapshot of another or an unknown cluster needs --foreign', () => {
     requireSameCluster(snapshot, cluster(), true)
   }
   requireSameCluster(read(valid, {}), cluster(), false)
+})
+
+test('the printed command turns a copied database file into a snapshot', () => {
+  const path = join(place, 'copied db')
+  writeFileSync(path, database)
+  assert.throws(
+    () => snapshotAt(path),
+    ({ details }: Problem) => {
+      execSync(/^openssl .*/m.exec(details.next!)![0])
+      return true
+    },
+  )
+  assert.equal(snapshotAt(`${path}.snapshot`).sha256, manifest.sha256)
 })
