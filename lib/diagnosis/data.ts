@@ -78,6 +78,15 @@ export const isAheadOfLeader = async (member: Member): Promise<boolean> => {
   return isHigher && (await isStalled(member)) && !(await isStalled(leading))
 }
 
+/** A single member elects itself immediately, unless `member add` has raised its quorum to two. */
+export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
+  member.cluster.members.length === 1 &&
+  member.hasWal &&
+  !member.status &&
+  !member.isBootstrapping &&
+  !member.hasUnverifiedChange &&
+  Boolean(await loadedRevision(member))
+
 const majoritySetBack = (member: Member): Problem => {
   const { cluster, name, status } = member
   const data = dataDirectory(cluster, member)
@@ -111,6 +120,12 @@ zx runbooks/09-restore.ts --snapshot latest`,
   if (runsWithoutData(member))
     return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, details)
   if (await isAheadOfLeader(member)) return majoritySetBack(member)
+  if (await waitsForUnlistedPeer(member))
+    return refused(`${name} has no leader. It waits for a member that the inventory does not list`, {
+      kind: 'no-leader',
+      next: `if that member exists, start it. If it was added by mistake and has never started, this keeps all keys:
+zx runbooks/09-restore.ts --from-survivor`,
+    })
   const fault = canJoin && (await dataFault(member))
   if (fault) return refused(`${name} cannot start: it has ${fault}`, details)
 }

@@ -7,7 +7,12 @@ import { inspect, inspectMember, quorum } from '../../lib/cluster/state.ts'
 import { type Host, hostsWhere, onAll } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { sh } from '../../lib/core/script.ts'
-import { isAheadOfLeader, lastDataFault, survivorsOf } from '../../lib/diagnosis/data.ts'
+import {
+  isAheadOfLeader,
+  lastDataFault,
+  survivorsOf,
+  waitsForUnlistedPeer,
+} from '../../lib/diagnosis/data.ts'
 import { failed, refused, stopIf, warning } from '../../lib/errors/problem.ts'
 import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
 import { timestampOf } from '../../lib/members/marker.ts'
@@ -120,6 +125,7 @@ async function findSurvivors({ cluster }: Run) {
 async function quorumNotLost(run: Run) {
   const { members } = await inspect(run.cluster)
   if ((await hostsWhere(members, isAheadOfLeader)).length) return
+  if (await waitsForUnlistedPeer(members[0]!)) return
   const withLeader = members.filter(member => member.status)
   if (withLeader.length)
     return refused('The cluster still has quorum', {

@@ -2,7 +2,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { snapshotOf } from '../backup/fixture.ts'
 import { restorable } from '../restore/restorable.ts'
-import { DOWN, type Hosts, NO_SSH, type Overrides, onAllMembers, statusWith } from '../status/fixture.ts'
+import {
+  DOWN,
+  demo,
+  type Hosts,
+  NO_SSH,
+  type Overrides,
+  onAllMembers,
+  statusWith,
+} from '../status/fixture.ts'
 
 // These log lines are from etcd 3.5.30.
 const TORN = '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}'
@@ -99,3 +107,9 @@ for (const [name, revision, created, usesBackup] of [
     await w.restore(['--from-survivor'])
     assert.ok(w.holds((usesBackup ? backup : snapshotOf(50)).manifest))
   })
+
+test('a single member without a leader is restored from its own data', async () => {
+  const etcd1 = { ...NO_LEADER, outputs: { current_revision: '7' } }
+  const [first] = (await statusWith({ etcd1 }, { ...demo, members: demo.members.slice(0, 1) })).findings
+  assert.match(first!.next, /added by mistake.*--from-survivor$/s)
+})
