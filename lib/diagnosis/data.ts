@@ -1,10 +1,9 @@
 import { type ClusterState, leader, type Member, quorum, serving } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
-import { hostsWhere } from '../core/host.ts'
+import { type Host, hostsWhere } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { type Problem, refused } from '../errors/problem.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
-import { byHand } from '../ssh/arguments.ts'
 
 // The condition of one member's data.
 
@@ -87,17 +86,21 @@ export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
   !member.hasUnverifiedChange &&
   Boolean(await loadedRevision(member))
 
+/** A command for the operator. Afterwards, 11-members adds the member again. */
+export const setDataAside = (host: Host, suffix: string): string => {
+  const data = dataDirectory(host.cluster, host)
+  return `systemctl stop etcd && mv ${data} ${data}.${suffix}   # on ${host.name}`
+}
+
 const majoritySetBack = (member: Member): Problem => {
   const { cluster, name, status } = member
-  const data = dataDirectory(cluster, member)
   const revisions = `revision ${status!.revision}, but the leader has only ${leader(cluster)!.status!.revision}`
   return refused(`${name} has ${revisions}. A majority of the members was set back in time`, {
     kind: 'member-down',
     next: `keep the data of ${name}, and discard the writes since the other members were set back:
 zx runbooks/09-restore.ts --from-survivor
 or keep the data of the leader, and discard the writes that only ${name} has:
-${byHand(member, `systemctl stop ${UNIT}`)}
-${byHand(member, `mv -T ${data} ${data}.revision-${status!.revision}`)}
+${setDataAside(member, 'newer')}
 zx runbooks/11-members.ts`,
   })
 }

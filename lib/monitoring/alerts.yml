@@ -90,7 +90,8 @@ groups:
           summary: The disk of {{ $labels.instance }} of etcd CLUSTER takes {{ $value | humanizeDuration }} to fsync
           description: >-
             Slow disk syncs delay every write and cause leader elections.
-            Measure the disks: zx runbooks/00-preflight.ts --verbose TARGET
+            Stop other work on that disk, or give etcd its own SSD.
+            Check the members: zx runbooks/status.ts TARGET
 
       - alert: EtcdLeaderChanges
         expr: max by (cluster) (increase(etcd_server_leader_changes_seen_total{cluster="CLUSTER"}[15m])) > 8
@@ -100,4 +101,4 @@ groups:
           summary: etcd CLUSTER has changed its leader {{ $value | printf "%.0f" }} times in 15 minutes
           description: >-
             Clients wait during each election. The usual causes are slow disks, high load and network problems.
-            Check the hosts: zx runbooks/00-preflight.ts --verbose TARGET
+            Check the disks and the peer connections: zx runbooks/status.ts TARGET

@@ -1,4 +1,6 @@
+import { quorum } from '../cluster/state.ts'
 import { suggestedVersions, unfinishedUpgrade } from '../cluster/versions.ts'
+import { setDataAside } from '../diagnosis/data.ts'
 import { type Findings, fail, warn } from '../diagnosis/finding.ts'
 import { listed, names } from '../util/text.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
@@ -8,13 +10,25 @@ import type { ClusterReading, MemberReading } from './read.ts'
 const MEMBERS = 'zx runbooks/11-members.ts'
 const CLUSTER = 'zx runbooks/04-cluster.ts'
 
+const endSplit = (members: MemberReading[], majority: number): string => {
+  const ids = members.flatMap(({ status }) => status?.clusterId ?? [])
+  const kept = ids.find(id => ids.filter(other => other === id).length >= majority)
+  if (!kept)
+    return 'find out which cluster the clients use, then replace the other members. No runbook decides this'
+  const others = members.filter(({ status }) => status && status.clusterId !== kept)
+  return [
+    `to keep the cluster of the majority, and discard the keys that are only on ${names(others)}:`,
+    ...others.map(({ host }) => setDataAside(host, 'split')),
+    MEMBERS,
+  ].join('\n')
+}
+
 /** A split cluster, or a member list that differs from the inventory. */
 export function* membership({ state, members }: ClusterReading): Findings {
   const { size } = new Set(members.flatMap(({ status }) => status?.clusterId ?? []))
   if (size > 1) {
     const each = members.flatMap(({ name, status }) => (status ? `${name} to ${status.clusterId}` : []))
-    const next =
-      'find out which cluster the clients use, then replace the other members. No runbook decides this'
+    const next = endSplit(members, quorum(state.members.length))
     yield fail('split-clusters', `The members belong to ${size} different clusters: ${each.join(', ')}`, next)
     return
   }

@@ -1,7 +1,7 @@
 import { backupsOn } from '../backup/manifest.ts'
 import { schedulePeriod } from '../backup/schedule.ts'
 import { hexId, readAlarms } from '../cluster/etcdctl-json.ts'
-import { inspect, type Member } from '../cluster/state.ts'
+import { type ClusterState, inspect, type Member } from '../cluster/state.ts'
 import { DEFAULT_QUOTA } from '../config/etcd-yaml.ts'
 import { gather } from '../core/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
@@ -37,10 +37,28 @@ const readDiskPercent = async (host: Host): Promise<number | undefined> => {
   return percent ? Number(percent) : undefined
 }
 
+/** Bytes. A hash reads the whole database, so a larger database is hashed only after an alarm. */
+const MAX_HASHED = 100e6
+
+/** Each member's answer to `hashkv` for the same revision. Versions of etcd can hash the same keys differently. */
+const readHashes = async ({ members }: ClusterState, hasAlarm: boolean) => {
+  const statuses = members.flatMap(({ status }) => status ?? [])
+  const isRoutine = statuses.every(
+    ({ size, version }) => size <= MAX_HASHED && version === statuses[0]!.version,
+  )
+  if (members.length < 3 || statuses.length < members.length || !(hasAlarm || isRoutine)) return []
+  const revision = Math.min(...statuses.map(status => status.revision))
+  return onAll(members, host => host.output(sh`etcdctl endpoint hashkv -w json --rev ${revision}`))
+}
+
+/** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
+const SLOW_FSYNCS = `journalctl -u ${paths.UNIT} --since -15min -n 5000 -o cat | grep -c 'slow fdatasync'`
+
 const readUpkeep = async (host: Member, now: Date) => {
   const { backupUnit, ...facts } = await gather({
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
+    slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),
     backupUnit: host.unit(paths.backupService),
@@ -76,14 +94,14 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
   // Every member reports all alarms of the cluster. The ID is 0 if etcd names no member.
   const errors = diagnosis.members.flatMap(({ status }) => status?.errors ?? [])
   const alarms = readAlarms(errors).map(({ member, alarm }) => ({ id: hexId(member), type: alarm }))
-  const toCompare = alarms.some(({ id, type }) => type === 'CORRUPT' && id === '0')
-    ? reachable(state.members)
-    : []
   return {
     ...facts,
     ...diagnosis,
     members: diagnosis.members.map((member, at) => ({ ...member, ...upkeep[at]! })),
     alarms,
-    hashes: await onAll(toCompare, host => host.output('etcdctl endpoint hashkv -w json')),
+    hashes: await readHashes(
+      state,
+      alarms.some(({ id, type }) => type === 'CORRUPT' && id === '0'),
+    ),
   }
 }

@@ -9,7 +9,16 @@ import { membership, unfinishedSetup, versions } from './drift.ts'
 import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
 import { type ClusterReading, readCluster } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
-import { alarms, databaseSize, failedBackup, fullDisk, missingBackup, raftLag } from './storage.ts'
+import {
+  alarms,
+  databaseSize,
+  differentData,
+  failedBackup,
+  fullDisk,
+  missingBackup,
+  raftLag,
+  slowDisk,
+} from './storage.ts'
 import { summarize } from './summary.ts'
 
 /** All findings. Urgent findings come first, and causes come before their effects. */
@@ -22,6 +31,7 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
   const all = [
     ...memberFindings(cluster),
     ...alarms(cluster),
+    ...differentData(cluster),
     ...membership(cluster),
     ...each(state.loadBalancers, unreachableHost),
     ...each(loadBalancers, loadBalancerHealth),
@@ -32,6 +42,7 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
     ...each(members, insecurePorts),
     ...databaseSize(cluster),
     ...each(members, raftLag),
+    ...each(members, slowDisk),
     ...each(members, fullDisk),
     ...unfinishedRotation(members),
     ...versions(cluster),

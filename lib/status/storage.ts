@@ -1,10 +1,10 @@
 import { listEntry } from '../cluster/member-list.ts'
 import { isFragmented } from '../cluster/quota.ts'
 import type { Host } from '../core/host.ts'
+import { setDataAside } from '../diagnosis/data.ts'
 import { type Findings, fail, showLog, warn } from '../diagnosis/finding.ts'
-import { dataDirectory } from '../inventory/paths.ts'
 import { byHand } from '../ssh/arguments.ts'
-import { ago, bytes, listed, names } from '../util/text.ts'
+import { ago, bytes, count, listed, names } from '../util/text.ts'
 import { type ClusterReading, type MemberReading, quotaOf } from './read.ts'
 
 // Findings about alarms, the database, the raft log, the disk and backups.
@@ -17,21 +17,29 @@ const MAX_UNAPPLIED = 5000
 
 /** The one member whose hash differs, if all other members agree on the same range of revisions. */
 const divergedMember = ({ state: { members }, hashes }: ClusterReading): Host | undefined => {
-  if (members.length < 3 || hashes.length < members.length) return
+  if (!hashes.length) return
   const values = (key: string) => hashes.map(reply => new RegExp(`"${key}":(-?\\d+)`).exec(reply ?? '')?.[1])
   const sums = values('hash')
-  const isComparable = ['revision', 'compact_revision'].every(key => new Set(values(key)).size === 1)
-  if (!isComparable || new Set(sums).size !== 2) return
+  const isComparable = ['cluster_id', 'compact_revision'].every(key => new Set(values(key)).size === 1)
+  if (!isComparable || sums.includes(undefined) || new Set(sums).size !== 2) return
   return members.find((_, at) => sums.filter(sum => sum === sums[at]).length === 1)
 }
 
 const repairCorruption = (member?: Host): string => {
   if (!member)
     return 'etcdctls endpoint hashkv -w table   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
-  const data = dataDirectory(member.cluster, member)
-  return `systemctl stop etcd && mv ${data} ${data}.corrupt   # on ${member.name}
+  return `${setDataAside(member, 'corrupt')}
 etcdctls alarm disarm   # on any other member
 zx runbooks/11-members.ts   # brings ${member.name} back`
+}
+
+/** Corruption that etcd has not detected yet. A member compares its hash with its peers when it starts. */
+export function* differentData(cluster: ClusterReading): Findings {
+  const member = divergedMember(cluster)
+  if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
+  const message = `The data of ${member.name} differs from the other members. Do not restart them: they may not start again`
+  const next = `${setDataAside(member, 'corrupt')}\nzx runbooks/11-members.ts   # brings ${member.name} back`
+  yield { ...fail('different-data', message, next), host: member.name }
 }
 
 /** One finding for each type of alarm (etcd docs, "Space quota" and "Data corruption"). */
@@ -90,6 +98,17 @@ export function* raftLag({ host, name, status }: MemberReading, { members }: Clu
   if (unapplied >= MAX_UNAPPLIED)
     yield fail('apply-lag', `${name} has ${unapplied} unapplied raft entries, and refuses requests`, next)
   else if (lag >= MAX_LAG) yield warn('raft-lag', `${name} is ${lag} raft entries behind`, next)
+}
+
+/** Repeated fsyncs that take as long as the default election timeout. */
+export function* slowDisk({ host, name, slowFsyncs }: MemberReading): Findings {
+  if (slowFsyncs < 3) return
+  const message = `${count(slowFsyncs, 'fsync')} on ${name} took over 1 s in the last 15 minutes. Slow disk syncs cause leader elections`
+  yield warn(
+    'slow-disk',
+    message,
+    `stop other work on the disk of ${host.cluster.etcd.dataBase}, or give etcd its own SSD`,
+  )
 }
 
 /** A data disk that is 90 % full. It is urgent from 97 %. */

@@ -83,7 +83,7 @@ onMember('unmanaged', { ...REJECTED, texts: { [paths.unitFile]: '[Service]' } },
 
 const FULL = { status: { errors: ['memberID:2 alarm:NOSPACE '], dbSize: 1_100_000 } }
 const hash = (value: number, revision = 42) => ({
-  outputs: { hashkv: `"revision":${revision},"hash":${value}` },
+  outputs: { hashkv: `"compact_revision":${revision},"hash":${value}` },
 })
 const corrupt = (etcd2: Overrides, etcd3: Hosts[string]) => ({
   etcd1: { ...hash(1), status: { errors: ['alarm:CORRUPT '] } },
@@ -99,9 +99,14 @@ onMember(
   /→ systemctl stop etcd && mv (\S+etcd2.etcd) \1.corrupt .*\netcdctls alarm disarm .*\nzx \S+11-members/,
 )
 finds('CORRUPT, one hash differs', corrupt(hash(1), hash(2)), /by etcd3.* → systemctl stop .* # on etcd3/)
+const differs = (status = {}) => ({ etcd1: hash(1), etcd2: hash(1), etcd3: { ...hash(2), status } })
+finds('one hash differs without an alarm', differs(), /^fail different-data etcd3.* # on etcd3\n.*11-members/)
+finds('a large database is not hashed', differs({ dbSize: 2e8, dbSizeInUse: 2e8 }), /quota/)
+finds('hashes of two versions are not compared', differs({ version: '3.5.30' }), /^warn version/)
+onMember('slow fsyncs', { outputs: { 'slow fdatasync': '5' } }, /^warn slow-disk etcd2: 5 fsyncs/)
 finds('CORRUPT, no hash differs', corrupt(hash(1), hash(1)), NO_SUSPECT)
 finds('CORRUPT, all hashes differ', corrupt(hash(2), hash(3)), NO_SUSPECT)
-finds('CORRUPT, revisions differ', corrupt(hash(1), hash(2, 41)), NO_SUSPECT)
+finds('CORRUPT, compactions differ', corrupt(hash(1), hash(2, 41)), NO_SUSPECT)
 finds('CORRUPT, a hash is missing', corrupt(hash(1), {}), NO_SUSPECT)
 finds('CORRUPT, a host is unreachable', corrupt(hash(2), NO_SSH), /unreachable/, NO_SUSPECT)
 
@@ -128,7 +133,11 @@ finds(
   /^fail unknown-member .*\n.*11-members/,
   /^fail missing-member etcd3/,
 )
-onMember('split cluster', { status: { clusterId: '8' } }, /^fail .* 2 different clusters: .*etcd2 to 8/)
+onMember(
+  'split cluster',
+  { status: { clusterId: '8' } },
+  /^fail .* 2 different clusters: .*etcd2 to 8.*\nsystemctl stop .* # on etcd2\n.*11-members/,
+)
 onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*01-install.ts --dry-run$/)
 finds('other minor', onAllMembers(runs('3.6.14')), /etcd.version to 3.6.14.*\n.*10-upgrade.ts --dry-run/)
 onMember('half an upgrade', runs('3.6.14'), /half done.* → .*3.6.14.*3.5.33.*--back/s)
