@@ -22,6 +22,7 @@ import {
   oldestVersion,
   passwordsAtRisk,
   unsupportedVersionChange,
+  v2Keys,
 } from '../lib/upgrade/checks.ts'
 import { frequentSnapshots, hasRaftSnapshot } from '../lib/upgrade/raft-snapshot.ts'
 import { names } from '../lib/util/text.ts'
@@ -101,6 +102,7 @@ async function checkMembers({ options, check }: Run, state: ClusterState) {
   const back = options.own.has('back')
   await check('Check that etcd supports this version change', unsupportedVersionChange(state, back))
   await check('Check that every member is healthy', unhealthyMembers(state))
+  await check('Check that no member has v2 keys', state.members.map(v2Keys))
 }
 
 async function upgrade(run: Run) {

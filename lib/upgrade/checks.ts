@@ -3,7 +3,7 @@ import { runningVersions } from '../cluster/versions.ts'
 import { hostsWhere } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { type Problem, refused, warning } from '../errors/problem.ts'
-import { revokedFile } from '../inventory/paths.ts'
+import { dataDirectory, revokedFile } from '../inventory/paths.ts'
 import { compareVersions, minor, minorNumber, newestOf } from '../inventory/releases.ts'
 
 /** The oldest release from which each minor version can be reached (etcd docs, "Upgrade"). */
@@ -92,6 +92,20 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
     return refused(`etcd 3.6 cannot read the revocation list ${crl} on ${name}, and would reject all peers`, {
       because: 'the list is in PEM format, and etcd 3.6 reads only DER',
       next: `openssl crl -in ${crl} -outform DER -out ${crl}.der && mv ${crl}.der ${crl}   # on ${name}`,
+    })
+}
+
+/** Keys of the v2 API in the newest raft snapshot of a 3.5 member (etcd docs, "Upgrade etcd from v3.5 to v3.6"). */
+export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
+  const { name, cluster, status, output } = member
+  if (!status || minor(status.version) !== '3.5' || minor(cluster.etcd.version) !== '3.6') return
+  const key = await output(sh`first_v2_key ${dataDirectory(cluster, member)}`)
+  if (key)
+    return refused(`${name} has keys in its v2 store, such as ${key}`, {
+      because: 'etcd 3.6 does not start with v2 keys',
+      next: `a restore keeps all v3 keys and discards all v2 keys. Stop all clients, set etcd.version to ${status.version}, and run:
+zx runbooks/08-backup.ts --now
+zx runbooks/09-restore.ts --snapshot NAME   # the backup that was just saved`,
     })
 }
 

@@ -3,3 +3,9 @@
 has_raft_snapshot() { # DATA_DIRECTORY FILE: prints the raft snapshots that are newer than FILE, and fails if there is none
   find "$1/member/snap" -name '*.snap' -newer "$2" | grep .
 }
+
+# `etcdutl check v2store` needs a stopped member. A raft snapshot holds the v2 store as JSON, with the keys under /1.
+first_v2_key() { # DATA_DIRECTORY
+  newest=$(find "$1/member/snap" -name '*.snap' | sort | tail -n 1)
+  [ "$newest" ] && grep -ao '"Path":"/1/[^"]*' "$newest" | sed -n '1s/^"Path":".1//p'
+}

@@ -9,6 +9,7 @@ import {
   incompatibleSetting,
   passwordsAtRisk,
   unsupportedVersionChange,
+  v2Keys,
 } from '../../../lib/upgrade/checks.ts'
 import { frequentSnapshots } from '../../../lib/upgrade/raft-snapshot.ts'
 import startCluster from '../../../runbooks/04-cluster.ts'
@@ -60,6 +61,13 @@ test('settings that break etcd 3.6 are refused', async () => {
   assert.match(await refusal('enable-v2: true'), /serves the v2 API/)
   assert.match(await refusal('peer-crl-file: /crl', '-----BEGIN X509 CRL'), /cannot read the revocation list/)
   assert.equal(await refusal('peer-crl-file: /crl', '0'), '')
+})
+
+test('v2 keys stop only an upgrade to 3.6', async () => {
+  const problem = (wanted: typeof NEXT) =>
+    asked(wanted, membersOn('3.5.33', { first_v2_key: '/old' }), ({ members }) => v2Keys(members[0]!))
+  assert.match((await problem(NEXT))!.message, /v2 store, such as \/old/)
+  assert.equal(await problem(cluster()), undefined)
 })
 
 test('between 3.4 and 3.5, only a cluster with users gets the password warning', async () => {
