@@ -3,7 +3,7 @@ import { fetchBackup } from '../../lib/backup/fetch.ts'
 import type { Manifest } from '../../lib/backup/manifest.ts'
 import { snapshotAt } from '../../lib/backup/snapshot.ts'
 import { queryEndpoint } from '../../lib/cluster/endpoint.ts'
-import { inspect, inspectMember, quorum } from '../../lib/cluster/state.ts'
+import { inspect, quorum } from '../../lib/cluster/state.ts'
 import { type Host, hostsWhere, onAll } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { sh } from '../../lib/core/script.ts'
@@ -76,19 +76,20 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
   return path ? { ...snapshotAt(path), member } : undefined
 }
 
+/** The database does not contain the cluster ID, but etcd logs it at each start. */
+const LOGGED_CLUSTER_ID = `journalctl -u ${UNIT} -n 5000 -o cat | grep -o '"cluster-id":"[0-9a-f]*' | tail -n 1 | cut -d '"' -f 4`
+
 /** Without `member`, the backup is on this machine. */
 type AnyBackup = { member?: Host; manifest: Manifest }
 
 /** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
 async function newerBackup({ cluster }: Run, host: Host, revision: number): Promise<AnyBackup | undefined> {
-  const survivor = await inspectMember(host)
-  const directory = await host.file(`${dataDirectory(cluster, host)}/member`)
-  // A higher revision from before this directory existed belongs to an earlier cluster, unless etcd was started empty.
-  const created = survivor.hasWal && revision > 1 ? directory!.modified * 1000 : 0
+  // A backup of an earlier cluster can also have a higher revision. A member that was started empty has a wrong ID.
+  const clusterId = revision > 1 && (await host.output(LOGGED_CLUSTER_ID))
   const all = [...localBackups(cluster).map(manifest => ({ manifest })), ...(await memberBackups(cluster))]
   const latest = pickLatest(
-    survivor.cluster,
-    all.filter(({ manifest }) => manifest.restored && Date.parse(manifest.at) > created),
+    await inspect(cluster),
+    all.filter(({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId)),
   )
   return latest && latest.manifest.revision > revision ? latest : undefined
 }

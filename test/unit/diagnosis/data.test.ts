@@ -92,17 +92,18 @@ for (const [name, hosts] of HARMLESS)
   test(`${name} is not a reason to replace data`, async () =>
     assert.doesNotMatch(await findings(hosts), /cannot start: it has|set back/))
 
-for (const [name, revision, created, usesBackup] of [
-  ['a backup with a higher revision', 10, 0, true],
-  ['the survivor if no backup is newer', 9, 0, false],
-  ['the survivor if the backup is from an earlier cluster', 10, 1e10, false],
+for (const [name, revision, clusterId, usesBackup] of [
+  ['a backup with a higher revision', 10, 'a1', true],
+  ['a higher backup if the cluster ID is unknown', 10, '', true],
+  ['the survivor if no backup is newer', 9, 'a1', false],
+  ['the survivor if the backup is from an earlier cluster', 10, 'b2', false],
 ] as const)
   test(`with three torn logs, --from-survivor restores ${name}`, async () => {
     const w = restorable()
     for (const m of w.machines.values()) m.runs = false
     w.journal = TORN
-    w.machines.get('etcd1')!.files.get('/var/lib/etcd/etcd1.etcd/member')!.modified = created
-    const backup = snapshotOf(1, { revision })
+    w.loggedClusterId = clusterId
+    const backup = snapshotOf(1, { revision, clusterId: 'a1' })
     w.addBackup('etcd2', backup)
     await w.restore(['--from-survivor'])
     assert.ok(w.holds((usesBackup ? backup : snapshotOf(50)).manifest))

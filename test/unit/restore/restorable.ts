@@ -50,6 +50,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     refusing: [] as string[],
     /** The last error in the journal of every member. */
     journal: '',
+    loggedClusterId: '',
   }
   /** Safety violations. Tests expect none. */
   const wrong: string[] = []
@@ -219,7 +220,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     functions,
     output: (m, script, host) => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
-      if (script.startsWith('journalctl')) return play.journal
+      if (script.startsWith('journalctl'))
+        return script.includes('cluster-id') ? play.loggedClusterId : play.journal
       if (script.startsWith('available_bytes')) return String(play.free)
       if (script.startsWith('ls ') && m.files.has(script.slice(3))) return script.slice(3)
       if (script.startsWith('saved_survivor')) return staged('survivor')
