@@ -125,7 +125,7 @@ zx runbooks/09-restore.ts --snapshot latest`,
   if (await isAheadOfLeader(member)) return majoritySetBack(member)
   if (await waitsForUnlistedPeer(member))
     return refused(`${name} has no leader. It waits for a member that the inventory does not list`, {
-      kind: 'no-leader',
+      kind: 'member-down',
       next: `if that member exists, start it. If it was added by mistake and has never started, this keeps all keys:
 zx runbooks/09-restore.ts --from-survivor`,
     })

@@ -62,7 +62,7 @@ const diagnoseMember = async (host: Member) => {
     /** The error of etcdctl. */
     error,
     loggedError: scheme ? undefined : await readLastError(host),
-    isStalled: isVoting && (await isStalled(host)),
+    isStalled: (isVoting || host.status?.isLearner === false) && (await isStalled(host)),
     needsRestart: host.hasUnverifiedChange || facts.hasUnloadedCas,
     lostData:
       role === 'down' && !isRestoring(host.cluster) ? await lostData(host.cluster, [host]) : undefined,

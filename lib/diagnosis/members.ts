@@ -45,7 +45,7 @@ const failsReads = ({ scheme, healthy, status }: MemberDiagnosis) =>
 export const isServing = (member: MemberDiagnosis): boolean =>
   member.isVoting
     ? !member.isStalled && !failsReads(member)
-    : member.role === 'unknown' && member.healthy === true
+    : member.role === 'unknown' && member.healthy === true && !member.isStalled
 
 function* unreachableMember(member: Member, { state, members, servingWithoutSsh }: Diagnosis): Findings {
   const [finding] = unreachableHost(member)
@@ -87,11 +87,11 @@ function* unfinishedRun({ host, name }: MemberDiagnosis): Findings {
 function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findings {
   const { host, name, role } = member
   const loss = member.lostWal ?? member.lostData
-  if (loss) yield fail('member-down', loss.message, loss.details.next)
-  else if (role === 'down') yield whyDown(member, recovery)
+  if (loss) return yield fail('member-down', loss.message, loss.details.next)
+  if (role === 'down') yield whyDown(member, recovery)
 
   const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)
-  if (role === 'unknown' && !lacksLeader) yield whyUnknown(member, recovery)
+  if (role === 'unknown' && !lacksLeader && !member.isStalled) yield whyUnknown(member, recovery)
   else if (lacksLeader)
     yield fail(
       'no-leader',

@@ -63,7 +63,7 @@ const FAULTS: [string, Hosts, RegExp][] = [
   [
     'a majority that was set back',
     { etcd1: at(1, 10), etcd3: at(3, 28, 'stalled') },
-    /^etcd3 has revision 28.*--from-survivor/,
+    /^etcd3 has revision 28.*--from-survivor.*\n(?!etcd3)/,
   ],
   [
     'a torn log and a machine that is off',
