@@ -45,6 +45,31 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
   eventually 30 runbook status
 }
 
+@test "followers that cannot reach each other tolerate no failure, and their leader is not restarted" {
+  run -0 runbook status
+  leader=$(awk '$4 == "leader" { print $1 }' <<<"$output")
+  read -r a b < <(awk '$4 == "follower" { print $1 }' <<<"$output" | xargs)
+  before=$(pids)
+  as_root "$a" ip route add blackhole "$(address "$b")"
+  run -1 runbook status
+  [[ $output == *"$a is not connected to $b"*'One failure may stop writes'* ]]
+  setting 'config: { snapshot-count: 20000 }'
+  run -5 runbook 04-cluster --yes --limit "$leader"
+  [[ $output == *"$a and $b cannot connect to each other"* ]]
+  run -0 runbook 08-backup --now
+  [[ $output == *"$a is not connected to $b"* ]]
+  as_root "$a" ip route del blackhole "$(address "$b")"
+  [ "$(pids)" = "$before" ]
+  eventually 30 runbook status
+}
+
+@test "a member that only ssh cannot reach still counts as serving" {
+  as_root etcd2 systemctl stop ssh
+  run runbook status
+  as_root etcd2 systemctl start ssh
+  [[ $output == *'Its etcd still serves'*'3 of 3 members serve'* ]]
+}
+
 @test "all.ts fails on a cluster without quorum" {
   for member in etcd1 etcd2; do fault partition $member --peers; done
   run runbook all --yes
