@@ -1,6 +1,7 @@
 import { quotaTooSmall } from '../lib/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { wouldEndUpgrade } from '../lib/cluster/versions.ts'
 import { TLS_PHASES, type TlsPhase } from '../lib/config/etcd-yaml.ts'
 import { type Cluster, type Host, hostsWhere, reachable } from '../lib/core/host.ts'
 import type { Service } from '../lib/core/rolling-restart.ts'
@@ -134,7 +135,7 @@ function notReadyForTls(state: ClusterState): Problems {
   const unknown = members.filter(member => !member.tlsPhase)
   if (unknown.length) return refused(`The TLS settings of ${names(unknown)} are not recognized`, { next })
 
-  return firstFailure(members.map(refusedPeerCertificate))
+  return firstFailure(wouldEndUpgrade(state, members), members.map(refusedPeerCertificate))
 }
 
 /** A peer compares the source address of a connection with the certificate. A mismatch would cost the quorum. */

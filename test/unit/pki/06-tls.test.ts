@@ -87,3 +87,9 @@ test('on a cluster that already uses TLS, an outdated HAProxy is left to 07', as
   await w.run(tls, ['--dry-run'])
   assert.doesNotMatch(JSON.stringify(w.events), /Switch the health checks/)
 })
+
+test('a migration does not finish a canary upgrade', async () => {
+  const { w } = await plainCluster({ style: 'flags' })
+  for (const [at, machine] of [...w.machines.values()].entries()) machine.version = at ? '3.5.33' : '3.6.14'
+  await assert.rejects(w.run(tls), /An upgrade is not finished/)
+})
