@@ -151,7 +151,9 @@ function neededForQuorum({ options }: Run, member: Member) {
 async function noSpaceForCopy(member: Member) {
   const data = dataDirectory(member.cluster, member)
   const needed = member.status?.used ?? 0
-  const free = Number((await member.output(sh`df --output=avail -B1 ${data}`))?.split('\n').at(-1))
+  const free = Number(
+    (await member.output(sh`df --output=avail -B1 ${data} || read_failed df`))?.split('\n').at(-1),
+  )
   if (free < needed)
     return refused(
       `${member.name} has ${bytes(free)} of free disk space, but a copy of its database needs ${bytes(needed)}`,

@@ -42,7 +42,7 @@ const release: Resource = async host => {
   const target = releaseDirectory(cluster)
   if (await matchesManifest(host, target, `${target}/.manifest`)) return
 
-  const machine = (await host.output('uname -m')) ?? 'x86_64'
+  const machine = (await host.output('uname -m || read_failed uname')) ?? 'x86_64'
   const architecture = ARCHITECTURES[machine] ?? (machine as Architecture)
   const sha256 = expectedSha256(cluster, architecture)
   const urls = [install.url, install.fallbackUrl].flatMap(site =>

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { usage } from '../errors/problem.ts'
 
@@ -13,23 +14,26 @@ export class Secret {
   }
 }
 
-/** One secret for each non-empty line of a file. */
-export const secretsIn = (file: string | number): Secret[] =>
-  readFileSync(file, 'utf8')
-    .split(/\r?\n/)
-    .flatMap(line => (line ? new Secret(line) : []))
+const eachLine = (text: string): Secret[] =>
+  text.split(/\r?\n/).flatMap(line => (line ? new Secret(line) : []))
 
-/** A pipe can be read once, and several clusters may want it. */
+/** One secret for each non-empty line of a file. */
+export const secretsIn = (file: string): Secret[] => eachLine(readFileSync(file, 'utf8'))
+
+/** A pipe can be read only once, but several clusters may need it. */
 const descriptors = new Map<number, Secret[]>()
 
-/** The same for a descriptor that an option names. @throws Problem exit 2 */
-export const fromDescriptor = (option: string, descriptor: number): Secret[] => {
+/** One secret for each line from a file descriptor. @throws Problem exit 2, also if it is still open after `seconds` */
+export const fromDescriptor = (option: string, descriptor: number, seconds = 120): Secret[] => {
+  // readFileSync has no timeout.
+  const read = () => execFileSync('cat', { stdio: [descriptor, 'pipe', 'ignore'], timeout: seconds * 1000 })
   try {
-    const lines = descriptors.get(descriptor) ?? secretsIn(descriptor)
-    descriptors.set(descriptor, lines)
-    return lines
-  } catch {
+    if (!descriptors.has(descriptor)) descriptors.set(descriptor, eachLine(String(read())))
+    return descriptors.get(descriptor)!
+  } catch (error) {
+    const isTimeout = (error as NodeJS.ErrnoException).code === 'ETIMEDOUT'
     throw usage(`--${option} ${descriptor} can't be read`, {
+      because: isTimeout ? `its writer did not close it within ${seconds} s` : undefined,
       next: `open it for the command: 3< <(pass show NAME) zx … --${option} 3`,
     })
   }
