@@ -33,6 +33,8 @@ export type Service = {
   /** A stopped service gets its files without a restart. */
   isRunning: (host: Host) => Promise<boolean>
   order: (hosts: Host[]) => Promise<Host[]>
+  /** Runs once before the first restart. It may print warnings, or throw. */
+  diagnose?: () => Promise<void>
   /** Asks the operator before the first restart. `title` is the title of the step. */
   confirm?: (hosts: Host[], title: string) => Promise<void>
   /** Why this host must not restart now. */
@@ -123,6 +125,7 @@ export const rolling = async (
         await sleep(1000)
         next.host.cluster.facts.clear()
       } else if (!isConfirmed) {
+        await service.diagnose?.()
         await service.confirm?.(order, title)
         isConfirmed = true
       } else {

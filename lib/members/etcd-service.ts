@@ -1,5 +1,12 @@
 import { hasPeerEndpoint, listEntry, peerEndpoint } from '../cluster/member-list.ts'
-import { type ClusterState, inspectMember, inspectMembers, type Member, serving } from '../cluster/state.ts'
+import {
+  type ClusterState,
+  inspect,
+  inspectMember,
+  inspectMembers,
+  type Member,
+  serving,
+} from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { type Host, hostsWhere, lastLines } from '../core/host.ts'
 import type { Service } from '../core/rolling-restart.ts'
@@ -7,11 +14,11 @@ import type { Run } from '../core/run.ts'
 import { type Script, sh } from '../core/script.ts'
 import { waitFor } from '../core/wait.ts'
 import { reportDiagnosis } from '../diagnosis/members.ts'
-import { failed, firstFailure, type Problems } from '../errors/problem.ts'
+import { failed, firstFailure, type Problems, stopIf } from '../errors/problem.ts'
 import { startupFiles, UNIT } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
 import { names } from '../util/text.ts'
-import { cannotRestart, notConnected } from './restart-checks.ts'
+import { cannotRestart, corruptPeer, notConnected } from './restart-checks.ts'
 
 /** How etcd restarts: followers first, and never at the cost of quorum. `recheck` also runs before each restart. */
 export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problems): Service => {
@@ -26,10 +33,11 @@ export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problem
     files: startupFiles,
     isRunning: async host => (await inspectMember(host)).isActive,
     order: async hosts => leaderLast(await inspectMembers(hosts)),
-    confirm: async (hosts, title) => {
+    diagnose: async () => {
       await reportDiagnosis(run)
-      await agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`)
+      await stopIf(corruptPeer(await inspect(cluster)))
     },
+    confirm: (hosts, title) => agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`),
     blocked,
     drain: host =>
       transferLeadership(host).catch(async () => {

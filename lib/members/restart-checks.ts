@@ -1,8 +1,9 @@
-import { type Member, quorum, serving } from '../cluster/state.ts'
+import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
 import { corruptAlarm, isStalled } from '../cluster/writes.ts'
 import { gather } from '../core/facts.ts'
 import type { Host } from '../core/host.ts'
 import { mustBeReplaced } from '../diagnosis/data.ts'
+import { divergedMember } from '../diagnosis/hashes.ts'
 import { formQuorum, readQuorum } from '../diagnosis/quorum.ts'
 import { type Details, firstFailure, type Problem, refused } from '../errors/problem.ts'
 import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
@@ -60,6 +61,17 @@ export const quorumWouldBeLost = async (
   return refused(`${doing}: ${causes.filter(Boolean).join(', and ')}.`, {
     state: 'nothing was changed on it',
     next: down[0] ? `bring ${down[0].name} back first. To see why it is down:\n${STATUS}` : otherwise,
+  })
+}
+
+/** A member compares its keys with its peers when it starts. Next to a corrupt peer, a good member stays down. */
+export const corruptPeer = async (state: ClusterState): Promise<Problem | undefined> => {
+  const member = await divergedMember(state)
+  if (!member) return
+  return refused(`Not restarting any member: the data of ${member.name} differs from the other members.`, {
+    because: 'a member that stops may not start again',
+    state: 'no member was restarted',
+    next: STATUS,
   })
 }
 

@@ -1,12 +1,13 @@
 import { backupsOn } from '../backup/manifest.ts'
 import { schedulePeriod } from '../backup/schedule.ts'
 import { hexId, readAlarms } from '../cluster/etcdctl-json.ts'
-import { type ClusterState, inspect, type Member } from '../cluster/state.ts'
+import { inspect, type Member } from '../cluster/state.ts'
 import { DEFAULT_QUOTA } from '../config/etcd-yaml.ts'
 import { gather } from '../core/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { diagnose } from '../diagnosis/diagnose.ts'
+import { divergedMember } from '../diagnosis/hashes.ts'
 import * as paths from '../inventory/paths.ts'
 import { backends, haproxyService, hasHaproxy } from '../load-balancer/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../load-balancer/virtual-ip.ts'
@@ -35,20 +36,6 @@ const readDiskPercent = async (host: Host): Promise<number | undefined> => {
   const table = await host.output(sh`df -Pk ${paths.dataDirectory(host.cluster, host)}`)
   const [, percent] = /(\d+)%/.exec(table ?? '') ?? []
   return percent ? Number(percent) : undefined
-}
-
-/** Bytes. A hash reads the whole database, so a larger database is hashed only after an alarm. */
-const MAX_HASHED = 100e6
-
-/** Each member's answer to `hashkv` for the same revision. Versions of etcd can hash the same keys differently. */
-const readHashes = async ({ members }: ClusterState, hasAlarm: boolean) => {
-  const statuses = members.flatMap(({ status }) => status ?? [])
-  const isRoutine = statuses.every(
-    ({ size, version }) => size <= MAX_HASHED && version === statuses[0]!.version,
-  )
-  if (members.length < 3 || statuses.length < members.length || !(hasAlarm || isRoutine)) return []
-  const revision = Math.min(...statuses.map(status => status.revision))
-  return onAll(members, host => host.output(sh`etcdctl endpoint hashkv -w json --rev ${revision}`))
 }
 
 /** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
@@ -99,7 +86,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     ...diagnosis,
     members: diagnosis.members.map((member, at) => ({ ...member, ...upkeep[at]! })),
     alarms,
-    hashes: await readHashes(
+    diverged: await divergedMember(
       state,
       alarms.some(({ id, type }) => type === 'CORRUPT' && id === '0'),
     ),

@@ -15,16 +15,6 @@ const MAX_LAG = 1000
 /** At this gap etcd answers "too many requests" (etcd server, maxGapBetweenApplyAndCommitIndex). */
 const MAX_UNAPPLIED = 5000
 
-/** The one member whose hash differs, if all other members agree on the same range of revisions. */
-const divergedMember = ({ state: { members }, hashes }: ClusterReading): Host | undefined => {
-  if (!hashes.length) return
-  const values = (key: string) => hashes.map(reply => new RegExp(`"${key}":(-?\\d+)`).exec(reply ?? '')?.[1])
-  const sums = values('hash')
-  const isComparable = ['cluster_id', 'compact_revision'].every(key => new Set(values(key)).size === 1)
-  if (!isComparable || sums.includes(undefined) || new Set(sums).size !== 2) return
-  return members.find((_, at) => sums.filter(sum => sum === sums[at]).length === 1)
-}
-
 const repairCorruption = (member?: Host): string => {
   if (!member)
     return 'etcdctls endpoint hashkv -w table   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
@@ -35,7 +25,7 @@ zx runbooks/11-members.ts   # brings ${member.name} back`
 
 /** Corruption that etcd has not detected yet. A member compares its hash with its peers when it starts. */
 export function* differentData(cluster: ClusterReading): Findings {
-  const member = divergedMember(cluster)
+  const member = cluster.diverged
   if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
   const message = `The data of ${member.name} differs from the other members. Do not restart them: they may not start again`
   const next = `${setDataAside(member, 'corrupt')}\nzx runbooks/11-members.ts   # brings ${member.name} back`
@@ -53,8 +43,7 @@ export function* alarms(cluster: ClusterReading): Findings {
       ...new Set(cluster.alarms.flatMap(alarm => (alarm.type === type && alarm.id !== '0' ? alarm.id : []))),
     ]
     // The periodic corruption check raises its alarm without a member ID.
-    const suspect =
-      type === 'CORRUPT' && !ids.length ? divergedMember(cluster) : ids.map(memberWith).find(Boolean)
+    const suspect = type === 'CORRUPT' && !ids.length ? cluster.diverged : ids.map(memberWith).find(Boolean)
     const source = listed(ids.map(id => memberWith(id)?.name ?? `member ${id}`)) || suspect?.name
     const alarm = (effect: string, next: string) =>
       fail(

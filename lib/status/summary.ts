@@ -26,10 +26,13 @@ const availability = (cluster: ClusterReading): string => {
   const serve = `${serving} of ${voters} members serve${serving === 1 ? 's' : ''}`
 
   if (unknown) return `${serving ? `${serve}. ` : ''}${count(unknown, 'running member')} cannot be queried`
+  // Without a leader there is no member list, and a mistaken `member add` may have raised the quorum.
+  if (!serving && voters === 1) return 'No member serves'
   if (!serving) return `No member serves. Quorum needs ${needed} of ${voters}`
   if (serving < needed) return `Only ${serve}. Quorum needs ${needed}, so the cluster accepts no writes`
   if (alarms.length)
     return `${serve} reads. The alarm ${listed([...new Set(alarms.map(({ type }) => type))])} stops writes`
+  if (cluster.diverged) return `${serve}, but ${cluster.diverged.name} has different data`
   if (voters === 1) return `${serve}. If it fails, writes stop`
   if (serving === needed) return `${serve}. One more failure stops writes`
   const tolerance = failureTolerance(up, cluster.quorum)

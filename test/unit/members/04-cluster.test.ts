@@ -108,3 +108,12 @@ test('a dry run shows a change once, even if several runbooks would make it', as
   const changes = w.events.flatMap(event => (event.event === 'step-end' ? event.changes : []))
   assert.equal(changes.filter(({ what }) => what === 'user etcd').length, 3)
 })
+
+test('no member restarts while another member has different data', async () => {
+  const w = await started(withConfig(), {
+    output: (_, script, { name }) =>
+      script.includes('hashkv') ? `"hash":${Number(name === 'etcd3')}` : undefined,
+  })
+  await assert.rejects(w.run(CHAIN, PLAINTEXT, withConfig('snapshot-count: 9')), /the data of etcd3 differs/)
+  assert.doesNotMatch(w.log.join(), /restart_unit/)
+})
