@@ -9,7 +9,7 @@ import { type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import * as paths from '../inventory/paths.ts'
 import { loadedCas } from '../pki/trusted-cas.ts'
-import { mustBeReplaced } from './data.ts'
+import { mustBeReplaced, survivorsOf } from './data.ts'
 import { readQuorum } from './quorum.ts'
 import { lostData, nothingToJoin } from './recovery.ts'
 
@@ -84,6 +84,7 @@ export const diagnose = (state: ClusterState) =>
     state,
     members: onAll(reachable(state.members), diagnoseMember),
     quorum: readQuorum(state),
+    survivors: survivorsOf(state),
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
     /** The commands to run if lost disks have cost the cluster its quorum. */
     recovery: isRestoring(state) ? undefined : nothingToJoin(state).then(problem => problem?.details.next),

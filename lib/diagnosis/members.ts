@@ -18,12 +18,15 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
   const { state, members, quorum } = diagnosis
   const cuts = ({ name }: MemberDiagnosis) => cutOffFrom(name, quorum).length
   const mostIsolatedFirst = members.toSorted((a, b) => cuts(b) - cuts(a))
-  const downFirst = members.toSorted((a, b) => Number(b.role === 'down') - Number(a.role === 'down'))
+  // A hung disk blocks the replacement of other members. A member without a leader is stalled only as an effect.
+  const rank = ({ isVoting, isStalled, role }: MemberDiagnosis) =>
+    isVoting && isStalled ? 0 : role === 'down' ? 1 : 2
+  const causesFirst = members.toSorted((a, b) => rank(a) - rank(b))
   return [
     ...onEach(members, unfinishedRun),
     ...onEach(state.members, member => unreachableMember(member, diagnosis)),
     ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
-    ...onEach(downFirst, member => memberHealth(member, diagnosis)),
+    ...onEach(causesFirst, member => memberHealth(member, diagnosis)),
   ]
 }
 
@@ -47,7 +50,10 @@ export const isServing = (member: MemberDiagnosis): boolean =>
     ? !member.isStalled && !failsReads(member)
     : member.role === 'unknown' && member.healthy === true && !member.isStalled
 
-function* unreachableMember(member: Member, { state, members, servingWithoutSsh }: Diagnosis): Findings {
+function* unreachableMember(
+  member: Member,
+  { state, members, servingWithoutSsh, survivors }: Diagnosis,
+): Findings {
   const [finding] = unreachableHost(member)
   if (!finding) return
   if (servingWithoutSsh.includes(member)) {
@@ -56,13 +62,14 @@ function* unreachableMember(member: Member, { state, members, servingWithoutSsh 
   }
   const away = state.members.filter(({ unreachable }) => unreachable)
   const hasLostQuorum = !members.some(isServing) && members.length <= away.length
-  const ifGone = members.some(isServing)
-    ? `If it is gone for good, give ${member.name} a new machine in the inventory, and run:\nzx runbooks/11-members.ts`
-    : hasLostQuorum &&
-      members.some(({ host }) => host.hasData) &&
-      `Only if ${names(away)} can never come back (the last writes may be lost):
+  // A member with a hung disk still reports a leader, and its database cannot be copied.
+  const needsSurvivor = hasLostQuorum && survivors.length > 0 && !members.some(({ host }) => host.status)
+  const ifGone = needsSurvivor
+    ? `Only if ${names(away)} can never come back (the last writes may be lost):
 zx runbooks/09-restore.ts --from-survivor --without ${away.map(({ name }) => name)}`
-  yield { ...finding, next: [finding.next, ifGone].filter(Boolean).join('\n') }
+    : `If it is gone for good, give ${member.name} a new machine in the inventory, and run:
+${members.some(isServing) ? 'zx runbooks/11-members.ts' : STATUS}`
+  yield { ...finding, next: `${finding.next}\n${ifGone}` }
 }
 
 function* cutLinks({ name }: MemberDiagnosis, { state, quorum }: Diagnosis): Findings {

@@ -75,6 +75,10 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     diagnosis: diagnose(state),
     upkeep: onAll(reachable(state.members), host => readUpkeep(host, now)),
     loadBalancers: onAll(reachable(state.loadBalancers), host => readLoadBalancer(host, now)),
+    // A very recent backup can have writes from after the members were read.
+    earlierBackups: onAll(reachable(state.members), backupsOn).then(all =>
+      all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
+    ),
     backupPeriod: schedulePeriod(state.members),
     virtualIpProblem: state.virtualAddress && notOneHolder(state),
   })

@@ -11,6 +11,7 @@ import { type ClusterReading, readCluster } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import {
   alarms,
+  clusterSetBack,
   databaseSize,
   differentData,
   failedBackup,
@@ -33,6 +34,7 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
     ...alarms(cluster),
     ...differentData(cluster),
     ...membership(cluster),
+    ...clusterSetBack(cluster),
     ...each(state.loadBalancers, unreachableHost),
     ...each(loadBalancers, loadBalancerHealth),
     ...each(members, backendDown),

@@ -3,6 +3,7 @@ import { isFragmented } from '../cluster/quota.ts'
 import type { Host } from '../core/host.ts'
 import { setDataAside } from '../diagnosis/data.ts'
 import { type Findings, fail, showLog, warn } from '../diagnosis/finding.ts'
+import { isServing } from '../diagnosis/members.ts'
 import { byHand } from '../ssh/arguments.ts'
 import { ago, bytes, count, listed, names } from '../util/text.ts'
 import { type ClusterReading, type MemberReading, quotaOf } from './read.ts'
@@ -111,6 +112,23 @@ export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings
 export function* failedBackup({ host, name, backupFailed: result }: MemberReading): Findings {
   if (result)
     yield warn('backup-failed', `The last backup on ${name} failed (${result})`, showLog(host, 'etcd-backup'))
+}
+
+/** Revisions only grow within one cluster ID. So a backup with a higher revision proves that writes are lost. */
+export function* clusterSetBack({ members, earlierBackups }: ClusterReading): Findings {
+  const status = members.find(member => member.role === 'leader' && isServing(member))?.status
+  if (!status) return
+  const [backup] = earlierBackups
+    .filter(({ clusterId, revision }) => clusterId === status.clusterId && revision > Number(status.revision))
+    .sort((a, b) => b.revision - a.revision)
+  if (!backup) return
+  yield fail(
+    'cluster-set-back',
+    `The cluster was set back in time. It has revision ${status.revision}, but a backup on ${backup.member} has ${backup.revision}`,
+    `restore that backup, and discard the writes since the cluster was set back:
+zx runbooks/09-restore.ts --snapshot ${backup.file}
+or keep the current data, and move the backups with a higher revision off the members`,
+  )
 }
 
 /** One recent backup on any member is enough. */
