@@ -23,6 +23,7 @@ export const PARTS = {
   'power cuts': 'Power cuts',
   nemeses: 'Nemeses',
   operators: 'Two operators',
+  'simulated disasters': 'Disasters on simulated hosts',
   inputs: 'Bad input',
   security: 'Security',
   'end to end': 'End-to-end tests that take too long for npm test',

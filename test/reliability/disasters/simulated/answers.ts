@@ -1,0 +1,69 @@
+import type { Unit } from '../../../../lib/ssh/batch.ts'
+import { canConnect, type Node, type Raft } from './raft.ts'
+
+// What systemd and etcd report about a simulated member.
+
+/** The properties of etcd.service that depend on etcd. */
+export const unitOf = (raft: Raft, node: Node): Unit => {
+  if (!node.disk.runs) return { ActiveState: 'inactive' }
+  if (!raft.runs(node)) return { ActiveState: 'activating', SubState: 'auto-restart', Result: 'exit-code' }
+  return { ActiveState: node.isReady ? 'active' : 'activating', MainPID: '7', Result: 'success' }
+}
+
+/** The output of a script that queries a running etcd. */
+export const etcdOutput = (raft: Raft, node: Node, script: string, version: string): string | undefined => {
+  const { cluster, id, writes, bump } = raft.dataOf(node)!
+  const commits = raft.commits(node)
+  // A member with a hung disk keeps reporting a leader.
+  const leader = raft.leaderOf(node) ?? (node.isHung ? raft.nodes.find(peer => peer !== node) : undefined)
+  const { isLearner = false } = raft.entryOf(node)!
+  const header = { cluster_id: cluster, member_id: id, revision: writes + bump, raft_term: 2 }
+  const members = raft.clusterOf(node)!.entries.map(({ id, node, hasStarted, isLearner }) => ({
+    ID: id,
+    name: hasStarted ? node.name : '',
+    peerURLs: [`http://${node.peerAddress}:2380`],
+    clientURLs: hasStarted ? [`http://${node.address}:2379`] : [],
+    isLearner,
+  }))
+  const list = commits ? JSON.stringify({ header, members }) : ''
+
+  if (script.startsWith('member_status'))
+    return [
+      `id ${id.toString(16)}`,
+      `version ${version}`,
+      `hasLeader ${Number(leader !== undefined)}`,
+      `isLeader ${Number(leader === node)}`,
+      `isLearner ${Number(isLearner)}`,
+      `revision ${header.revision}`,
+      `applied ${writes}`,
+      'size 20480',
+      ...raft
+        .peersOf(node)
+        .flatMap(peer => (peer === node ? [] : `link ${raft.dataOf(peer)!.id.toString(16)}`)),
+      leader === node ? list : '',
+    ].join('\n')
+  if (script.startsWith('query_endpoint')) {
+    if (!node.isReady) return 'none\ncontext deadline exceeded'
+    const Status = { header, version, isLearner, leader: leader ? (raft.dataOf(leader)?.id ?? 1) : 0 }
+    return ['http', JSON.stringify([{ Status }]), list].join('\n')
+  }
+  if (script.startsWith('probe_commit')) return commits ? '' : node.isReady ? 'stalled' : 'unknown'
+  if (script.startsWith('health_pages')) return `{"health":"${commits}"}`
+  if (script.startsWith('etcdctl member list')) return list
+  if (script.includes('current_revision')) return String(header.revision)
+  if (script.includes('hashkv')) return JSON.stringify([{ HashKV: { hash: writes } }])
+  if (script.includes('--consistency=s')) return JSON.stringify({ header, count: writes })
+  if (script.endsWith('echo serves'))
+    return raft.peersOf(node).some(peer => script.includes(peer.address) && raft.commits(peer))
+      ? 'serves'
+      : ''
+}
+
+/** The output of `probe_ports` for all peer ports. */
+export const peerPorts = (raft: Raft, node: Node): string =>
+  raft.nodes
+    .map(
+      peer =>
+        `${peer.peerAddress}/2380 ${!canConnect(node, peer) ? 'filtered' : raft.runs(peer) ? 'open' : 'refused'}`,
+    )
+    .join('\n')

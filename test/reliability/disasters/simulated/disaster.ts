@@ -1,0 +1,126 @@
+import assert from 'node:assert/strict'
+import type { Runbook } from '../../../../lib/core/run.ts'
+import { Problem } from '../../../../lib/errors/problem.ts'
+import { walFilesDirectory } from '../../../../lib/inventory/paths.ts'
+import { randomFrom, sample } from '../../random.ts'
+import { followNext, type Site } from '../follow-next.ts'
+import { ACCIDENTS, DATA_ACCIDENTS, repair } from './accidents.ts'
+import { type Hosts, simulateHosts } from './hosts.ts'
+
+/** An accident or a backup, and the numbers of its members: `['torn log', 1, 3]`. Clients write before each event. */
+type Event = [keyof typeof ACCIDENTS | 'backup', ...number[]]
+export type Disaster = { size: number; events: Event[] }
+
+/** A restore on new machines also needs 01-install and 02-unit. */
+export const MAX_COMMANDS = 5
+
+/** The same seed gives the same disaster. */
+export const randomDisaster = (seed: number, accidents: number): Disaster => {
+  const random = randomFrom(seed)
+  const pick = <T>(items: T[]): T => items[Math.floor(random() * items.length)]!
+  const size = pick([3, 3, 3, 5])
+  const numbers = Array.from({ length: size }, (_, at) => at + 1)
+  const events = Array.from({ length: accidents }, (): Event[] => {
+    const name = pick(Object.keys(ACCIDENTS)) as keyof typeof ACCIDENTS
+    const count = name in DATA_ACCIDENTS ? pick([1, ...numbers]) : name === 'gone' ? pick([1, 2]) : 1
+    const accident: Event = [name, ...sample(numbers, count, random() * 2 ** 32)]
+    return random() < 0.5 ? [['backup', pick(numbers)], accident] : [accident]
+  })
+  return { size, events: events.flat() }
+}
+
+/** `3 members: torn log 1 3, off 2` */
+export const titleOf = ({ size, events }: Disaster): string =>
+  `${size} members: ${events.map(event => event.join(' ')).join(', ')}`
+
+/** The simulated hosts have no operating system, TLS, load balancers or timers. */
+const NOT_SIMULATED = ['00', '05', '06', '07', '08']
+
+const siteOf = (hosts: Hosts): Site => {
+  const { simulation, nodes } = hosts
+  const run: Site['run'] = async (name, words) => {
+    hosts.settle()
+    for (const { away, machine } of nodes) (away ? simulation.switchOff : simulation.switchOn)(machine)
+    // Renamed data has a timestamp in seconds, and two simulated runs can share a second.
+    for (const { disk } of nodes)
+      for (const path of disk.files.keys()) if (path.includes('.before-')) disk.files.delete(path)
+    const runbook: Runbook = (await import(`../../../../runbooks/${name}.ts`)).default
+    const script: Runbook['script'] = run =>
+      runbook.script({
+        ...run,
+        include: async (included, variables) => {
+          if (!NOT_SIMULATED.includes(included.name.slice(0, 2))) await run.include(included, variables)
+        },
+      })
+    try {
+      await simulation.run({ ...runbook, script }, words)
+    } catch (error) {
+      if (!(error instanceof Problem)) throw error
+      return { message: error.message, next: error.details.next }
+    }
+  }
+  return {
+    run,
+    repair: async finding => repair(hosts, finding),
+    status: async () => {
+      simulation.events.length = 0
+      await run('status', [])
+      return simulation.events.find(event => event.event === 'status')!.findings
+    },
+  }
+}
+
+/** Lets the events happen, and returns the most writes that a readable database or a backup still has. */
+const strike = (hosts: Hosts, events: Event[]): number => {
+  const { nodes, backups, writesOf } = hosts
+  const fetched = hosts.saveSnapshot(nodes[0]!, hosts.spec.backup.fetchTo)
+  let written = fetched.revision
+  for (const [name, ...numbers] of events) {
+    // Writes to a cluster that was set back would fork the history, and then no copy has the most data.
+    const leader = nodes.find(node => hosts.leaderOf(node) === node && writesOf(node) === written)
+    if (leader) hosts.store(leader, { writes: ++written })
+    hosts.settle()
+    for (const node of numbers.map(number => nodes[number - 1]!)) {
+      if (name !== 'backup') ACCIDENTS[name](node, hosts)
+      else if (node.isReady) backups.set(node, [hosts.saveSnapshot(node), ...(backups.get(node) ?? [])])
+    }
+    // Only a reboot ends a process that waits for its disk.
+    for (const node of nodes) node.isHung &&= node.isReady && hosts.runs(node)
+    hosts.settle()
+  }
+  const readable = nodes.filter(node => hosts.dataOf(node)?.corrupt !== 'database')
+  const intact = readable.filter(
+    node => !hosts.dataOf(node)?.corrupt && node.disk.files.has(walFilesDirectory(hosts.spec, node)),
+  )
+  // A known limit: next to an intact majority, no runbook reads the database of a member that cannot start.
+  const sources = 2 * intact.length > nodes.length ? intact : readable
+  return Math.max(
+    ...sources.map(writesOf),
+    ...[fetched, ...[...backups.values()].flat()].map(({ revision }) => revision),
+  )
+}
+
+/**
+ * Follows the advice after a disaster, and returns the commands.
+ * @throws Error unless all members then vote in one cluster that has the most data that was left
+ */
+export const recover = async (disaster: Disaster): Promise<string[]> => {
+  const hosts = await simulateHosts(disaster.size)
+  const most = strike(hosts, disaster.events)
+  const commands = await followNext(siteOf(hosts), MAX_COMMANDS + 2)
+  const after = `after: ${commands.join(', ') || 'no command'}`
+  const counted = commands.filter(command => !/^(01-install|02-unit)/.test(command))
+  assert.ok(counted.length <= MAX_COMMANDS, `Healthy only ${after}`)
+  for (const node of hosts.nodes) {
+    const votes = hosts.commits(node) && !hosts.entryOf(node)?.isLearner
+    assert.ok(
+      votes && hosts.peersOf(node).length === disaster.size,
+      `Status misses a fault of ${node.name} ${after}`,
+    )
+    assert.ok(
+      hosts.writesOf(node) === most,
+      `${node.name} has ${hosts.writesOf(node)} of ${most} writes ${after}`,
+    )
+  }
+  return commands
+}

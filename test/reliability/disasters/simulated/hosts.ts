@@ -1,0 +1,173 @@
+import { basename, join } from 'node:path'
+import { listManifests, type Manifest } from '../../../../lib/backup/manifest.ts'
+import type { HostSpec } from '../../../../lib/inventory/cluster.ts'
+import * as paths from '../../../../lib/inventory/paths.ts'
+import { snapshotOf } from '../../../unit/backup/fixture.ts'
+import { loaded, withMembers } from '../../../unit/inventory/helper.ts'
+import { started } from '../../../unit/members/started.ts'
+import { dataFunctions, entry } from '../../../unit/restore/data-functions.ts'
+import { put, type ShellFunctions } from '../../../unit/simulated-machine.ts'
+import { simulate } from '../../../unit/simulation.ts'
+import { temporaryFolder } from '../../../unit/temporary-folder.ts'
+import { etcdOutput, peerPorts, unitOf } from './answers.ts'
+import { type Data, type Node, simulateRaft } from './raft.ts'
+
+export type Hosts = Awaited<ReturnType<typeof simulateHosts>>
+
+/** Clusters that 01 to 04 have set up, by size. Each disaster gets a copy of their files. */
+const templates = new Map<number, ReturnType<typeof started>>()
+
+/** A serving cluster without TLS, whose shell commands act on the raft model. */
+export const simulateHosts = async (size: number) => {
+  const spec = loaded(
+    withMembers(...Array.from({ length: size }, (_, at) => `etcd${at + 1}: 10.0.0.${at + 11}`)),
+  )[0]!
+  if (!templates.has(size)) templates.set(size, started(structuredClone(spec)))
+  const template = await templates.get(size)!
+  spec.backup.fetchTo = temporaryFolder()
+  spec.pki.directory = join(spec.backup.fetchTo, 'pki')
+
+  const nodeOf = (host: Pick<HostSpec, 'name'>): Node => nodes.find(({ name }) => name === host.name)!
+  const backups = new Map<Node, Manifest[]>()
+  /** By SHA-256. */
+  const snapshots = new Map<string, { bytes: Buffer; data: Data }>()
+  /** The flags of each restore. The position gives its cluster ID. */
+  const restores: string[] = []
+  let nextMemberId = 1000
+
+  const saveSnapshot = (node: Node, directory?: string): Manifest => {
+    const data = raft.dataOf(node)!
+    const at = new Date(Date.UTC(2020, 0, 1, snapshots.size)).toISOString()
+    const about = { revision: data.writes + data.bump, clusterId: String(data.cluster), member: node.name }
+    const { bytes, manifest } = snapshotOf(
+      snapshots.size,
+      { ...about, at, version: spec.etcd.version },
+      directory,
+    )
+    snapshots.set(manifest.sha256, { bytes, data })
+    return manifest
+  }
+  const survivorFile = (node: Node) => `${paths.restoreStaging(spec, node)}/survivor`
+
+  const start = (node: Node) => {
+    node.disk.runs = true
+    node.disk.files.delete(survivorFile(node))
+    put(node.disk, paths.startedLink, [], { type: 'link', modified: 1 })
+    if (raft.dataOf(node)) return
+    for (const peer of nodes.filter(raft.commits)) {
+      const added = raft.clusterOf(peer)!.entries.find(entry => entry.node === node && !entry.hasStarted)
+      if (!added) continue
+      raft.store(node, { ...raft.dataOf(peer), id: added.id, writes: 0 })
+      return put(node.disk, paths.walFilesDirectory(spec, node), [])
+    }
+    throw new Error(`${node.name} was started empty, and no cluster expects it`)
+  }
+
+  const etcdctl = (node: Node, words: string[]) => {
+    if (!raft.commits(node)) return 'context deadline exceeded'
+    const cluster = raft.clusterOf(node)!
+    const target = cluster.entries.find(({ id }) => id.toString(16) === words.at(-1))
+    if (words.includes('remove')) cluster.entries = cluster.entries.filter(entry => entry !== target)
+    if (words.includes('promote')) target!.isLearner = false
+    if (words.includes('move-leader')) cluster.leader = target!.node
+    if (!words.includes('add')) return
+    if (cluster.entries.some(entry => entry.isLearner)) return 'too many learner members in cluster'
+    if (cluster.entries.some(entry => !raft.peersOf(node).includes(entry.node))) return 'unhealthy cluster'
+    const added = nodeOf({ name: words[words.indexOf('add') + 1]! })
+    cluster.entries.push({ id: nextMemberId++, node: added, hasStarted: false, isLearner: true })
+  }
+
+  const etcdutl = (node: Node, [, verb, copy = '', ...words]: string[]) => {
+    const { writes, bump } = snapshots.get(basename(copy, '.db'))!.data
+    if (verb === 'status') return put(node.disk, words.at(-1)!, [], { text: `{"revision":${writes + bump}}` })
+    const flag = (name: string) => words.find(word => word.startsWith(`--${name}=`))!.slice(name.length + 3)
+    const restore = `${copy.slice(-20)} ${flag('initial-cluster-token')} ${flag('initial-cluster')}`
+    if (!restores.includes(restore)) restores.push(restore)
+    const cluster = restores.indexOf(restore) + 2
+    const id = raft.form(
+      cluster,
+      nodes.filter(({ name }) => restore.includes(`${name}=`)),
+      node,
+    )
+    const data: Data = { cluster, id, writes, bump: bump + Number(flag('bump-revision')) }
+    node.disk.files.set(`${flag('data-dir')}/member`, entry(JSON.stringify(data)))
+    node.disk.files.set(`${flag('data-dir')}/member/wal`, entry())
+  }
+
+  const commands: Record<string, (node: Node, words: string[]) => unknown> = {
+    start_unit: start,
+    start_or_restart: start,
+    restart_unit: start,
+    replay_wal: start,
+    stop_member: node => {
+      if (node.isHung) return 'etcd does not stop'
+      node.disk.runs = false
+    },
+    wait_ready: async node => {
+      // The other members may still be starting.
+      for (let turn = 0; turn < 9 && !node.isReady; turn++) await new Promise(setImmediate)
+      return node.isReady ? undefined : 'etcd.service is not ready'
+    },
+    etcdctl,
+    until_ok: etcdctl,
+    retry_unless: etcdctl,
+    must_print: etcdctl,
+    [paths.binary(spec, 'etcdutl')]: etcdutl,
+    pin_backup: (node, [, staging, sum]) => put(node.disk, `${staging}/${sum}.db`, []),
+    save_survivor: node => {
+      if (raft.dataOf(node)!.corrupt === 'database') return 'invalid database'
+      const { sha256, size, revision } = saveSnapshot(node)
+      put(node.disk, survivorFile(node), [], {
+        text: JSON.stringify({ sha256, size, status: { hash: 1, revision } }),
+      })
+    },
+  }
+  const functions: ShellFunctions = { ...dataFunctions }
+  for (const [name, command] of Object.entries(commands))
+    functions[name] = (_, words, host) => {
+      const failure = command(nodeOf(host), words)
+      raft.settle()
+      return failure
+    }
+
+  const output = (node: Node, script: string): string | undefined => {
+    const survivor = node.disk.files.get(survivorFile(node))?.text
+    const own = backups.get(node) ?? []
+    if (script.includes('"cluster-id"')) return raft.dataOf(node)?.cluster.toString()
+    if (/^(journalctl|last_errors)/.test(script)) return node.journal
+    if (script.startsWith('probe_ports')) return peerPorts(raft, node)
+    if (script.startsWith('available_bytes')) return String(1e12)
+    if (script.startsWith('saved_survivor')) return survivor
+    if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)
+    if (script.startsWith(`ls -d ${paths.backupDirectory(spec)}`)) return own[0]?.file
+    if (script === listManifests(spec)) return own.map(manifest => JSON.stringify(manifest)).join('\n')
+    if (script.startsWith('print_chunk'))
+      return snapshots.get(/[0-9a-f]{64}/.exec(`${script} ${survivor}`)![0])!.bytes.toString('base64')
+    if (raft.runs(node)) return etcdOutput(raft, node, script, spec.etcd.version)
+    if (script.startsWith('probe_commit')) return 'unknown'
+    if (script.startsWith('member_status')) return ''
+  }
+
+  const simulation = simulate(spec, {
+    functions,
+    output: (_, script, host) => output(nodeOf(host), script),
+    query: (host, query) => {
+      if (query !== `unit ${paths.UNIT}`) return
+      const isEnabled = nodeOf(host).disk.files.has(`enabled ${paths.UNIT}`)
+      return { ...unitOf(raft, nodeOf(host)), UnitFileState: isEnabled ? 'enabled' : '' }
+    },
+  })
+  const nodes: Node[] = spec.members.map(host => ({
+    ...host,
+    disk: Object.assign(
+      simulation.machines.get(host.machine)!,
+      structuredClone(template.machines.get(host.machine)),
+    ),
+    blocks: new Set(),
+  }))
+  const raft = simulateRaft(spec, nodes)
+  for (const node of nodes)
+    raft.store(node, { cluster: 1, id: raft.form(1, nodes, node), writes: 10, bump: 0 })
+  raft.settle()
+  return { ...raft, spec, simulation, backups, saveSnapshot }
+}

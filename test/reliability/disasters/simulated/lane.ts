@@ -1,0 +1,39 @@
+import type { Case, Lane } from '../../case.ts'
+import { MAX_COMMANDS, randomDisaster, recover, titleOf } from './disaster.ts'
+
+const GROUPS = [
+  { id: 'one accident', accidents: 1, disasters: 100 },
+  { id: 'two accidents', accidents: 2, disasters: 500 },
+  { id: 'three accidents', accidents: 3, disasters: 300 },
+]
+
+/** Random disasters on simulated hosts. A failure prints a seed that makes its disaster the first of a run. */
+export const simulatedDisasters: Lane = {
+  name: 'simulated disasters',
+  quick: false,
+  run: suite =>
+    suite.run(
+      GROUPS.map(
+        ({ id, accidents, disasters }): Case => ({
+          part: 'simulated disasters',
+          id,
+          title: `Follow the advice after ${disasters} random disasters`,
+          run: async () => {
+            const counts: number[] = []
+            for (let seed = suite.seed; seed < suite.seed + disasters; seed++) {
+              const disaster = randomDisaster(seed, accidents)
+              const commands = await recover(disaster).catch(error => {
+                throw new Error(`--seed ${seed}, ${titleOf(disaster)}: ${error.message}`)
+              })
+              counts.push(commands.length)
+            }
+            const long = counts.filter(count => count > MAX_COMMANDS).length
+            const mean = counts.reduce((sum, count) => sum + count) / disasters
+            return {
+              note: `all recovered, with ${mean.toFixed(1)} commands on average and ${Math.max(...counts)} at most. ${long} needed more than ${MAX_COMMANDS}`,
+            }
+          },
+        }),
+      ),
+    ),
+}
