@@ -22,6 +22,7 @@ export const PARTS = {
   inside: 'Kills inside remote commands',
   'power cuts': 'Power cuts',
   nemeses: 'Nemeses',
+  disasters: 'Disasters on lab hosts',
   operators: 'Two operators',
   'simulated disasters': 'Disasters on simulated hosts',
   inputs: 'Bad input',

@@ -2,6 +2,7 @@ import { endToEndTests, runEndToEnd } from '../bats.ts'
 import { boundaryLanes } from './boundaries/lane.ts'
 import type { Lane } from './case.ts'
 import { madeUp, recorded } from './checker/lane.ts'
+import { disasterLanes } from './disasters/lab/lane.ts'
 import { simulatedDisasters } from './disasters/simulated/lane.ts'
 import { inputLanes } from './inputs/lane.ts'
 import { certificates } from './nemeses/certificates.ts'
@@ -58,6 +59,7 @@ export const lanes: Lane[] = [
   }),
   operators,
   powerCuts,
+  ...disasterLanes,
   security,
   simulatedDisasters,
   ...inputLanes,

@@ -20,7 +20,8 @@ export const merged = (before: CaseResult[], now: CaseResult[], everything: bool
   const cases = new Map(still.map(each => [keyOf(each), each]))
   for (const each of now) {
     const known = cases.get(keyOf(each))
-    cases.set(keyOf(each), each.outcome || !known ? each : { ...known, title: each.title })
+    // An outcome keeps its title, because the title of a random case depends on the seed.
+    if (each.outcome || !known?.outcome) cases.set(keyOf(each), each)
   }
   return [...cases.values()]
 }

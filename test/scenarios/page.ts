@@ -16,9 +16,11 @@ export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string
       .map(name => (pages.includes(name) ? `[${name}](runbooks/${name}.md)` : name))
       .join(', ')
   const proof = (row: Row) =>
-    proofsOf(row, tests)
-      .map(({ file, name }) => `${file}: ${name.replace(/^[^:]*: /, '')}`)
-      .join('<br>')
+    row.suite
+      ? `[reliability suite](reliability.md): ${row.suite}`
+      : proofsOf(row, tests)
+          .map(({ file, name }) => `${file}: ${name.replace(/^[^:]*: /, '')}`)
+          .join('<br>')
   const sections = Object.entries(GUIDES).map(([letter, title]) => {
     const rows = ROWS.filter(({ id }) => id.startsWith(letter))
     const cells = rows.map(row => [row.id, row.text, where(row), proof(row)])
@@ -27,7 +29,7 @@ export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string
   return [
     '# Scenarios',
     '<!-- Made from the names of the end-to-end tests by `npm run docs`. -->',
-    'Five kinds of published guides teach how to set up etcd; F is what they leave out. Each row is something a reader ends\n' +
+    'Five kinds of published guides teach how to set up etcd; F and G are what they leave out. Each row is something a reader ends\n' +
       'up with, the runbook that gives it here, and the end-to-end tests on real hosts that begin with its id. `npm test` runs the\n' +
       'quick ones, `npm run reliability` all of them.',
     ...sections,

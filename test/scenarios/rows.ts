@@ -5,6 +5,8 @@ export type Row = {
   text: string
   /** Names of runbooks, `inventory` or `docs`, comma-separated where several share it. */
   where: string
+  /** The folder in test/reliability that tests this row, if no end-to-end test does. */
+  suite?: string
 }
 
 const rows = (guide: string, texts: Record<number, [text: string, where: string]>): Row[] =>
@@ -18,6 +20,7 @@ export const GUIDES: Record<string, string> = {
   D: 'Distribution package and certificate profiles',
   E: 'etcd for Kubernetes: topologies, backup, restore',
   F: 'The years after the first day',
+  G: 'Disasters',
 }
 
 /** Every row of every guide, in order. */
@@ -111,6 +114,12 @@ export const ROWS: Row[] = [
       'docs, status',
     ],
   }),
+  {
+    id: 'G1',
+    text: 'After an accident, the advice of status leads to a healthy cluster with the newest data that is left',
+    where: 'status, 09-restore, 11-members',
+    suite: 'disasters',
+  },
 ]
 
 /** Ids at the beginning of a test's name: `A7` and `A12` of `A7 A12: 04 --plaintext starts …`. Pure. */

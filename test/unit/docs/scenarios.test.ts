@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { endToEndTests, testsIn } from '../../bats.ts'
 import { readJunit } from '../../junit.ts'
@@ -18,7 +18,8 @@ test('Every id that an end-to-end test begins with is a row', () => {
 })
 
 for (const row of ROWS)
-  test(`${row.id} has a test on real hosts`, () => assert.ok(proofsOf(row, tests).length))
+  test(`${row.id} has a test on real hosts`, () =>
+    assert.ok(row.suite ? existsSync(`${ROOT}test/reliability/${row.suite}`) : proofsOf(row, tests).length))
 
 test('docs/scenarios.md names the tests that there are', () =>
   assert.equal(readFileSync(`${ROOT}docs/scenarios.md`, 'utf8'), currentPage(), 'run: npm run docs'))

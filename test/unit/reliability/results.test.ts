@@ -59,6 +59,12 @@ test('a boundary that there is no more goes with the next run that knows its row
   )
 })
 
+test('an outcome keeps its title when a later run skips the case', () => {
+  const before = [kept('disasters', 'random pair 1', { ok: true })]
+  const skipped = { ...kept('disasters', 'random pair 1'), title: 'Other faults' }
+  assert.deepEqual(merged(before, [skipped], false), before)
+})
+
 test('a run of everything leaves nothing of before', () => {
   assert.deepEqual(merged([kept('nemeses', 'N1', { ok: true })], [], true), [])
 })
