@@ -46,8 +46,9 @@ import { chooseSnapshot, findSnapshot, latestBackup } from './restore/choose-sna
 import { snapshotOfSurvivor, uncopiedSurvivors } from './restore/from-survivor.ts'
 import { cancelGiveUp, giveUp } from './restore/give-up.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './restore/preview.ts'
+import { prepareSetUp, setUpNewMachines } from './restore/set-up.ts'
 
-// The steps of --give-up and --from-survivor are in the folder restore, next to this file.
+// The steps of --set-up, --give-up and --from-survivor are in the folder restore, next to this file.
 export default runbook(
   import.meta,
   {
@@ -79,6 +80,7 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       again: 'restore the same snapshot as the last time',
       'give-up': 'roll back an unfinished restore, and start the members with their previous data',
       'from-survivor': 'restore the newest data of the remaining members, after quorum is lost for good',
+      'set-up': 'first install etcd on new machines',
       'snapshot FILE':
         'restore a file on this machine, a backup by its name, or latest; list shows all backups',
       'without NAME': 'leave out these unreachable members (NAME,…)',
@@ -92,8 +94,11 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       'zx runbooks/09-restore.ts --give-up',
     ],
     wholeCluster: true,
-    takes: ['confirm-cluster'],
-    prepare: validateOptions,
+    takes: ['confirm-cluster', 'pki-passphrase-fd'],
+    prepare: async (cluster, options, prompts) => {
+      validateOptions(cluster, options, prompts)
+      if (options.own.has('set-up')) await prepareSetUp(cluster, options, prompts)
+    },
     needs: run => (run.options.own.get('snapshot') === 'list' ? [] : includedMembers(run)),
     next: ({ own }) =>
       own.get('snapshot') === 'list'
@@ -109,8 +114,9 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       unfinishedRestore(await inspect(cluster), run.name),
     )
     if (!options.own.has('give-up')) {
-      await check('Check that the members can be restored', cannotRestore(run))
       const interrupted = await interruptedRestore(cluster)
+      if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
+      await check('Check that the members can be restored', cannotRestore(run))
       return !interrupted ? restore(run) : resume(run, await cancelGiveUp(run, interrupted))
     }
     await giveUp(run)

@@ -66,8 +66,8 @@ export type Run = Steps['forRunbooks'] & {
     service: Service,
     more?: { required: boolean },
   ) => Promise<void>
-  /** Runs another runbook as a part of this runbook. */
-  include: <Variables>(runbook: Runbook<Variables>, variables?: Variables) => Promise<void>
+  /** Runs another runbook as a part of this runbook. `limit` narrows its hosts, like --limit. */
+  include: <Variables>(runbook: Runbook<Variables>, variables?: Variables, limit?: Host[]) => Promise<void>
   /** Connects to a host that the inventory does not list, and locks it. The host may be `unreachable`. */
   connect: (host: HostSpec) => Promise<Host>
   /** Forgets all facts. In a `readOnly` run it also logs in to unreachable hosts again. */
@@ -97,7 +97,6 @@ export const openRun = async (
   )
   const steps = createSteps(terminal, progress, facts, lock.require)
   const chosen = options.limit.length ? limitHosts(spec, options.limit) : hostsOf(spec)
-  const isChosen = (host: Host) => chosen.some(({ name }) => name === host.name)
   const { cluster, connect, connections } = await connectCluster(
     spec,
     connector,
@@ -109,19 +108,26 @@ export const openRun = async (
     if (!options.dryRun && !unsupportedOptions(runbook).wait) await lock.take(connections)
   }
 
+  const limitedTo = (limit: HostSpec[]) => {
+    const only = (hosts: Host[]) => hosts.filter(host => limit.some(({ name }) => name === host.name))
+    return {
+      hosts: only(hostsOf(cluster)),
+      members: only(cluster.members),
+      loadBalancers: only(cluster.loadBalancers),
+    }
+  }
+
   const run: Run = {
     ...steps.forRunbooks,
     name: runbook.name,
     options,
     cluster,
-    hosts: hostsOf(cluster).filter(isChosen),
-    members: cluster.members.filter(isChosen),
-    loadBalancers: cluster.loadBalancers.filter(isChosen),
+    ...limitedTo(chosen),
     ensure: (...words) => ensure(steps, ...words),
     rolling: (...words) => rolling(steps, ...words),
-    include: (included, variables) =>
+    include: (included, variables, limit) =>
       progress.inRunbook(included, async () => {
-        await included.script(run, variables).catch(error => {
+        await included.script(limit ? { ...run, ...limitedTo(limit) } : run, variables).catch(error => {
           if (options.dryRun) progress.startSection()
           if (!steps.excuse(error)) throw error
         })

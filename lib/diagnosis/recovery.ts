@@ -117,10 +117,10 @@ const recovery = async (state: ClusterState): Promise<string[]> => {
   const away = members.filter(member => member.unreachable)
   const hasSurvivor = (await survivorsOf(state)).length > 0
   const source = hasSurvivor ? '--from-survivor' : `--snapshot ${await bestBackup(state)}`
-  const restore = [
-    ...(await preparation(state)),
-    `zx runbooks/09-restore.ts ${source}${option('--without', away)}`,
-  ]
+  const command = `zx runbooks/09-restore.ts ${source}${option('--without', away)}`
+  // A single runbook, such as 03 for a new disk, may work without the CA keys.
+  const before = await preparation(state)
+  const restore = before.length > 1 ? [`${command} --set-up`] : [...before, command]
   if (!away.length) return restore
   return [
     `first bring back ${names(away)}, which may have the newest data, and run:`,

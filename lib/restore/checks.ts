@@ -43,7 +43,7 @@ const cannotStart = async (member: Member) => {
   if (missing && !(program && missing.runbook === '01-install'))
     return refused(`${member.name} is not ready for a restore`, {
       because: missing.what,
-      next: `a new machine needs 01, 02, 03 and 05, in this order. Otherwise run:\n  zx runbooks/${missing.runbook}.ts`,
+      next: `for a new machine, run the same command with --set-up. Otherwise run:\n  zx runbooks/${missing.runbook}.ts`,
     })
   if (!program)
     return refused(`The unit on ${member.name} starts ${path}, which does not exist`, {

@@ -40,7 +40,7 @@ export const restoreCommand = (
   ])
 
 /** Also verifies a snapshot file. @throws Problem exit 2 */
-export const validateOptions: Definition['prepare'] = (cluster, options, prompts) => {
+export const validateOptions: NonNullable<Definition['prepare']> = (cluster, options, prompts) => {
   const modes = ['give-up', 'snapshot', 'from-survivor'].filter(name => options.own.has(name))
   if (modes.length > 1)
     throw usage(`--${modes[0]} cannot be combined with --${modes[1]}`, {

@@ -77,6 +77,18 @@ stays_empty() {
   kept etcd3
 }
 
+@test 'G1: one command sets up two new machines and restores the survivor' {
+  lose_disk etcd1 etcd2
+  for host in etcd1 etcd2; do
+    on $host sh -c 'systemctl disable --now etcd; rm -rf /etc/etcd /opt/etcd /etc/systemd/system/etcd.service; systemctl daemon-reload'
+  done
+  advises_set_up() { runbook status | grep -e '--from-survivor --set-up'; }
+  eventually 30 advises_set_up
+  runbook 09-restore --from-survivor --set-up --confirm-cluster "$LAB"
+  kept etcd1
+  all_serve
+}
+
 @test '--new-cluster needs the cluster name, and the new cluster has its own ID' {
   lose_disk etcd1 etcd2 etcd3
   run -2 runbook all --yes --new-cluster

@@ -61,7 +61,7 @@ test('after all disks are lost, the hosts alone prevent a bootstrap', async () =
 test('after all hosts are reinstalled, the local record prevents a bootstrap', async () => {
   const w = await running()
   ALL.forEach(w.wipe)
-  await w.refuses(/01-install.*02-unit.*03-datadir.*05-pki.*--snapshot FILE/s, [], [bootstrap])
+  await w.refuses(/--snapshot FILE --set-up/, [], [bootstrap])
   await w.refuses(/--snapshot FILE/)
 })
 

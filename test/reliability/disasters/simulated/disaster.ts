@@ -11,8 +11,7 @@ import { type Hosts, simulateHosts } from './hosts.ts'
 type Event = [keyof typeof ACCIDENTS | 'backup', ...number[]]
 export type Disaster = { size: number; events: Event[] }
 
-/** A restore on new machines also needs 01-install and 02-unit. */
-export const MAX_COMMANDS = 5
+const MAX_COMMANDS = 5
 
 /** The same seed gives the same disaster. */
 export const randomDisaster = (seed: number, accidents: number): Disaster => {
@@ -107,10 +106,8 @@ const strike = (hosts: Hosts, events: Event[]): number => {
 export const recover = async (disaster: Disaster): Promise<string[]> => {
   const hosts = await simulateHosts(disaster.size)
   const most = strike(hosts, disaster.events)
-  const commands = await followNext(siteOf(hosts), MAX_COMMANDS + 2)
+  const commands = await followNext(siteOf(hosts), MAX_COMMANDS)
   const after = `after: ${commands.join(', ') || 'no command'}`
-  const counted = commands.filter(command => !/^(01-install|02-unit)/.test(command))
-  assert.ok(counted.length <= MAX_COMMANDS, `Healthy only ${after}`)
   for (const node of hosts.nodes) {
     const votes = hosts.commits(node) && !hosts.entryOf(node)?.isLearner
     assert.ok(

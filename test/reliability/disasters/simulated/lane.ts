@@ -1,5 +1,5 @@
 import type { Case, Lane } from '../../case.ts'
-import { MAX_COMMANDS, randomDisaster, recover, titleOf } from './disaster.ts'
+import { randomDisaster, recover, titleOf } from './disaster.ts'
 
 const GROUPS = [
   { id: 'one accident', accidents: 1, disasters: 100 },
@@ -27,10 +27,9 @@ export const simulatedDisasters: Lane = {
               })
               counts.push(commands.length)
             }
-            const long = counts.filter(count => count > MAX_COMMANDS).length
             const mean = counts.reduce((sum, count) => sum + count) / disasters
             return {
-              note: `all recovered, with ${mean.toFixed(1)} commands on average and ${Math.max(...counts)} at most. ${long} needed more than ${MAX_COMMANDS}`,
+              note: `all recovered, with ${mean.toFixed(1)} commands on average and ${Math.max(...counts)} at most`,
             }
           },
         }),

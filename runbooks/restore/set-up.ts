@@ -1,0 +1,27 @@
+import { inspect } from '../../lib/cluster/state.ts'
+import { reachable } from '../../lib/core/host.ts'
+import type { Definition, Run } from '../../lib/core/run.ts'
+import { tlsPhaseFor } from '../../lib/members/settings.ts'
+import install from '../01-install.ts'
+import unit from '../02-unit.ts'
+import datadir from '../03-datadir.ts'
+import pki from '../05-pki.ts'
+
+/** --set-up: gives members without data everything that etcd needs to start. It starts nothing. */
+export async function setUpNewMachines({ cluster, include }: Run): Promise<void> {
+  const empty = reachable((await inspect(cluster)).members).filter(
+    member => !member.hasWal && !member.isActive,
+  )
+  if (!empty.length) return
+  const usesTls = empty.some(member => tlsPhaseFor(member) !== 'plain')
+
+  await include(install, {}, empty)
+  await include(unit, undefined, empty)
+  await include(datadir, { membersWillJoin: true }, empty)
+  if (usesTls) await include(pki, {}, empty)
+}
+
+/** These runbooks are not in `includes`, because a restore without --set-up must work without the CA keys. */
+export const prepareSetUp: NonNullable<Definition['prepare']> = async (...words) => {
+  for (const runbook of [install, unit, datadir, pki]) await runbook.prepare?.(...words)
+}
