@@ -7,9 +7,11 @@ load lab.bash
 load checks.bash
 load cluster.bash
 load watch.bash
+load host-files.bash
 
 setup_file() {
   lab_up e2e-cluster
+  for host in $HOSTS; do start_recording_files "$host"; done
 }
 
 teardown_file() {
@@ -35,6 +37,15 @@ teardown_file() {
   done
   was_open lb1 2379
   [ "$(listened lb1)" = '*:2379' ]
+}
+
+@test "docs/hosts.md lists exactly the files that all.ts leaves on the hosts" {
+  run -0 compare_with_page Members etcd1 etcd2 etcd3
+  [ -z "$output" ]
+  on lb1 touch /etc/haproxy/stray
+  run -0 compare_with_page 'Load balancers' lb1
+  on lb1 rm /etc/haproxy/stray
+  [ "$output" = 'not on the page: /etc/haproxy/stray' ]
 }
 
 @test "a second run changes nothing, restarts nothing, writes no file and logs in to each machine once" {
