@@ -4,7 +4,7 @@ job "etcd-drift" {
     crons            = ["17 2 * * *"]
     prohibit_overlap = true
   }
-  group "share" {
+  group "shard" {
     count = 20
     restart {
       attempts = 0

@@ -1,3 +1,5 @@
+# The runner needs this in its config.toml:
+#   volumes = ["/srv/etcd/pki:/srv/etcd/pki:ro", "/srv/etcd/ssh:/root/.ssh:ro"]
 drift:
   image: registry.example.com/etcd-runbooks
   tags: [etcd]

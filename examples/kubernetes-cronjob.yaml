@@ -10,6 +10,7 @@ spec:
       completionMode: Indexed
       completions: 20
       parallelism: 5
+      # With backoffLimit instead, drift in one shard would stop all shards.
       backoffLimitPerIndex: 0
       template:
         spec:

@@ -1,4 +1,5 @@
 #!/bin/sh
+# Upgrades the first ring that needs it. A ring is a value for --cluster, such as shop,billing.
 set -eu
 cd /opt/etcd-runbooks
 run() { bin/zx "runbooks/$1.ts" --hosts /srv/etcd/hosts.yaml --cluster "$ring" ${2+"$2"}; }

@@ -29,8 +29,8 @@ teardown_file() {
 # row CLUSTER: of the table of all, its words one space apart
 row() { tr -s ' ' <<<"$output" | grep "^ $1 "; }
 
-# shown PATTERN: the lines of docs/fleet.md that match, for this inventory and these runbooks
-shown() { sed -n "$1" "$ROOT/docs/fleet.md" | sed "s,/srv/etcd,$PLACE,g; s,/opt/etcd-runbooks,$ROOT,g"; }
+# Replaces the paths in an example with this inventory and this checkout.
+with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,/opt/etcd-runbooks,$ROOT,g"; }
 
 @test "F14: a cluster out of reach keeps nobody else back, and one table tells of all" {
   fault partition etcd3
@@ -45,7 +45,8 @@ shown() { sed -n "$1" "$ROOT/docs/fleet.md" | sed "s,/srv/etcd,$PLACE,g; s,/opt/
 }
 
 @test "F14: every file of docs/fleet.md finds what somebody changed by hand, and then nothing" {
-  shown 's/\\"/"/g; s/"\]$//; s,.*\(runbooks/all\.ts --dry-run .*--hosts /srv\),\1,p' >"$PLACE/all"
+  sed -n 's/\\"/"/g; s/"\]$//; s,.*\(runbooks/all\.ts --dry-run .*--hosts /srv\),\1,p' "$ROOT"/examples/* |
+    with_lab_paths >"$PLACE/all"
   [ "$(wc -l <"$PLACE/all")" = 5 ]
   sort -u "$PLACE/all" >"$PLACE/commands"
   cd "$ROOT"
@@ -61,7 +62,7 @@ shown() { sed -n "$1" "$ROOT/docs/fleet.md" | sed "s,/srv/etcd,$PLACE,g; s,/opt/
 }
 
 @test "F14: rings are changed one a night, and one that can't be looked at holds up those behind it" {
-  shown '/^```sh$/,/^```$/ { /^```/d; s/10-upgrade/all/; p; }' >"$PLACE/rings"
+  sed s/10-upgrade/all/ "$ROOT/examples/upgrade-rings.sh" | with_lab_paths >"$PLACE/rings"
   changed() { for host in etcd1 etcd2 etcd3; do on "$host" grep -l 04:44 /etc/systemd/system/etcd-backup.timer; done | wc -l; }
   # Nothing to upgrade is nothing to do.
   runbook 10-upgrade --dry-run --cluster all
