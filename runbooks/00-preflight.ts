@@ -46,6 +46,7 @@ export default runbook(
   import.meta,
   {
     title: 'Preflight',
+    summary: 'Check the hosts; set names and firewall',
     about: `
 Checks every host before anything changes: ssh and root access, systemd, tools, limits, clock, addresses, DNS, ports and
 disks. Members must reach each other, and must not have another etcd. A running cluster must have the inventory's name,
@@ -64,12 +65,12 @@ host at a time. A host rolls back automatically unless etcd is healthy and a new
 firewall: off.`,
     takes: ['confirm-cluster'],
     examples: [
-      'zx runbooks/00-preflight.ts',
-      'zx runbooks/00-preflight.ts --verbose    # show the table even without findings',
-      'zx runbooks/00-preflight.ts --dry-run    # also skips the fsync test',
-      'zx runbooks/00-preflight.ts --confirm-cluster demo    # change the firewall without a question',
+      'zx runbooks/00-preflight.ts            # check all hosts',
+      'zx runbooks/00-preflight.ts --verbose  # show the table even without findings',
+      'zx runbooks/00-preflight.ts --dry-run  # change nothing; skip the fsync test',
+      'zx runbooks/00-preflight.ts --confirm-cluster demo  # change the firewall without a question',
     ],
-    next: ['zx runbooks/01-install.ts', 'or everything in order: zx runbooks/all.ts'],
+    next: ['zx runbooks/01-install.ts', 'zx runbooks/all.ts   # or all runbooks in order'],
   },
   async (run, { membersWillChange, membersWillStart }: Variables = {}) => {
     const { cluster, check, ensure } = run

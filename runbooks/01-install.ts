@@ -19,6 +19,7 @@ export default runbook(
   import.meta,
   {
     title: 'Install',
+    summary: 'Install and verify the etcd binaries',
     about: `
 Installs etcd, etcdctl and, since 3.5, etcdutl. The release archive comes from etcd's download sites, from your mirror
 (install.from: mirror), or from this machine (push). Its SHA-256 is verified before it is unpacked. The unpacked etcd must
@@ -33,9 +34,9 @@ data directory stay unchanged.
 
 This runbook restarts nothing. 04-cluster moves running members to a new version or source, one at a time.`,
     examples: [
-      'zx runbooks/01-install.ts',
-      'zx runbooks/01-install.ts --dry-run',
-      'zx runbooks/01-install.ts --limit etcd2',
+      'zx runbooks/01-install.ts --dry-run      # show what would change',
+      'zx runbooks/01-install.ts                # install; nothing restarts',
+      'zx runbooks/01-install.ts --limit etcd2  # install on one member',
     ],
     prepare: requireArchive,
   },

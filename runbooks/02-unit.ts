@@ -12,6 +12,7 @@ export default runbook(
   import.meta,
   {
     title: 'Unit',
+    summary: 'Write and enable the systemd unit of etcd',
     about: `
 Writes and enables etcd.service. etcd runs in a sandbox, as its own user without privileges. The unit becomes active when
 the member has joined a cluster with quorum (Type=notify). It restarts after a failure, but not after the member is removed.
@@ -20,7 +21,11 @@ This runbook starts and restarts nothing. 04-cluster starts the members. It also
 one at a time.
 
 With etcd.style: flags, the settings are in the unit and depend on the certificates. Then 04-cluster writes the first unit.`,
-    examples: ['zx runbooks/02-unit.ts', 'systemd-analyze security etcd.service   # on a member: about 1.1'],
+    examples: [
+      'zx runbooks/02-unit.ts --dry-run  # show what would change',
+      'zx runbooks/02-unit.ts            # write the unit; nothing restarts',
+      'systemd-analyze security etcd.service  # on a member: about 1.1',
+    ],
   },
   async run => {
     const { cluster, members, check, ensure, report } = run

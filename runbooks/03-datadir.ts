@@ -10,12 +10,17 @@ export default runbook(
   import.meta,
   {
     title: 'Data directory',
+    summary: 'Create the data directories',
     about: `
 Creates one data directory for each member, <dataBase>/<name>.etcd. Only the etcd user can read it.
 
 No runbook empties or deletes a data directory. A directory that must go is renamed, and the new name is printed. The run
 stops if a host has the data of an unmanaged etcd.`,
-    examples: ['zx runbooks/03-datadir.ts', 'zx runbooks/03-datadir.ts --limit etcd3 --dry-run'],
+    examples: [
+      'zx runbooks/03-datadir.ts --dry-run      # show what would change',
+      'zx runbooks/03-datadir.ts                # create them on all members',
+      'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
+    ],
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run

@@ -38,6 +38,7 @@ export default runbook(
   import.meta,
   {
     title: 'Cluster',
+    summary: 'Start etcd, or apply changed settings',
     about: `
 Writes the settings of each member, starts stopped members, and restarts members whose settings have changed. Put your own
 settings under etcd.config in the inventory. They are validated first, because etcd ignores unknown keys. etcd.style
@@ -58,13 +59,13 @@ restarts last. If etcd refuses a value, that member is rolled back and the run s
 settings need no restart.`,
     takes: ['allow-downtime', 'confirm-cluster'],
     options: {
-      plaintext: 'start an empty cluster without TLS; 06-tls migrates it later',
-      'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name',
+      plaintext: 'start a new cluster without TLS',
+      'new-cluster': 'bootstrap an empty cluster after all data was lost',
     },
     examples: [
-      'zx runbooks/04-cluster.ts',
-      'zx runbooks/04-cluster.ts --dry-run         # shows the diffs and the order of restarts',
-      'zx runbooks/04-cluster.ts --plaintext       # as in the tutorial',
+      'zx runbooks/04-cluster.ts --dry-run    # show diffs and the order of restarts',
+      'zx runbooks/04-cluster.ts              # apply them, one member at a time',
+      'zx runbooks/04-cluster.ts --plaintext  # start without TLS, as in the tutorial',
     ],
     prepare: cluster => {
       readDiscoveryTls(cluster)

@@ -44,6 +44,7 @@ export default runbook(
   import.meta,
   {
     title: 'Certificates',
+    summary: 'Create CAs; issue and renew certificates',
     about: `
 Creates two CAs, unless the inventory names your own. One CA signs client and server certificates. The other signs peer
 certificates, so a client cannot impersonate a member. The CA keys exist only in pki/<cluster>, next to the inventory. Back
@@ -64,9 +65,9 @@ any host is contacted. This runbook and status.ts warn before they expire. Repla
 With pki.trustStore, the client CA is also added to the system trust store of each host.`,
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     examples: [
-      'zx runbooks/05-pki.ts',
-      'zx runbooks/05-pki.ts --dry-run --verbose',
-      'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -text   # on a member',
+      'zx runbooks/05-pki.ts --dry-run  # show what would change',
+      'zx runbooks/05-pki.ts            # issue missing and expiring certificates',
+      'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -text  # on a member',
     ],
     prepare: async (cluster, options, prompts) => {
       await prepareCertificates(cluster, options, prompts)

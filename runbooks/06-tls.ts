@@ -26,6 +26,7 @@ export default runbook(
   import.meta,
   {
     title: 'TLS',
+    summary: 'Migrate a running cluster to TLS',
     about: `
 Migrates a running cluster from http to https, without an outage. Each member restarts three times, one member at a time
 and the leader last:
@@ -42,9 +43,8 @@ endpoints and the admin certificate.`,
     wholeCluster: true,
     takes: ['allow-downtime'],
     examples: [
-      'zx runbooks/06-tls.ts',
-      'zx runbooks/06-tls.ts --dry-run',
-      'zx runbooks/06-tls.ts --yes   # clients must use https before the last phase',
+      'zx runbooks/06-tls.ts --dry-run  # show what would change',
+      'zx runbooks/06-tls.ts            # migrate; clients must switch to https',
     ],
     prepare: requirePeerGuard,
   },

@@ -37,6 +37,7 @@ export default runbook(
   import.meta,
   {
     title: 'HAProxy',
+    summary: 'Set up load balancers and a virtual IP',
     about: `
 Gives clients one address that stays the same when members change. HAProxy passes TLS through, so clients and members still
 verify each other's certificates.
@@ -52,8 +53,9 @@ With virtualAddress in the inventory, keepalived keeps that virtual IP on one he
 HAProxy fails, the virtual IP moves within about 3 s and clients reconnect. It does not move back. If you remove
 virtualAddress, this runbook stops keepalived.`,
     examples: [
-      'zx runbooks/07-haproxy.ts',
-      "curl -s 'http://127.0.0.1:8404/;csv'   # on a load balancer: the state of each member",
+      'zx runbooks/07-haproxy.ts --dry-run  # show what would change',
+      'zx runbooks/07-haproxy.ts            # apply it; open connections continue',
+      "curl -s 'http://127.0.0.1:8404/;csv'  # on a load balancer: member states",
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     // Health checks verify the names in provided certificates.

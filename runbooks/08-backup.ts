@@ -21,6 +21,7 @@ export default runbook(
   import.meta,
   {
     title: 'Backup',
+    summary: 'Schedule backups, or take a backup now',
     about: `
 Installs a timer on every member that saves a snapshot of that member. No host needs another host's key, and a lost host
 takes only its own copies with it. The snapshots are in <backup.directory>/<cluster>. Only root can read them, because a
@@ -35,12 +36,12 @@ The first backup is taken immediately, on a follower. --now takes another backup
 
 A backup taken after an accident does not replace the good one. Each member keeps its last 10 backups from --now and
 10-upgrade separately. The newest 24 other backups (backup.keepHourly) also stay, even if they are from the same hour.`,
-    options: { now: 'take a backup now, and fetch it to this machine (backup.fetchTo)' },
+    options: { now: 'take a backup now, and fetch it to backup.fetchTo' },
     examples: [
-      'zx runbooks/08-backup.ts',
-      'zx runbooks/08-backup.ts --now',
-      'systemctl list-timers etcd-backup.timer    # on a member',
-      'journalctl -u etcd-backup                  # the log of recent backups',
+      'zx runbooks/08-backup.ts        # install the backup timer',
+      'zx runbooks/08-backup.ts --now  # take a backup and fetch it',
+      'journalctl -u etcd-backup       # on a member: the log of recent backups',
+      'systemctl list-timers etcd-backup.timer',
     ],
     next: ({ own }) => [
       'zx runbooks/status.ts',

@@ -53,6 +53,7 @@ export default runbook(
   import.meta,
   {
     title: 'Restore',
+    summary: 'Restore a backup, or recover lost quorum',
     about: `
 Restores a snapshot as a new cluster with the same members. The cluster loses all writes after the snapshot, so you must type
 its name. --yes does not answer that question.
@@ -76,21 +77,21 @@ brings the previous data back. Giving up is refused once the restored cluster ma
 --from-survivor. It also recovers from corrupt write-ahead logs, and from a majority that was set back in time. If a backup has
 a higher revision than every survivor, it restores that backup. docs/restore.md helps you choose.`,
     options: {
-      foreign: 'accept a snapshot of another cluster, or a snapshot without a manifest',
-      again: 'restore the same snapshot as the last time',
-      'give-up': 'roll back an unfinished restore, and start the members with their previous data',
-      'from-survivor': 'restore the newest data of the remaining members, after quorum is lost for good',
-      'set-up': 'first install etcd on new machines',
-      'snapshot FILE':
-        'restore a file on this machine, a backup by its name, or latest; list shows all backups',
+      'snapshot FILE': 'restore a local file, a backup by its name, or latest',
+      'from-survivor': 'restore the newest data after quorum is lost for good',
       'without NAME': 'leave out these unreachable members (NAME,…)',
+      'set-up': 'first install etcd on new machines',
+      'give-up': 'roll back an unfinished restore to the previous data',
+      foreign: 'accept a snapshot of another or an unknown cluster',
+      again: 'restore the same snapshot as the last time',
     },
     examples: [
-      'zx runbooks/09-restore.ts --snapshot list',
+      'zx runbooks/09-restore.ts --snapshot list    # show all backups',
+      'zx runbooks/09-restore.ts --snapshot latest  # later writes are lost',
+      'zx runbooks/09-restore.ts                    # resume an interrupted restore',
       'zx runbooks/09-restore.ts --snapshot latest --dry-run',
       'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
-      'zx runbooks/09-restore.ts    # resumes an interrupted restore',
       'zx runbooks/09-restore.ts --give-up',
     ],
     wholeCluster: true,

@@ -34,6 +34,7 @@ export default runbook(
   import.meta,
   {
     title: 'Upgrade',
+    summary: 'Upgrade or downgrade by one minor version',
     about: `
 Upgrades a running cluster to the next minor version, such as from 3.5 to 3.6, while clients write. Set etcd.version in
 hosts.yaml first. For a new patch release, run all.ts instead.
@@ -51,14 +52,14 @@ There is no downgrade from 3.5 to 3.4.
 While the versions are mixed, all.ts renews certificates and starts stopped members with etcd.version. Then it exits with
 code 5, so it never upgrades or rolls back a running member.`,
     examples: [
-      'zx runbooks/10-upgrade.ts --dry-run',
-      'zx runbooks/10-upgrade.ts --canary',
-      'zx runbooks/10-upgrade.ts',
-      'zx runbooks/10-upgrade.ts --back    # with the older version in hosts.yaml',
+      'zx runbooks/10-upgrade.ts --dry-run  # first set etcd.version in hosts.yaml',
+      'zx runbooks/10-upgrade.ts --canary   # upgrade one follower',
+      'zx runbooks/10-upgrade.ts            # upgrade all members',
+      'zx runbooks/10-upgrade.ts --back     # with the older version in hosts.yaml',
     ],
     options: {
       canary: 'upgrade only one follower',
-      back: 'roll back or downgrade to the older minor version in etcd.version',
+      back: 'roll back or downgrade to the older etcd.version',
     },
     takes: ['allow-downtime'],
     wholeCluster: true,

@@ -71,6 +71,7 @@ export default runbook(
   import.meta,
   {
     title: 'Members',
+    summary: 'Add, remove, replace or move members',
     about: `
 Adds, removes, replaces and moves members until the cluster matches the inventory. Edit members: in hosts.yaml, then run
 this. It shows its plan before it asks.
@@ -96,9 +97,9 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     options: { 'clients-updated': 'confirm that every client has the address of a member that stays' },
     examples: [
-      'zx runbooks/11-members.ts --dry-run',
-      'zx runbooks/11-members.ts',
-      'zx runbooks/11-members.ts --yes --confirm-cluster demo   # removes members without a terminal',
+      'zx runbooks/11-members.ts --dry-run  # first edit members in hosts.yaml',
+      'zx runbooks/11-members.ts            # show the plan, ask, and apply it',
+      'zx runbooks/11-members.ts --yes --confirm-cluster demo  # without a terminal',
     ],
     includes: [preflight, install, unit, datadir, pki, settings, tls, haproxy, backup],
     next: ['zx runbooks/status.ts'],

@@ -37,6 +37,7 @@ export default runbook(
   import.meta,
   {
     title: 'Rotate certificates',
+    summary: 'Replace certificates or CAs now',
     about: `
 Reissues every certificate on the hosts now, each with a new key. No member restarts. Use it if a key may have leaked.
 05-pki does the routine renewals.
@@ -63,9 +64,10 @@ If the run is killed, the same command resumes.`,
       'ca [client|peer]': 'replace both CAs, or only the named CA',
     },
     examples: [
-      'zx runbooks/12-rotate-certificates.ts',
-      'zx runbooks/12-rotate-certificates.ts --ca',
-      'zx runbooks/12-rotate-certificates.ts --finish --clients-updated   # after clients restarted with new files',
+      'zx runbooks/12-rotate-certificates.ts           # new certificates and keys',
+      'zx runbooks/12-rotate-certificates.ts --ca      # also new CAs',
+      'zx runbooks/12-rotate-certificates.ts --finish  # remove the old client CA',
+      'zx runbooks/12-rotate-certificates.ts --finish --clients-updated  # after clients restarted with new files',
     ],
     next: ['zx runbooks/status.ts'],
     // 05-pki is not listed, because its `prepare` refuses an expired CA.

@@ -41,6 +41,7 @@ export default runbook(
   import.meta,
   {
     title: 'Client access',
+    summary: 'Grant and revoke client permissions',
     about: `
 Limits each client under access in the inventory to its own key prefixes. A client gets a user without a password, a role,
 and a folder in pki/<cluster>/access. The folder has the certificate, the endpoints and an example. Give it to the client.
@@ -62,8 +63,8 @@ inventory gets a new certificate. A revocation is permanent.
 
 A change of permissions does not affect an open watch until its client reconnects.`,
     examples: [
-      'zx runbooks/13-client-access.ts --dry-run   # show which clients gain or lose access',
-      'zx runbooks/13-client-access.ts',
+      'zx runbooks/13-client-access.ts --dry-run  # first edit access in hosts.yaml',
+      'zx runbooks/13-client-access.ts            # apply it; renew certificates',
     ],
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     options: { 'clients-updated': 'confirm that Patroni and APISIX are prepared for authentication' },

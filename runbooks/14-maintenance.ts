@@ -25,6 +25,7 @@ export default runbook(
   import.meta,
   {
     title: 'Maintenance',
+    summary: 'Defragment; recover from a NOSPACE alarm',
     about: `
 Defragments the members. Deleted keys leave free space inside the database file, and only a defragmentation returns it to
 the disk. A member is defragmented if half of its file and more than 200 MB are free. Above 80 % of the quota, a fifth of
@@ -40,8 +41,8 @@ It changes nothing while a member is down, joining or catching up.`,
     wholeCluster: true,
     takes: ['allow-downtime'],
     examples: [
-      'zx runbooks/14-maintenance.ts',
-      'zx runbooks/14-maintenance.ts --dry-run   # shows the order of the members',
+      'zx runbooks/14-maintenance.ts --dry-run  # show the order of the members',
+      'zx runbooks/14-maintenance.ts            # defragment, one member at a time',
     ],
     next: ['zx runbooks/status.ts'],
   },

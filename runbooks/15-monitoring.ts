@@ -23,6 +23,7 @@ export default runbook(
   import.meta,
   {
     title: 'Monitoring',
+    summary: 'Write Prometheus alerts and a dashboard',
     about: `
 Writes the files that Prometheus and Grafana need into monitoring/<cluster>, next to the inventory: the targets, the scrape
 job, alerts and a dashboard. Run it again when members change.
@@ -39,8 +40,8 @@ The backup service of 08 reports backup age and certificate expiry through node_
 node_exporter.`,
     takes: ['allow-downtime', 'confirm-cluster'],
     examples: [
-      'zx runbooks/15-monitoring.ts',
-      'zx runbooks/15-monitoring.ts --dry-run   # what would change, here and on the members',
+      'zx runbooks/15-monitoring.ts --dry-run  # show what would change',
+      'zx runbooks/15-monitoring.ts            # write monitoring/<cluster>',
     ],
     next: ['zx runbooks/status.ts'],
     includes: [preflight, startCluster, backup],

@@ -29,6 +29,7 @@ export default runbook(
   import.meta,
   {
     title: 'Kubernetes',
+    summary: 'Issue a certificate for kube-apiserver',
     about: `
 Issues a client certificate for kube-apiserver, and prints its configuration, ready to paste. This runbook changes no etcd
 host and no Kubernetes node. It also works while hosts are down.
@@ -45,7 +46,8 @@ reach the members, or if member addresses must change without a change in Kubern
 Other etcd clients also need endpoints, CA, certificate and key. The last table shows them as etcdctl options, with paths on
 this machine.`,
     examples: [
-      'zx runbooks/16-kubernetes.ts',
+      'zx runbooks/16-kubernetes.ts --dry-run  # show what would change',
+      'zx runbooks/16-kubernetes.ts            # issue it; print the configuration',
       `zx runbooks/16-kubernetes.ts --json | jq -r 'select(.columns[0]? == "KUBEADM") | .rows[][]'`,
     ],
     readOnly: true,

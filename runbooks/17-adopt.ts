@@ -58,6 +58,7 @@ export default runbook(
   import.meta,
   {
     title: 'Adopt',
+    summary: 'Adopt a cluster that another tool set up',
     about: `
 Adopts a cluster that was set up by hand, by a distribution's package or by Ansible. The cluster keeps its data, members,
 certificates and settings. Clients only notice a rolling restart.
@@ -73,11 +74,11 @@ The version stays the same, and plain http stays plain http. Turn off the tool t
 
 An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that tool would start it again.`,
     examples: [
-      'zx runbooks/17-adopt.ts --from 10.0.0.11   # or admin@10.0.0.11; writes hosts.yaml',
-      'zx runbooks/17-adopt.ts --dry-run',
-      'zx runbooks/17-adopt.ts',
+      'zx runbooks/17-adopt.ts --from admin@10.0.0.11  # write hosts.yaml',
+      'zx runbooks/17-adopt.ts --dry-run               # show what would change',
+      'zx runbooks/17-adopt.ts                         # adopt, one member at a time',
     ],
-    options: { 'from ADDRESS': "write an inventory for this member's cluster, and change no host" },
+    options: { 'from ADDRESS': "only write an inventory for this member's cluster" },
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     wholeCluster: true,
     next: ({ own, hosts }) =>

@@ -23,19 +23,20 @@ export default runbook(
   import.meta,
   {
     title: 'All',
+    summary: 'Set up a cluster, or apply changes',
     about: `
-Turns machines that ssh reaches into a cluster with TLS, load balancers and backups. It runs 00, 01, 02, 03, 05, 04, 06, 07
+Sets up a cluster with TLS, load balancers and backups. It runs 00, 01, 02, 03, 05, 04, 06, 07
 and 08, with one ssh connection for each machine. 05 runs before 04, so the first start already uses TLS.
 
 Run it again after each change of the inventory. It changes only what differs. It asks before it restarts members, and
 before it migrates a running cluster to TLS. It exits with code 1 if the cluster does not accept writes at the end.`,
     examples: [
-      'zx runbooks/all.ts',
-      'zx runbooks/all.ts --dry-run',
-      'zx runbooks/all.ts --cluster all --yes',
+      'zx runbooks/all.ts --dry-run            # show what would change',
+      'zx runbooks/all.ts                      # apply it',
+      'zx runbooks/all.ts --cluster all --yes  # apply it to every cluster',
     ],
     options: {
-      'new-cluster': 'bootstrap an empty cluster after all data was lost; asks for the cluster name',
+      'new-cluster': 'bootstrap an empty cluster after all data was lost',
     },
     takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     wholeCluster: true,

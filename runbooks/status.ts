@@ -11,6 +11,7 @@ export default runbook(
   import.meta,
   {
     title: 'Status',
+    summary: 'Show health, problems and how to fix them',
     about: `
 Shows each member's role, database size, certificate expiry, HAProxy state and last good backup. Each member is queried on
 its own host, on its client port, and must answer a linearizable read. A member that runs but cannot be queried has the
@@ -37,11 +38,11 @@ is off. These runbooks refuse enable-v2 in etcd 3.4 and 3.5, and etcd 3.6 has re
   curl "$@" https://etcd1:2379/version
   curl "$@" https://etcd1:2379/v3/cluster/member/list -d '{}'`,
     examples: [
-      'zx runbooks/status.ts',
-      'zx runbooks/status.ts --json | jq \'select(.event == "status")\'',
-      'zx runbooks/status.ts --cluster all',
-      'zx runbooks/status.ts --watch',
+      'zx runbooks/status.ts                         # show all clusters',
+      'zx runbooks/status.ts --cluster demo --watch  # watch one cluster',
+      `zx runbooks/status.ts --json | jq 'select(.event == "status")'`,
     ],
+    exitCodes: '0 healthy, 1 degraded, 2 usage, 3 no member answers',
     options: { watch: 'refresh the status every 5 s until Ctrl-C' },
     readOnly: true,
     clusters: ({ hosts, cluster, limit, own }) =>

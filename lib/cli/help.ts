@@ -1,43 +1,55 @@
+import { readFileSync } from 'node:fs'
 import type { Runbook } from '../core/run.ts'
 import { hangingIndent, wrap } from '../util/text.ts'
-import { optionsOf } from './options.ts'
+import { GROUPS, optionLabel, optionsOf } from './options.ts'
 
-/** Wraps paragraphs. An indented line is a list entry or a command, and stays a line. */
-const prose = (text: string, width: number): string[] =>
-  text
-    .trim()
-    .replace(/^(\S.*)\n(?=\S)/gm, '$1 ')
-    .split('\n')
-    .flatMap(line => {
-      const [, name, rest] = /^( +\S+ {2,}| +\d\. )(.+)/.exec(line) ?? []
-      if (name) return hangingIndent(name, wrap(rest!, width - name.length))
-      return line.startsWith(' ') ? [line] : wrap(line, width)
-    })
+const SCREEN = { columns: 80, rows: 24 }
 
-/** A comment that does not fit behind its command goes above it. */
-const exampleLines = (example: string, width: number): string[] => {
-  const [command, comment] = example.split(/ +# /)
-  if (!comment || example.length <= width - 2) return [`$ ${example}`]
-  return [...wrap(comment, width - 2).map(line => `# ${line}`), `$ ${command}`]
+const EXIT_CODES = '0 done, 1 failed, 2 usage, 3 unreachable, 4 locked, 5 refused, 10 changes'
+
+type Option = [option: string, description: string]
+
+const describedLines = (options: Option[]): string[] => {
+  const labels = options.map(([option]) => `  ${optionLabel(option).replace(/^--/, '    --')}  `)
+  const column = Math.max(...labels.map(({ length }) => length))
+  return options.flatMap(([, description], at) =>
+    hangingIndent(labels[at]!.padEnd(column), wrap(description, SCREEN.columns - column)),
+  )
 }
 
-/** The text of `--help` for a window of this width. */
-export const help = (runbook: Runbook, columns = 80): string => {
-  const { title, about, examples } = runbook
-  const width = Math.min(columns, 110)
-  const rows = optionsOf(runbook)
-  const column = Math.max(...rows.map(([option]) => option.length)) + '  --'.length + 2
-  return [
-    ...examples.flatMap(example => exampleLines(example, width)),
+const groupedLines = (options: Option[]): string[] =>
+  Object.entries(GROUPS).flatMap(([heading, group]) => {
+    const labels = options.flatMap(([option]) => (option in group ? optionLabel(option) : []))
+    return labels.length ? `  ${`${heading}:`.padEnd(9)}${labels.join('  ')}` : []
+  })
+
+/** The text of `--help`. It describes as many options as fit on one screen, and names the other options by group. */
+export const help = (runbook: Runbook): string => {
+  const { name, summary, examples, exitCodes = EXIT_CODES } = runbook
+  const options = optionsOf(runbook)
+  const lines = (described: number) => [
+    `Usage: zx runbooks/${name}.ts [options]`,
+    `${summary}.`,
     '',
-    title,
+    'Examples:',
+    ...examples
+      .map(example => `  ${example}`)
+      .filter(line => line.length <= SCREEN.columns)
+      .slice(0, 3),
     '',
-    ...prose(about, width),
+    'Options:',
+    ...describedLines(options.slice(0, described)),
+    ...groupedLines(options.slice(described)),
     '',
-    'Options',
-    ...rows.flatMap(([option, text]) =>
-      hangingIndent(`  --${option}`.padEnd(column), wrap(text, width - column)),
-    ),
-    '',
-  ].join('\n')
+    `Exit: ${exitCodes}`,
+    `Details and all options: docs/runbooks/${name}.md`,
+  ]
+  const own = Object.keys(runbook.options ?? {}).length
+  let described = options.length
+  while (described > own && lines(described).length > SCREEN.rows) described--
+  return lines(described).join('\n')
 }
+
+/** The text of `--version`. */
+export const version = (): string =>
+  `etcd-runbooks ${JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')).version}`

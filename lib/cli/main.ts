@@ -5,8 +5,8 @@ import { selectClusters } from '../inventory/cluster.ts'
 import { load } from '../inventory/load.ts'
 import { emitter, jsonLines } from '../output/events.ts'
 import { terminal } from '../output/terminal.ts'
-import { help } from './help.ts'
-import { type Options, parseOptions } from './options.ts'
+import { help, version } from './help.ts'
+import { infoOption, type Options, parseOptions } from './options.ts'
 import { prepare, runOnCluster } from './run-cluster.ts'
 import { runOnClusters } from './run-clusters.ts'
 
@@ -14,13 +14,14 @@ import { runOnClusters } from './run-clusters.ts'
 export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode> => {
   // `… | head` closes the pipe. That must not end a rolling restart.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+  const info = infoOption(words)
+  if (info) {
+    console.log(info === 'help' ? help(runbook) : version())
+    return EXIT.done
+  }
   let options: Options | undefined
   try {
     options = parseOptions(words, runbook)
-    if (options.help) {
-      process.stdout.write(help(runbook, process.stdout.columns))
-      return EXIT.done
-    }
     const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
     const run = { runbook, options, words, login: {}, records: 50 + clusters.length }
     const [cluster, another] = clusters

@@ -2,25 +2,43 @@ import minimist from 'minimist'
 import { nearest } from '../errors/did-you-mean.ts'
 import { usage } from '../errors/problem.ts'
 
-/** The options of all runbooks. A second word is the form of the value. */
-const COMMON = {
-  'hosts FILE': 'use this inventory instead of hosts.yaml',
-  'cluster NAME,…': 'run on these clusters, on all, or on a shard such as 3/20',
-  'limit HOST,…': 'change only these hosts; quorum checks still read all members',
-  'dry-run': 'show the changes without making them; exit 10 if there are any',
+const SAFETY = {
+  'dry-run': 'show the changes, and change nothing',
   yes: 'do not ask before rolling restarts and migrations',
-  confirm: 'ask before each step: continue, skip, quit',
-  'confirm-cluster NAME': 'answer the questions for the cluster name, which --yes does not answer',
+  'allow-downtime': 'allow an outage on clusters of one or two members',
+  'confirm-cluster NAME': 'confirm a dangerous step; --yes is not enough',
+  confirm: 'ask before each step: continue, skip or quit',
+  adopt: 'replace unmanaged files; keep copies as *.before',
   'wait 5m': 'wait for another run on this cluster to end',
-  'allow-downtime': 'allow an outage on clusters with one or two members',
-  adopt: 'replace unmanaged files, and keep copies as .before',
-  json: 'print events as JSON, one on each line',
-  verbose: 'show every step, its changes and its output',
-  'sudo-password-fd N': 'read the sudo password from descriptor N',
-  'pki-passphrase-fd N': 'read passphrases of private keys from descriptor N, one on each line',
-  timings: 'show the time and the round trips for each host',
-  help: 'show this help',
 }
+const HOSTS = {
+  'hosts FILE': 'use this inventory instead of hosts.yaml',
+  'cluster NAME,…': 'select clusters: names, all, or a shard like 3/20',
+  'limit HOST,…': 'select hosts; quorum checks still read all members',
+}
+const OUTPUT = {
+  verbose: 'show every step, its changes and its output',
+  quiet: 'print nothing until a warning, question or error',
+  json: 'print all events as JSON, one on each line',
+  timings: 'show the time and the round trips for each host',
+  version: 'show the version of etcd-runbooks',
+  help: 'show examples and options',
+}
+const SECRETS = {
+  'sudo-password-fd N': 'read the sudo password from file descriptor N',
+  'pki-passphrase-fd N': 'read key passphrases from file descriptor N, one on each line',
+}
+
+/** The options of all runbooks, the most important first. A second word is the form of the value. */
+const COMMON = { ...SAFETY, ...HOSTS, ...OUTPUT, ...SECRETS }
+/** The same options, by their headings in --help. */
+export const GROUPS = { Safety: SAFETY, Hosts: HOSTS, Output: OUTPUT, Secrets: SECRETS }
+const SHORT: Record<string, string> = { 'dry-run': 'n', yes: 'y', verbose: 'v', quiet: 'q', help: 'h' }
+
+/** `-n, --dry-run` or `--hosts FILE` */
+export const optionLabel = (option: string): string =>
+  `${SHORT[option] ? `-${SHORT[option]}, ` : ''}--${option}`
+
 type Name<Option> = Option extends `${infer Word} ${string}` ? Word : Option
 export type Common = Name<keyof typeof COMMON>
 const nameOf = (option: string): string => option.split(' ')[0]!
@@ -66,6 +84,12 @@ export const seconds = (text: string): number => {
   return Number(number) * { s: 1, m: 60, h: 3600 }[unit as 's' | 'm' | 'h']
 }
 
+/** Whether --help or --version is given. They win over all other arguments, even invalid ones. */
+export const infoOption = (words: string[]): Common | undefined => {
+  if (words.some(word => /^(--help|-[nyvq]*h[nyvq]*)(?![a-z])/.test(word))) return 'help'
+  return minimist(words).version === true ? 'version' : undefined
+}
+
 /** Parses the command-line arguments. @throws Problem exit 2, with the most similar valid option */
 export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
   /** The form of each value. A flag has none. */
@@ -77,12 +101,17 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
     boolean: [...forms.keys()].filter(name => !forms.get(name)),
     // Without this, `--hosts 10` would become a number.
     string: [...forms.keys()].filter(name => forms.get(name)),
-    alias: { h: 'help', v: 'verbose', y: 'yes', n: 'dry-run' },
+    alias: SHORT,
     unknown: word => {
       unknown.push(word)
       return false
     },
   })
+  // `--version 3.6` must not look like a successful upgrade.
+  if (words.some(word => /^--version(=|$)/.test(word)))
+    throw usage('--version takes no value', {
+      next: 'to choose a version of etcd, set etcd.version in the inventory',
+    })
   // minimist does not report words after `--` as unknown. A --dry-run there must not be ignored.
   const [first] = [...unknown, ...parsed._]
   if (first !== undefined) {
@@ -132,7 +161,7 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
     json: flag('json'),
     verbose: flag('verbose'),
     timings: flag('timings'),
-    help: flag('help'),
+    quiet: flag('quiet'),
     adopt: flag('adopt'),
     sudoPasswordFd: descriptor('sudo-password-fd'),
     pkiPassphraseFd: descriptor('pki-passphrase-fd'),

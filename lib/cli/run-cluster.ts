@@ -7,7 +7,7 @@ import { EXIT, type ExitCode } from '../errors/exit-codes.ts'
 import { type Problem, toProblem } from '../errors/problem.ts'
 import { type ClusterSpec, limitHosts } from '../inventory/cluster.ts'
 import type { ClusterOutput } from '../output/clusters.ts'
-import { EVENT_SCHEMA, emitter, jsonLines } from '../output/events.ts'
+import { EVENT_SCHEMA, emitter, jsonLines, quietly } from '../output/events.ts'
 import { runRecord } from '../output/run-record.ts'
 import { terminal } from '../output/terminal.ts'
 import { sshConnector } from '../ssh/connection.ts'
@@ -51,10 +51,10 @@ export const runOnCluster = async (run: Invocation, cluster: ClusterSpec): Promi
   const { name, next } = runbook
   const record =
     options.dryRun || runbook.readOnly ? undefined : runRecord(cluster.inventory.directory, name, run.records)
-  const { verbose, timings } = options
-  const shown = options.json
-    ? jsonLines(process.stdout, shared && { cluster: cluster.name })
-    : terminal({ stream: shared?.stream ?? process.stdout, verbose, timings })
+  const { verbose, quiet, timings } = options
+  const screen = terminal({ stream: shared?.stream ?? process.stdout, verbose, timings })
+  const forPeople = quiet ? quietly(screen) : screen
+  const shown = options.json ? jsonLines(process.stdout, shared && { cluster: cluster.name }) : forPeople
   const about = { hosts: options.hosts, cluster: (options.cluster ?? shared) && cluster.name }
   const emit = emitter(
     [record?.sink, shown, shared?.sink].filter(sink => sink !== undefined),
@@ -91,7 +91,7 @@ export const runOnCluster = async (run: Invocation, cluster: ClusterSpec): Promi
       record: short?.startsWith('..') ? folder : short,
       next: exit === EXIT.done ? (next instanceof Function ? next(options) : next) : undefined,
     })
-    shared?.end(verbose || exit !== EXIT.done || changed > 0)
+    shared?.end(verbose || quiet || exit !== EXIT.done || changed > 0)
   }
   const signals = interrupts(
     message => emit({ event: 'warning', message }),

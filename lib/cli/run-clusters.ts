@@ -26,7 +26,11 @@ export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): P
   const [first] = problems.values()
   if (first && problems.size === clusters.length) throw first
 
-  const screen = sharedTerminal(options.json ? { write: () => {} } : process.stdout, clusters.length)
+  const screen = sharedTerminal(
+    options.json ? { write: () => {} } : process.stdout,
+    clusters.length,
+    options.quiet,
+  )
   const stopping = interrupts(screen.say)
   stopping.busy('what was begun', 300)
   const turn = limiter(PARALLEL_CLUSTERS)

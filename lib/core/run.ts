@@ -15,9 +15,14 @@ import { createSteps, type Steps, type Terminal } from './steps.ts'
 /** What a runbook declares besides its script. */
 export type Definition = OptionSpec & {
   title: string
-  /** For --help and the docs. */
+  /** One line for --help and for the list that `zx` prints: at most 41 characters, without a full stop. */
+  summary: string
+  /** The prose of its page in docs/runbooks. */
   about: string
+  /** The page shows all examples. --help shows the first three that fit on a line. */
   examples: string[]
+  /** For --help, if the exit codes do not have their usual meaning. */
+  exitCodes?: string
   /** Commands to suggest after a successful run. */
   next?: string[] | ((options: Options) => string[])
   /** The runbooks that the script includes. Their `prepare` runs after this runbook's. */

@@ -56,12 +56,12 @@ export const clusterLines = (layout: Layout, { clusters, exit, ms }: Of<'cluster
 }
 
 /** The terminal for parallel runs. The output of each cluster is printed in one piece, at its end or before a question. */
-export const sharedTerminal = (stream: Output, total: number) => {
+export const sharedTerminal = (stream: Output, total: number, quiet = false) => {
   const view = () => layout(stream.isTTY ? (stream.columns ?? 80) : undefined, wantsColor(stream), false)
   const live = liveLines(stream, canRewrite(stream), view)
   let ended = 0
   let hasPrinted = false
-  live.begin(count(total, 'cluster'))
+  if (!quiet) live.begin(count(total, 'cluster'))
   const print = (text: string) => {
     live.hide()
     stream.write(hasPrinted ? `\n${text}` : text)
@@ -107,7 +107,7 @@ export const sharedTerminal = (stream: Output, total: number) => {
       /** `isNews`: print the buffered output. */
       end: (isNews: boolean): void => {
         live.output('ended', `${++ended} of ${total}, ${cluster} last`)
-        if (isNews) print(held)
+        if (isNews && held) print(held)
       },
       row: (exit: ExitCode): ClusterRow => {
         const { health, members = [], loadBalancers = [], findings = [] } = self.status ?? {}
@@ -130,7 +130,7 @@ export const sharedTerminal = (stream: Output, total: number) => {
     one,
     say: (line: string) => print(`${line}\n`),
     sink: (event: Stamped): void => {
-      if (event.event !== 'clusters') return
+      if (event.event !== 'clusters' || (quiet && !event.exit && !event.clusters.some(needsAttention))) return
       live.end()
       stream.write(`${clusterLines(view(), event).join('\n')}\n`)
     },

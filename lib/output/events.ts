@@ -149,3 +149,21 @@ export const jsonLines =
   (stream: { write: (text: string) => unknown }, tags: Record<string, string> = {}): Sink =>
   event =>
     void stream.write(`${JSON.stringify({ ...event, ...tags })}\n`)
+
+const needsAttention = (event: Event): boolean =>
+  event.event === 'warning' ||
+  event.event === 'question' ||
+  (event.event === 'status' && event.findings.length > 0) ||
+  ('exit' in event && event.exit !== 0)
+
+/** For --quiet: holds events back until one needs attention. Then `sink` gets all events, so a question has its plan. */
+export const quietly = (sink: Sink): Sink => {
+  const held: Stamped[] = []
+  let isOpen = false
+  return event => {
+    isOpen ||= needsAttention(event)
+    // status --watch can run for weeks.
+    if (isOpen || !('watched' in event)) held.push(event)
+    if (isOpen) for (const next of held.splice(0)) sink(next)
+  }
+}

@@ -24,7 +24,7 @@ const asRunbook = (what: Runbook | Runbook[] | Runbook['script']): Runbook => {
     for (const runbook of chain) await include(runbook)
   }
   return {
-    ...{ name: '99-test', number: '99', title: 'Test', about: '', examples: [] },
+    ...{ name: '99-test', number: '99', title: 'Test', summary: '', about: '', examples: [] },
     options: Object.assign({}, ...chain.map(({ options }) => options)),
     takes: ['allow-downtime', 'confirm-cluster'],
     script: Array.isArray(what) ? includeAll : what,

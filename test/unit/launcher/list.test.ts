@@ -3,6 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { version } from '../../../lib/cli/help.ts'
+import { runbooks } from '../../runbook-pages.ts'
 
 const cwd = fileURLToPath(new URL('../../../', import.meta.url))
 const zx = (words: string[], input = '') => {
@@ -11,14 +13,19 @@ const zx = (words: string[], input = '') => {
 }
 const names = readdirSync(`${cwd}/runbooks`).filter(name => name.endsWith('.ts'))
 
-test('zx alone and zx --help list every runbook, a line each: the command, and what it is for', () => {
+test('zx and zx --help list every runbook with its summary in 80 columns, all and status first', async () => {
   const { status, stdout } = zx([])
   assert.equal(status, 0)
-  const lines = stdout.split('\n').filter(line => line.startsWith('zx '))
-  assert.equal(lines.length, names.length)
-  for (const [i, name] of names.entries())
-    assert.match(lines[i]!, new RegExp(`^zx runbooks/${name} {2,}\\w.{20,}`))
+  assert.match(stdout, /^zx runbooks\/all\.ts .*\nzx runbooks\/status\.ts .*\nzx runbooks\/00-/)
+  assert.doesNotMatch(stdout, /.{81}/)
+  const lines = stdout.replace(/ +/g, ' ').split('\n')
+  for (const { name, summary } of await runbooks())
+    assert.ok(lines.includes(`zx runbooks/${name}.ts ${summary}`), name)
   assert.deepEqual(zx(['--help']), { status, stdout, stderr: '' })
+})
+
+test('zx --version prints the version of the runbooks', () => {
+  assert.equal(zx(['--version']).stdout, `${version()}\n`)
 })
 
 test('a script that does not exist is exit 2 with the one that was meant, and the list', () => {
@@ -34,5 +41,4 @@ test('a script that does not exist is exit 2 with the one that was meant, and th
 test('scripts of one’s own run as ever, by standard input and as words, too', () => {
   assert.equal(zx([], 'console.log(await $`echo hello`.text())').stdout, 'hello\n\n')
   assert.equal(zx(['-e', 'console.log(argv._)', 'a']).stdout, "[ 'a' ]\n")
-  assert.match(zx(['--version']).stdout, /^\d+\.\d+\.\d+\n$/)
 })
