@@ -1,4 +1,4 @@
-const END = '<!-- The end of what is made. -->'
+const END = '<!-- End of generated content. -->'
 
 /** A page with something made in the place that begins with a mark. Pure. @throws Error with `lost` when it has none */
 export const withMade = (page: string, begin: string, made: string, lost: string): string => {

@@ -5,13 +5,13 @@ export const PARTS = ['startup', 'noop', 'fresh', 'rolls', 'rtt', 'scale'] as co
 export type PartName = (typeof PARTS)[number]
 
 /** What `npm run bench -- --help` shows. */
-export const HELP = `npm run bench                       everything, about half an hour; writes test/bench/results.json, docs/performance.md
-npm run bench -- --quick            the same with fewer rounds and hosts, some minutes
-npm run bench -- --only noop        one part, as often as you like: ${PARTS.join(', ')}
-KEEP_LAB=1 npm run bench -- …       leaves the labs for a look around
+export const HELP = `npm run bench                       run all parts (about half an hour), and update docs/performance.md
+npm run bench -- --quick            use fewer rounds and hosts
+npm run bench -- --only noop        run one part (repeatable): ${PARTS.join(', ')}
+KEEP_LAB=1 npm run bench -- …       keep the labs for debugging
 
-It builds labs of its own and takes them down again, and installs Ansible and Mitogen from Debian on this machine to
-compare with. Nothing else should run meanwhile. Each ratio is printed beside its target; missing one is no failure.`
+Creates temporary labs, and installs Ansible and Mitogen from Debian on this machine. Use an idle machine.
+A missed target does not fail the run.`
 
 /** Parses the command line. @throws Problem exit 2 */
 export const optionsOf = (args: readonly string[]) => {

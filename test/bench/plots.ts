@@ -26,12 +26,12 @@ type Plot = { part: PartName; draw: (runs: Run[]) => string }
 /** The pictures of docs/performance.md, by the name of their file. */
 const PLOTS: Record<string, Plot> = {
   noop: { part: 'noop', draw: runs => barsOf('Nothing to do, four hosts', runs) },
-  fresh: { part: 'fresh', draw: runs => barsOf('From nothing to a cluster, four hosts', runs) },
+  fresh: { part: 'fresh', draw: runs => barsOf('A new cluster, four hosts', runs) },
   rtt: {
     part: 'rtt',
     draw: runs =>
       lines(
-        'Nothing to do, with a slower way to the hosts',
+        'Nothing to do, with network latency',
         'round trip, ms',
         'seconds',
         ticksOf(runs),
@@ -53,7 +53,7 @@ const PLOTS: Record<string, Plot> = {
     part: 'scale',
     draw: runs =>
       lines(
-        'The same: processor time on the controller',
+        'Nothing to do, on more hosts: controller CPU time',
         'hosts',
         'seconds',
         ticksOf(runs),

@@ -21,7 +21,7 @@ const targets = ({ ratios }: Results): string => {
     return [[`\`${target.ratio}\``, `${value}${unit}`, aimOf(target), met, target.means]]
   })
   return rows.length
-    ? markdownTable(['', 'measured', 'aimed at', '', 'what it says'], rows)
+    ? markdownTable(['name', 'measured', 'target', 'result', 'meaning'], rows)
     : 'Not measured yet.'
 }
 
@@ -46,14 +46,7 @@ const times = (results: Results, part: PartName): string => {
     run.cpuMs === undefined ? '' : formatDuration(run.cpuMs),
     String(run.samples.length),
   ])
-  const columns = [
-    '',
-    ...(heading ? [heading] : []),
-    'median',
-    'least – most',
-    'processor time here',
-    'times',
-  ]
+  const columns = ['', ...(heading ? [heading] : []), 'median', 'min – max', 'controller CPU time', 'runs']
   const when = `Measured on ${measured.at.slice(0, 10)} at ${measured.commit} on ${measured.cores} cores${measured.quick ? ', in a quick run' : ''}.`
   return `${markdownTable(columns, rows)}\n\n${when}`
 }
@@ -71,8 +64,8 @@ const differences = ({ differs }: Results): string => {
     .map(name => {
       const lines = differs[name]!
       return lines.length
-        ? `${name}: ${lines.length} differences (\`-\` only after ours, \`+\` only after this):\n\n\`\`\`\n${lines.join('\n')}\n\`\`\``
-        : `${name}: the same hosts as after ours.`
+        ? `${name}: ${lines.length} differences (\`-\` the runbooks, \`+\` this tool):\n\n\`\`\`\n${lines.join('\n')}\n\`\`\``
+        : `${name}: no differences.`
     })
     .join('\n\n')
 }

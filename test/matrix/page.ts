@@ -7,7 +7,7 @@ import { markdownTable } from '../markdown.ts'
 export type Row = { version: string; debian: string; on: string; cells: Record<string, string> }
 
 const SOURCE_BUILDS = readFileSync(new URL('source-builds.md', import.meta.url), 'utf8')
-const FIXED = ['etcd', 'Debian', 'tried on']
+const FIXED = ['etcd', 'Debian', 'date']
 
 const columnOf = (name: string) => name.split(':')[0]!
 
@@ -47,13 +47,13 @@ export const matrixPage = (rows: Row[]): string => {
     on,
     ...columns.map(column => cells[column] ?? ''),
   ])
-  return `# Versions of etcd and releases of Debian
+  return `# Tested etcd versions and distributions
 
 <!-- Made from the results of the tests and test/matrix/source-builds.md by \`npm run matrix\`. -->
 
-Each row is one version of etcd on hosts of one release of Debian, on labs of their own: three members and a load
-balancer. What the columns do is in [test/matrix](../test/matrix). 3.4.23, 3.5.16 and the newest 3.5 are Debian's; an
-official release archive in \`test/lab/mirror\` joins by itself, 3.6 and 3.7 among them.
+Each row tests one etcd version on one Debian release, with three members and a load balancer. The columns are the tests in
+[test/matrix](../test/matrix). The 3.4 and 3.5 binaries are Debian's builds. To test another version, put its release archive
+into \`test/lab/mirror\`.
 
 Debian testing has Rust's coreutils and sudo-rs, like Ubuntu since 25.10. There the runbooks log in as a user with sudo.
 

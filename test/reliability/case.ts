@@ -18,7 +18,7 @@ export type Passed = Omit<Outcome, 'ok'>
 
 export const PARTS = {
   checker: 'The checker finds planted faults',
-  boundaries: 'Kills at every boundary',
+  boundaries: 'Kills at boundaries',
   inside: 'Kills inside remote commands',
   'power cuts': 'Power cuts',
   nemeses: 'Nemeses',

@@ -3,13 +3,13 @@ import { FLAG, LIST, parseOptions, VALUE } from '../asked.ts'
 import type { Options } from './case.ts'
 
 /** What `npm run reliability -- --help` shows. */
-export const HELP = `npm run reliability                          everything, some hours; results go to docs/reliability.md
-npm run reliability -- --shard 1/4           a quarter of it; the results of all four add up
-npm run reliability -- --rest                only what no run before has brought to a good end
-npm run reliability -- --quick               a sample of what needs no lab, as \`npm test\` does it
-npm run reliability -- --only N2             only what has this word in its id or lane; the rest of the page stays
-npm run reliability -- --seed 42             the same choices again as in the run that printed this seed
-KEEP_LAB=1 npm run reliability -- …          leaves the labs for a look around
+export const HELP = `npm run reliability                          run all cases (takes hours), and update docs/reliability.md
+npm run reliability -- --shard 1/4           run shard 1 of 4, and merge its results
+npm run reliability -- --rest                run the cases that have not passed yet
+npm run reliability -- --quick               run a sample without a lab, as \`npm test\` does
+npm run reliability -- --only N2             run the cases with this word in their id or lane
+npm run reliability -- --seed 42             repeat the random choices of an earlier run
+KEEP_LAB=1 npm run reliability -- …          keep the labs for debugging
 
 The last line counts: acknowledged N, lost N, boundaries N of N converged (N not tried), nemeses N of N`
 

@@ -32,7 +32,7 @@ const gap = (ms: number): string => (ms ? `${count(ms)} ms` : '')
 
 const summary = (cases: CaseResult[]): string =>
   markdownTable(
-    ['what', 'cases', 'tried', 'as expected', 'acknowledged', 'lost', 'longest gap'],
+    ['scenario', 'cases', 'run', 'passed', 'acknowledged', 'lost', 'longest gap'],
     [...rowsOf(cases)].map(([group, cases]) => {
       const { tried, ok, of, seen } = totalOf(cases)
       return [
@@ -49,7 +49,7 @@ const summary = (cases: CaseResult[]): string =>
 
 const each = (cases: CaseResult[]): string =>
   markdownTable(
-    ['id', 'what was done', 'longest gap', 'acknowledged', 'lost', 'exit', 'what was said', ''],
+    ['id', 'case', 'longest gap', 'acknowledged', 'lost', 'exit', 'output', 'result'],
     cases.map(({ id, title, outcome }) => [
       id,
       title,
@@ -57,8 +57,8 @@ const each = (cases: CaseResult[]): string =>
       outcome?.seen ? count(outcome.seen.acknowledged) : '',
       outcome?.seen ? count(outcome.seen.lost) : '',
       outcome?.exit?.toString() ?? '',
-      outcome?.said ?? '',
-      outcome ? (outcome.ok ? 'as expected' : '**failed**') : 'not tried yet',
+      outcome?.said ? `\`\` ${outcome.said} \`\`` : '',
+      outcome ? (outcome.ok ? 'passed' : '**failed**') : 'not run',
     ]),
   )
 
@@ -73,17 +73,22 @@ const tablesOf = (cases: CaseResult[]): string => {
   })
   const days = cases.flatMap(({ tried }) => (tried ? [tried.at] : [])).sort()
   const { tried, ok, of } = totalOf(cases)
-  return `Tried on ${allOf([days[0], days.at(-1)])}, at ${allOf(cases.map(({ tried }) => tried?.commit))}, with the seeds
-${allOf(cases.map(({ tried }) => tried?.seed))}: ${count(tried)} of ${count(of)} cases, ${count(ok)} of them as expected.
+  return `${count(tried)} of ${count(of)} cases were run, and ${count(ok)} passed.
 
 **${lastLine(cases)}**
+
+\`\`\`
+dates    ${allOf([days[0], days.at(-1)])}
+commits  ${allOf(cases.map(({ tried }) => tried?.commit))}
+seeds    ${allOf(cases.map(({ tried }) => tried?.seed))}
+\`\`\`
 
 ${parts.filter(Boolean).join('\n')}`
 }
 
 /** The page with the tables of these results in the place of those it had. Pure. @throws Error when it has no place */
 const withTables = (page: string, cases: CaseResult[]): string =>
-  withMade(page, BEGIN, tablesOf(cases), 'docs/reliability.md has lost the marks between which its tables go')
+  withMade(page, BEGIN, tablesOf(cases), 'docs/reliability.md has no markers for its tables')
 
 const RESULTS = `${ROOT}test/reliability/results.json`
 const PAGE = `${ROOT}docs/reliability.md`

@@ -29,9 +29,8 @@ export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string
   return [
     '# Scenarios',
     '<!-- Made from the names of the end-to-end tests by `npm run docs`. -->',
-    'Five kinds of published guides teach how to set up etcd; F and G are what they leave out. Each row is something a reader ends\n' +
-      'up with, the runbook that gives it here, and the end-to-end tests on real hosts that begin with its id. `npm test` runs the\n' +
-      'quick ones, `npm run reliability` all of them.',
+    'Sections A to E cover five kinds of published etcd guides, and F covers later operations. Each row names a result, its\n' +
+      'runbook and its end-to-end tests. `npm test` runs the quick tests, and `npm run reliability` runs all of them.',
     ...sections,
   ]
     .join('\n\n')
