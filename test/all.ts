@@ -13,8 +13,8 @@ import { hashOf } from './reliability/random.ts'
 import { codeTried } from './tried.ts'
 import { HELP, partOf } from './words.ts'
 
-// `npm test`: types, lint, unit tests, then end-to-end tests and a sample of the reliability suite on labs of their own;
-// the last line counts them all. `npm test -- unit` or `npm test -- e2e/habits.bats` runs only that.
+// `npm test`: types, lint, unit tests, end-to-end tests and a sample of the reliability suite. The last line has the
+// totals.
 
 const results = `${ROOT}test/results`
 const tests = endToEndTests()
@@ -33,7 +33,7 @@ const clock = () => {
   return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`.padStart(5)
 }
 
-/** Says that something begins, and what it came to; `again` is the command that runs just that. */
+/** Prints the start and the result of a part. `again` is the command that repeats it. */
 const told = async (name: string, again: string, run: () => Promise<Result>): Promise<void> => {
   console.log(chalk.dim(`${clock()}   ${name} …`))
   const result = await run()
@@ -55,12 +55,12 @@ const check = (name: string, ...command: string[]) =>
     return { passed: 1 - failed, failed, output, notes: [], tests: [] }
   })
 
-/** How many processes do the unit tests: to load our code costs seconds, and to start a program from a large one, too. */
+/** The number of unit test processes. Each takes seconds to load the code, but a large process forks slowly. */
 const SHARES = 4
-/** Seconds; they take one minute. */
+/** The timeout of the unit tests, in seconds. */
 const LONGEST = 400
 
-/** Every fourth file, since those of one subject cost much alike. */
+/** Interleave the files, because files of one subject take a similar time. */
 const unit = () =>
   told('unit tests', 'npm test -- unit', async () => {
     const paths = (await $`find test/unit -name *.test.ts`).lines().sort()
@@ -80,17 +80,17 @@ const unit = () =>
     const output = ended
       .flatMap(({ exitCode, stdout }) =>
         exitCode === 124
-          ? `They did not end within ${LONGEST} s. The last to begin: ${stdout.split('# Subtest: ').at(-1)!.split('\n')[0]}`
+          ? `The tests did not finish within ${LONGEST} s. Last test started: ${stdout.split('# Subtest: ').at(-1)!.split('\n')[0]}`
           : unitFailures(stdout),
       )
       .slice(0, 3)
     return fromJunit(ended.map(({ xml }) => xml).join(''), failed, output.join('\n'))
   })
 
-/** What hosts boot from, made while the unit tests run: only a machine's first time needs it. */
+/** Builds the host image during the unit tests, unless it is cached. */
 const furnished = () => Promise.all([release(), image('bookworm')])
 
-/** Of the reliability suite what needs no lab, another sample for each state of the code; each of its cases is a test. */
+/** A sample of the reliability cases that need no lab. The seed depends on the code. */
 const reliability = () =>
   told('reliability, a sample', 'npm test -- reliability', async () => {
     const seed = hashOf(await codeTried())
@@ -101,19 +101,19 @@ const reliability = () =>
     return fromJunit(textOf(`${results}/reliability.xml`), exitCode, output)
   })
 
-/** A file of end-to-end tests: asked for by name, all of it. */
+/** Runs an end-to-end file. Its thorough tests run only if the command line names the file. */
 const endToEnd = (file: string, variables = {}) =>
   told(`e2e/${file}`, `npm test -- e2e/${file}`, () =>
     runEndToEnd(file, variables, part === `e2e/${file}` ? [] : ['--filter-tags', '!thorough']),
   )
 
-/** Each of them begins with the cluster that the one before leaves (`cluster_up` in lab.bash). */
+/** Each file reuses the previous file's cluster (`cluster_up` in lab.bash). */
 const ONE_CLUSTER = ['chain.bats', 'serving.bats', 'status.bats', 'kubernetes.bats']
 const inOneCluster = async () => {
   for (const file of ONE_CLUSTER) await endToEnd(file, file === ONE_CLUSTER.at(-1) ? {} : { KEEP_LAB: '1' })
 }
 
-// A part may run beside another one.
+// Parts can run in parallel.
 if (part === 'all') rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })
 if (part === 'all') {
@@ -132,7 +132,7 @@ const onLabs = files
   .map(file => () => endToEnd(file))
 if (isAll) onLabs.unshift(inOneCluster)
 if (part === 'all' || part === 'reliability') onLabs.push(reliability)
-// More labs at once than this only make each of them slower.
+// More parallel labs only slow each other down.
 const turn = limiter(Math.floor(cores / 2) + 1)
 await Promise.all(onLabs.map(turn))
 

@@ -1,7 +1,7 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 import { Problem, usage } from '../lib/errors/problem.ts'
 
-/** Ends the process for a question for help or a wrong word, before anything is run; else gives what was asked for. */
+/** Returns the parsed arguments. Exits after --help or a usage error. */
 export const asked = <T>(help: string, read: () => T): Exclude<T, 'help'> => {
   try {
     const wish = read()

@@ -5,7 +5,7 @@ import { batsFailure } from './failures.ts'
 import { readJunit, type Tested } from './junit.ts'
 import { ROOT } from './lab/paths.ts'
 
-/** What a group of tests came to; `output` is empty where all passed, `notes` is what tests reported although they did. */
+/** The result of a group of tests. `output` is empty if all passed. `notes` come from passing tests. */
 export type Result = {
   passed: number
   failed: number
@@ -16,7 +16,7 @@ export type Result = {
 
 const count = (xml: string, pattern: RegExp) => (xml.match(pattern) ?? []).length
 
-/** Reads a JUnit file; a run that left none, or none with a test in it, has failed. */
+/** Reads a JUnit file. A missing or empty report is a failure. */
 export const fromJunit = (xml: string, exitCode: number | null, output: string): Result => {
   const tests = count(xml, /<testcase\b/g)
   const failed = count(xml, /<(failure|error)\b/g) || (exitCode === 0 && tests > 0 ? 0 : 1)
@@ -29,7 +29,7 @@ export const fromJunit = (xml: string, exitCode: number | null, output: string):
   }
 }
 
-/** A file's text, or nothing where there is none. */
+/** A file's text. Empty if the file is missing. */
 export const textOf = (file: string): string => {
   try {
     return readFileSync(file, 'utf8')
@@ -38,7 +38,7 @@ export const textOf = (file: string): string => {
   }
 }
 
-/** An end-to-end test; a thorough one is left to `npm run reliability`. */
+/** An end-to-end test. `npm test` skips thorough tests. */
 export type EndToEnd = { file: string; name: string; thorough: boolean }
 
 /** The tests of a bats file; `# bats test_tags=thorough` above one, or `file_tags` for all of them. Pure. */
@@ -56,10 +56,7 @@ export const endToEndTests = (): EndToEnd[] =>
     .sort()
     .flatMap(file => testsIn(file, readFileSync(`${ROOT}test/e2e/${file}`, 'utf8')))
 
-/**
- * Runs a bats file with variables besides our own, and leaves its JUnit report as `report` with all that it said beside
- * it; `flags` as bats takes them.
- */
+/** Runs a bats file with extra variables and flags. Writes the JUnit report to `report`, and the output next to it. */
 export const runBats = async (
   file: string,
   report: string,

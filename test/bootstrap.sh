@@ -1,6 +1,5 @@
 #!/bin/sh
-# Makes a fresh Debian machine able to run everything here: Debian packages and npm modules, only what is missing.
-# Safe to run again, and to run twice at once.
+# Installs missing Debian packages and npm modules. Safe to run again, or in parallel.
 set -eu
 PATH=$PATH:/usr/sbin:/sbin
 cd "$(dirname "$0")/.."
@@ -17,7 +16,7 @@ command -v npm >/dev/null || stop 'npm is missing. Install it (Debian: apt-get i
 major=$(node -p 'process.versions.node.split(".")[0]')
 [ "$major" -ge 20 ] || stop "Node.js $(node --version) is too old. Install version 20 or newer and run this again."
 
-# Held by this shell and what it starts; the kernel lets go of it whatever happens.
+# The kernel releases the lock when this shell and its children exit.
 exec 9<.
 flock 9
 
@@ -41,7 +40,7 @@ install() {
 lacking=$(missing | tr '\n' ' ')
 if [ -n "$lacking" ]; then
   echo "Installing Debian packages: $lacking"
-  # A package list from another day may name files that are gone, so a failure is tried again with a new one.
+  # An old package list may name deleted files, so update it and retry.
   # shellcheck disable=SC2086 # a list of names
   if ! apt-cache show $lacking >/dev/null 2>&1 || ! install 2>/dev/null; then
     apt-get -qq -o DPkg::Lock::Timeout=300 update

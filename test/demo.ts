@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
-// `npm run demo`: a lab of real systemd hosts, the whole chain on it, and what to look at next.
+// `npm run demo`: creates a lab, runs all.ts, and prints commands to try.
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const zx = (script: string, ...words: string[]): void => {

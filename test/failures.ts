@@ -1,8 +1,8 @@
 const MOST_LINES = 16
 
 /**
- * What bats said of the first test that failed, in a few lines: where, and what was printed last. Those after it are only
- * counted, since tests of a file build on one another. Pure.
+ * The location and last output of the first failed bats test. Later failures are only counted, because they may depend
+ * on it.
  */
 export const batsFailure = (tap: string): string => {
   const [first, ...others] = tap.split(/^(?=(?:not )?ok \d)/m).filter(block => block.startsWith('not ok '))
@@ -22,7 +22,7 @@ export const batsFailure = (tap: string): string => {
 export const unitFailures = (tap: string): string[] =>
   tap
     .split(/^(?=\s*(?:not )?ok )/m)
-    // A suite fails only because something in it has.
+    // A suite only repeats the failures of its tests.
     .filter(block => /^\s*not ok /.test(block) && !block.includes("failureType: 'subtestsFailed'"))
     .map(block => {
       const name = /^\s*not ok \d+ - (.*)/.exec(block)?.[1]

@@ -47,7 +47,7 @@ const keyLines = (
 const sectionLines = (keys: Keys, indent: string): string[] =>
   Object.entries(keys).flatMap(([name, key]) => keyLines(name, key, indent))
 
-/** hosts.example.yaml: every key with its default and what it means; also the example that loads as it stands. */
+/** hosts.example.yaml: a valid inventory that documents every key and its default. */
 export const example = (): string => `${HEAD}${sectionLines(inventory.keys, '').join('\n')}\n`
 
 /** docs/hosts.schema.json, for editors that complete and check YAML. */

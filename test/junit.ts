@@ -1,4 +1,4 @@
-/** A test as a result file has it. */
+/** A test in a JUnit report. */
 export type Tested = { file: string; name: string; passed: boolean; seconds: number }
 
 const ENTITIES: Record<string, string> = { lt: '<', gt: '>', quot: '"', apos: "'", amp: '&' }
@@ -9,7 +9,7 @@ const decoded = (text: string): string =>
       : String.fromCodePoint(Number.parseInt(decimal ?? hex, decimal ? 10 : 16)),
   )
 
-/** The tests of a JUnit file; one that passed has nothing inside. Pure. */
+/** Parses a JUnit report. A passed test has no child element. */
 export const readJunit = (xml: string): Tested[] =>
   [...xml.matchAll(/<testcase\b([^>]*?)(\/>|>([\s\S]*?)<\/testcase>)/g)].map(
     ([, attributes = '', , inside = '']) => {

@@ -1,6 +1,6 @@
 const END = '<!-- End of generated content. -->'
 
-/** A page with something made in the place that begins with a mark. Pure. @throws Error with `lost` when it has none */
+/** Replaces the generated content after the marker `begin`. @throws Error with `lost` if a marker is missing */
 export const withMade = (page: string, begin: string, made: string, lost: string): string => {
   const from = page.indexOf(begin)
   const to = page.indexOf(END, from)

@@ -4,7 +4,7 @@ import { masterDirectory } from './control-masters.ts'
 import type { BenchCluster } from './lab.ts'
 import { type Command, type Timed, timed } from './measure.ts'
 
-/** `careful` changes nothing when it is run again; `guide` is typed once. */
+/** `careful` is idempotent. `guide` can run only once. */
 export type Playbook = 'careful' | 'guide'
 
 const HERE = `${ROOT}test/bench/ansible`
@@ -12,11 +12,11 @@ const MITOGEN = '/usr/lib/python3/dist-packages/ansible_mitogen/plugins/strategy
 
 /** Ansible for one lab: its inventory and variables, and a directory for its own certificates. */
 type Ansible = {
-  /** Forgets its certificates, and connects to all hosts, so that a playbook finds its connections open. */
+  /** Deletes Ansible's certificates, and opens connections to all hosts. */
   begin: () => Promise<void>
   play: (playbook: Playbook, options?: { mitogen?: boolean }) => Command
   run: (playbook: Playbook, options?: { mitogen?: boolean }) => Promise<Timed>
-  /** Whether Mitogen runs with this Ansible: the two that a release of Debian has need not fit each other. */
+  /** Whether Debian's Mitogen is compatible with its Ansible. */
   hasMitogen: () => Promise<boolean>
 }
 
@@ -45,7 +45,7 @@ export const ansibleFor = async (setting: BenchCluster): Promise<Ansible> => {
     env: {
       ANSIBLE_CONFIG: `${HERE}/ansible.cfg`,
       ANSIBLE_LOCAL_TEMP: `${scratch}/tmp`,
-      // Mitogen takes the same words, so it finds the same open connections.
+      // Mitogen uses the same options, so it reuses the connections.
       ANSIBLE_SSH_ARGS: `-F ${sshConfig} -o ControlMaster=auto -o ControlPersist=600s -o ServerAliveInterval=5 -o ControlPath=${masters}/%C`,
       ...(mitogen ? { ANSIBLE_STRATEGY: 'mitogen_linear', ANSIBLE_STRATEGY_PLUGINS: MITOGEN } : {}),
     },

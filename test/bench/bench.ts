@@ -17,7 +17,7 @@ import { merged, type Results } from './results.ts'
 import type { Part } from './rounds.ts'
 import { aimOf, TARGETS, verdict } from './targets.ts'
 
-// `npm run bench`: how long things take, side by side with other ways to do them, on labs of real hosts.
+// `npm run bench` compares the runbooks with Ansible and plain sh.
 
 const MEASURES: Record<PartName, Part> = { startup, noop, fresh, rolls, rtt, scale }
 
@@ -54,7 +54,7 @@ for (const part of parts) {
     results = merged(results, part, result, { at, commit, quick, cores, seconds: seconds(begun) })
     saveResults(results)
   } catch (error) {
-    // What ran was ended by the same ^C; the process ends once the labs are down.
+    // Ctrl-C also stopped the measured command. The process exits after the labs are removed.
     if (ended) await new Promise(() => {})
     failures++
     console.log(

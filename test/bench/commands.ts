@@ -2,17 +2,17 @@ import { ROOT } from '../lab/paths.ts'
 import type { BenchCluster } from './lab.ts'
 import { type Command, zx } from './measure.ts'
 
-/** A script without a word in it: what starting zx costs. */
+/** An empty script, which measures the start of zx. */
 export const EMPTY = `${ROOT}test/bench/empty.ts`
 
-/** A runbook on an inventory, agreed to. */
+/** A runbook with --yes. */
 export const runbook = (name: string, inventory: string, ...flags: string[]): Command =>
   zx(`runbooks/${name}.ts`, '--hosts', inventory, ...flags)
 
 /** The whole chain. */
 export const chain = (inventory: string): Command => runbook('all', inventory, '--yes')
 
-/** Logs in to new hosts, as the chain would, and leaves them as they are; a dry run says by 10 that there is something to do. */
+/** Opens connections to new hosts with a dry run, which exits with 10. */
 export const connecting = (inventory: string): Command => {
   const { words } = runbook('00-preflight', inventory, '--dry-run')
   return { words: ['sh', '-c', '"$@"; [ $? = 10 ]', 'sh', ...words] }
@@ -24,7 +24,7 @@ const sh = (script: string, ...words: string[]): Command => ({
 
 const names = (hosts: { name: string }[]): string => hosts.map(({ name }) => name).join(' ')
 
-/** A cluster from nothing by plain sh over parallel ssh, without a look or a check. */
+/** Creates a cluster with plain sh over parallel ssh, without checks. */
 export const floorFresh = ({ cluster, etcd, sshConfig, files }: BenchCluster): Command => {
   const told = (hosts: { name: string; address: string }[]) =>
     hosts.map(({ name, address }) => `${name}=${address}`).join(' ')
@@ -32,7 +32,7 @@ export const floorFresh = ({ cluster, etcd, sshConfig, files }: BenchCluster): C
   return sh('fresh.sh', sshConfig, files, cluster.name, etcd.version, etcd.url, ...roles)
 }
 
-/** One look at each host for everything, by parallel ssh. */
+/** Reads each host once, over parallel ssh. */
 export const floorProbe = ({ cluster, sshConfig }: BenchCluster): Command =>
   sh('probe.sh', sshConfig, names(cluster.members), names(cluster.loadBalancers))
 

@@ -7,7 +7,7 @@ import { image } from '../lab/image.ts'
 import { existing } from '../lab/state.ts'
 import type { TestLab } from '../reliability/lab.ts'
 
-/** What this machine needs to compare with: community.crypto is part of Debian's ansible. */
+/** The controller's packages. Debian's ansible includes community.crypto. */
 const HERE = ['ansible', 'ansible-core', 'ansible-mitogen', 'openssl', 'time']
 
 /** What Ansible's modules need on a host; the runbooks need none of it. */
@@ -32,8 +32,7 @@ export const ensureController = async (say: (line: string) => void): Promise<voi
   })`apt-get ${apt} install -y --no-install-recommends ${missing}`
 }
 
-// apt knows an order in which they can be unpacked. Its lists stay as old as those of any new host, or Ansible's module
-// would take them for new.
+// apt orders the packages. The package lists must stay old, or Ansible would skip their update.
 const INSTALL = `DEBIAN_FRONTEND=noninteractive apt-get -qq install -y /root/debs/*.deb
 rm -r /root/debs
 touch -d '1 week ago' /var/lib/apt/lists`

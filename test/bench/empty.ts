@@ -1,2 +1,2 @@
-// Nothing: what it costs to start zx on it is what every script pays.
+// Empty on purpose: it measures the start of zx.
 export {}

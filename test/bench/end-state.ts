@@ -7,14 +7,11 @@ import { existing } from '../lab/state.ts'
 import { changedOn, describe, type Entry, stateOf } from '../reliability/fingerprint.ts'
 import type { TestLab } from '../reliability/lab.ts'
 
-/**
- * What only the bookkeeping of a tool is: sums and manifests of the runbooks, what HAProxy's package brought before it
- * was replaced, the numbers of users.
- */
+/** Ignored files: manifests, checksums, replaced package files and user IDs. */
 const BOOKKEEPING =
   /\/\.(?:manifest|sums)$|haproxy\.cfg\.before$|^\/etc\/(?:passwd|group)$|^\/var\/lib\/haproxy|__pycache__/
 
-/** The runbooks switch pairs of certificates by a link; the pair is what counts. */
+/** The runbooks switch key pairs with a link. Compare only its target. */
 const PAIR = /\/\.(server|peer|client|check)-[0-9a-f]+(?=\/|$)/
 
 /** What a program reads: without comments, empty lines and the start guard, which only the runbooks have. Pure. */
@@ -31,10 +28,10 @@ const effective = (content: Buffer): Buffer =>
         'latin1',
       )
 
-/** A line about an entry that is the same for the same work, whoever did it; nothing for what does not count. Pure. */
+/** Describes an entry independently of the tool that made it. Leaves out ignored entries. */
 export const lineOf = (entry: Entry, names: ReadonlyMap<number, string>): string | undefined => {
   const path = entry.path.replace(PAIR, '/$1')
-  // A directory tells nothing that its files do not; a link to a pair has become the pair.
+  // Directories and resolved links add no information.
   if (BOOKKEEPING.test(path) || (entry.kind === 'directory' && !isOwned(entry))) return undefined
   if (entry.kind === 'link' && PAIR.test(`/${entry.content}`)) return undefined
   const content = entry.kind === 'file' && entry.content ? effective(entry.content) : entry.content
@@ -42,7 +39,7 @@ export const lineOf = (entry: Entry, names: ReadonlyMap<number, string>): string
   return line.replace(/ (\d+):\d+ /, (_, uid) => ` ${names.get(Number(uid)) ?? uid} `)
 }
 
-/** Only for some may enter: that is worth a line. */
+/** A private directory matters. */
 const isOwned = ({ mode }: Entry): boolean => (mode & 0o007) === 0
 
 /** The names of a host's users by their numbers. */
@@ -56,7 +53,7 @@ const usersOf = async (lab: string, host: string): Promise<Map<number, string>> 
   )
 }
 
-/** What was made of hosts since they were empty: files, services, the cluster; and whether there is a backup. */
+/** The new files, the services, the cluster, and whether a backup exists. */
 export const endState = async (lab: TestLab): Promise<string[]> => {
   const now = existing(lab.name)
   const each = await Promise.all(
@@ -76,7 +73,7 @@ export const endState = async (lab: TestLab): Promise<string[]> => {
   return [...each.flatMap(({ lines }) => lines), backup]
 }
 
-/** The files that others copy as they are, where the runbooks make them: programs, units, settings, who is let in no more. */
+/** The generated files that the other tools copy: scripts, units, settings and the CRL. */
 const TEXTS =
   /^\/(?:etc\/(?:hosts|etcd\/(?:etcd\.yaml|ssl\/revoked\.crl)|haproxy\/haproxy\.cfg|profile\.d\/.*|systemd\/system\/.*)|opt\/etcd\/(?:bin|libexec)\/.*)$/
 
@@ -87,7 +84,7 @@ const unguarded = (text: string): string =>
     .filter(line => !hasStartGuard(line))
     .join('\n')
 
-/** Keeps the files that a run of ours has left on each host of a lab, as `directory`/HOST/PATH with their modes. */
+/** Saves the files that the runbooks wrote, as `directory`/HOST/PATH with their modes. */
 export const keepPayload = async (lab: TestLab, directory: string, rewrite = (text: string) => text) => {
   await rm(directory, { recursive: true, force: true })
   for (const { name } of existing(lab.name).hosts)
@@ -99,7 +96,7 @@ export const keepPayload = async (lab: TestLab, directory: string, rewrite = (te
     }
 }
 
-/** The files of one lab as those of another, whose hosts have the same names in another network. */
+/** Adapts the files to a lab with the same host names in another network. */
 export const keepPayloadFor = (lab: TestLab, other: TestLab, directory: string) => {
   const prefix = ({ name }: TestLab) => network(existing(name).slot).gateway.replace(/1$/, '')
   return keepPayload(lab, directory, text => text.replaceAll(prefix(lab), prefix(other)))

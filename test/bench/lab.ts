@@ -16,18 +16,18 @@ import { timed } from './measure.ts'
 
 const THREE_AND_ONE = ['--members', '3', '--lbs', '1']
 
-/** Three members and a load balancer, as Debian is installed, for as long as `use` takes. */
+/** Provides three empty members and a load balancer during `use`. */
 export const withHosts = <T>(use: (lab: TestLab) => Promise<T>): Promise<T> =>
   withLab('bench', THREE_AND_ONE, use)
 
-/** The same once the chain has made a cluster of them. */
+/** The same, after all.ts. */
 export const withCluster = <T>(use: (lab: TestLab) => Promise<T>): Promise<T> =>
   withHosts(async lab => {
     await timed(chain(lab.inventory))
     return use(lab)
   })
 
-/** The same with Python, which only Ansible looks for, and with Ansible here. */
+/** The same, with Python on the hosts and Ansible on this machine. */
 export const withAnsibleHosts = <T>(
   say: (line: string) => void,
   use: (lab: TestLab) => Promise<T>,
@@ -38,7 +38,7 @@ export const withAnsibleHosts = <T>(
     return use(lab)
   })
 
-/** Keeps the hosts of a lab as they are now; what is returned brings them back to that in seconds. */
+/** Takes a checkpoint, and returns a function that rolls back to it. */
 export const checkpointed = async (lab: TestLab): Promise<() => Promise<void>> => {
   await checkpoint(existing(lab.name))
   return () => rollback(existing(lab.name))
@@ -50,38 +50,38 @@ export type BenchLab = {
   etcd: { version: string; sha256: string; url: string }
   /** `ssh -F`. */
   sshConfig: string
-  /** A directory for files that are made for those compared with, gone with the lab. */
+  /** A temporary directory for the other tools' files. */
   scratch: string
 }
 
-/** What everybody who sets up the cluster of a lab is told. */
+/** The input for every tool that sets up the cluster. */
 export type BenchCluster = BenchLab & {
   cluster: ClusterSpec
   /** Files to copy, by host: files/HOST/PATH. */
   files: string
 }
 
-/** The place that a lab is, whatever its inventory says. */
+/** The paths of a lab. */
 export const benchLab = async (lab: TestLab): Promise<BenchLab> => {
   const { version, sha256, architecture } = await release()
   const scratch = `${labPaths(lab.name).directory}/bench`
   await mkdir(scratch, { recursive: true })
   const url = `${mirrorUrl(existing(lab.name).slot)}/etcd/v${version}/${archiveName(version, architecture)}`
   const sshConfig = `${scratch}/ssh_config`
-  // Labs keep connections open, but whoever is measured logs in. The first value counts (ssh_config(5)).
+  // Measured commands must not reuse the lab's connections. The first value wins (ssh_config(5)).
   const login = 'Host *\n  ControlMaster no\n  ControlPath none\n'
   await writeFile(sshConfig, login + (await readFile(keyFiles(lab.name).config, 'utf8')))
   return { lab, etcd: { version, sha256, url }, sshConfig, scratch }
 }
 
-/** The setting that a lab of one cluster is. */
+/** The input for a lab with one cluster. */
 export const benchCluster = async (lab: TestLab): Promise<BenchCluster> => {
   const place = await benchLab(lab)
   const cluster = selectClusters(load(lab.inventory), undefined)[0]!
   return { ...place, cluster, files: `${place.scratch}/files` }
 }
 
-/** What of a lab's inventory is changed for a measurement; the rest of the document is as the lab wrote it. */
+/** An edit of the lab's inventory. */
 type ClusterText = {
   members: Record<string, string | Record<string, unknown>>
   loadBalancers?: Record<string, string | Record<string, unknown>>
@@ -93,7 +93,7 @@ type ClusterText = {
 
 let written = 0
 
-/** An inventory of the same hosts with something else in it, in a directory that goes with the lab; its path. */
+/** Writes a temporary, edited inventory, and returns its path. */
 export const inventoryWith = async (
   { name, inventory }: TestLab,
   directory: string,

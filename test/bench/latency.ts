@@ -4,12 +4,12 @@ import { ends } from '../lab/addresses.ts'
 import { existing } from '../lab/state.ts'
 import type { BenchCluster } from './lab.ts'
 
-/** A way to a port that takes longer. */
+/** A proxy that adds latency. */
 type Delayed = { port: number; close: () => Promise<void> }
 
-/** Passes on what one side says, each piece `delay` ms later, and nothing before the other side is `there`. */
+/** Forwards each chunk after `delay` ms, but not before `there`. */
 const carry = (from: Socket, to: Socket, delay: number, there: Promise<void>): void => {
-  // One after another, whatever timers do.
+  // Keep the order, even if timers fire out of order.
   let before = there
   const later = (act: () => void) => {
     const now = before
@@ -18,13 +18,12 @@ const carry = (from: Socket, to: Socket, delay: number, there: Promise<void>): v
   from.on('data', data => later(() => void (to.destroyed || to.write(data))))
   from.on('end', () => later(() => void to.end()))
   from.on('close', () => later(() => void to.destroy()))
-  // Closes next, which is passed on.
+  // A close event follows, and is forwarded.
   from.on('error', () => {})
 }
 
 /**
- * Listens on loopback and passes connections on to a host, as if a round trip there took `roundTrip` ms longer. As with
- * TCP itself, the host has a connection one and a half round trips after it was asked for (RFC 9293, section 3.5).
+ * Proxies a loopback port to a host, and adds `roundTrip` ms. Connecting takes 1.5 round trips (RFC 9293, section 3.5).
  */
 export const delayed = async (host: string, port: number, roundTrip: number): Promise<Delayed> => {
   const open = new Set<Socket>()
@@ -76,7 +75,7 @@ export const atDistance = async (setting: BenchCluster, roundTrip: number): Prom
   )
   // The first value counts (ssh_config(5)), so these go before what the lab has for the same hosts.
   await writeFile(sshConfig, `${entries.join('\n')}\n${await readFile(setting.sshConfig, 'utf8')}`)
-  // The runbooks ask the operator's own configuration, and here the operator has this one.
+  // The runbooks use the operator's ssh configuration, so replace it.
   await writeFile(`${directory}/ssh`, `#!/bin/sh\nexec /usr/bin/ssh -F ${sshConfig} "$@"\n`, { mode: 0o755 })
   return {
     sshConfig,

@@ -11,22 +11,19 @@ import type { Sample } from './results.ts'
 /** A program that is measured, with its arguments. */
 export type Command = { words: string[]; env?: NodeJS.ProcessEnv; cwd?: string; input?: string }
 
-/** What it said, in full. */
+/** The complete output. */
 export type Timed = Sample & { said: string }
 
-/** The longest that anything measured may take, ms. */
+/** The timeout of a measured command, in ms. */
 const LIMIT = 600_000
 
-/**
- * Runs a program and measures it; its output is read, as a person would.
- * @throws Error with its last lines unless it ends with 0
- */
+/** Runs and measures a program. @throws Error with its last lines if it fails */
 export const timed = async ({ words, env, cwd, input }: Command): Promise<Timed> => {
   const directory = await mkdtemp(join(tmpdir(), 'bench-'))
   const file = join(directory, 'usage')
   try {
     const started = performance.now()
-    // time(1) knows what all its children took; Node knows only of itself.
+    // Unlike Node, time(1) includes the CPU time of children.
     const child = spawn('/usr/bin/time', ['-q', '-o', file, '-f', '%U %S %M', ...words], {
       cwd: cwd ?? ROOT,
       env: { ...process.env, ...env },
@@ -53,15 +50,15 @@ export const timed = async ({ words, env, cwd, input }: Command): Promise<Timed>
   }
 }
 
-/** `bin/zx` with a script and its words. */
+/** `bin/zx` with a script and its arguments. */
 export const zx = (script: string, ...words: string[]): Command => ({
   words: [`${ROOT}bin/zx`, script.startsWith('/') ? script : `${ROOT}${script}`, ...words],
 })
 
-/** The most memory that a program and all it started had at once, and how many they were then. */
+/** The peak memory of a process tree, and its number of processes at that time. */
 type Peak = { mb: number; processes: number }
 
-/** Time between two looks, ms: short against the life of an ssh. */
+/** The sampling interval in ms, much shorter than an ssh login. */
 const EVERY = 50
 
 /** A program and all its descendants, by /proc/PID/stat (man 5 proc); the name before the parent may hold spaces. */
@@ -76,7 +73,7 @@ const family = (root: number): number[] => {
   return all
 }
 
-/** Proportional, so that what several share counts once; kB. */
+/** PSS in kB, so shared memory counts once. */
 const memoryOf = (pid: number): number =>
   Number(/^Pss:\s+(\d+)/m.exec(textOf(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0)
 
@@ -88,7 +85,7 @@ const textOf = (file: string): string => {
   }
 }
 
-/** Runs a program, and looks at its memory all the while. */
+/** Runs a program, and samples its memory. */
 export const peakOf = async ({ words, env, cwd }: Command): Promise<Peak> => {
   const child = spawn(words[0]!, words.slice(1), {
     cwd: cwd ?? ROOT,

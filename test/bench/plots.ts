@@ -12,7 +12,7 @@ const barsOf = (title: string, runs: Run[]): string =>
     runs.map(run => ({ name: run.name, ms: run.median, ours: isOurs(run) })),
   )
 
-/** A line for each of those compared, ours first; `value` of each run over its x. */
+/** One line for each tool, the runbooks first. */
 const linesOf = (runs: Run[], value: (run: Run) => number): Line[] =>
   [...new Set(runs.map(({ name }) => name))].map(name => ({
     name,
@@ -62,7 +62,7 @@ const PLOTS: Record<string, Plot> = {
   },
 }
 
-/** The pictures that there is something to draw for, by file name. Pure. */
+/** The plots that have data, by file name. */
 export const plotsOf = ({ runs }: Results): [file: string, svg: string][] =>
   Object.entries(PLOTS).flatMap(([name, { part, draw }]) => {
     const own = runs.filter(run => run.part === part)

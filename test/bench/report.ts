@@ -27,7 +27,7 @@ const targets = ({ ratios }: Results): string => {
 
 const sizeOf = ({ x }: Run, unit: string): string[] => (x === undefined ? [] : [`${x}${unit}`])
 
-/** What x stands for, where a part has several. */
+/** The heading and unit of x. */
 const UNITS: Partial<Record<PartName, [heading: string, unit: string]>> = {
   rtt: ['round trip', ' ms'],
   scale: ['hosts', ''],
@@ -70,7 +70,7 @@ const differences = ({ differs }: Results): string => {
     .join('\n\n')
 }
 
-/** What stands in each of the page's places. */
+/** The generated sections of the page. */
 const MADE: Record<string, (results: Results) => string> = {
   targets,
   noop: results => `${pictures(results, 'noop')}${times(results, 'noop')}`,
@@ -82,7 +82,7 @@ const MADE: Record<string, (results: Results) => string> = {
   startup: results => times(results, 'startup'),
 }
 
-/** The page with what these results come to in its places. Pure. @throws Error when a place is not there */
+/** Renders the results into the page. @throws Error if a marker is missing */
 export const withResults = (page: string, results: Results): string => {
   let text = page
   for (const [name, make] of Object.entries(MADE))
@@ -105,10 +105,7 @@ export const loadResults = (): Results => {
   return text ? (JSON.parse(text) as Results) : NOTHING
 }
 
-/**
- * Writes the results, and the page and pictures made from them; called after each part, so that a run which is ended
- * early is not in vain.
- */
+/** Writes the results, the page and the plots. Called after each part, so an interrupted run keeps its results. */
 export const saveResults = (results: Results): void => {
   writeFileSync(RESULTS, `${JSON.stringify(results, undefined, 1)}\n`)
   mkdirSync(PLOTS, { recursive: true })

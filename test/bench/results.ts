@@ -1,17 +1,17 @@
 import { PARTS, type PartName } from './options.ts'
 import { median, rounded } from './statistics.ts'
 
-/** What one measurement came to. */
+/** One measurement. */
 export type Sample = {
-  /** Wall time, ms; of the rolls also other times. */
+  /** The duration, in ms. */
   ms: number
-  /** Processor time of the program and all it started here, ms. */
+  /** The CPU time of the local process tree, in ms. */
   cpuMs?: number
-  /** The most memory it had at once, MB. */
+  /** The peak memory, in MB. */
   peakMb?: number
 }
 
-/** Everything measured about one of those who are compared; `x` is the round trip time in ms or the number of hosts. */
+/** All samples of one tool. `x` is the round-trip time in ms, or the number of hosts. */
 export type Run = {
   part: PartName
   name: string
@@ -41,11 +41,11 @@ export type Results = {
   ratios: Record<string, number>
   runs: Run[]
   measured: Partial<Record<PartName, Measured>>
-  /** What a contestant's hosts lacked (-) and had beside (+) what ours had, after bringing up a cluster from nothing. */
+  /** For each tool, how its new cluster differs from that of the runbooks. */
   differs: Record<string, string[]>
 }
 
-/** What a part came to. */
+/** The result of a part. */
 export type PartResult = { runs: Run[]; ratios: Record<string, number>; differs?: Results['differs'] }
 
 /** Sums samples up. Pure. */
@@ -68,14 +68,14 @@ export const runOf = (part: PartName, name: string, samples: Sample[], x?: numbe
   }
 }
 
-/** The median of one of those that a part has measured, ms. @throws Error when it was not measured */
+/** The median of one tool, in ms. @throws Error if it was not measured */
 export const medianOf = (runs: readonly Run[], name: string): number => {
   const run = runs.find(run => run.name === name)
   if (!run) throw new Error(`${name} was not measured`)
   return run.median
 }
 
-/** A part of this run put in the place of the one before; the others stay. Pure. */
+/** Replaces the results of one part. */
 export const merged = (
   before: Results,
   part: PartName,

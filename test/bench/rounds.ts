@@ -1,9 +1,9 @@
 import type { PartResult } from './results.ts'
 
-/** What a part may do: its rounds are fewer in a quick run. */
+/** The context of a part. A quick run has fewer rounds. */
 export type Bench = {
   quick: boolean
-  /** Tells a measurement as soon as it is there. */
+  /** Prints a measurement. */
   tell: (name: string, ms: number) => void
   say: (line: string) => void
 }
@@ -11,7 +11,7 @@ export type Bench = {
 /** Measures one thing on labs of its own. */
 export type Part = (bench: Bench) => Promise<PartResult>
 
-/** Somebody who is measured: takes part in the first so many rounds, in all of them if it is not said. */
+/** A measured tool. By default it runs in all rounds. */
 export type Contestant<T> = {
   name: string
   rounds?: number
@@ -19,10 +19,7 @@ export type Contestant<T> = {
   measure: (round: number) => Promise<T>
 }
 
-/**
- * Who is measured when: A B C A B C, so that whatever else the machine does meets everybody alike. Those who do not take
- * part in all rounds come in the first ones. Pure.
- */
+/** Interleaves the tools as A B C A B C, so background load affects them equally. */
 export const order = <T>(contestants: readonly Contestant<T>[], rounds: number) =>
   Array.from({ length: rounds }, (_, round) =>
     contestants
@@ -30,7 +27,7 @@ export const order = <T>(contestants: readonly Contestant<T>[], rounds: number) 
       .map(contestant => ({ contestant, round })),
   ).flat()
 
-/** Measures everybody in turn; the samples of each by name. */
+/** Measures the tools in turn, and returns their samples by name. */
 export const interleaved = async <T>(
   contestants: readonly Contestant<T>[],
   rounds: number,

@@ -15,5 +15,5 @@ export const slope = (points: readonly (readonly [x: number, y: number])[]): num
   return points.reduce((sum, point) => sum + (point[0] - x) * (point[1] - y), 0) / spread
 }
 
-/** A number with as many digits as mean something: 0.123, 1.23, 12.3, 123. Pure. */
+/** Rounds to three significant digits. */
 export const rounded = (value: number): number => Number(value.toPrecision(3))

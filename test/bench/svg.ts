@@ -1,7 +1,7 @@
 /** Width of every plot, in the units of its view box. */
 const WIDTH = 720
 
-// Both schemes of the reader: a picture in a page knows no other way to tell (CSS, prefers-color-scheme).
+// Colours for light and dark themes.
 const STYLE = `
 text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 .quiet { fill: #59636e }
@@ -15,14 +15,14 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
   .c0 { fill: #4493f8; stroke: #4493f8 } .c1 { fill: #7d8590; stroke: #7d8590 } .c2 { fill: #db6d28; stroke: #db6d28 }
 }`
 
-/** Text as XML has it. Pure. */
+/** Escapes text for XML. */
 const escaped = (text: string): string => text.replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
 
-/** Some words at a place; `anchor` as in SVG. Pure. */
+/** An SVG text element. */
 const label = (x: number, y: number, text: string, look = '', anchor = 'start'): string =>
   `<text x="${x}" y="${y}"${look && ` class="${look}"`}${anchor === 'start' ? '' : ` text-anchor="${anchor}"`}>${escaped(text)}</text>`
 
-/** A whole picture with its title for those who cannot see it. Pure. */
+/** An SVG document with an accessible title. */
 const frame = (title: string, height: number, parts: string[]): string =>
   [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${escaped(title)}">`,
@@ -32,7 +32,7 @@ const frame = (title: string, height: number, parts: string[]): string =>
     '</svg>\n',
   ].join('\n')
 
-/** A time as people say it: `0.27 s`, `26.5 s`, `812 ms`. Pure. */
+/** Formats a duration: `10 ms`, `0.27 s`, `26.5 s`. */
 export const formatDuration = (ms: number): string =>
   ms < 100
     ? `${Math.round(ms)} ms`
@@ -47,7 +47,7 @@ const ROW = 28
 const LEFT = 250
 const RIGHT = 90
 
-/** Bars below each other, as long as their times. Pure. */
+/** A horizontal bar chart. */
 export const bars = (title: string, rows: Bar[]): string => {
   const longest = Math.max(...rows.map(({ ms }) => ms))
   const parts = rows.flatMap(({ name, ms, ours }, at) => {
@@ -68,14 +68,14 @@ export type Line = { name: string; points: (readonly [x: number, y: number])[] }
 const HEIGHT = 320
 const PLOT = { left: 64, right: WIDTH - 16, top: 56, bottom: HEIGHT - 40 }
 
-/** A round number a little above, so that rules lie at numbers one can read: 1, 2, 2.5 or 5 times a power of ten. Pure. */
+/** A grid step of 1, 2, 2.5 or 5 times a power of ten. */
 export const niceStep = (most: number, rules: number): number => {
   const rough = most / rules
   const power = 10 ** Math.floor(Math.log10(rough))
   return power * ([1, 2, 2.5, 5, 10].find(step => step * power >= rough) ?? 10)
 }
 
-/** Lines over numbers, both from nought; `ticks` are the places on x that are named. Pure. */
+/** A line chart with both axes from zero. `ticks` are the labelled x values. */
 export const lines = (title: string, x: string, y: string, ticks: number[], all: Line[]): string => {
   const points = all.flatMap(({ points }) => points)
   const step = niceStep(Math.max(...points.map(point => point[1])), 4)

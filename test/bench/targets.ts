@@ -1,14 +1,14 @@
-/** What a ratio says, and what it should come to. */
+/** A ratio and its target. */
 export type Target = {
   ratio: string
   means: string
-  /** At least so much, or at most; neither where it is there to be seen beside another one. */
+  /** The lower or upper limit. An informational ratio has neither. */
   least?: number
   most?: number
   unit?: string
 }
 
-/** What was aimed at, in the order it is shown. */
+/** The targets, in display order. */
 export const TARGETS: Target[] = [
   {
     ratio: 'noop_vs_ansible',
@@ -73,7 +73,7 @@ export const TARGETS: Target[] = [
   },
 ]
 
-/** Whether a value is as it should be; undefined where nothing is aimed at. Pure. */
+/** Whether a value meets its target. Undefined without a limit. */
 export const isMet = ({ least, most }: Target, value: number): boolean | undefined => {
   if (least !== undefined) return value >= least
   return most === undefined ? undefined : value <= most
@@ -85,7 +85,7 @@ export const aimOf = ({ least, most, unit }: Target): string => {
   return limit === undefined ? '' : `${sign} ${limit}${unit ? ` ${unit}` : ''}`
 }
 
-/** `met` or `not met`, by one of two hands; nothing where nothing is aimed at. Pure. */
+/** `met` or `not met`, styled with `good` or `bad`. Empty without a limit. */
 export const verdict = (
   target: Target,
   value: number,

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Clients with their own keys, and who is no client any more. The tests build on one another.
+# Client permissions and revocation. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -18,25 +18,25 @@ teardown_file() {
   lab_down
 }
 
-# clients ACCESS: the inventory has these, and 13 brings them about
+# clients ACCESS: sets `access` in the inventory, and runs 13
 clients() {
   alter "/^    members:\$/i\\    access: { $1 }"
   runbook 13-client-access --yes
 }
 
-# hand_over NAME: its folder as it is, to a machine that has nothing else
+# hand_over NAME: copies the client's folder to a host
 hand_over() { tar -C "$ROOT/test/lab/pki/$LAB/access" -c "$1" | on lb1 tar -C /root -x --no-same-owner; }
 
-# [AT=MEMBER] as NAME WORDS…: etcdctl with what is in that folder; past the load balancer, if a member is named
+# [AT=MEMBER] as NAME WORDS…: runs etcdctl as this client. AT bypasses the load balancer
 as() {
   local at=${AT:+ETCDCTL_ENDPOINTS=https://$(address "$AT"):2379}
   on lb1 sh -c "cd /root/$1 && . ./etcdctl.env && $at etcdctl --command-timeout=3s ${*:2}"
 }
 
-# [AT=MEMBER] watching NAME FILE: what it sees of its keys from now on
+# [AT=MEMBER] watching NAME FILE: starts a watch on the client's keys
 watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
 
-@test "F10: authentication waits for a client that has no user yet, and says how to name it" {
+@test "F10: authentication stays off while a client has no user, and the error shows how to add it" {
   runbook 16-kubernetes
   run -0 clients 'team-a: /team-a/, team-b: /team-b/'
   [[ $output == *'kube-apiserver-etcd-client: { all: true }'* ]]
@@ -46,7 +46,7 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   unchanged 13-client-access
 }
 
-@test "F11: whoever is taken out is out at once, watches included, and nobody else loses a write" {
+@test "F11: a removed client loses its access and watches immediately, and other clients lose no write" {
   watching team-a stays
   watching team-b goes
   # HAProxy hides who is connected to a member.
@@ -68,7 +68,7 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   unchanged 13-client-access
 }
 
-@test "F10: a team reaches its own keys and nobody else's, by the commands in its folder" {
+@test "F10: the commands in a client's folder give access to only its own keys" {
   clients 'team-a: /team-a/, reports: { read: /team-a/ }, kube-apiserver-etcd-client: { all: true }'
   hand_over team-a
   hand_over reports
@@ -82,7 +82,7 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
   done
 }
 
-@test "F10: with authentication on everything else goes on as before" {
+@test "F10: the other runbooks work with authentication on" {
   before=$(pids)
   unchanged 13-client-access
   unchanged all

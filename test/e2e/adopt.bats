@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Clusters that others have set up become ones of these runbooks, while clients write. All ways share the lab's hosts.
+# Unmanaged clusters are adopted while clients write. All tests share the lab's hosts.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -14,7 +14,7 @@ teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 setup_file() {
   lab_up e2e-adopt --lbs 0
   lab checkpoint --name "$LAB"
-  # By the operator's own ssh configuration: there is no inventory yet that could name a key.
+  # Uses the operator's ssh configuration, because there is no inventory yet.
   mkdir "$BATS_FILE_TMPDIR/bin"
   printf '#!/bin/sh\nexec /usr/bin/ssh -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
     "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts" >"$BATS_FILE_TMPDIR/bin/ssh"
@@ -26,10 +26,10 @@ teardown_file() {
   lab_down
 }
 
-# ids ETCDCTL…: of the cluster and its members
+# ids ETCDCTL…: prints the cluster ID and the member IDs
 ids() { on etcd1 "$@" member list -w json | grep -oE '"(cluster_id|ID)":[0-9]+' | sort; }
 
-# taken_over FUNCTION: bare hosts, a cluster on them that somebody else has set up so, and how it comes over
+# taken_over FUNCTION: resets the hosts, sets up a cluster with FUNCTION, and adopts it
 taken_over() {
   THEIRS=$BATS_TEST_TMPDIR
   lab rollback --name "$LAB"
@@ -77,22 +77,22 @@ taken_over() {
   for book in 02-unit 03-datadir 04-cluster; do unchanged "$book"; done
 }
 
-@test "F13: what Debian's package runs in plain http is taken over while clients write, and stays plain http" {
+@test "F13: a plain http cluster from Debian's package is adopted under load, and stays plain http" {
   taken_over debian
 }
 
-@test "F13: so is what kubespray has set up on hosts, with its certificates" {
+@test "F13: a kubespray cluster is adopted with its certificates" {
   taken_over kubespray
 }
 
-@test "F13: so is what the githubixx role has set up, with flags in a long unit" {
+@test "F13: a cluster from the githubixx role is adopted with its flags" {
   taken_over githubixx
 }
 
-@test "F13: so is a guide's cluster with its log apart; what etcd refuses brings the old one back first" {
+@test "F13: a cluster with a separate WAL directory is adopted, after a refused setting was rolled back" {
   REFUSED=yes taken_over flags
 }
 
-@test "F13: so is a guide's cluster with an environment file, killed on the way and run again" {
+@test "F13: adopting a cluster with an environment file resumes after a kill" {
   KILLED=yes taken_over environment
 }

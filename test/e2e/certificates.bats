@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# Certificates that others have made, with mkcert, cfssl and openssl: refused with a reason before any host is touched,
-# or used by everything. The tests build on one another.
+# External certificates from mkcert, cfssl and openssl. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -26,7 +25,7 @@ teardown_file() {
 # pki SETTINGS: the lab's inventory with these under `pki:`
 pki() { alter "/^    install:\$/i\\    pki: { $1 }"; }
 
-# refused SENTENCE NEXT: 05 says so with exit 2, from the directory ./spoilt, and not one ssh was started
+# refused SENTENCE NEXT: 05 refuses ./spoilt with this error and exit 2, without starting ssh
 refused() {
   pki "from: $PWD/spoilt"
   run -2 env PATH="$BATS_FILE_TMPDIR/bin:$PATH" "$ROOT/bin/zx" "$ROOT/runbooks/05-pki.ts" --hosts "$INVENTORY"
@@ -40,19 +39,19 @@ spoil() {
   cd spoilt || return
 }
 
-# shown MEMBER WORDS…: what openssl says of the certificate that the member shows now
+# shown MEMBER WORDS…: runs openssl on the certificate that the member presents
 shown() {
   local said
   said=$(openssl s_client -connect "$(address "$1"):2379" </dev/null 2>/dev/null) || :
   openssl x509 -noout "${@:2}" <<<"$said"
 }
 
-# health_of HOST MEMBER: the member's health, asked on HOST with the admin certificate but without a word about a CA
+# health_of HOST MEMBER: checks the member from HOST, with the admin certificate but without a CA file
 health_of() {
   on "$1" curl -sS --cert /etc/etcd/ssl/client/tls.crt --key /etc/etcd/ssl/client/tls.key "https://$(address "$2"):2379/health"
 }
 
-@test "B3: each way certificates can be wrong has its own sentence, before any host is contacted" {
+@test "B3: each certificate fault has its own error, before any host is contacted" {
   cd "$BATS_TEST_TMPDIR"
   (spoil && cp etcd1-key.pem etcd2-key.pem)
   refused '/etcd2.pem does not belong to its private key' 'use the key that the certificate was issued for'
@@ -69,7 +68,7 @@ health_of() {
   refused '/etcd3.pem is not PEM but binary' 'openssl x509 -inform DER'
 }
 
-@test "B3: clients of the same CA as members must not be taken for members, so some difference is needed" {
+@test "B3: with a shared CA, peer certificates need a name that no client has" {
   cd "$BATS_TEST_TMPDIR"
   (spoil && by_cfssl etcd1 one member "etcd1,$(address etcd1),$(address lb1),127.0.0.1")
   pki "from: $PWD/spoilt"
@@ -77,7 +76,7 @@ health_of() {
   [[ $output == *'etcd cannot distinguish the peer certificates from client certificates'*'one common name, or one DNS name'* ]]
 }
 
-@test "B3: a cluster by cfssl speaks TLS from end to end; a second run changes nothing" {
+@test "B3: a cluster with cfssl certificates uses end-to-end TLS, and a second run changes nothing" {
   pki "from: $CFSSL"
   run -0 runbook all --yes
   [ "$(grep -cE '^ +etcd[123] .* (leader|follower) .* up ' <<<"$output")" = 3 ]
@@ -88,7 +87,7 @@ health_of() {
   unchanged all
 }
 
-@test "B3: a client of the one CA is not let in as a member" {
+@test "B3: a client of the shared CA cannot impersonate a member" {
   on etcd1 grep -A1 'allowed-cn:' /etc/etcd/etcd.yaml
   peer_says() {
     on etcd2 curl -sS --http1.1 --cacert /etc/etcd/ssl/peer-ca.crt --cert "/etc/etcd/ssl/$1/tls.crt" \
@@ -98,7 +97,7 @@ health_of() {
   run ! peer_says client
 }
 
-@test "B3: a new certificate in the directory is brought in by the next run, and nothing restarts" {
+@test "B3: the next run installs a replaced certificate without a restart" {
   before=$(pids)
   (cd "$CFSSL" && by_cfssl etcd2 'etcd members' member "$(names etcd2)")
   run -0 runbook 05-pki --json
@@ -109,9 +108,9 @@ health_of() {
   unchanged all
 }
 
-@test "B3: keys in every form, locked ones too, and a chain with an intermediate" {
+@test "B3: all key formats, encrypted keys and intermediate CAs work" {
   cd "$CFSSL"
-  # PKCS#1 for etcd1, a locked PKCS#8 for etcd2, and for etcd3 an issuing CA below the one that is trusted.
+  # etcd1 gets PKCS#1, etcd2 gets encrypted PKCS#8, and etcd3 gets an intermediate CA.
   printf '{"CN":"etcd members","key":{"algo":"rsa","size":2048}}' |
     cfssl gencert -loglevel=5 -ca=ca.pem -ca-key=ca-key.pem -config=config.json -profile=member \
       -hostname="$(names etcd1)" - | cfssljson -bare etcd1
@@ -135,7 +134,7 @@ health_of() {
   [[ $(runbook status) != *'down'* ]]
 }
 
-@test "C5: kube-apiserver's certificate is handed on where it was made elsewhere" {
+@test "C5: an external certificate for kube-apiserver is used" {
   run -0 runbook 16-kubernetes
   cmp "$ROOT/test/lab/pki/$LAB/kubernetes/etcd-ca.crt" "$CFSSL/ca.pem"
   [ "$(openssl x509 -noout -serial -in "$ROOT/test/lab/pki/$LAB/kubernetes/apiserver-etcd-client.crt")" = \
@@ -143,7 +142,7 @@ health_of() {
   rm -r "$ROOT/test/lab/pki/$LAB"
 }
 
-@test "C7: one certificate by mkcert, with a wildcard, serves all members" {
+@test "C7: one wildcard certificate from mkcert serves all members" {
   each sh -c 'systemctl stop etcd; rm -rf /etc/etcd /var/lib/etcd/* /var/backups/etcd/*/*'
   forget_cluster
   on lb1 rm -rf /etc/haproxy/etcd
@@ -156,13 +155,13 @@ health_of() {
   [ "$(etcdctls etcd2 --endpoints=https://lb1:2379 put /mkcert yes)" = OK ]
 }
 
-@test "C7: the CA is in the hosts' own trust store, so that nobody there has to be told it" {
+@test "C7: with the CA in the system trust store, clients on the hosts need no CA file" {
   [[ $(health_of etcd1 etcd2) == *'"health":"true"'* ]]
   on lb1 sh -c 'grep -c BEGIN /etc/ssl/certs/ca-certificates.crt'
   unchanged all
 }
 
-@test "C7: it is taken out again when it is no longer asked for, and others' CAs stay" {
+@test "C7: disabling trustStore removes the CA, and keeps unmanaged CAs" {
   on etcd1 sh -c 'cat >/usr/local/share/ca-certificates/own.crt && update-ca-certificates' <"$CFSSL/ca.pem"
   pki "from: $MKCERT"
   run -0 runbook 05-pki --json

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
-# The whole chain on empty hosts, then what must hold of what it made; later tests build on earlier ones.
-# A name that begins with a letter and a number stands for what a reader of a published guide ends up with.
+# Runs all.ts on empty hosts, and checks the result. The tests build on one another. IDs such as A2 refer to
+# docs/scenarios.md.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -18,7 +18,7 @@ teardown_file() {
   lab_down
 }
 
-@test "all runbooks in one go, from nothing, end with a healthy cluster, and no plaintext port ever opens" {
+@test "all.ts creates a healthy cluster, and never opens a plaintext port" {
   start_watch
   run -0 runbook all --yes
   stop_watch
@@ -61,12 +61,12 @@ teardown_file() {
   diff "$BATS_TEST_TMPDIR/before" "$BATS_TEST_TMPDIR/after"
 }
 
-@test "a run that changes nothing tells with --verbose how it asked" {
+@test "--verbose shows the details of a run that changes nothing" {
   run -0 runbook all --verbose
   [ "$(grep -cE '^ +(etcd[123]|lb1) +3 ' <<<"$output")" = 4 ]
 }
 
-@test "a run that changes nothing needs no lock, and says so in one line" {
+@test "a run that changes nothing needs no lock, and prints a one-line summary" {
   on etcd1 touch /run/held
   on etcd1 timeout 60 flock /run/etcd-runbooks/lock sh -c 'while [ -e /run/held ]; do sleep 0.1; done' 3>&- &
   eventually 10 on etcd1 sh -c '! flock -n /run/etcd-runbooks/lock true'
@@ -98,7 +98,7 @@ teardown_file() {
   done
 }
 
-@test "A3: in any login shell etcdctl works without an option, and options given win" {
+@test "A3: etcdctl works without options in a login shell, and explicit options override the defaults" {
   for shell in bash sh; do
     run -0 on etcd2 "$shell" -lc 'etcdctl member list'
     [ "$(grep -c ', started, ' <<<"$output")" = 3 ]
@@ -108,7 +108,7 @@ teardown_file() {
   done
 }
 
-@test "A4: etcd is a notify service that starts with the machine and after a failure" {
+@test "A4: etcd is a notify service that starts at boot and after a failure" {
   for host in $MEMBERS; do
     run -0 on "$host" systemctl show etcd -p Type,Restart,UnitFileState,ActiveState,User,ExecStart
     for property in Type=notify Restart=on-failure UnitFileState=enabled ActiveState=active User=etcd; do
@@ -118,7 +118,7 @@ teardown_file() {
   done
 }
 
-@test "A5: each member's data lies in a directory of its own, for etcd alone" {
+@test "A5: each member has a data directory that only etcd can read" {
   for host in $MEMBERS; do
     [ "$(on "$host" stat -c '%U:%G %a' "/var/lib/etcd/$host.etcd")" = 'etcd:etcd 700' ]
     [ "$(on "$host" ls -A /var/lib/etcd)" = "$host.etcd" ]
@@ -140,7 +140,7 @@ teardown_file() {
   [ "$(grep '"ClusterID"' <<<"$output" | sort -u | wc -l)" = 1 ]
 }
 
-@test "A9: two authorities of the cluster's own sign certificates for each member's names and addresses" {
+@test "A9: two private CAs sign certificates for each member's names and addresses" {
   for kind in client peer; do
     run -0 certificate etcd1 "/etc/etcd/ssl/$kind-ca.crt" -ext basicConstraints
     [[ $output == *'CA:TRUE, pathlen:1'* ]]
@@ -151,7 +151,7 @@ teardown_file() {
   done
 }
 
-@test "A10: keys are readable by whoever needs them, and by nobody else" {
+@test "A10: only the users that need a private key can read it" {
   for host in $HOSTS; do
     run -0 on "$host" sh -c '
       find /etc /opt /root /var -type f -perm /o=r -size -64k -exec grep -l "PRIVATE KEY-----$" {} + || :'
@@ -166,7 +166,7 @@ teardown_file() {
   [ "$(stat -c %a "$ROOT/test/lab/pki/$LAB")" = 700 ]
 }
 
-@test "A12: every member is healthy as seen from any, and what one takes the others have" {
+@test "A12: all members are healthy and replicate writes" {
   for host in $MEMBERS; do
     run -0 etcdctls "$host" endpoint health --cluster
     [ "$(grep -c 'is healthy' <<<"$output")" = 3 ]
@@ -176,7 +176,7 @@ teardown_file() {
   [ "$output" = 'some value' ]
 }
 
-@test "B2: whoever lacks a certificate of the right authority is refused, also through the balancer" {
+@test "B2: a client without a certificate from the right CA is refused, also through the load balancer" {
   me=$BATS_TEST_TMPDIR
   node --import tsx "$ROOT/test/reliability/load/command.ts" identity --hosts "$INVENTORY" --to "$me"
   with_certificate=(--cacert "$me/ca.crt" --cert "$me/client.crt" --key "$me/client.key")
@@ -201,7 +201,7 @@ teardown_file() {
   done
 }
 
-@test "C1: the hosts know each other by name, and nothing else in /etc/hosts is touched" {
+@test "C1: the hosts resolve each other, and the rest of /etc/hosts is unchanged" {
   on etcd1 sh -c 'echo "192.0.2.1 mine" >>/etc/hosts && sed -i "/ etcd3/d" /etc/hosts'
   runbook 00-preflight
   for host in $HOSTS; do
@@ -237,7 +237,7 @@ teardown_file() {
   [[ $output == *'serverAuth clientAuth'*'days'* ]]
 }
 
-@test "D3: etcdctls has every endpoint and the certificate set, and gives way to options" {
+@test "D3: etcdctls sets all endpoints and the certificate, and options override them" {
   run -0 etcdctls etcd1 endpoint health
   [ "$(grep -c 'is healthy' <<<"$output")" = 3 ]
   run -0 etcdctls etcd1 --endpoints="https://$(address etcd2):2379" endpoint health
@@ -245,9 +245,9 @@ teardown_file() {
   [[ $output == "https://$(address etcd2):2379 is healthy"* ]]
 }
 
-@test "the units keep etcd, its backups and HAProxy in a narrow sandbox" {
+@test "etcd, its backups and HAProxy run in sandboxes" {
   [ "$(exposure etcd1 etcd.service)" -le 12 ]
-  # Only root may read a snapshot, and that counts 0.4.
+  # Running as root adds 0.4.
   [ "$(exposure etcd1 etcd-backup.service)" -le 13 ]
   # It starts as root, to read its key, and becomes another user.
   [ "$(exposure lb1 haproxy.service)" -le 23 ]

@@ -1,8 +1,8 @@
-# Sourced after checks.bash: what tests ask of a cluster that is up, with a balancer.
+# Helpers for a running cluster with a load balancer. Load after checks.bash.
 
 HOSTS="$MEMBERS lb1"
 
-# fresh NAME [LAB FLAG…]: a lab, the cluster on it by the chain, and a rerun that finds nothing to do
+# fresh NAME [LAB FLAG…]: creates a lab, runs all.ts, and checks that a rerun changes nothing
 fresh() {
   lab_up "e2e-$1" "${@:2}"
   runbook all --yes
@@ -15,7 +15,7 @@ certificate() { # HOST FILE WORDS…: what openssl says about a certificate of a
   on "$1" cat "$2" | openssl x509 -noout "${@:3}"
 }
 
-# Everything that a run which changes nothing must leave alone, on every host.
+# The state of every host that a rerun must not change.
 footprint() {
   for host in $HOSTS; do
     echo "== $host"
@@ -35,7 +35,7 @@ exposure() {
 # wanted VERSION: the inventory names it, and the mirror has it.
 wanted() { lab up --name "$LAB" --etcd "$1"; }
 
-# What runs on the members, each version once.
+# Prints the distinct versions that the members run.
 running() {
   # shellcheck disable=SC2016 # expands over there
   each sh -c '"$(readlink "/proc/$(systemctl show etcd -p MainPID --value)/exe")" --version | head -n 1' | sort -u

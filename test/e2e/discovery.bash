@@ -1,10 +1,9 @@
-# Sourced after checks.bash: the services by which members find each other, on the lab's host lb1, which no inventory
-# lists then: a DNS server, an etcd whose v2 keys are a registry, and Debian's etcd-discovery in front of it.
+# Discovery services on lb1: a DNS server, an etcd with the v2 API, and Debian's etcd-discovery. Load after checks.bash.
 
 SERVICE=lb1
 ZONE=/var/lib/knot/etcd.test.zone
 
-# install_services: what they need, from the lab's own repository; nothing starts by itself.
+# install_services: installs their packages without starting them.
 install_services() {
   local url version
   url=$(awk '$1 == "url:" { print $2 }' "$INVENTORY") version=$(awk '$1 == "version:" { print $2 }' "$INVENTORY")
@@ -20,7 +19,7 @@ install_services() {
   ' sh "$url" "$version" >/dev/null
 }
 
-# dns_up LINE…: a server for etcd.test with these lines in its zone, which the members ask.
+# dns_up LINE…: serves these records for etcd.test to the members.
 dns_up() {
   local address member
   address=$(host_address $SERVICE)
@@ -32,7 +31,7 @@ dns_up() {
   eventually 10 on etcd1 getent hosts ns.etcd.test
 }
 
-# registry_up: a single etcd with v2 keys on port 2379, of a data directory of its own.
+# registry_up: starts a single etcd with the v2 API on port 2379.
 registry_up() {
   local at
   at=http://$(host_address $SERVICE):2379
@@ -57,10 +56,10 @@ CONF
   eventually 10 on $SERVICE curl -fsS "http://$address:8087/new?size=1"
 }
 
-# host_address HOST: as the lab gave it, whatever the inventory lists now.
+# host_address HOST: prints the lab's address of a host, even if the inventory does not list it.
 host_address() { ssh -G -F "$LAB_KEYS/config" "$1" | awk '$1 == "hostname" { print $2 }'; }
 
-# wiped: no member has etcd's data, configuration or marks any more; programs and certificates stay.
+# wiped: deletes data, settings and marker files on all members. Binaries and certificates stay.
 wiped() {
   forget_cluster
   each sh -c 'systemctl stop etcd; rm -rf /var/lib/etcd /etc/etcd/etcd.yaml /var/backups/etcd/*/*'

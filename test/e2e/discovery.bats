@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Members that find each other by DNS, or at a discovery service, on one lab: each test begins where the one before ended.
+# Bootstrap with DNS or a discovery service. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -27,16 +27,16 @@ discovering() {
   alter "/loadBalancers:/,/lb1:/d; /^    etcd:\$/a\\${lines%\\n}"
 }
 
-# forgotten: what a member reads at a restart names every member, and neither DNS nor a service.
+# forgotten: the settings have a static member list, and no discovery keys.
 forgotten() { each sh -c '! grep "^discovery" /etc/etcd/etcd.yaml && grep "initial-cluster: etcd1=https://.*,etcd2=.*,etcd3=" /etc/etcd/etcd.yaml'; }
 
-# tokens: how many the registry has.
+# tokens: counts the tokens in the registry.
 tokens() { on $SERVICE curl -fsS "http://$(host_address $SERVICE):2379/v2/keys/discovery" | grep -o '"key":"/discovery/' | wc -l; }
 
-# registered HOST: the registry has it under the token that was made for this start.
+# registered HOST: the host is registered under the current token.
 registered() { on $SERVICE curl -fsS "$(on etcd1 cat /var/lib/etcd/etcd1.etcd.bootstrapping)" | grep -q "\"$1=https"; }
 
-# back_in_quorum HOST OTHER: after a restart it serves; with another member stopped, it is one of the two that must.
+# back_in_quorum HOST OTHER: HOST serves after a restart, even while OTHER is stopped.
 back_in_quorum() {
   on "$1" systemctl restart etcd
   eventually 20 all_serve
@@ -45,7 +45,7 @@ back_in_quorum() {
   on "$2" systemctl start etcd
 }
 
-@test 'A8: records that DNS lacks are told as the lines to add, before anything is started' {
+@test 'A8: missing DNS records are printed before any member starts' {
   discovering 'discovery: srv' 'discoveryDomain: etcd.test' 'discoverySrvName: blue'
   dns_up
   run -5 runbook all --yes
@@ -58,7 +58,7 @@ back_in_quorum() {
   each sh -c '! systemctl is-active etcd && ! ls /etc/etcd/etcd.yaml /var/lib/etcd/*.bootstrapping /var/lib/etcd/*/member'
 }
 
-@test 'A8: a record that stands for no member is refused, since the cluster would count it' {
+@test 'A8: an extra DNS record is refused, because the cluster would count it as a member' {
   dns_up "$(<"$RECORDS")" 'etcd9 A 10.0.0.99' '_etcd-server-ssl-blue._tcp SRV 0 0 2380 etcd9'
   run -5 runbook 04-cluster
   [[ $output == *'remove the SRV records of:'*'https://etcd9.etcd.test:2380'* ]]
@@ -66,19 +66,19 @@ back_in_quorum() {
   each sh -c '! systemctl is-active etcd && ! ls /etc/etcd/etcd.yaml'
 }
 
-@test 'A8: with those very lines in the zone the members find each other by DNS, over TLS' {
+@test 'A8: with the printed records, members bootstrap over TLS' {
   dns_up "$(<"$RECORDS")"
   runbook all --yes
   all_serve
   forgotten
-  # A client that knows only the domain, which the certificates must cover for that.
+  # This client has only the domain, so the certificates must cover it.
   on etcd2 sh -c 'cd /etc/etcd/ssl && /opt/etcd/bin/etcdctl --discovery-srv etcd.test --discovery-srv-name blue \
     --cacert client-ca.crt --cert client/tls.crt --key client/tls.key put greeting hello'
   [ "$(ctl etcd3 get greeting --print-value-only)" = hello ]
   unchanged all
 }
 
-@test 'A8: once DNS is gone a rerun changes nothing, and a member that restarts is back in quorum' {
+@test 'A8: without DNS, a rerun changes nothing and a restarted member rejoins' {
   run ! on etcd1 sh -c '/opt/etcd/bin/etcdctls member list | grep etcd.test'
   fault kill $SERVICE
   before=$(pids)
@@ -88,7 +88,7 @@ back_in_quorum() {
   fault start $SERVICE
 }
 
-@test 'A8: members meet at Debian’s etcd-discovery, and need it never again' {
+@test 'A8: members need Debian’s etcd-discovery only for the bootstrap' {
   wiped
   registry_up
   service_up
@@ -104,7 +104,7 @@ back_in_quorum() {
   back_in_quorum etcd2 etcd1
 }
 
-@test 'A8: members meet at a plain etcd; a run that is killed goes on with the token it has made' {
+@test 'A8: a plain etcd works as discovery service, and a killed run resumes with its token' {
   wiped
   registry_up
   discovering 'discovery: token' "discoveryUrl: http://$(host_address $SERVICE):2379/v2/keys/discovery"
@@ -119,7 +119,7 @@ back_in_quorum() {
   each sh -c '! ls /var/lib/etcd/*.bootstrapping'
 }
 
-@test 'A8: a token that was used up in vain is replaced, while nobody has a log' {
+@test 'A8: a used token is replaced while no member has a WAL' {
   wiped
   runbook 03-datadir
   before=$(tokens)
@@ -127,7 +127,7 @@ back_in_quorum() {
   begin 04-cluster
   eventually 60 registered etcd1
   kill_run
-  # It can't register again, and says so each time systemd tries.
+  # It cannot register again, and logs that at each start.
   on etcd1 systemctl kill -s KILL etcd
   eventually 30 on etcd1 sh -c 'journalctl -u etcd -o cat | grep -q "or use a new discovery token"'
   on etcd3 systemctl stop etcd
@@ -138,7 +138,7 @@ back_in_quorum() {
   [ "$(tokens)" = $((before + 2)) ]
 }
 
-@test 'A8: a member that was lost when it had registered joins the others, who have formed the cluster' {
+@test 'A8: a member that failed after it registered joins the bootstrapped cluster' {
   wiped
   runbook 03-datadir
   before=$(tokens)

@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# A member whose settings are flags from its first start; then, on its host, random settings in the three styles, which
-# mean the same to etcd itself: real systemd, each release at hand.
+# Bootstraps a member with flags. Then checks that etcd reads the same random settings in all three styles.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -15,7 +14,7 @@ teardown_file() {
   lab_down
 }
 
-@test 'B1: flags bring up a cluster; 02 leaves the unit to 04, which knows what they depend on' {
+@test 'B1: a cluster bootstraps with flags, and 04 writes the unit instead of 02' {
   setting 'style: flags'
   runbook 01-install
   run -0 runbook 02-unit
@@ -32,16 +31,16 @@ teardown_file() {
   unchanged 02-unit
 }
 
-@test 'B1: with flags, a host without power comes back as the member it was' {
+@test 'B1: with flags, a member keeps its identity after a power cut' {
   fault restart etcd1
   eventually 60 on etcd1 sh -c '[ "$(/opt/etcd/bin/etcdctls get flags --print-value-only)" = yes ]'
   unchanged all
 }
 
-# Nothing but a test on its own host may do this: what follows starts etcd with empty data each time.
+# Safe only in a lab: the next tests start etcd with empty data.
 empty_again() { on etcd1 sh -c 'systemctl stop etcd && rm -rf /var/lib/etcd/etcd1.etcd/member'; }
 
-# the_same VERSION RUNS: says which seed to try again when it is not
+# the_same VERSION RUNS: compares the styles, and prints the seed after a failure
 the_same() {
   node --import tsx "$ROOT/test/e2e/effective.ts" --hosts "$INVENTORY" --ssh "$LAB_KEYS/config" --etcd "$1" --runs "$2"
 }
@@ -51,10 +50,10 @@ the_same() {
   the_same "$(sed -n 's/^ *version: //p' "$INVENTORY")" 5
 }
 
-@test 'etcd 3.5.16 does' {
+@test 'etcd 3.5.16 reports the same configuration in all styles' {
   the_same 3.5.16 3
 }
 
-@test 'etcd 3.4.23 does' {
+@test 'etcd 3.4.23 reports the same configuration in all styles' {
   the_same 3.4.23 3
 }

@@ -12,9 +12,8 @@ import { quote } from '../../lib/util/quote.ts'
 import { release } from '../lab/releases.ts'
 import { anySettings } from '../unit/config/any-settings.ts'
 
-// `effective.ts --hosts FILE --ssh CONFIG --etcd VERSION --runs N`: on the host of the inventory's only member, which
-// the chain has prepared, random settings are written in each style, etcd is started by the very unit, and what it
-// says about itself is compared. systemd and etcd judge here, not our own readers.
+// `effective.ts --hosts FILE --ssh CONFIG --etcd VERSION --runs N` writes random settings in each style on a single
+// member. It starts the real unit, and compares the configurations that etcd logs.
 
 const options = minimist(process.argv.slice(2), { string: ['hosts', 'ssh', 'etcd', 'runs', 'seed'] })
 const [inventory] = load(options.hosts)
@@ -31,7 +30,7 @@ const clusterOf = (style: EtcdStyle, config: Record<string, unknown>): ClusterSp
   etcd: { ...inventory.etcd, version, style, config },
 })
 
-/** Writes, starts, listens and clears away; the data is an empty one's, made for this start alone. */
+/** Starts etcd with these settings and temporary data, reads its log, and cleans up. */
 const start = (style: EtcdStyle, config: Record<string, unknown>, phase: TlsPhase): string => {
   const cluster = clusterOf(style, config)
   const unit = STYLES.flags.render({ cluster, member, phase })
@@ -51,7 +50,7 @@ rm -rf ${data}
 `
 }
 
-/** What etcd says of its own configuration, without what is another at each start. */
+/** The configuration that etcd logs, without values that change at each start. */
 const said = (output: string): unknown[] =>
   output.split('\n').flatMap<unknown>(line => {
     if (/^(metric|etcd_)/.test(line)) return [line]
@@ -82,7 +81,7 @@ await fc.assert(
   {
     numRuns: Number(options.runs),
     ...(options.seed && { seed: Number(options.seed) }),
-    // Each try starts three servers: a smaller example is not worth that.
+    // Shrinking is too slow, because each attempt starts three servers.
     endOnFailure: true,
   },
 )

@@ -1,6 +1,6 @@
-# Sourced after lab.bash: certificates as others make them, with the tools others make them with.
+# Creates external certificates with cfssl and mkcert. Load after lab.bash.
 
-# names HOST…: what the certificate of a member must cover: the host itself, and the balancer that passes TLS on
+# names HOST…: prints the names that a server certificate must cover, including the load balancer
 names() {
   local host list=
   for host in "$@"; do list+="$host,$(address "$host"),"; done

@@ -6,7 +6,7 @@ import { serialAndDates, signCertificate } from '../../lib/pki/issue.ts'
 import { newKey, revealKey } from '../../lib/pki/keys.ts'
 import { caSpec } from '../../lib/pki/profiles.ts'
 
-// ending.ts INVENTORY SECONDS: gives a new cluster authorities that end so soon, and with them all that they issue.
+// ending.ts INVENTORY SECONDS: creates CAs that expire after this time. Their certificates expire with them.
 
 const [inventory = '', seconds = ''] = process.argv.slice(2)
 const [cluster] = load(inventory)

@@ -1,4 +1,4 @@
-# Sourced after checks.bash: what tests of firewalls ask of hosts, and how a confirmation is kept from happening.
+# Helpers for firewall tests. Load after checks.bash.
 
 # guard WORDS…: the lab's inventory with this firewall: guard nftables, guard '{ tool: ufw, … }'
 guard() { alter "/^    etcd:\$/i\\    firewall: $*"; }
@@ -9,7 +9,7 @@ wall() { runbook "$@" --confirm-cluster "$LAB"; }
 # opens FROM TO PORT: whether a new connection gets through
 opens() { on "$1" timeout 2 bash -c "exec 3<>/dev/tcp/$(address "$2")/$3"; }
 
-# allowed: what every rule set must let in, whatever else it does
+# allowed: checks the connections that every rule set must allow
 allowed() {
   for pair in 'etcd1 etcd2 2380' 'etcd3 etcd2 2380' 'etcd1 etcd2 2379' 'lb1 etcd2 2379' 'etcd1 lb1 2379' 'lb1 etcd1 22'; do
     # shellcheck disable=SC2086 # three words
@@ -20,10 +20,10 @@ allowed() {
 # blocked FROM TO PORT
 blocked() { ! opens "$@" || { echo "open: $*" && return 1; }; }
 
-# rules HOST: ours, as the kernel or ufw has them
+# rules HOST: prints the loaded managed rules
 rules() { on "$1" sh -c 'nft -s list table inet etcd_runbooks 2>/dev/null; ufw show added 2>/dev/null | grep etcd-runbooks || :'; }
 
-# On the way to a host the second ssh of a run meets this script's rest: unconfirmed HOST COMMAND…
+# unconfirmed HOST COMMAND…: intercepts the run's second ssh login to HOST with this command
 unconfirmed() {
   local bin=$BATS_TEST_TMPDIR/bin
   mkdir -p "$bin"
@@ -35,7 +35,7 @@ exec %q "$@"\n' "$(address "$1")" "$bin" "$bin" "${*:2}" "$(command -v ssh)" >"$
   PATH=$bin:$PATH KNOCKED=$bin/knocked
 }
 
-# Ends that.
+# Undoes `unconfirmed`.
 confirmable() {
   rm "$BATS_TEST_TMPDIR/bin/ssh"
   hash -r

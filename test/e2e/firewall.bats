@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Host names and firewalls: only where the inventory asks for them.
+# Host names and firewalls change only if the inventory sets them.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -20,10 +20,10 @@ teardown_file() {
   lab_down
 }
 
-# named HOST: what it calls itself now, and will after a reboot
+# named HOST: prints the current and the static host name
 named() { on "$1" cat /proc/sys/kernel/hostname /etc/hostname; }
 
-@test 'C1: a host keeps the name it has, unless the inventory gives it one; a reboot keeps that' {
+@test 'C1: a host name changes only if the inventory sets it, and survives a reboot' {
   before=$(named etcd1) other=$(named etcd2)
   runbook 00-preflight
   [ "$(named etcd1)" = "$before" ]
@@ -54,7 +54,7 @@ named() { on "$1" cat /proc/sys/kernel/hostname /etc/hostname; }
   [ -z "$(rules etcd1)" ]
 }
 
-@test 'C4: nftables lets in the members, the balancer and listed clients, and nobody else; etcd does not restart' {
+@test 'C4: nftables allows only members, the load balancer and listed clients, without an etcd restart' {
   before=$(pids)
   guard nftables
   wall 00-preflight
@@ -73,7 +73,7 @@ named() { on "$1" cat /proc/sys/kernel/hostname /etc/hostname; }
   [ "$(pids)" = "$before" ]
 }
 
-@test 'C4: a reboot keeps the rules, and so does somebody who reloads nftables' {
+@test 'C4: the rules survive a reboot and a reload of nftables' {
   guard '{ tool: nftables, clients: [192.0.2.0/24, "2001:db8::/32"] }'
   before=$(rules etcd3)
   fault restart etcd3
@@ -86,7 +86,7 @@ named() { on "$1" cat /proc/sys/kernel/hostname /etc/hostname; }
 
 rules_are() { [ "$(rules "$1")" = "$2" ]; }
 
-@test 'C4: rules of others stay, and what somebody took out of ours comes back' {
+@test 'C4: unmanaged rules stay, and deleted managed rules are restored' {
   guard '{ tool: nftables, clients: [192.0.2.0/24, "2001:db8::/32"] }'
   before=$(rules etcd2)
   on etcd2 nft add table inet mine
@@ -100,7 +100,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   unchanged 00-preflight
 }
 
-@test 'C4: where a new ssh does not get in, what was there is put back at once' {
+@test 'C4: a change that blocks a new ssh login is rolled back immediately' {
   before=$(rules etcd1)
   guard nftables
   unconfirmed etcd1 false
@@ -110,10 +110,10 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   settled
 }
 
-@test 'C4: a member that another one can no longer dial is put back at once' {
+@test 'C4: a change that blocks a peer is rolled back immediately' {
   guard '{ tool: nftables, clients: [198.51.100.0/24] }'
   before=$(rules etcd1)
-  # From now on etcd3 comes from an address that the inventory does not know.
+  # etcd3 now connects from an address that is not in the inventory.
   stranger=$(address etcd3 | sed 's/[0-9]*$/77/')
   net=${stranger%.*}.0/24
   on etcd3 ip address add "$stranger/24" dev eth0
@@ -126,7 +126,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   all_serve
 }
 
-@test 'C4: killed before it confirmed, the host takes the change back by itself; the rerun finishes' {
+@test 'C4: after a kill, the host rolls an unverified change back, and a rerun finishes' {
   guard '{ tool: nftables, clients: [198.51.100.0/24] }'
   before=$(rules etcd1)
   unconfirmed etcd1 sleep 60
@@ -143,7 +143,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   unchanged 00-preflight
 }
 
-@test 'C4: a power cut before it confirmed ends with what was there, too' {
+@test 'C4: after a power cut, the host rolls an unverified change back' {
   guard nftables
   before=$(rules etcd1)
   unconfirmed etcd1 sleep 60
@@ -157,7 +157,7 @@ rules_are() { [ "$(rules "$1")" = "$2" ]; }
   settled
 }
 
-@test 'C4: ufw lets in ssh first, then whom etcd needs; manual rules stay' {
+@test 'C4: ufw allows ssh first, then etcd’s peers and clients, and keeps manual rules' {
   guard '{ tool: ufw, clients: [192.0.2.0/24, "2001:db8::/32"], ssh: [192.0.2.9] }'
   on etcd1 sh -c 'apt-get -qq update && apt-get -qq -y --no-install-recommends install ufw' >"$BATS_TEST_TMPDIR/apt" 2>&1
   on etcd1 ufw allow 8080/tcp comment mine
@@ -186,7 +186,7 @@ ufw_guards() {
   for port in 22 2380; do blocked lb1 etcd1 $port; done
 }
 
-@test 'C4: off takes ours out again, and nothing else' {
+@test 'C4: off removes only the managed rules' {
   guard off
   run -10 runbook all --dry-run
   wall all

@@ -26,13 +26,13 @@ teardown_file() {
   lab_down
 }
 
-# row CLUSTER: of the table of all, its words one space apart
+# row CLUSTER: prints its row of the summary table, with single spaces
 row() { tr -s ' ' <<<"$output" | grep "^ $1 "; }
 
 # Replaces the paths in an example with this inventory and this checkout.
 with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,/opt/etcd-runbooks,$ROOT,g"; }
 
-@test "F14: a cluster out of reach keeps nobody else back, and one table tells of all" {
+@test "F14: an unreachable cluster does not stop the others, and one table shows all clusters" {
   fault partition etcd3
   run -3 runbook all --yes --cluster all
   fault heal etcd3
@@ -44,13 +44,13 @@ with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,/opt/etcd-runbooks,$ROOT,g"; }
   [[ $(row shop) == *' healthy 364 days '* && ${lines[-1]} == *': none needs you.' ]]
 }
 
-@test "F14: every file of docs/fleet.md finds what somebody changed by hand, and then nothing" {
+@test "F14: every example job detects drift, and passes after the repair" {
   sed -n 's/\\"/"/g; s/"\]$//; s,.*\(runbooks/all\.ts --dry-run .*--hosts /srv\),\1,p' "$ROOT"/examples/* |
     with_lab_paths >"$PLACE/all"
   [ "$(wc -l <"$PLACE/all")" = 5 ]
   sort -u "$PLACE/all" >"$PLACE/commands"
   cd "$ROOT"
-  # The first of twenty shares.
+  # Shard 1 of 20.
   export JOB_COMPLETION_INDEX=0 NOMAD_ALLOC_INDEX=0
   on etcd1 sh -c 'echo "# by hand" >>/etc/profile.d/etcd.sh'
   while read -r command; do
@@ -61,7 +61,7 @@ with_lab_paths() { sed "s,/srv/etcd,$PLACE,g; s,/opt/etcd-runbooks,$ROOT,g"; }
   while read -r command; do sh -c "bin/zx $command" </dev/null; done <"$PLACE/commands"
 }
 
-@test "F14: rings are changed one a night, and one that can't be looked at holds up those behind it" {
+@test "F14: one ring changes each night, and an unreachable ring blocks the later rings" {
   sed s/10-upgrade/all/ "$ROOT/examples/upgrade-rings.sh" | with_lab_paths >"$PLACE/rings"
   changed() { for host in etcd1 etcd2 etcd3; do on "$host" grep -l 04:44 /etc/systemd/system/etcd-backup.timer; done | wc -l; }
   # Nothing to upgrade is nothing to do.

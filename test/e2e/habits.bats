@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# Hosts as alices have them: a user who is not root, sshd on another port, host names of their own, and a
-# balancer that is no machine of its own.
+# Hosts with a sudo user, another ssh port, their own host names, and a load balancer on a member.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -31,12 +30,12 @@ teardown_file() {
   unchanged all
 }
 
-@test "--timings tells how long each host took" {
+@test "--timings shows the time for each host" {
   run -0 runbook all --timings
   [ "$(grep -cE '^ +etcd[123] +[0-9]+ +[0-9.]+ s +[0-9.]+ s$' <<<"$output")" = 3 ]
 }
 
-@test "A1: a host that does not have its address, or is another one, is told before anything changes" {
+@test "A1: a wrong address or a wrong host is reported before any change" {
   other=$BATS_TEST_TMPDIR/hosts.yaml
   sed -e "s,keys/,$ROOT/test/lab/&," -e "s/^      etcd3: \(.*\)/      etcd3: { address: \1, interface: eth7 }/" \
     "$INVENTORY" >"$other"
@@ -44,17 +43,17 @@ teardown_file() {
   [[ $output == *etcd3*eth7* ]]
 }
 
-@test "A1: a member from which no route leads to another is told before anything changes" {
+@test "A1: a missing route between members is reported before any change" {
   there=$(address etcd3)
   as_root etcd2 ip route add unreachable "$there"
   run -5 runbook 00-preflight
   [[ $output == *"no route to etcd3 ($there)"* ]]
   as_root etcd2 ip route del unreachable "$there"
-  # Where that was its leader, TCP takes its time until it tries again.
+  # If the route led to the leader, TCP needs time to retry.
   eventually 30 as_root etcd2 /opt/etcd/bin/etcdctls --endpoints="https://$(address etcd2):2379" endpoint health
 }
 
-@test "E1: a member that is the balancer, too, is one machine with one connection, and serves on both ports" {
+@test "E1: a member that is also the load balancer uses one connection, and serves on both ports" {
   run -0 runbook all --json
   [ "$(grep -c '"event":"timing"' <<<"$output")" = 3 ]
   for turn in 1 2 3 4 5 6; do
@@ -64,7 +63,7 @@ teardown_file() {
   [[ $output == *':12379 '*haproxy* && $output == *':2379 '*etcd* ]]
 }
 
-@test "A3: etcdctl works for users in the group that may, and tells others why not" {
+@test "A3: etcdctl works for users in the admin group, and explains the refusal to other users" {
   run ! on etcd1 bash -lc 'etcdctl --command-timeout=1s member list'
   [[ $output == *'sudo'* ]]
   sed -i 's/^    ssh:$/    adminGroup: etcd-admin\n&/' "$INVENTORY"
@@ -76,7 +75,7 @@ teardown_file() {
   unchanged all
 }
 
-@test "--limit looks at and changes only the hosts it names" {
+@test "--limit applies the run to only the named hosts" {
   each sudo sh -c 'echo "# by hand" >>/etc/profile.d/etcd.sh'
   run -0 runbook 01-install --limit etcd2 --json
   [[ ${lines[-1]} == *'"exit":0,"changed":1,'* ]]
@@ -87,7 +86,7 @@ teardown_file() {
 }
 
 # bats test_tags=thorough
-@test "A2: hosts that can download nothing get the archive pushed from here" {
+@test "A2: the archive is pushed to hosts that cannot download it" {
   local archives=$BATS_TEST_TMPDIR/archives version url archive
   version=$(awk '$1 == "version:" { print $2 }' "$INVENTORY")
   url=$(awk '$1 == "url:" { print $2 }' "$INVENTORY")

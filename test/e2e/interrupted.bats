@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# Runs that are killed, stopped, frozen or refused half-way: nothing is lost, and the same command goes on.
-# The tests build on one another.
+# Killed, stopped, frozen and refused runs lose nothing, and resume. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -19,7 +18,7 @@ setup() {
   RUN='' FROZEN=''
 }
 
-# A failed test leaves no run behind that would disturb the next.
+# A run from a failed test must not disturb the next test.
 teardown() {
   # shellcheck disable=SC2086 # pids
   [ -z "$RUN$FROZEN" ] || kill -KILL $RUN $FROZEN 2>/dev/null || :
@@ -27,7 +26,7 @@ teardown() {
 
 marks() { each sh -c 'cd /var/lib/etcd && ls -d *.bootstrapping 2>/dev/null || :'; }
 
-# As 03 left them. Nothing but a test on its own hosts may do this.
+# Resets the members to the state after 03. Safe only in a lab.
 empty_again() {
   forget_cluster
   each sh -c 'systemctl stop etcd && rm -rf /etc/etcd/etcd.yaml /var/lib/etcd/*.bootstrapping /var/lib/etcd/*.etcd/*'
@@ -45,7 +44,7 @@ applied() { each grep -qx "$1" /etc/etcd/etcd.yaml; }
 asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
 
 # bats test_tags=thorough
-@test 'killed between the first member’s first start and the others’, a rerun forms the cluster' {
+@test 'a bootstrap resumes after a kill when only one member has started' {
   mkfifo "$BATS_TEST_TMPDIR/answers"
   script -qfc "exec '$ROOT/bin/zx' '$ROOT/runbooks/04-cluster.ts' --hosts '$INVENTORY' --confirm" \
     "$BATS_TEST_TMPDIR/seen" <"$BATS_TEST_TMPDIR/answers" >/dev/null 2>&1 3>&- &
@@ -59,7 +58,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   kill -KILL "$(pgrep -P "$terminal")"
   exec 7>&-
   wait "$terminal" || :
-  # As far as it would have got.
+  # The state that the killed run would leave.
   on etcd1 systemctl start --no-block etcd
   eventually 60 on etcd1 test -d /var/lib/etcd/etcd1.etcd/member
 
@@ -70,7 +69,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   formed
 }
 
-@test 'killed anywhere while the members start for the first time, a rerun forms the cluster' {
+@test 'a bootstrap resumes after a kill at a random time' {
   mapfile -t rounds < <(kill_at 1 2)
   for _ in "${rounds[@]}"; do
     empty_again
@@ -83,7 +82,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   done
 }
 
-@test 'a value that etcd refuses at its first start is told in its own words; corrected, the same command goes on' {
+@test 'a bootstrap with a bad setting shows etcd’s error, and resumes after the correction' {
   empty_again
   setting 'config: { cipher-suites: [TLS_OF_TOMORROW] }'
   run -1 runbook 04-cluster
@@ -94,7 +93,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   formed
 }
 
-@test 'killed anywhere in a roll, a rerun brings the change to every member and leaves none stopped' {
+@test 'a rolling restart resumes after a kill at a random time, and leaves no member stopped' {
   mapfile -t rounds < <(kill_at 1 2 3)
   for round in "${rounds[@]}"; do
     setting "config: { snapshot-count: 4000$round }"
@@ -110,7 +109,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   unchanged 04-cluster
 }
 
-@test 'a value that etcd refuses is put back on the one member that tried it, in etcd’s own words' {
+@test 'a bad setting is rolled back on the first member, with etcd’s error' {
   before=$(pids)
   setting 'config: { cipher-suites: [TLS_OF_TOMORROW] }'
   run -1 runbook 04-cluster --yes
@@ -122,7 +121,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   [ "$(comm -12 <(sort <<<"$before") <(pids | sort) | wc -l)" = 2 ]
 }
 
-@test '^C in a roll finishes the member at hand; a rerun goes on with the others' {
+@test 'Ctrl-C finishes the current member, and a rerun restarts the other members' {
   setting 'config: { snapshot-count: 50002 }'
   begin 04-cluster --yes
   eventually 60 happened "$CHANGING"
@@ -139,7 +138,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
 }
 
 # bats test_tags=thorough
-@test 'a second ^C stops at once, and says what still runs' {
+@test 'a second Ctrl-C stops immediately, and prints what is still running' {
   setting 'config: { snapshot-count: 50003 }'
   begin 04-cluster --yes
   eventually 60 happened "$CHANGING"
@@ -154,7 +153,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
 }
 
 # bats test_tags=thorough
-@test 'a second run is exit 4 and names the first; a vanished operator loses the lock and can do nothing more' {
+@test 'a second run exits with 4 and names the lock holder, and a silent holder loses the lock' {
   setting 'config: { snapshot-count: 50004 }'
   begin 04-cluster --yes
   eventually 60 happened "$CHANGING"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Kubernetes as a client: what 16 prints and issues, put to use by a real client, directly and by the balancer.
+# Uses the files and flags from 16 with etcdctl, directly and through the load balancer.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -12,7 +12,7 @@ teardown_file() {
   lab_down
 }
 
-# printed HEADING: the lines of the table under it, as the last run printed them
+# printed HEADING: prints that section of the last run's output
 printed() {
   jq -r --arg heading "$1" 'select(.event == "table" and .columns[0] == $heading) | .rows[] | @tsv' \
     "$BATS_FILE_TMPDIR/printed"
@@ -29,13 +29,13 @@ apiserver() {
     --key="$(flag etcd-keyfile)" "${@:2}"
 }
 
-# works ENDPOINTS KEY: what kube-apiserver asks of etcd, on keys of its own
+# works ENDPOINTS KEY: sends the kinds of requests that kube-apiserver sends
 works() {
   local created=$'mod("'$2$'") = "0"\n\nput '$2$' one\n\nget '$2$'\n\n' lease
   apiserver "$1" watch "$2" >"$BATS_TEST_TMPDIR/watched" 3>&- &
   local watcher=$!
   sleep 2
-  # A create is a transaction that only the first one wins.
+  # A create is a transaction that succeeds only once.
   [[ $(apiserver "$1" txn <<<"$created") == SUCCESS* ]]
   [[ $(apiserver "$1" txn <<<"$created") == FAILURE*one* ]]
   apiserver "$1" put "$2" two
@@ -56,13 +56,13 @@ compacts() {
   [[ $output == *compacted* ]]
 }
 
-@test "C5: without a client CA it is refused before any host is contacted" {
+@test "C5: without a client CA, 16 is refused before any host is contacted" {
   sed 's,keys/,/none/,' "$INVENTORY" >"$BATS_TEST_TMPDIR/hosts.yaml"
   INVENTORY=$BATS_TEST_TMPDIR/hosts.yaml run -2 runbook 16-kubernetes
   [[ $output == *'has no client CA'*'05-pki.ts'* ]]
 }
 
-@test "C5: the certificate lies beside the inventory, for nobody else to read; a rerun changes nothing" {
+@test "C5: the certificate is stored privately next to the inventory, and a rerun changes nothing" {
   run -10 runbook 16-kubernetes --dry-run
   [ ! -e "$ROOT/test/lab/pki/$LAB/kubernetes" ]
   runbook 16-kubernetes --json >"$BATS_FILE_TMPDIR/printed"
@@ -75,7 +75,7 @@ compacts() {
   [ "$(serial)" = "$before" ]
 }
 
-@test "C5: every form says the same endpoints and the same files" {
+@test "C5: all formats have the same endpoints and files" {
   servers=https://$(address etcd1):2379,https://$(address etcd2):2379,https://$(address etcd3):2379
   [ "$(flag etcd-servers)" = "$servers" ]
   [ "$(flag etcd-prefix)" = /registry ]
@@ -86,7 +86,7 @@ compacts() {
       - https://$(address etcd1):2379"*"caFile: $(flag etcd-cafile)"*"keyFile: $(flag etcd-keyfile)"* ]]
 }
 
-@test "C5: with exactly those files and endpoints a client does all that kube-apiserver does" {
+@test "C5: requests like those of kube-apiserver work with the printed files and endpoints" {
   on etcd1 cat /opt/etcd/bin/etcdctl | on lb1 sh -c 'cat >/root/etcdctl && chmod 755 /root/etcdctl'
   while IFS=$'\t' read -r here there mode; do
     on lb1 sh -c "install -D -m $mode /dev/stdin $there" <"$ROOT/test/lab/$here"
@@ -95,13 +95,13 @@ compacts() {
   compacts "$(flag etcd-servers)" /registry/pods/direct
 }
 
-@test "C5: the same through HAProxy" {
+@test "C5: the same requests work through HAProxy" {
   balanced=$(flag etcd-servers 'KUBE-APISERVER BY LOAD BALANCER')
   works "$balanced" /registry/pods/balanced
   compacts "$balanced" /registry/pods/balanced
 }
 
-@test "C5: with authentication on it goes on, compacts included, once the inventory has the printed lines" {
+@test "C5: with the printed inventory lines, requests and compaction work under authentication" {
   alter "/^    members:\$/i\\    $(printed INVENTORY | tail -n 1)"
   runbook 13-client-access --yes
   works "$(flag etcd-servers)" /registry/pods/authenticated
@@ -120,7 +120,7 @@ compacts() {
 }
 
 # bats test_tags=thorough
-@test "C5: a host that is down is told, and keeps nothing from being printed" {
+@test "C5: an unreachable host is reported, and the settings are still printed" {
   fault kill etcd3
   run -0 runbook 16-kubernetes
   [[ $output == *"etcd3 can't be reached"*"https://$(address etcd3):2379"* ]]

@@ -1,4 +1,4 @@
-# Sourced by the end-to-end tests: a lab of one's own, commands on its hosts, runbooks against it.
+# Helpers for all end-to-end tests: create a lab, and run commands and runbooks on it.
 #
 #   setup_file()    { lab_up tls --members 3; }
 #   teardown_file() { lab_down; }
@@ -10,24 +10,23 @@ lab() { "$ROOT/bin/zx" "$ROOT/test/lab/lab.ts" "$@"; }
 
 called() { export LAB=$1 LAB_KEYS=$ROOT/test/lab/keys/$1 INVENTORY=$ROOT/test/lab/$1.hosts.yaml; }
 
-# cluster_up: a healthy cluster with a balancer; the one that the file before has left, where that can be put in order.
+# cluster_up: provides a healthy cluster with a load balancer. It reuses the previous file's cluster if possible.
 cluster_up() {
   called e2e-cluster
   if [ -e "$INVENTORY" ]; then lab up --name "$LAB" && runbook all --yes && return; fi
   lab_up "$LAB" && runbook all --yes
 }
 
-# lab_up NAME [FLAG…]: a lab from nothing, whatever an interrupted test left under that name.
-# LAB, LAB_KEYS and INVENTORY are exported, so that each test of the file sees them.
+# lab_up NAME [FLAG…]: creates a lab, and replaces any lab with that name. Exports LAB, LAB_KEYS and INVENTORY.
 lab_up() {
   called "$1"
   lab down --name "$LAB" && lab up --name "$LAB" "${@:2}"
 }
 
-# KEEP_LAB=1 leaves it: for a look around after a failure, or for the next file.
+# KEEP_LAB=1 keeps the lab, for debugging or for the next file.
 lab_down() { [ -n "${KEEP_LAB-}" ] || lab down --name "$LAB"; }
 
-# on HOST COMMAND…: by ssh as the inventory's user, the words exactly as given; the exit code is the command's.
+# on HOST COMMAND…: runs over ssh as the inventory's user, and preserves the arguments and the exit code.
 on() {
   local host=$1
   shift
@@ -42,7 +41,7 @@ logins() {
   done | grep -c '^Accepted '
 }
 
-# as_root HOST COMMAND…: past ssh and the network, for what those would not let through.
+# as_root HOST COMMAND…: runs without ssh or the network.
 as_root() {
   local host=$1
   shift
@@ -58,10 +57,10 @@ runbook() { "$ROOT/bin/zx" "$ROOT/runbooks/$1.ts" --hosts "$INVENTORY" "${@:2}";
 # forget_cluster: removes this machine's record of the lab's cluster, for tests that bootstrap it again.
 forget_cluster() { rm -rf "${ROOT:?}/test/lab/backups/${LAB:?}" "$ROOT/test/lab/pki/$LAB/bootstrapped"; }
 
-# address HOST: as the lab's inventory has it.
+# address HOST: prints its address in the inventory.
 address() { awk -v host="$1:" '$1 == host { print $2; exit }' "$INVENTORY"; }
 
-# eventually SECONDS COMMAND…: tries again until the command succeeds; what it said last is shown if it never does.
+# eventually SECONDS COMMAND…: retries until the command succeeds. Prints its last output after a timeout.
 eventually() {
   local until=$((SECONDS + $1)) said
   shift

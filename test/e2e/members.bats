@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Members that come, go, burn down and move while clients write. The tests build on one another.
+# Members are added, removed, replaced and moved while clients write. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -24,10 +24,10 @@ teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 voters() { etcdctls etcd1 member list | grep -c ', started, .*, false$'; }
 balanced() { on lb1 grep -c '^    server etcd' /etc/haproxy/haproxy.cfg; }
 
-# grown SIZE: so many hosts, and their names in the inventory
+# grown SIZE: grows the lab and the inventory to this size
 grown() { lab up --name "$LAB" --members "$1"; }
 
-# members: runs 11 while clients write, who lose nothing and wait for no more than a second
+# members: runs 11 under load, and checks for lost writes and long gaps
 members() {
   start_writing
   run -0 runbook 11-members --yes "$@"
@@ -35,7 +35,7 @@ members() {
   gap_within 1000
 }
 
-@test "F1: a cluster of one grows to three, and everybody learns of the others" {
+@test "F1: a cluster grows from one member to three, and HAProxy gets the new members" {
   etcdctls etcd1 put /first yes
   grown 3
   run -10 runbook 11-members --dry-run
@@ -50,7 +50,7 @@ members() {
   unchanged 11-members
 }
 
-@test "F1: it grows to five, killed on the way and run again" {
+@test "F1: growing to five members resumes after a kill" {
   grown 5
   start_writing
   begin 11-members --yes
@@ -62,7 +62,7 @@ members() {
   unchanged all
 }
 
-@test "F1: names that are gone from the inventory leave, and their data stays on their hosts" {
+@test "F1: members that are removed from the inventory leave, and keep their data" {
   alter '/^      etcd[45]:/d'
   run -2 runbook 11-members --yes
   [[ $output == *"$LAB"* ]]
@@ -77,7 +77,7 @@ members() {
   unchanged all
 }
 
-@test "F2: a machine that burnt down is replaced by another one, in one command and without an id" {
+@test "F2: one command replaces a lost machine, without a member ID" {
   etcdctls etcd1 put /burnt yes
   spare=$(sed -n 's/^      etcd4: //p' "$BATS_FILE_TMPDIR/inventory")
   fault kill etcd2
@@ -89,7 +89,7 @@ members() {
   unchanged all
 }
 
-@test "F3: a member that has another address is told to the others, and keeps its data" {
+@test "F3: a member with a new address updates its peer URL, and keeps its data" {
   id() { etcdctls etcd1 member list | awk -F ', ' '$3 == "etcd3" { print $1 }'; }
   before=$(id) old=$(address etcd3)
   new=${old/10.213./10.212.}

@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# What a real Prometheus sees of a cluster, and when it calls somebody: each trouble is made, and ended by what the alert
-# says. The tests build on one another.
+# Alerts in a real Prometheus. Each test causes a fault, and follows the alert's advice. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -24,21 +23,21 @@ teardown_file() {
   lab_down
 }
 
-# watched [SCRIPT]: the lab's inventory with Prometheus on lb1, and what else sed changes
+# watched [SCRIPT]: adds Prometheus on lb1 to the inventory, and applies a sed script
 watched() {
   alter "/^    etcd:\$/i\\    firewall: nftables\\n    monitoring: { from: [$(address lb1)] }
     ${1-}"
 }
 
-# asked QUERY: what Prometheus answers, a line each
+# asked QUERY: prints one result on each line
 asked() { on lb1 promtool query instant http://localhost:9090 "$1"; }
 
-# alerts: those that call somebody now
+# alerts: prints the firing alerts
 alerts() { asked 'ALERTS{alertstate="firing"}' | sed -n 's/.*alertname="\([^"]*\)".*/\1/p' | sort -u | xargs; }
 calls() { [[ " $(alerts) " == *" $1 "* ]]; }
 silent() { [ -z "$(alerts)" ]; }
 
-# Prometheus gets what the runbook has written, looks each second, and waits for seconds where it would wait for minutes.
+# Prometheus uses the generated files, but scrapes every second and waits seconds instead of minutes.
 start_prometheus() {
   tar -C "$ROOT/test/lab/monitoring" -c "$LAB" | on lb1 sh -c 'mkdir -p /etc/prometheus/etcd && tar -C /etc/prometheus/etcd -x'
   on lb1 sh -ec "cd /etc/prometheus
@@ -50,7 +49,7 @@ start_prometheus() {
     systemctl restart prometheus"
 }
 
-@test "F12: Prometheus sees every member, and has something for each panel; nobody else gets to the metrics" {
+@test "F12: only Prometheus can scrape the members, and every panel has data" {
   run -10 runbook 15-monitoring --dry-run
   [[ $output == *'monitoring/e2e-monitoring/alerts.yml  create'* ]]
   wall 15-monitoring
@@ -69,7 +68,7 @@ start_prometheus() {
 
 all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
 
-@test "F12: nobody is called while all is well, and while each member restarts" {
+@test "F12: no alert fires on a healthy cluster or during a rolling restart" {
   watched '/^    etcd:$/a\      config: { snapshot-count: 20000 }'
   before=$(pids)
   runbook 04-cluster --yes
@@ -80,7 +79,7 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   [ -z "$(asked 'count_over_time(ALERTS{alertstate="firing"}[5m])')" ]
 }
 
-@test "F12: a member that is down calls somebody, and so does a lost quorum, until status has led to the cure" {
+@test "F12: a stopped member and a lost quorum fire alerts, and the advice of status clears them" {
   on etcd2 systemctl stop etcd
   eventually 40 calls EtcdMemberDown
   run ! calls EtcdNoQuorum
@@ -92,7 +91,7 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   eventually 40 silent
 }
 
-@test "F12: backups that fail call somebody, until one is taken" {
+@test "F12: failed backups fire an alert until a backup succeeds" {
   each systemctl stop etcd-backup.timer etcd
   each sh -c 'touch -d "3 hours ago" /var/backups/etcd/*/*.json; ! systemctl start etcd-backup'
   runbook 04-cluster --yes
@@ -101,7 +100,7 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   eventually 40 silent
 }
 
-@test "F12: a certificate that ends soon calls somebody, until it is renewed" {
+@test "F12: an expiring certificate fires an alert until it is renewed" {
   watched '/^    etcd:$/i\    pki: { leafDays: 10 }'
   runbook 12-rotate-certificates --yes
   each systemctl start etcd-backup
@@ -112,7 +111,7 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   eventually 40 silent
 }
 
-@test "F12: a database that fills up calls somebody, before and after it is full, until there is room again" {
+@test "F12: a nearly full and a full database fire alerts until space is freed" {
   watched '/^    etcd:$/a\      config: { quota-backend-bytes: 67108864 }'
   runbook 04-cluster --yes
   fill 56
@@ -123,10 +122,10 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   eventually 180 has_room
 }
 
-# The restarts of all tests together may look like a leader that changes too often.
+# The restarts of earlier tests can fire the alert for frequent leader changes.
 has_room() { [[ $(alerts) != *Full* ]]; }
 
-# fill MEGABYTES: five keys again and again, until the file on disk is as large
+# fill MEGABYTES: overwrites five keys until the database has this size
 fill() {
   on etcd1 sh -c "head -c 900000 /dev/zero | tr '\\0' x >/tmp/value
     until curl -sS localhost:2381/metrics | awk '/^etcd_mvcc_db_total_size_in_bytes / { large = \$2 >= $1 * 1e6 } END { exit !large }'; do

@@ -10,7 +10,7 @@ load cluster.bash
 setup_file() { fresh moved --second-nic; }
 teardown_file() { lab_down; }
 
-@test "F3: all members get other addresses at once, the old ones gone; what a refusal says to type brings them there" {
+@test "F3: after all members change their addresses at the same time, the printed advice recovers the cluster" {
   ids() { etcdctls etcd1 --endpoints=https://127.0.0.1:2379 member list | cut -d, -f1 | sort; }
   before=$(ids)
   etcdctls etcd1 put /moved yes

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A cluster of Debian 13's packages, and what newer packages do to it. The tests build on one another.
+# Package updates on Debian 13. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -18,8 +18,8 @@ teardown_file() {
 # wanted VERSION: the lab's inventory with packages of that etcd.
 wanted() { alter "s/from: mirror/from: package/; /^      url:/d; /^      sha256:/d; s/version: .*/version: $1/"; }
 
-# offer VERSION [PROGRAM]: every host's package sources have etcd's packages in that version, too. Their programs are
-# Debian's, which say another version of the same length, or one that can say it and nothing else.
+# offer VERSION [PROGRAM]: adds this package version to every host's sources. It has Debian's binaries with a patched
+# version, or a program that only prints the version.
 offer() {
   local work=$BATS_FILE_TMPDIR/$1 url package deb
   url=$(grep -oE 'http://[^/]+' "$BATS_FILE_TMPDIR/inventory")/apt/trixie
@@ -53,7 +53,7 @@ starts() { each sh -c 'journalctl -q -o cat UNIT=etcd.service | grep -c "^Starte
   unchanged all
 }
 
-@test "D1: an unattended upgrade leaves what is held, and restarts nothing" {
+@test "D1: an unattended upgrade skips the held packages, and restarts nothing" {
   offer 3.5.17
   before=$(pids)
   run -0 on etcd1 sh -c 'DEBIAN_FRONTEND=noninteractive apt-get -y upgrade'
@@ -62,7 +62,7 @@ starts() { each sh -c 'journalctl -q -o cat UNIT=etcd.service | grep -c "^Starte
   unchanged all
 }
 
-@test "D1: a new etcd.version brings the new packages to one member after the other, each restarted once" {
+@test "D1: a new etcd.version updates one member at a time, with one restart each" {
   wanted 3.5.17
   before=$(starts)
   run -0 runbook 01-install
@@ -75,7 +75,7 @@ starts() { each sh -c 'journalctl -q -o cat UNIT=etcd.service | grep -c "^Starte
   unchanged all
 }
 
-@test "D1: programs that a member does not come up with are put back, and no other member gets them" {
+@test "D1: a binary that does not start is rolled back, and no other member gets it" {
   offer 3.5.18 '#!/bin/sh\n[ "$1" = --version ] || exit 1\necho etcd Version: 3.5.18\n'
   wanted 3.5.18
   run -1 runbook 04-cluster --yes

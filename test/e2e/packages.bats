@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# etcd from the distribution's packages, whose own service must never get to start. The tests build on one another.
+# etcd from distribution packages. Their default service must never start. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -28,14 +28,14 @@ teardown() {
 # packaged [SCRIPT]: the lab's inventory with packages instead of the mirror's archives.
 packaged() { alter "s/from: mirror/from: package/; /^      url:/d; /^      sha256:/d; ${1-}"; }
 
-# no_stray HOST…: no etcd ever started there that was not told a name of ours, and there is no data of one.
+# no_stray HOST…: the package's default etcd never started, and has no data.
 no_stray() {
   for host; do
     on "$host" sh -c '! ls -d /var/lib/etcd/default && ! journalctl -q -o cat _COMM=etcd | grep -F /var/lib/etcd/default'
   done
 }
 
-@test "D1: a version that the distribution does not have is refused by name, with what it has instead" {
+@test "D1: a version that the distribution lacks is refused, and the error names the available version" {
   packaged 's/version: .*/version: 3.5.16/'
   run -5 runbook 01-install
   [[ $output == *'There is no package of etcd 3.5.16 for etcd1, etcd2, etcd3'* ]]
@@ -44,7 +44,7 @@ no_stray() {
   each test ! -e /usr/bin/etcd
 }
 
-@test "D1: a cluster of one that a package has started before is left alone, and told with the way out" {
+@test "D1: an existing default cluster of the package is unchanged, and the error has advice" {
   printf 'clusters:\n  e2e-stray:\n    members: { solo: %s }\n' "$(address lb1)" >"$BATS_TEST_TMPDIR/hosts.yaml"
   packaged
   sed -n '/^    ssh:/,$p' "$INVENTORY" | sed "s,keys/,$ROOT/test/lab/&," >>"$BATS_TEST_TMPDIR/hosts.yaml"
@@ -63,7 +63,7 @@ no_stray() {
   unchanged 01-install
 }
 
-@test "D1: killed while the packages install, the run is repeated, and neither it nor a reboot starts etcd" {
+@test "D1: a killed package install resumes, and neither the rerun nor a reboot starts etcd" {
   packaged
   begin 01-install
   eventually 60 on etcd2 test -e /usr/bin/etcd
@@ -75,7 +75,7 @@ no_stray() {
     [ "$(on "$member" systemctl show etcd -p RefuseManualStart,ActiveState --value | sort | xargs)" = 'inactive no' ]
     [ "$(on "$member" apt-mark showhold | xargs)" = 'etcd-client etcd-server' ]
   done
-  # Not even by hand, before there is a unit of ours.
+  # Without the managed unit, even a manual start does nothing.
   on etcd1 systemctl start etcd
   fault restart etcd1
   eventually 60 on etcd1 systemctl is-active multi-user.target
@@ -83,7 +83,7 @@ no_stray() {
   no_stray $MEMBERS
 }
 
-@test "D1: the chain makes a cluster of the packages' programs, and a second run changes nothing" {
+@test "D1: all.ts creates a cluster from packages, and a second run changes nothing" {
   packaged
   run -0 runbook all --yes
   [ "$(grep -cE '^ +etcd[123] .* 3\.4\.23 +(leader|follower) ' <<<"$output")" = 3 ]
@@ -92,15 +92,15 @@ no_stray() {
   done
   no_stray $MEMBERS
   unchanged all
-  # What 3.4 has no etcdutl for: the trial restore.
+  # The test restore must work on 3.4, which has no etcdutl.
   runbook 08-backup --now
   run -0 on etcd1 bash -lc 'etcdctl member list'
   [ "$(grep -c ', started, ' <<<"$output")" = 3 ]
-  # A defaults file of the package is not what our unit reads.
+  # The managed unit does not read the package's defaults file.
   each grep -q '^## etcd(1) daemon options' /etc/default/etcd
 }
 
-@test "D1: programs that somebody replaced, and a hold that somebody took away, are put right" {
+@test "D1: replaced binaries and a removed hold are repaired" {
   before=$(pids)
   on etcd1 apt-mark unhold etcd-server
   runbook all --yes
@@ -115,7 +115,7 @@ no_stray() {
   unchanged all
 }
 
-@test "D1: from packages to releases and back, members change over one at a time and lose nothing" {
+@test "D1: members switch between packages and releases one at a time, and lose nothing" {
   start_writing
   alter
   runbook all --yes
@@ -128,7 +128,7 @@ no_stray() {
   no_stray $MEMBERS
 }
 
-@test "D1: another minor version is exit 5 as with releases" {
+@test "D1: another minor version is refused with exit 5" {
   before=$(pids)
   alter 's/version: .*/version: 3.5.16/'
   run -5 runbook all --yes

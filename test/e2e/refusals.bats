@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# What the runbooks refuse, with which words, and that nothing was touched. The tests build on one another: first on
-# empty hosts, then on a cluster.
+# Refusals print the right error and change nothing. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -24,10 +23,10 @@ setup() {
   alter
 }
 
-# watched NAME [FLAG…]: a run whose every ssh leaves a line in $CONTACTS.
+# watched NAME [FLAG…]: runs a runbook, and logs each ssh call in $CONTACTS.
 watched() { PATH=$BATS_FILE_TMPDIR/bin:$PATH runbook "$@"; }
 
-# uncontacted FIRST_LINE NAME [FLAG…]: exit 2 with that line, and not one ssh was started.
+# uncontacted FIRST_LINE NAME [FLAG…]: the run exits with 2 and this line, without starting ssh.
 uncontacted() {
   run -2 watched "${@:2}"
   [ "${lines[0]}" = "$1" ]
@@ -35,7 +34,7 @@ uncontacted() {
   [ ! -e "$CONTACTS" ]
 }
 
-# inventory LINE…: a small one of these lines, in this directory.
+# inventory LINE…: writes an inventory in the current directory.
 inventory() {
   printf '%s\n' 'clusters:' '  demo:' '    members:' '      etcd1: 10.0.0.11' "$@" >hosts.yaml
   INVENTORY=hosts.yaml
@@ -43,7 +42,7 @@ inventory() {
 
 serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
 
-@test 'a wrong inventory is exit 2 with file, line and cure, and no host is contacted' {
+@test 'a bad inventory exits with 2, shows file, line and advice, and contacts no host' {
   inventory '    etcd:' '      versoin: 3.5.33'
   uncontacted 'hosts.yaml:6:7: etcd has the unknown key `versoin`; did you mean `version`?' 04-cluster
   inventory '      etcd1: 10.0.0.12'
@@ -58,14 +57,14 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   [ ! -e "$CONTACTS" ]
 }
 
-@test 'a wrong option, and a version whose sha256 nobody knows, are exit 2, and no host is contacted' {
+@test 'a bad option or a version without a checksum exits with 2, and contacts no host' {
   inventory '    etcd:' '      version: 3.5.98'
   uncontacted '--dry-rum is not an option of this runbook; did you mean --dry-run?' 04-cluster --dry-rum
   uncontacted 'no sha256 is known for etcd 3.5.98 on amd64' 01-install
   [[ $output == *'SHA256SUMS | grep etcd-v3.5.98-linux-amd64.tar.gz'* ]]
 }
 
-@test 'a host that is off is exit 3 before any change, and --limit is how to go on without it' {
+@test 'an unreachable host exits with 3 before any change, and --limit skips it' {
   fault kill etcd3
   run -3 watched 01-install
   [ "$(wc -l <"$CONTACTS")" = 3 ]
@@ -75,7 +74,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   run ! on etcd1 test -e /opt/etcd
 }
 
-@test 'a host whose key is not the one we know is exit 3, with the reason' {
+@test 'a changed host key exits with 3 and the reason' {
   strange=$BATS_TEST_TMPDIR/known_hosts
   key=$(ssh-keygen -F "$(address etcd1)" -f "$LAB_KEYS/known_hosts" | awk '/ssh-/ { print $2, $3 }')
   sed "/^$(address etcd2) /s|ssh-.*|$key|" "$LAB_KEYS/known_hosts" >"$strange"
@@ -85,7 +84,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   run ! on etcd1 test -e /opt/etcd
 }
 
-@test 'a host that does not accept our key is exit 3, with the reason' {
+@test 'a rejected login key exits with 3 and the reason' {
   ssh-keygen -q -t ed25519 -N '' -f other
   alter "s|identityFile: .*|identityFile: $PWD/other|"
   run -3 runbook 01-install
@@ -93,7 +92,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   run ! on etcd1 test -e /opt/etcd
 }
 
-@test 'A2: an archive with another sha256 than expected is not unpacked' {
+@test 'A2: an archive with the wrong sha256 is not unpacked' {
   wrong=$(printf f%.0s {1..64})
   alter "s/amd64: [0-9a-f]*/amd64: $wrong/"
   run -1 runbook 01-install
@@ -101,7 +100,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   each sh -c '! find /opt/etcd -type f | grep .'
 }
 
-@test 'somebody’s own file is exit 5 with a diff and stays; --adopt replaces it and keeps it as .before' {
+@test 'an unmanaged file is refused with a diff, and --adopt replaces it and keeps a .before copy' {
   on etcd2 sh -c 'echo "export ETCDCTL_API=2" >/etc/profile.d/etcd.sh'
   run -5 runbook 01-install
   [[ $output == *'/etc/profile.d/etcd.sh was not written by these runbooks, on etcd2'* ]]
@@ -113,7 +112,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd2 grep -q 'Managed by etcd-runbooks' /etc/profile.d/etcd.sh
 }
 
-@test 'the data of an etcd that is not ours is exit 5, and neither changed nor started' {
+@test 'data of an unmanaged etcd is refused with exit 5, and is neither changed nor started' {
   on etcd1 sh -c 'mkdir -p /var/lib/etcd/etcd1.etcd/member/wal && echo precious >/var/lib/etcd/etcd1.etcd/member/wal/0.wal'
   look='find /var/lib/etcd -printf "%p %u %m %T@\n" -type f -exec sha256sum {} +'
   before=$(on etcd1 sh -c "$look")
@@ -128,7 +127,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd1 mv /var/lib/etcd /var/lib/etcd.old
 }
 
-@test 'somebody’s own etcd.yaml is exit 5, and stays' {
+@test 'an unmanaged etcd.yaml is refused with exit 5, and is unchanged' {
   runbook 03-datadir
   runbook 05-pki
   on etcd3 sh -c 'echo "name: somebody" >/etc/etcd/etcd.yaml'
@@ -139,7 +138,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd3 rm /etc/etcd/etcd.yaml
 }
 
-@test 'a new cluster is not begun by some of its members' {
+@test 'a bootstrap needs all members' {
   run -5 runbook 04-cluster --limit etcd1,etcd2
   [[ $output == *'A new cluster needs all of its members, but etcd3 would be missing'* ]]
   each sh -c '! ls -A /var/lib/etcd/*.etcd | grep .'
@@ -149,7 +148,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
 }
 
 # bats test_tags=thorough
-@test "E5: beside another etcd's data no cluster begins, whatever --adopt says, and the advice brings it into the new one" {
+@test "E5: data of another etcd blocks a bootstrap even with --adopt, and the advice migrates that data" {
   on etcd1 sh -c 'cat >/etc/systemd/system/etcd.service && systemctl daemon-reload && systemctl enable --now etcd' <<'END'
 [Service]
 Type=notify
@@ -179,7 +178,7 @@ END
   [ "$(ctl etcd3 get --prefix '' | xargs)" = '/theirs precious' ]
 }
 
-@test 'an operator without the PKI folder is exit 5, and no certificate changes' {
+@test 'a run without the PKI folder exits with 5, and changes no certificate' {
   runbook all --yes # the tests from here on are about a cluster that lives
   before=$(serials)
   alter '/^    install:$/i\    pki: { directory: elsewhere }'
@@ -191,7 +190,7 @@ END
   [ "$(serials)" = "$before" ]
 }
 
-@test 'a member that the inventory does not list any more is exit 5' {
+@test 'a run exits with 5 if a member is missing from the inventory' {
   before=$(pids)
   alter '/^      etcd3:/d'
   run -5 runbook 04-cluster --yes --allow-downtime
@@ -199,7 +198,7 @@ END
   [ "$(pids)" = "$before" ]
 }
 
-@test 'while a member is down no other is restarted, and the arithmetic is told' {
+@test 'no member restarts while another is down, and the error explains the quorum' {
   fault kill etcd3
   before=$(MEMBERS="etcd1 etcd2" pids)
   setting 'config: { snapshot-count: 50001 }'
@@ -210,7 +209,7 @@ END
   fault start etcd3
 }
 
-@test 'a member without data is not started anew while the cluster lives; with its data back it is' {
+@test 'an empty member of a running cluster starts only after its data is back' {
   on etcd3 systemctl stop etcd
   on etcd3 mv /var/lib/etcd/etcd3.etcd /var/lib/etcd/kept
   on etcd3 install -d -o etcd -g etcd -m 700 /var/lib/etcd/etcd3.etcd

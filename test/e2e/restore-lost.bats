@@ -8,7 +8,7 @@ load checks.bash
 
 setup_file() {
   lab_up e2e-lost --lbs 0
-  # Else each start of all members together waits for the others' hashes.
+  # Otherwise members that start together wait for each other's hashes.
   setting 'config: { experimental-initial-corrupt-check: false }'
   runbook all --yes
   ctl etcd1 put /then yes
@@ -34,7 +34,7 @@ restore() { runbook 09-restore --confirm-cluster e2e-lost "$@"; }
 value() { ctl "$1" get --print-value-only "$2"; } # HOST KEY
 voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
 
-@test "E4: a machine that is off is left out only by name, and the others are restored without it" {
+@test "E4: a restore skips an unreachable machine only if --without names it" {
   ctl etcd1 put /since yes
   run -5 restore --snapshot "$SNAPSHOT" --without etcd2
   [[ $output == *'etcd2 is reachable'* ]]
@@ -51,7 +51,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
   [ "$(voters)" = 2 ]
 }
 
-@test "E4: its old data can't come back with it, and nothing starts it on that" {
+@test "E4: the skipped member cannot rejoin with its old data" {
   fault start etcd3
   eventually 30 on etcd3 true
   run ! ctl etcd3 put /stray yes
@@ -62,7 +62,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
   [ "$(voters)" = 2 ]
 }
 
-@test "E4: 11 brings it back empty, also when it is killed on the way; its old data is kept" {
+@test "E4: 11 adds the skipped member again, resumes after a kill, and keeps the old data" {
   mapfile -t stages < <(kill_at 'Stop etcd on etcd3' 'Add etcd3' 'Start etcd3')
   for stage in "${stages[@]}"; do
     echo "killed at $stage"
@@ -79,7 +79,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
   unchanged 11-members
 }
 
-@test "E4: while a majority lives, or could, a survivor's data is not taken for the cluster's" {
+@test "E4: --from-survivor is refused while a majority serves or could serve" {
   run -5 restore --from-survivor
   [[ $output == *'The cluster still has quorum'* ]]
   ctl etcd2 put /last yes
@@ -90,7 +90,7 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
   [[ $output == *'etcd1, etcd2 still have their data'*'zx runbooks/04-cluster.ts'* ]]
 }
 
-@test "E4: quorum lost for good, the survivor's keys come back as a cluster of one, and the others join it" {
+@test "E4: after quorum loss, the survivor becomes a single-member cluster, and the other members join" {
   on etcd2 rm -rf /var/lib/etcd/etcd2.etcd
   fault kill etcd2
   run -3 restore --from-survivor

@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# A snapshot comes back: refused in time, all of it or nothing, and wherever it was interrupted.
-# The tests build on one another.
+# Restores are checked first, are atomic, and resume after a kill. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -35,7 +34,7 @@ data() { each sh -c 'cd /var/lib/etcd && ls -d ./*'; }
 revision() { ctl etcd2 endpoint status -w fields | awk '$1 == "\"Revision\"" { print $3 }'; }
 cluster_id() { ctl etcd2 endpoint status -w fields | awk '$1 == "\"ClusterID\"" { print $3 }'; }
 
-# as_then: every member serves, has the keys of the snapshot and none of later, and nothing tells of a restore under way.
+# as_then: every member serves exactly the snapshot's keys, and the restore is finished.
 as_then() {
   all_serve
   local member
@@ -47,10 +46,10 @@ as_then() {
   ! data | grep -E 'restore$|restoring$'
 }
 
-# marked: somewhere a member is between its old data and the restored.
+# marked: a member has the marker file of an unfinished restore.
 marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
 
-@test "E4: where nobody types the cluster's name, nothing is touched" {
+@test "E4: a restore without the cluster's name changes no data" {
   processes=$(pids)
   directories=$(data)
   run -2 runbook 09-restore --snapshot "$SNAPSHOT" --yes
@@ -72,7 +71,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   [ "$(ctl etcd1 get --print-value-only /since)" = yes ]
 }
 
-@test "E4: a snapshot that is cut short, changed, or another cluster's is refused before any host is contacted" {
+@test "E4: a truncated, modified or foreign snapshot is refused before any host is contacted" {
   before=$(pids)
   bad=$BATS_TEST_TMPDIR/bad
   head -c 10000 "$SNAPSHOT" >"$bad.short"
@@ -92,15 +91,15 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   [ "$(pids)" = "$before" ]
 }
 
-@test "E4: a restore brings the keys back on every member, in a new cluster whose revision nobody has seen" {
+@test "E4: a restore recovers the keys on every member, with a new cluster ID and a higher revision" {
   was=$(cluster_id)
   seen=$(revision)
-  # A new one, since the runs that nobody confirmed have laid the other ready.
+  # Use a new snapshot, because the unconfirmed runs have already staged the first.
   ctl etcd1 del /since
   on etcd2 systemctl start etcd-backup
   latest=$(on etcd2 sh -c 'ls /var/backups/etcd/*/*-etcd2-*.db' | tail -n 1)
   on etcd1 sh -c 'for key in 1 2 3 4 5 6 7 8; do /opt/etcd/bin/etcdctls put "/since/$key" yes; done' >/dev/null
-  # The latest is what was agreed to, also when the timers replace it meanwhile and the run is killed.
+  # `latest` stays the confirmed backup, even after a kill and a newer backup.
   begin 09-restore --snapshot latest --confirm-cluster e2e-restore
   eventually 60 happened '"phase":"begin".*"step":"Copy the '
   kill_run
@@ -109,7 +108,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   [[ $output == *"the snapshot is ${latest##*/}, saved "*', revision '*', hash '* ]]
   [[ $output == *'OLD DATA'*'etcd1.etcd.before-'*'etcd3.etcd.before-'* ]]
   as_then
-  # Nobody waited for members that were stopping or starting as well.
+  # No member waited for peers that were also stopping or starting.
   each sh -c '! journalctl -qu etcd -o cat | grep -E "leader transfer took too long|failed hash kv request.*deadline exceeded"'
   [ "$(cluster_id)" != "$was" ]
   [ "$(revision)" -gt 1000000000 ]
@@ -121,7 +120,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
 }
 
 # bats test_tags=thorough
-@test "E4: killed at any stage, the same command finishes it; nothing else may, and no reboot starts a half" {
+@test "E4: a killed restore resumes at any stage, and blocks other runbooks and starts at boot" {
   mapfile -t stages < <(kill_at 'Copy the' 'Restore the' Disable Stop Rename Start Enable)
   for stage in "${stages[@]}"; do
     ctl etcd1 put /since yes
@@ -129,7 +128,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
     begin 09-restore --snapshot "$SNAPSHOT" --confirm-cluster e2e-restore --again
     eventually 120 happened "\"phase\":\"begin\".*\"step\":\"$stage "
     kill_run
-    # What the hosts had begun they bring to its end, perhaps all of it.
+    # The hosts finish their running commands, which may complete the restore.
     each timeout 60 flock /run/etcd-runbooks/lock true
     echo "killed at $stage"
     if marked; then
@@ -150,7 +149,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   unchanged all
 }
 
-# A foreign etcd on a member's host, in plain http on ports of its own, as somebody else may run one: alone HOST DIRECTORY
+# alone HOST DIRECTORY: starts an unmanaged etcd with plain http on other ports
 alone() {
   on "$1" systemd-run --quiet --unit alone /opt/etcd/bin/etcd --name alone --data-dir "$2" \
     --listen-client-urls http://127.0.0.1:12379 --advertise-client-urls http://127.0.0.1:12379 \
@@ -160,7 +159,7 @@ alone() {
 ctl_alone() { on "$1" env ETCDCTL_API=3 /opt/etcd/bin/etcdctl --endpoints http://127.0.0.1:12379 "${@:2}"; }
 end_alone() { on "$1" systemctl stop alone; }
 
-@test "E5: a snapshot taken here is restored elsewhere by etcd's own tool alone" {
+@test "E5: etcd's own tool restores a snapshot from these runbooks" {
   on etcd2 rm -rf /var/tmp/elsewhere /var/tmp/elsewhere.db
   on etcd2 sh -c 'cat >/var/tmp/elsewhere.db' <"$SNAPSHOT"
   tool=etcdutl

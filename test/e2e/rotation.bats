@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# New certificates and new authorities while clients write, and after the old ones have ended. The tests build on one another.
+# Rotation of certificates and CAs, under load and after expiry. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -20,10 +20,10 @@ teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 
 serials() { each sh -c 'for pair in server client peer; do openssl x509 -noout -serial -in "/etc/etcd/ssl/$pair/tls.crt"; done'; }
 
-# old_client MEMBER: a read with the certificate and the CA that the tests began with
+# old_client MEMBER: reads with the original certificate and CA
 old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OLD/tls.key" "https://$(address "$1"):2379/health"; }
 
-@test "F4: every certificate is renewed at once, and nothing restarts" {
+@test "F4: all certificates are renewed without a restart" {
   before=$(serials) running=$(pids)
   start_writing
   runbook 12-rotate-certificates --yes
@@ -35,12 +35,12 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
   unchanged all
 }
 
-@test "F5: new authorities come in while clients write, killed on the way and run again" {
+@test "F5: a CA rotation under load resumes after a kill" {
   OLD=$BATS_FILE_TMPDIR/old
   mkdir "$OLD"
   for file in tls.crt tls.key; do on etcd1 cat "/etc/etcd/ssl/client/$file" >"$OLD/$file"; done
   on etcd1 cat /etc/etcd/ssl/client-ca.crt >"$OLD/ca.crt"
-  # Handed out like that of a kube-apiserver, so that somebody still needs the old one.
+  # An issued client certificate keeps the old CA in use.
   runbook 16-kubernetes
   start_writing
   begin 12-rotate-certificates --ca --yes
@@ -55,7 +55,7 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
   unchanged all
 }
 
-@test "F5: the old client CA is given up when its clients are, and then lets nobody in" {
+@test "F5: the old client CA is removed after confirmation, and its certificates are rejected" {
   OLD=$BATS_FILE_TMPDIR/old
   start_writing
   run -0 runbook 12-rotate-certificates --finish --clients-updated --yes
@@ -69,7 +69,7 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
   unchanged all
 }
 
-@test "F6: after authorities and certificates have ended, one command brings the cluster back" {
+@test "F6: one command recovers the cluster after its CAs and certificates have expired" {
   lab_up "$LAB"
   (cd "$ROOT" && node --import tsx test/e2e/ending.ts "$INVENTORY" 200)
   ends=$((SECONDS + 205))

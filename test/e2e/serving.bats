@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A running cluster through what happens to one: changed settings, lost power, a member down, a backup needed.
+# Operations on a running cluster: new settings, power cuts, stopped members and backups.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -22,7 +22,7 @@ restart_of() {
 
 leader() { runbook status | awk '$4 == "leader" { print $1 }'; }
 
-# pid_of HOST: of etcd there
+# pid_of HOST: prints etcd's PID
 pid_of() { on "$1" systemctl show etcd -p MainPID --value; }
 
 @test "a changed setting is shown by a dry run, which changes nothing" {
@@ -34,7 +34,7 @@ pid_of() { on "$1" systemctl show etcd -p MainPID --value; }
   run ! on etcd1 grep snapshot-count /etc/etcd/etcd.yaml
 }
 
-@test "a changed setting rolls through the members one at a time, the leader last" {
+@test "a changed setting restarts one member at a time, the leader last" {
   last=$(leader)
   run -0 runbook 04-cluster --yes
   each grep 'snapshot-count: 20000' /etc/etcd/etcd.yaml
@@ -55,7 +55,7 @@ pid_of() { on "$1" systemctl show etcd -p MainPID --value; }
 }
 
 # bats test_tags=thorough
-@test "a quota that is used up is raised by a roll, although its alarm keeps writes out" {
+@test "a rolling restart raises the quota during a NOSPACE alarm" {
   setting 'config: { snapshot-count: 20000, quota-backend-bytes: 16777216 }'
   runbook 04-cluster --yes
   on etcd1 sh -c "head -c 900000 /dev/zero | tr '\\0' x >/tmp/value"
@@ -80,7 +80,7 @@ overwrite() {
 }
 
 # bats test_tags=thorough
-@test "F9: a cluster that has run full takes writes again by one command, and gives back air without anybody noticing" {
+@test "F9: one command clears a NOSPACE alarm, and defragmentation does not interrupt clients" {
   setting 'config: { snapshot-count: 20000, quota-backend-bytes: 67108864 }'
   runbook 04-cluster --yes
   run -1 overwrite 99999999
@@ -113,7 +113,7 @@ overwrite() {
   unchanged all
 }
 
-@test "a member whose host loses power is back in quorum by itself" {
+@test "a member rejoins automatically after a power cut" {
   etcdctls etcd1 put /before yes
   fault kill etcd2
   [ "$(etcdctls etcd1 put /meanwhile yes)" = OK ]
@@ -123,12 +123,12 @@ overwrite() {
   unchanged all
 }
 
-@test "clients of the balancer go on while a member is stopped" {
+@test "clients of the load balancer keep working while a member is stopped" {
   on etcd1 systemctl stop etcd
   for turn in 1 2 3 4 5 6 7 8 9; do
     [ "$(etcdctls etcd3 --endpoints=https://lb1:2379 put "/stopped/$turn" yes)" = OK ]
   done
-  # A stopped member may always be started, and the chain does.
+  # Starting a stopped member is always allowed.
   runbook all --yes
   all_serve
   [ "$(ctl etcd1 get /stopped/ --prefix --keys-only | grep -c stopped)" = 9 ]
@@ -137,17 +137,17 @@ overwrite() {
 # workers: HAProxy's processes that serve
 workers() { on lb1 pgrep -u haproxy haproxy; }
 
-# renewed WORKERS: none of these serves any more, and another one does
+# renewed WORKERS: a new worker has replaced these workers
 renewed() { [ "$(workers | wc -l)" = 1 ] && ! grep -qxf <(workers) <<<"$1"; }
 
-@test "HAProxy reloads in its sandbox: the worker of before goes, and only the new one serves" {
+@test "HAProxy reloads in its sandbox, and the old worker exits" {
   before=$(workers)
   on lb1 systemctl reload haproxy
   eventually 10 renewed "$before"
 }
 
 # bats test_tags=thorough
-@test "HAProxy that its package has started before takes our configuration, as after a power cut in the middle" {
+@test "an HAProxy that its package started loads the managed configuration" {
   on lb1 sh -c 'apt-get -qq purge -y haproxy && rm -rf /etc/haproxy /etc/systemd/system/haproxy.service.d &&
     systemctl daemon-reload && apt-get -qq install -y haproxy' >/dev/null 2>&1
   run -0 on lb1 systemctl is-active haproxy
@@ -163,7 +163,7 @@ renewed() { [ "$(workers | wc -l)" = 1 ] && ! grep -qxf <(workers) <<<"$1"; }
   unchanged all
 }
 
-@test "E3: the timer is set, and what it starts keeps a proven snapshot on that member" {
+@test "E3: the timer is enabled, and its service saves a verified snapshot" {
   each sh -c 'systemctl is-enabled etcd-backup.timer && systemctl is-active etcd-backup.timer'
   [[ $(on etcd2 systemctl list-timers etcd-backup.timer) == *etcd-backup.service* ]]
   on etcd2 systemctl start etcd-backup.service
@@ -190,7 +190,7 @@ renewed() { [ "$(workers | wc -l)" = 1 ] && ! grep -qxf <(workers) <<<"$1"; }
 
 field() { sed -E "s/.*\"$1\":\"?([^,\"}]*).*/\1/" <<<"$manifest"; } # NAME: of the manifest
 
-# By hand, as a person would: restore, start a node of its own on loopback, read everything.
+# Restore by hand, start a separate etcd on loopback, and read all keys.
 RESTORE_AND_READ='set -e
 cd /root/scratch
 PATH=$PATH:/opt/etcd/bin peer=http://127.0.0.1:33380 client=http://127.0.0.1:33379
@@ -205,7 +205,7 @@ done
 etcdctl --endpoints "$client" get "" --from-key
 kill $!'
 
-# given CERTIFICATES KEYS: the CAs that the inventory gives, from this directory
+# given CERTIFICATES KEYS: sets the CAs in the inventory
 given() {
   local ca=()
   for kind in client peer; do
@@ -214,8 +214,8 @@ given() {
   alter "/^    install:\$/i\\    pki: { ${ca[0]}, ${ca[1]} }"
 }
 
-# let_in FOLDER: every member accepts the client and the peer certificate that lie there on etcd1
-# refused FOLDER: none accepts either of them, which curl learns in the handshake (35) or after it (55, 56)
+# let_in FOLDER: every member accepts the client and peer certificates in this folder on etcd1. `refused` checks the
+# opposite: curl fails during the handshake (35) or after it (55, 56).
 let_in() { on etcd1 sh -c "$ASK_ALL" ask "$1" 0 "$(address etcd1)" "$(address etcd2)" "$(address etcd3)"; }
 refused() { on etcd1 sh -c "$ASK_ALL" ask "$1" '[35][56]' "$(address etcd1)" "$(address etcd2)" "$(address etcd3)"; }
 # shellcheck disable=SC2016 # expands over there
@@ -231,7 +231,7 @@ for address; do
 done'
 
 # bats test_tags=thorough
-@test "both CAs are replaced while clients write, killed on the way; what the old ones have issued is refused afterwards" {
+@test "replacing both CAs under load resumes after a kill, and old certificates are then rejected" {
   cd "$BATS_TEST_TMPDIR"
   for kind in client peer; do
     cp "$ROOT/test/lab/pki/$LAB/$kind-ca.key" $kind-old.key

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A cluster as it is seen: by status, by the wrapper on a host, by plain HTTP requests; and what is said of its version.
+# Inspects a cluster with status, etcdctls and curl. Also tests the version warnings.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -16,13 +16,13 @@ setup() {
   alter
 }
 
-# seen: status as one line of JSON, whatever it exits with.
+# seen: prints the status event, and ignores the exit code.
 seen() { runbook status --json | grep '^{"event":"status"'; }
 
-# row MEMBER: of what status saw; a row has no other row in it.
+# row MEMBER: prints its entry in the status event.
 row() { seen | grep -oE "\{\"member\":\"$1\",.*" | sed 's/},{"member":.*//'; }
 
-# latest PATTERN: in what the run in the background saw last.
+# latest PATTERN: the last status of the background run matches.
 latest() { grep '^{"event":"status"' "$EVENTS" | tail -n 1 | grep -e "$1"; }
 
 # rest HOST PATH [BODY]: asks etcd2's client port from that host, with the admin certificate; the status code comes last.
@@ -31,7 +31,7 @@ rest() {
     --key /etc/etcd/ssl/client/tls.key "https://etcd2:2379$2" ${3:+-d "$3"}
 }
 
-@test "B4: each member is asked by its own port, with the certificates" {
+@test "B4: each member is queried on its own port, over TLS" {
   run -0 seen
   for host in $MEMBERS; do
     [[ $(row "$host") == *'"scheme":"https"'*'"healthy":true'* ]]
@@ -40,7 +40,7 @@ rest() {
   done
 }
 
-@test "B4: a member that is stopped or frozen is told from its host, and the others stay healthy" {
+@test "B4: a stopped or frozen member is distinguished from an unreachable host, and the other members stay healthy" {
   on etcd2 systemctl stop etcd
   run -1 runbook status
   [[ $output == *'✗ etcd2 does not answer: '*'2 of 3 members serve. One more failure stops writes'*'(exit 1)' ]]
@@ -53,7 +53,7 @@ rest() {
   eventually 20 runbook status
 }
 
-@test "B4: a member that TLS keeps from being asked is not called down, nor one that crashes starting" {
+@test "B4: a TLS error is not reported as down, and a crash loop is not reported as starting" {
   on etcd1 sh -c 'cd /etc/etcd/ssl && cp client-ca.crt /root && cp peer-ca.crt client-ca.crt'
   on etcd2 sh -c 'systemctl stop etcd && chown root: /var/lib/etcd/*.etcd/member/snap/db && ! systemctl start etcd'
   run -1 runbook status
@@ -64,7 +64,7 @@ rest() {
   [[ $output == *'2 of 3 members serve. One more failure stops writes'* ]]
 }
 
-@test "B4: a host that is off is a finding like any other, and its member is told as the others know it" {
+@test "B4: an unreachable host is a finding, and its row comes from the member list" {
   id=$(row etcd1 | grep -oE '"id":"[0-9a-f]+"')
   fault kill etcd1
   run -1 runbook status --json
@@ -74,7 +74,7 @@ rest() {
   eventually 60 runbook status
 }
 
-@test "B4: --watch goes on while a host is away, connects again once it is back, and ends at ^C" {
+@test "B4: --watch survives an unreachable host, reconnects, and stops at Ctrl-C" {
   begin status --watch
   eventually 20 latest '"health":"healthy"'
   fault kill etcd2
@@ -86,7 +86,7 @@ rest() {
   ended 0
 }
 
-@test "C6: the table for people has a line per member with its id, version, role and database" {
+@test "C6: the table shows each member's ID, version, role and database size" {
   run -0 runbook status
   [[ $output == *'MEMBER'*'ID'*'VERSION'*'ROLE'*'DB'*'CERTIFICATE'*'LB'*'BACKUP'* ]]
   [ "$(grep -cE '^ +etcd[123] .* leader ' <<<"$output")" = 1 ]
@@ -94,7 +94,7 @@ rest() {
     "$(etcdctls etcd1 member list | awk -F ', ' '{ print $1, $3 }' | sort)" ]
 }
 
-@test "C6: --limit shows one member, and still asks all" {
+@test "C6: --limit shows one member, but queries all members" {
   run -0 runbook status --limit etcd2
   [ "$(grep -cE '^ +etcd[123] ' <<<"$output")" = 1 ]
   [[ $output == *'3 of 3 members serve'* ]]
@@ -137,12 +137,12 @@ rest() {
   done
 }
 
-@test "C8: a release below the fixes since is warned about with each fault, and so is all of 3.4" {
+@test "C8: an old patch release gets a warning for each known bug, and 3.4 always gets a warning" {
   alter 's/version: .*/version: 3.5.5/'
   run -0 runbook 00-preflight
   [[ $output == *'etcd 3.5.5 is below 3.5.'*'a crash during defrag can corrupt the member (fixed in 3.5.6)'*': use 3.5.'* ]]
   alter 's/version: .*/version: 3.4.45/'
-  # Refused, too: what runs is a later minor version, and there is no way back.
+  # Also refused, because the members run a later minor version.
   run -5 runbook 00-preflight
   [[ $output == *'etcd 3.4 gets no more fixes'*'plan the upgrade to 3.5'*'runs etcd 3.5.'*'another minor version'* ]]
 }

@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# The same settings as variables, as flags and as a file: a cluster brought up, migrated and switched between them while
-# a client writes. The tests build on one another.
+# Switches a cluster between variables, flags and a file while a client writes. The tests build on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -19,25 +18,25 @@ teardown_file() {
   lab_down
 }
 
-# in_style STYLE [KEYS]: the inventory says so.
+# in_style STYLE [KEYS]: sets the style in the inventory.
 in_style() {
   local config="\\n      config: { ${2-} }"
   setting "style: $1${2:+$config}"
 }
 
-# running HOST: etcd's own command line there, one word a line
+# running HOST: prints etcd's arguments, one on each line
 # shellcheck disable=SC2016 # expands over there
 running() { on "$1" sh -c 'tr "\0" "\n" <"/proc/$(systemctl show -p MainPID --value etcd)/cmdline"'; }
-# variables HOST: of ETCD_, that etcd was started with
+# variables HOST: prints the ETCD_ variables of the running etcd
 # shellcheck disable=SC2016
 variables() { on "$1" sh -c 'tr "\0" "\n" <"/proc/$(systemctl show -p MainPID --value etcd)/environ" | grep ^ETCD_'; }
 
-# Exactly one source, on disk and in force.
+# The settings have exactly one source, on disk and in the process.
 only_env() { each sh -c 'test -e /etc/default/etcd && ! test -e /etc/etcd/etcd.yaml && ! grep -e "--" /etc/systemd/system/etcd.service'; }
 only_flags() { each sh -c '! test -e /etc/default/etcd && ! test -e /etc/etcd/etcd.yaml'; }
 only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/etcd'; }
 
-@test 'what a style can’t say is exit 2 with its line and the cure, and no host is asked' {
+@test 'a setting that the style does not support exits with 2, and contacts no host' {
   in_style file 'raft-read-timeout: 9000000000'
   run -2 runbook all --dry-run
   [[ $output == *.hosts.yaml:*': etcd.config: `raft-read-timeout` is not read in a file by etcd 3.5, only as a flag or variable. Set `etcd.style` to env or flags'* ]]
@@ -46,7 +45,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   [[ $output == *'`client-transport-security.allowed-cn` has neither flag nor variable'*'Set `etcd.style` to file'* ]]
 }
 
-@test 'somebody’s own /etc/default/etcd is exit 5, and stays' {
+@test 'an unmanaged /etc/default/etcd is refused with exit 5, and is unchanged' {
   in_style env
   for book in 01-install 02-unit 03-datadir 05-pki; do runbook "$book"; done
   on etcd3 sh -c 'echo ETCD_NAME=somebody >/etc/default/etcd'
@@ -56,7 +55,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   on etcd3 rm /etc/default/etcd
 }
 
-@test 'C2: variables in /etc/default/etcd bring up a cluster, and nothing else speaks to etcd' {
+@test 'C2: a cluster bootstraps with /etc/default/etcd as its only source of settings' {
   runbook 04-cluster --plaintext
   only_env
   [ "$(on etcd1 stat -c '%U:%G %a' /etc/default/etcd)" = 'root:etcd 640' ]
@@ -68,7 +67,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   [ "$(pids)" = "$before" ]
 }
 
-@test 'a stopped cluster in plain http comes up as that with another style, and goes back' {
+@test 'a stopped plain http cluster changes its style and back, and stays plain http' {
   each systemctl stop etcd
   in_style flags
   unchanged 02-unit
@@ -81,7 +80,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   runbook 04-cluster --yes
 }
 
-@test 'in variables, http becomes https while a client writes' {
+@test 'a cluster with variables migrates to TLS while a client writes' {
   start_writing
   runbook 06-tls --yes
   nothing_lost
@@ -91,7 +90,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   unchanged 02-unit
 }
 
-@test 'a variable of somebody’s in a drop-in is exit 5, named with its file' {
+@test 'a variable in a drop-in is refused with exit 5 and the file name' {
   on etcd2 sh -c 'mkdir -p /etc/systemd/system/etcd.service.d && printf "[Service]\nEnvironment=ETCD_SNAPSHOT_COUNT=7\n" >/etc/systemd/system/etcd.service.d/mine.conf'
   run -5 runbook 04-cluster
   [[ $output == *'etcd2 has conflicting settings in /etc/systemd/system/etcd.service.d/mine.conf'* ]]
@@ -99,7 +98,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   on etcd2 rm -r /etc/systemd/system/etcd.service.d
 }
 
-@test 'from variables to flags while a client writes, killed on the way and run again' {
+@test 'a switch from variables to flags under load resumes after a kill' {
   in_style flags
   start_writing
   begin 04-cluster --yes
@@ -116,7 +115,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   [ "$(pids)" = "$before" ]
 }
 
-@test 'B1: flags in the unit, with user, directory, limits and restart policy' {
+@test 'B1: the unit has the flags, user, directory, limits and restart policy' {
   running etcd1 | grep -x -- --name=etcd1
   running etcd1 | grep -x -- '--peer-client-cert-auth=true'
   [ -z "$(variables etcd1)" ]
@@ -129,7 +128,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   on etcd1 systemd-analyze verify --man=no /etc/systemd/system/etcd.service
 }
 
-@test 'a setting with %, $, spaces and quotes reaches etcd as it is, by flag; a comment restarts nothing' {
+@test 'a flag with %, $, spaces and quotes reaches etcd unchanged, and a comment restarts nothing' {
   in_style flags "host-whitelist: '*,50% of \$HOME \"x\"'"
   run -0 runbook 04-cluster --yes
   running etcd3 | grep -xF -- '--host-whitelist=*,50% of $HOME "x"'
@@ -140,8 +139,8 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   [ "$(pids)" = "$before" ]
 }
 
-@test 'a style with a value that etcd refuses is put back on the one member that tried it' {
-  # etcd wants a port here, and says so only when it starts.
+@test 'a style change with a bad setting is rolled back on the first member' {
+  # etcd needs a port here, but checks that only at startup.
   in_style env 'cors: "https://example.com"'
   before=$(pids)
   run -1 runbook 04-cluster --yes
@@ -151,7 +150,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   all_serve
 }
 
-@test 'from flags to a file while a client writes, and every runbook again changes nothing' {
+@test 'a cluster switches from flags to a file under load, and reruns change nothing' {
   in_style file
   start_writing
   runbook 04-cluster --yes
@@ -163,7 +162,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   unchanged all
 }
 
-@test 'a variable that a file silences is told, and a stale file of ours goes without a restart' {
+@test 'an ignored variable is reported, and a stale managed file is removed without a restart' {
   before=$(pids)
   on etcd1 sh -c 'mkdir -p /etc/systemd/system/etcd.service.d && printf "[Service]\nEnvironment=ETCD_SNAPSHOT_COUNT=7\n" >/etc/systemd/system/etcd.service.d/mine.conf'
   on etcd1 sh -c 'echo "# Managed by etcd-runbooks" >/etc/default/etcd'

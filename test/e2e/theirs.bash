@@ -1,7 +1,7 @@
-# Sourced after lab.bash: clusters as others set them up, on a lab's bare members. $THEIRS has their CA and certificates, the
-# words in CTL call etcdctl on a member.
+# Sets up unmanaged clusters. $THEIRS has their CA and certificates, and CTL is their etcdctl command. Load after
+# lab.bash.
 
-# everywhere FUNCTION: on every member at once, with its name and address
+# everywhere FUNCTION: calls it for all members in parallel, with the name and address
 everywhere() {
   local member waiting=()
   for member in etcd1 etcd2 etcd3; do
@@ -17,7 +17,7 @@ list() {
   for n in 1 2 3; do printf '%s=%s://%s:2380\n' "${2-etcd}$n" "$1" "$(address "etcd$n")"; done | paste -sd,
 }
 
-# certificate NAME CN: for all members, from the CA in $THEIRS, which comes with the first
+# certificate NAME CN: issues a certificate for all members. The first call creates the CA
 certificate() {
   local new=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650) sans
   sans=DNS:localhost,IP:127.0.0.1,$(for n in 1 2 3; do echo "IP:$(address "etcd$n")"; done | paste -sd,)
@@ -27,7 +27,7 @@ certificate() {
     -keyout "$THEIRS/$1-key.pem" -out "$THEIRS/$1.pem"
 }
 
-# give HOST DIRECTORY FILE…: some of $THEIRS
+# give HOST DIRECTORY FILE…: copies files from $THEIRS
 give() {
   tar -C "$THEIRS" -c "${@:3}" | on "$1" sh -c "mkdir -p $2 && tar -C $2 -x --no-same-owner"
 }
@@ -179,7 +179,7 @@ END
   everywhere githubixx_member
 }
 
-# A guide's way: flags, one certificate for all, http on loopback, and a log on its own
+# A guide with flags, one shared certificate, http on loopback, and a separate WAL directory
 flags() {
   CTL=(/usr/local/bin/etcdctl)
   certificate etcd etcd
@@ -211,7 +211,7 @@ END
   everywhere flags_member
 }
 
-# Another guide's: an environment file, and a user of its own for it
+# A guide with an environment file and a dedicated user
 environment() {
   CTL=(/usr/local/bin/etcdctl --cacert /etc/etcd/pki/ca.pem --cert /etc/etcd/pki/server.pem --key /etc/etcd/pki/server-key.pem)
   certificate server etcd-server

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The numeric path, one runbook at a time, as a newcomer walks it: plain http first, then the live migration to TLS.
+# Runs the runbooks in numeric order: plain http first, then the live migration to TLS.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -38,7 +38,7 @@ setup() {
   [ "$(on etcd2 stat -c '%U %a' /var/lib/etcd/etcd2.etcd)" = 'etcd 700' ]
 }
 
-@test '04 does not start without certificates unless told to, and says which way there is' {
+@test '04 refuses to start without certificates, and prints the alternatives' {
   run -5 runbook 04-cluster
   [[ $output == *'etcd1 has no certificates yet'* ]]
   [[ $output == *"zx runbooks/05-pki.ts --hosts $INVENTORY"*"first"*"04-cluster.ts --hosts $INVENTORY --plaintext"* ]]
@@ -59,7 +59,7 @@ setup() {
   [ "$(pids)" = "$before" ]
 }
 
-@test 'A9 A10 D2: 05 issues certificates that etcd can read and others can not' {
+@test 'A9 A10 D2: 05 issues certificates with keys that etcd can read, but other users cannot' {
   before=$(pids)
   runbook 05-pki
   [ "$(on etcd1 stat -Lc '%U %a' /etc/etcd/ssl/server/tls.key)" = 'etcd 600' ]
@@ -67,7 +67,7 @@ setup() {
   [ "$(pids)" = "$before" ]
 }
 
-@test 'C5: nothing is issued for Kubernetes while the cluster speaks plain http' {
+@test 'C5: nothing is issued for Kubernetes while the cluster uses plain http' {
   run -5 runbook 16-kubernetes
   [[ $output == *'still uses plain HTTP'*'06-tls.ts'* ]]
   [ ! -e "$ROOT/test/lab/pki/$LAB/kubernetes" ]
@@ -81,14 +81,14 @@ setup() {
   [ "$(pids)" = "$before" ]
 }
 
-@test '06 without --yes asks, and without a terminal to ask on that is exit 2' {
+@test '06 exits with 2 without --yes or a terminal' {
   before=$(pids)
   run -2 runbook 06-tls </dev/null
   [[ $output == *'Migrate the running cluster to TLS'*'use --yes'* ]]
   [ "$(pids)" = "$before" ]
 }
 
-@test 'A11: http becomes https, killed on the way and run again, without losing a write' {
+@test 'A11: the TLS migration resumes after a kill, and loses no write' {
   start_writing
   begin 06-tls --yes
   eventually 120 happened '"event":"mutation","phase":"end"' 2
@@ -104,7 +104,7 @@ setup() {
   run ! on etcd1 sh -c '/opt/etcd/bin/etcdctls member list | grep http://'
   for port in 2379 2380; do
     run on etcd1 curl -sf -m 5 "http://etcd2:$port/version"
-    # TLS answers http with 400 or by hanging up; a closed port would be another code.
+    # A TLS port answers http with 400, or closes the connection. A closed port gives another code.
     [[ $status =~ ^(22|52)$ ]]
   done
 }
@@ -131,14 +131,14 @@ setup() {
   [ "$(on etcd1 /opt/etcd/bin/etcdctls --endpoints https://lb1:2379 get --print-value-only greeting)" = hello ]
 }
 
-@test 'E3: 08 saves and proves snapshots on a timer' {
+@test 'E3: 08 saves and verifies snapshots on a timer' {
   runbook 08-backup
   each systemctl is-active etcd-backup.timer
   [ -n "$(each sh -c 'ls /var/backups/etcd/*/*.db 2>/dev/null || :')" ]
 }
 
 # bats test_tags=thorough
-@test 'each runbook of the path again reports 0 changed and restarts nothing' {
+@test 'a second run of each runbook changes and restarts nothing' {
   before=$(pids)
   for book in "$ROOT"/runbooks/0[0-8]-*.ts; do
     unchanged "$(basename "$book" .ts)"

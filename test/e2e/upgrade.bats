@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
-# From one minor version of etcd to the next while clients write, and back. Debian has 3.4 and 3.5; for 3.6 and 3.7 put
-# official archives into test/lab/mirror. The tests build on one another.
+# Minor upgrades and downgrades under load. For 3.6 and 3.7, put release archives into test/lab/mirror. The tests build
+# on one another.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -22,7 +22,7 @@ teardown_file() {
 setup() { RUN=''; }
 teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 
-# newest MINOR: of the official archives that are here; skips the test where there is none
+# newest MINOR: finds the newest archive in the mirror, or skips the test
 newest() {
   local found
   found=$(cd "$ROOT/test/lab/mirror" 2>/dev/null && printf '%s\n' etcd-v"$1".*-linux-"$(dpkg --print-architecture)".tar.gz | sort -V | tail -n 1) || :
@@ -30,10 +30,10 @@ newest() {
   [ -n "$NEWEST" ] || skip "no archive of etcd $1 in test/lab/mirror"
 }
 
-# The same as the inventory has them: 3.5.30
+# In the inventory's format: 3.5.30
 versions() { running | sed 's/^etcd Version: //'; }
 
-# upgraded [FLAG…]: by a run under a writer, who loses nothing; a rerun and the chain find nothing to do
+# upgraded [FLAG…]: upgrades under load, and checks that no write is lost and reruns change nothing
 upgraded() {
   start_writing
   run -0 runbook 10-upgrade --yes "$@"
@@ -45,7 +45,7 @@ upgraded() {
   unchanged all
 }
 
-@test "F7 F8: one follower goes first, for as long as it takes, and comes back" {
+@test "F7 F8: one follower is upgraded as a canary, and rolled back" {
   wanted 3.5.30
   run -5 runbook all --yes
   [[ $output == *'zx runbooks/10-upgrade.ts'* ]]
@@ -63,7 +63,7 @@ upgraded() {
   unchanged all
 }
 
-@test "F7: 3.4 becomes 3.5, killed on the way and run again" {
+@test "F7: an upgrade from 3.4 to 3.5 resumes after a kill" {
   wanted 3.5.16
   start_writing
   begin 10-upgrade --yes
@@ -79,7 +79,7 @@ upgraded() {
   [[ $output == *'etcd 3.5.16 cannot be downgraded'* ]]
 }
 
-@test "F7: 3.5 becomes 3.6, also where members were once replaced on an old 3.5" {
+@test "F7: 3.5 upgrades to 3.6, even if members were replaced on an old 3.5" {
   newest 3.6
   wanted 3.5.16
   for member in etcd2 etcd3; do
@@ -95,13 +95,13 @@ upgraded() {
   upgraded
 }
 
-@test "F7: 3.6 becomes 3.7" {
+@test "F7: 3.6 upgrades to 3.7" {
   newest 3.7
   wanted "$NEWEST"
   upgraded
 }
 
-@test "F8: and a whole cluster goes back to 3.6, and to 3.5" {
+@test "F8: a cluster downgrades to 3.6, then to 3.5" {
   newest 3.7
   newest 3.6
   wanted "$NEWEST"

@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
-# The chain and a rerun with the older versions of etcd; all that works with them is tried by `npm run matrix`. The second
-# test goes on with the cluster of the first.
+# Runs all.ts with older etcd versions. `npm run matrix` tests more. The second test uses the cluster of the first.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -25,7 +24,7 @@ teardown_file() {
 
 version_of() { on "$1" sh -c "/opt/etcd/bin/etcd --version | head -n 1"; } # HOST
 
-# by_hand HOST VERSION: as somebody upgrades a member without these runbooks
+# by_hand HOST VERSION: upgrades a member without the runbooks
 by_hand() {
   # shellcheck disable=SC2016 # expands over there
   on "$1" sh -ec 'mkdir -p "/opt/etcd/$1"
@@ -35,7 +34,7 @@ by_hand() {
     systemctl restart etcd' sh "$2" "$(sed -n 's/^ *url: //p' "$INVENTORY")"
 }
 
-@test "etcd 3.4 gets the same cluster, without what it does not have yet" {
+@test "all.ts works with etcd 3.4, and omits newer settings" {
   runbook all --yes
   unchanged all
   [ "$(version_of etcd1)" = 'etcd Version: 3.4.23' ]
@@ -64,7 +63,7 @@ by_hand() {
   nothing_lost
 }
 
-@test "etcd 3.5.16 on Debian 13 gets the same cluster" {
+@test "all.ts works with etcd 3.5.16 on Debian 13" {
   fresh v3516 --etcd 3.5.16 --image trixie
   [ "$(version_of etcd1)" = 'etcd Version: 3.5.16' ]
   [ "$(etcdctls etcd1 --endpoints=https://lb1:2379 put /old yes)" = OK ]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Two load balancers and an address that is on the one of them that works.
+# Two load balancers with a virtual IP.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -22,7 +22,7 @@ teardown_file() {
 # virtual VALUE: the lab's inventory with this virtualAddress
 virtual() { alter "/^    loadBalancers:\$/i\\    virtualAddress: $1"; }
 
-# holders: the load balancers that have the address now
+# holders: prints the load balancers that hold the virtual IP
 holders() {
   local balancer
   for balancer in lb1 lb2; do
@@ -36,17 +36,17 @@ holds() { [ "$(holders)" = "$1" ]; } # BALANCER, and nobody else
 
 has() { on "$1" ip -o addr show to "$VIRTUAL" | grep -q .; } # BALANCER
 
-# client WORDS…: etcdctl over TLS, by the address alone
+# client WORDS…: runs etcdctl against the virtual IP
 client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
 
-@test "C3: an address that another machine answers for is refused" {
+@test "C3: a virtual IP that another machine uses is refused" {
   gateway=${VIRTUAL%.*}.1
   virtual "$gateway"
   run -5 runbook 07-haproxy --yes
   [[ $output == *"$gateway already belongs to another machine"*'nothing was changed'* ]]
 }
 
-@test "C3: the chain gives the virtual address to one load balancer, and clients reach the cluster there" {
+@test "C3: one load balancer gets the virtual IP, and clients reach the cluster through it" {
   virtual "$VIRTUAL"
   runbook all --yes
   holder=$(holders)
@@ -57,7 +57,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   unchanged all
 }
 
-@test "C3: the address moves when its host loses power; a client over TLS goes on, and loses no write" {
+@test "C3: the virtual IP moves after a power cut, and a TLS client loses no write" {
   holder=$(holders)
   start_writing --through "$VIRTUAL"
   fault kill "$holder"
@@ -68,7 +68,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   nothing_lost
 }
 
-@test "C3: the host that comes back only stands by" {
+@test "C3: the recovered host does not take the virtual IP back" {
   holder=$(holders)
   back=$(other "$holder")
   eventually 60 on "$back" systemctl is-active keepalived haproxy
@@ -78,7 +78,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   run ! on "$back" sh -c 'journalctl -b -u keepalived -o cat | grep "Entering MASTER"'
 }
 
-@test "C3: the address leaves a host whose HAProxy has stopped; 07 starts it again, and nothing moves back" {
+@test "C3: the virtual IP moves when HAProxy stops, and does not move back when 07 starts it" {
   holder=$(holders)
   on "$holder" systemctl stop haproxy
   eventually 30 holds "$(other "$holder")"
@@ -90,17 +90,17 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   runbook status
 }
 
-@test "C3: the address leaves a host that is cut off from the members" {
+@test "C3: the virtual IP leaves a host that cannot reach the members" {
   holder=$(holders)
   fault partition "$holder" --peers
   eventually 30 has "$(other "$holder")"
   eventually 30 holds "$(other "$holder")"
   fault heal "$holder"
-  # Its HAProxy counts two good checks before it believes in a member again.
+  # HAProxy needs two good checks to mark a member as up.
   eventually 30 runbook status
 }
 
-@test "C3: a changed setting is loaded without a restart, last by who holds the address, and nothing moves" {
+@test "C3: a new setting is reloaded on the holder last, and the virtual IP does not move" {
   holder=$(holders)
   before=$(on "$holder" systemctl show -p MainPID --value keepalived)
   virtual "{ address: $VIRTUAL, prefix: 24 }"
@@ -113,7 +113,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   unchanged 07-haproxy
 }
 
-@test "C3: what keepalived does not accept never gets in its way" {
+@test "C3: a configuration that keepalived rejects is not applied" {
   virtual "{ address: $VIRTUAL, interface: eth7 }"
   before=$(holders)
   run -1 runbook 07-haproxy
@@ -123,10 +123,10 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   unchanged 07-haproxy
 }
 
-@test "C3: status says who holds it when two do, and when keepalived does not run" {
+@test "C3: status reports two holders of the virtual IP, and a stopped keepalived" {
   holder=$(holders)
   standby=$(other "$holder")
-  # It does not give the address up, and nobody hears of it any more.
+  # The host keeps the virtual IP, but stops advertising it.
   on "$holder" systemctl kill -s STOP keepalived
   eventually 30 has "$standby"
   run -1 runbook status
@@ -143,7 +143,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
 
 one_holds() { [[ $(holders) == lb[12] ]]; }
 
-@test "C3: without the key in the inventory the address and keepalived go, once that is agreed to" {
+@test "C3: removing virtualAddress removes the virtual IP and stops keepalived, after confirmation" {
   alter
   run -2 runbook 07-haproxy </dev/null
   [[ $output == *"Clients at $VIRTUAL will get no answer"* ]]
@@ -156,7 +156,7 @@ one_holds() { [[ $(holders) == lb[12] ]]; }
   unchanged 07-haproxy
 }
 
-@test "C3: keepalived that somebody else has set up is left alone, and not taken over" {
+@test "C3: an unmanaged keepalived is not changed" {
   on lb2 sh -c 'echo "# by hand" >/etc/keepalived/keepalived.conf'
   unchanged 07-haproxy
   virtual "$VIRTUAL"

@@ -1,5 +1,4 @@
-# Watches a lab's hosts while a cluster comes up: does anything answer in plain http, and which ports ever listen?
-# Needs lab.bash. Loopback does not count: there a member's own metrics are, and nobody else can reach them.
+# Records listening ports and plain http answers during a bootstrap. Ignores loopback. Load after lab.bash.
 
 start_watch() {
   WATCH=$BATS_TEST_TMPDIR/watch
@@ -22,7 +21,7 @@ keep_looking() { # HOST
 keep_asking() { # HOST
   local address port end=$((SECONDS + 300))
   address=$(address "$1")
-  # A write to a connection that was hung up must not end the watch.
+  # A write to a closed connection must not end the watch.
   trap '' PIPE
   while [ -e "$WATCH/on" ] && [ $SECONDS -lt $end ]; do
     for port in 2379 2380; do echo "$port $(ask_in_plain "$address" "$port" 2>/dev/null)"; done
@@ -30,7 +29,7 @@ keep_asking() { # HOST
   done
 }
 
-# closed, or open with the first line of the answer to plain http. Without a program, so that it costs nothing.
+# Prints `closed`, or `open` with the first line of the http answer. Uses only builtins, for speed.
 ask_in_plain() { # ADDRESS PORT
   local answer=
   exec 9<>"/dev/tcp/$1/$2" || { echo closed && return; }
@@ -45,11 +44,11 @@ stop_watch() {
   wait "${WATCHERS[@]}"
 }
 
-# A TLS server hangs up on plain http, or says 400.
+# A TLS server closes the connection, or answers 400.
 answered_in_plain() { grep -HE ' open .' "$WATCH"/*.answers | grep -v ' 400 '; }
 
-# was_open HOST PORT: the watch was not blind
+# was_open HOST PORT: the watch has seen this port open
 was_open() { grep -q "^$2 open" "$WATCH/$1.answers"; }
 
-# Every address and port on which a host ever listened, but sshd's.
+# Every address and port that a host has listened on, except for sshd.
 listened() { awk '$4 !~ /^127\.|^\[::1\]|:22$/ { print $4 }' "$WATCH/$1.listened" | sort -u; }

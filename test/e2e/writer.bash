@@ -3,8 +3,8 @@
 #   teardown_file() { stop_writing; lab_down; }
 #   @test "…"       { start_writing; runbook 06-tls --yes; nothing_lost; }
 
-# start_writing [--through ADDRESS] [--watch]: through every member and load balancer, or through that address alone;
-# with watchers each member takes seven seconds longer to stop
+# start_writing [--through ADDRESS] [--watch]: uses all members and load balancers by default. With watchers, each
+# member takes seven seconds longer to stop
 start_writing() {
   WRITER=$BATS_FILE_TMPDIR/writer
   rm -rf "$WRITER" && mkdir "$WRITER"
@@ -16,10 +16,10 @@ start_writing() {
 
 acknowledged() { cat "$BATS_FILE_TMPDIR/writer/acknowledged"; }
 
-# acknowledged_since NUMBER: more writes are acknowledged than so many
+# acknowledged_since NUMBER: more than NUMBER writes are acknowledged
 acknowledged_since() { [ "$(acknowledged)" -gt "$1" ]; }
 
-# They stop. Every acknowledged write is on every member, and nothing that they saw was wrong; the longest gap is told.
+# Stops the clients, checks their history for lost writes and anomalies, and prints the longest gap.
 nothing_lost() {
   WRITER=$BATS_FILE_TMPDIR/writer
   kill -TERM "$(<"$WRITER/pid")"
@@ -30,11 +30,11 @@ nothing_lost() {
   echo "# $BATS_TEST_DESCRIPTION: $(verdict)" >&3
 }
 
-# What they came to: a line of numbers, and below it whatever was wrong.
+# Prints the totals, then any anomalies.
 verdict() { cat "$BATS_FILE_TMPDIR/writer/verdict"; }
 
-# gap_within MS: the longest time without an acknowledged write was not longer
+# gap_within MS: the longest time without an acknowledged write is at most MS
 gap_within() { [ "$(verdict | sed -n 's/.*longest gap \([0-9]*\) ms.*/\1/p')" -le "$1" ]; }
 
-# Whatever a test that failed has left.
+# Cleans up after a failed test.
 stop_writing() { [ ! -e "$BATS_FILE_TMPDIR/writer/pid" ] || kill -KILL "$(<"$BATS_FILE_TMPDIR/writer/pid")" || :; }

@@ -1,6 +1,6 @@
 /**
- * Names and addresses of a lab on this machine, all from its slot (1 … 250): network 10.213.SLOT.0/24, and a second one
- * for --second-nic. Interface names may have 15 characters at most (IFNAMSIZ), so they carry the slot, not the name.
+ * A lab's network is 10.213.SLOT.0/24, with a slot from 1 to 250. Interface names use the slot, because they have at
+ * most 15 characters (IFNAMSIZ).
  */
 export const network = (slot: number) => ({
   bridge: `erlab${slot}`,
@@ -10,13 +10,13 @@ export const network = (slot: number) => ({
   secondGateway: `10.212.${slot}.1`,
 })
 
-/** One host's end of it; `number` is the last part of its addresses. */
+/** A host's network names and addresses. `number` is the last byte of its addresses. */
 export const ends = (slot: number, number: number) => ({
   address: `10.213.${slot}.${number}`,
   secondAddress: `10.212.${slot}.${number}`,
   /** Network namespace. */
   namespace: `erlab${slot}-${number}`,
-  /** The end of its cable that is plugged into the bridge. */
+  /** The veth end on the bridge. */
   port: `erl${slot}p${number}`,
   secondPort: `erl${slot}q${number}`,
 })
@@ -25,5 +25,5 @@ export const ends = (slot: number, number: number) => ({
 export const memberNumber = (n: number): number => 10 + n
 export const balancerNumber = (n: number): number => 100 + n
 
-/** The most hosts of a kind that have an address. */
+/** The maximum number of hosts of each kind. */
 export const MOST_HOSTS = 89

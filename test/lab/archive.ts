@@ -3,15 +3,12 @@ import { $ } from 'zx'
 import { failed } from '../../lib/errors/problem.ts'
 import { findArchive, sourceLine } from './sources.ts'
 
-/**
- * The line of sources.list for a Debian suite, at the archive this machine uses for its own packages, so that a local
- * copy of Debian's archive works as well.
- */
+/** The sources.list line for a Debian suite. It uses this machine's own archive, so local mirrors work. */
 export const sourceOf = (suite: string): string => {
   const archive = findArchive(aptSources(), ownSuite())
   if (archive) return sourceLine(archive, suite)
   throw failed(`This machine's apt sources have no entry for ${ownSuite()} main.`, {
-    because: 'packages for the lab come from where this machine gets its own',
+    because: 'the lab uses the package sources of this machine',
     next: 'add Debian’s archive to /etc/apt/sources.list, then run the same command again',
   })
 }

@@ -26,9 +26,9 @@ export type Arguments = {
   verb: Verb | 'help'
   name: string
   host?: string
-  /** The words after `--`. */
+  /** The arguments after `--`. */
   command: string[]
-  /** What was said about the lab, and only that. */
+  /** Only the settings on the command line. */
   settings: Partial<Settings>
   /** `partition --peers`: only from the other hosts. */
   peers: boolean
@@ -52,7 +52,7 @@ const OPTIONS = {
   peers: flag,
 } as const
 
-/** The command line of the lab; exit 2 with the right word for a wrong one. */
+/** Parses the lab's command line. @throws Problem exit 2 */
 export const parse = (words: readonly string[]): Arguments => {
   const end = words.indexOf('--')
   const own = end < 0 ? [...words] : words.slice(0, end)
@@ -62,10 +62,10 @@ export const parse = (words: readonly string[]): Arguments => {
   const { values, positionals } = parsed(own)
   const [verb = 'help', host, extra] = positionals
   if (verb !== 'help' && !isVerb(verb))
-    throw usage(`There is no ${verb}${didYouMean(verb, VERBS, 'what there is')}`, HELP)
+    throw usage(`There is no ${verb}${didYouMean(verb, VERBS, 'the commands')}`, HELP)
   if (extra !== undefined)
     throw usage(`What is \`${extra}\` for?`, {
-      next: `a command for the host goes behind --: ssh ${host} -- ${extra}`,
+      next: `a command for the host goes after --: ssh ${host} -- ${extra}`,
     })
   return {
     verb: values.help ? 'help' : verb,
@@ -90,10 +90,10 @@ const parsed = (args: string[]) => {
   }
 }
 
-/** The name is also the cluster's, part of file names, and never the default lab's cluster. */
+/** The name is also used for the cluster and in file names. */
 const labName = (name: string): string => {
   if (!/^[a-z][a-z0-9-]{0,30}$/.test(name))
-    throw usage(`A lab cannot be called ${name}: small letters, digits and - are fine.`)
+    throw usage(`A lab cannot be called ${name}: use lowercase letters, digits and -.`)
   if (name === 'demo') throw usage('demo is the cluster of the default lab; choose another --name.')
   return name
 }

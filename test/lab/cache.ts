@@ -5,10 +5,7 @@ import { withLock } from './lock.ts'
 import { CACHE } from './paths.ts'
 import { doing } from './tell.ts'
 
-/**
- * A directory of the cache, made on first use: built aside and renamed, so that it is there whole or not at all, and by
- * one process at a time. `build` gets the directory to fill.
- */
+/** A cache directory. On first use, `build` fills a temporary directory under a lock, which is then renamed. */
 export const cached = async (
   path: string,
   what: string,

@@ -9,13 +9,12 @@ import type { Lab, LabHost } from './state.ts'
 import { start } from './up.ts'
 
 /**
- * Keeps all disks as they are, and what runbooks left beside the inventory, for `rollback`; the hosts lose their power
- * for it and boot again. Nothing is copied: what a disk has become lies below it from now on.
- * @throws Problem exit 2 where a host's disk is a file of its own
+ * Saves all disks and the files next to the inventory for `rollback`, and reboots the hosts. Each disk becomes a lower
+ * overlay layer. @throws Problem exit 2 with --disks file
  */
 export const checkpoint = async (lab: Lab): Promise<void> => {
   if (lab.settings.disks === 'file')
-    throw usage('A disk that is a file of its own cannot be kept.', { next: 'a lab without --disks file' })
+    throw usage('Checkpoints do not work with --disks file.', { next: 'a lab without --disks file' })
   await everywhere(lab, async host => {
     const { directory, place } = diskOf(lab.name, host.name)
     const below = await readFile(`${directory}/image`, 'utf8')
@@ -27,14 +26,11 @@ export const checkpoint = async (lab: Lab): Promise<void> => {
   await Promise.all(lab.hosts.map(host => start(lab, host)))
 }
 
-/**
- * Boots all hosts from their disks as the last `checkpoint` kept them; whatever came since is gone.
- * @throws Problem exit 2 when there was none
- */
+/** Boots all hosts from the last checkpoint. @throws Problem exit 2 without a checkpoint */
 export const rollback = async (lab: Lab): Promise<void> => {
   for (const host of lab.hosts)
     if (!existsSync(`${diskOf(lab.name, host.name).place}/kept-1`))
-      throw usage(`The disk of ${host.name} was never kept.`, { next: 'npm run lab -- checkpoint' })
+      throw usage(`The disk of ${host.name} has no checkpoint.`, { next: 'npm run lab -- checkpoint' })
   await everywhere(lab, async host => {
     const { place } = diskOf(lab.name, host.name)
     for (const name of ['changes', 'work']) await rm(`${place}/${name}`, { recursive: true, force: true })

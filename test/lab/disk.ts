@@ -6,21 +6,21 @@ import { LABS, labPaths } from './paths.ts'
 import type { Lab } from './state.ts'
 
 /**
- * A host's disk: `root` is what it sees, the image with its own changes on top. They lie in `place`, where a file of its
- * own (`file`) is mounted when the lab has `--disks file`.
+ * A host's disk. `root` is an overlay of the image and the changes in `place`. With `--disks file`, `file` is mounted at
+ * `place`.
  */
 export const diskOf = (lab: string, host: string) => {
   const directory = labPaths(lab).host(host)
   return { directory, root: `${directory}/root`, place: `${directory}/disk`, file: `${directory}/disk.ext4` }
 }
 
-/** The most that a disk of its own can hold, bytes; the file has holes for what is not used. */
+/** The size of the sparse disk file, in bytes. */
 const SIZE = 8 * 1024 ** 3
 
-/** Only what a program flushes goes to the disk, and what has lain for long: nothing by a timer (ext4(5), commit). */
+/** Delay periodic commits, so that a missing fsync loses data (ext4(5), commit). */
 const MOUNT = 'loop,commit=3600,noatime'
 
-/** Mounts the file that is a host's own disk, made if it is new. */
+/** Mounts a host's disk file, and creates it if needed. */
 const ensureFile = async (file: string, place: string): Promise<void> => {
   if (await isMounted(place)) return
   if (!existsSync(file)) {
@@ -35,10 +35,7 @@ const ensureFile = async (file: string, place: string): Promise<void> => {
 const isMounted = async (path: string): Promise<boolean> =>
   (await readFile('/proc/self/mountinfo', 'utf8')).includes(` ${path} `)
 
-/**
- * Mounts a host's disk, empty of changes if it is new. What it was made from stays below it, even when the recipe of the
- * image has changed since.
- */
+/** Mounts a host's disk. An existing disk keeps its original image. */
 export const ensureDisk = async ({ name, settings }: Lab, host: string, image: string): Promise<void> => {
   const { directory, root, place, file } = diskOf(name, host)
   if (await isMounted(root)) return

@@ -9,7 +9,7 @@ import { labPaths } from './paths.ts'
 import { read } from './state.ts'
 import { already, doing } from './tell.ts'
 
-/** Takes a lab away with all that belongs to it, and nothing else; the cache stays. */
+/** Removes a lab. The cache stays. */
 export const down = (name: string): Promise<void> =>
   withLock(labPaths(name).lock, async () => {
     const lab = read(name)
@@ -26,7 +26,7 @@ export const down = (name: string): Promise<void> =>
       ])
       await removeNetwork(lab)
       for (const path of [inventory, keys, ...leftBehind]) await rm(path, { recursive: true, force: true })
-      // Last, so that what was interrupted can be done again.
+      // Last, so that an interrupted removal can resume.
       await rm(directory, { recursive: true, force: true })
     })
   })

@@ -6,7 +6,7 @@ import { unplug } from './network.ts'
 import type { Lab, LabHost } from './state.ts'
 import { start } from './up.ts'
 
-/** Cuts a host's power: all its processes end at once. What it had written stays, as after a crash of the machine. */
+/** Kills all processes of a host. Its written data stays. */
 export const powerOff = async (lab: Lab, host: LabHost): Promise<void> => {
   await hangUp(lab.name, host.name)
   // First, or its kernel would still close connections.
@@ -14,7 +14,7 @@ export const powerOff = async (lab: Lab, host: LabHost): Promise<void> => {
   await kill(lab, host)
 }
 
-/** Boots a host from the disk it has, and waits until it lets one in. */
+/** Boots a host, and waits until ssh works. */
 export const powerOn = start
 
 /** Power off and on again. */
@@ -23,7 +23,7 @@ export const powerCycle = async (lab: Lab, host: LabHost): Promise<void> => {
   await start(lab, host)
 }
 
-/** Pulls a host's cable at the switch: nobody reaches it, and it does not notice. */
+/** Detaches a host from the bridge. Its link stays up. */
 export const partition = async ({ name, slot }: Lab, { name: host, number }: LabHost): Promise<void> => {
   await hangUp(name, host)
   await $`ip link set ${ends(slot, number).port} nomaster`
@@ -41,12 +41,12 @@ export const heal = async (lab: Lab, host: LabHost): Promise<void> => {
   await healPeers(lab, host)
 }
 
-/** Loses every packet of connections that come from these ports, both ways, until they are let through again. */
+/** Drops all packets of connections from these ports, in both directions. */
 export const cutConnections = async (lab: Lab, host: LabHost, ports: number[]): Promise<void> => {
   for (const rule of portRules(ports)) await inNamespace(lab, host, ['iptables', '-I', ...rule])
 }
 
-/** Ends what `cutConnections` began. */
+/** Undoes `cutConnections`. */
 export const mendConnections = async (lab: Lab, host: LabHost, ports: number[]): Promise<void> => {
   for (const rule of portRules(ports)) await inNamespace(lab, host, ['iptables', '-D', ...rule])
 }

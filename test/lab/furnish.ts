@@ -7,11 +7,11 @@ import { mirrorUrl } from './inventory.ts'
 import { keyFiles } from './keys.ts'
 import type { Lab, LabHost } from './state.ts'
 
-/** What the machine calls itself. */
+/** The machine's host name. */
 const hostnameOf = ({ settings }: Lab, { name, number }: LabHost): string =>
   settings.hostnames === 'other' ? `vm-${number}` : name
 
-/** Gives a new host its identity: names, keys, login user, where its packages come from. Done once for a disk. */
+/** Sets the names, keys, login user and package sources of a new host. */
 export const furnish = async (lab: Lab, host: LabHost): Promise<void> => {
   const { directory, root, place } = diskOf(lab.name, host.name)
   const done = `${directory}/furnished`
@@ -31,7 +31,7 @@ export const furnish = async (lab: Lab, host: LabHost): Promise<void> => {
     `deb [trusted=yes] ${mirrorUrl(lab.slot)}/apt/${host.image} ./\n`,
   )
   await furnishSsh(lab, host, root)
-  // A power cut takes nothing of what the host was delivered with.
+  // The initial files must survive a power cut.
   if (lab.settings.disks === 'file') await $`sync --file-system ${place}`
   await writeFile(done, '')
 }
@@ -48,17 +48,17 @@ const furnishSsh = async ({ name, settings }: Lab, host: LabHost, root: string):
   await authorise(root, settings.user, await readFile(`${files.identity}.pub`, 'utf8'))
 }
 
-/** A login user who may do everything by sudo, asked for a password if there is one. */
+/** Creates a login user with full sudo rights and an optional password. */
 const addUser = async (root: string, user: string, password: string | undefined): Promise<void> => {
   await $`useradd --root ${root} --create-home --shell /bin/bash ${await groupOf(root, user)} ${user}`
-  // With a method named it leaves PAM alone, whose modules in the image may be of another release than this machine's.
+  // An explicit method bypasses PAM, whose modules in the image may not match this machine.
   if (password !== undefined)
     await $({ input: `${user}:${password}\n` })`chpasswd --crypt-method SHA512 --root ${root}`
   const rule = `${user} ALL=(ALL:ALL) ${password === undefined ? 'NOPASSWD: ' : ''}ALL\n`
   await writeFile(`${root}/etc/sudoers.d/${user}`, rule, { mode: 0o440 })
 }
 
-/** Debian has groups of its own without a user, such as operator; one more of that name cannot be made. */
+/** Debian already has some groups without a user, such as operator. */
 const groupOf = async (root: string, user: string): Promise<string[]> =>
   (await readFile(`${root}/etc/group`, 'utf8')).split('\n').some(line => line.startsWith(`${user}:`))
     ? ['--gid', user]

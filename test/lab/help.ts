@@ -1,30 +1,30 @@
 /** The lab's --help, examples first. */
-export const HELP = `Machines to try the runbooks on: real Debian hosts with systemd, in containers on this machine.
+export const HELP = `Creates test hosts: Debian containers with systemd and sshd on this machine.
 
   npm run lab -- up                             three members and a load balancer
-  npm run lab -- up --members 5 --image trixie  Debian 13; on a running lab: two more
+  npm run lab -- up --members 5 --image trixie  use Debian 13; adds hosts to a running lab
   npm run lab -- status
   npm run lab -- ssh etcd1                      a login shell
   npm run lab -- ssh etcd1 -- systemctl status etcd
   npm run lab -- kill etcd2                     cut its power; start boots it again
-  npm run lab -- down                           takes all of it away
+  npm run lab -- down                           remove the lab
 
 up        [--members N] [--lbs N] [--image bookworm|trixie|testing] [--etcd VERSION]
           [--user NAME [--sudo-password SECRET]] [--port N] [--hostnames same|other] [--second-nic]
-          [--disks shared|file]   file: a file system of its own for each host
-status    how the hosts are
-ssh       HOST [-- COMMAND…]   exit code and words exactly as given
-enter     HOST [-- COMMAND…]   as root, without ssh, even when its network is cut
-kill      HOST    all its processes end at once; the disk stays
-cut-power HOST    the same, and what no program has flushed to the disk is lost (up --disks file)
-start     HOST
-restart   HOST    kill, then start
-partition HOST [--peers]   nobody reaches it; --peers: only the other hosts do not
-heal      HOST    ends a partition
-checkpoint   keeps all disks as they are, for rollback; the hosts are cut off from power for it, and boot again
-rollback     all hosts boot from the disks of the last checkpoint; seconds, whatever happened since
-down      removes hosts, network, inventory and keys of the lab; images and packages stay cached
+          [--disks shared|file]   file: give each host its own file system
+status                         show the state of the hosts
+ssh       HOST [-- COMMAND…]   log in, or run a command
+enter     HOST [-- COMMAND…]   the same as root, without ssh or the network
+kill      HOST                 kill all processes, and keep the disk
+cut-power HOST                 kill, and discard unsynced data (needs --disks file)
+start     HOST                 boot the host
+restart   HOST                 kill, then start
+partition HOST [--peers]       disconnect the host; --peers: only from the other hosts
+heal      HOST                 end a partition
+checkpoint                     save all disks, and restart the hosts
+rollback                       boot all hosts from the last checkpoint
+down                           remove the hosts, network, inventory and keys; keep the cache
 
-Each takes --name NAME (default: lab) for several labs side by side.
+Use --name NAME (default: lab) to run several labs.
 The inventory is test/lab/hosts.yaml, or test/lab/NAME.hosts.yaml.
 Cache: ~/.cache/etcd-runbooks, or ETCD_RUNBOOKS_CACHE.`

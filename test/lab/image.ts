@@ -6,7 +6,7 @@ import { privateApt, sourceOf } from './archive.ts'
 import { cached } from './cache.ts'
 import type { Image } from './settings.ts'
 
-/** What a small server has before anybody comes with a runbook; no Python, on purpose. */
+/** The packages of a minimal server. Python is left out on purpose. */
 const INCLUDED = [
   'ca-certificates',
   'curl',
@@ -20,7 +20,7 @@ const INCLUDED = [
   'systemd-sysv',
 ]
 
-/** What hosts can install with apt, beside what these need. */
+/** The packages that hosts can install, with their dependencies. */
 const OFFERED = [
   'etcd-client',
   'etcd-discovery',
@@ -34,7 +34,7 @@ const OFFERED = [
   'ufw',
 ]
 
-/** Units without a use in a container: they would fail, reach for the network or hold dpkg's lock during a test. */
+/** In a container, these units would fail, use the network or hold dpkg's lock. */
 const MASKED = [
   'apt-daily.timer',
   'apt-daily-upgrade.timer',
@@ -46,8 +46,8 @@ const MASKED = [
 ]
 
 /**
- * All hosts of a lab share one machine. systemd starts its generators at each daemon-reload, and none finds anything in a
- * container; a key exchange that outlives quantum computers takes a tenth of a second of processor time at each login.
+ * Saves CPU time. systemd runs its generators at each daemon-reload, and a post-quantum key exchange costs 0.1 s per
+ * login.
  */
 const CHEAPER = `
 mkdir -p "$1/etc/systemd/system-generators"
@@ -56,7 +56,7 @@ for generator in "$1"/lib/systemd/system-generators/*; do
 done
 echo 'KexAlgorithms curve25519-sha256' >"$1/etc/ssh/sshd_config.d/lab.conf"`
 
-/** Documentation and translations are most of the files, and nobody reads them here. */
+/** Documentation and translations are most of the files. */
 const LEFT_OUT = ['doc', 'info', 'locale', 'man'].map(name => `--dpkgopt=path-exclude=/usr/share/${name}/*`)
 
 /** mmdebstrap options that replace GNU's coreutils and sudo with the Rust versions, the defaults since Ubuntu 25.10. */
@@ -71,7 +71,7 @@ chmod u+s "$1/usr/lib/cargo/bin/sudo"
 ln -sf /usr/lib/cargo/bin/sudo "$1/usr/bin/sudo"`,
 ]
 
-/** Another recipe is another image; running labs keep the one they were made from. */
+/** A changed recipe builds a new image. Running labs keep their image. */
 const recipe = (extras: string[]) =>
   createHash('sha256')
     .update(JSON.stringify([INCLUDED, OFFERED, MASKED, CHEAPER, LEFT_OUT, ...extras]))
@@ -79,8 +79,8 @@ const recipe = (extras: string[]) =>
     .slice(0, 8)
 
 /**
- * A minimal Debian to run hosts from: `root`, the file tree below their own changes, and `apt`, a flat repository with
- * what hosts can install. Both are made at the same time, so that their versions fit.
+ * A minimal Debian: the file tree `root`, and the flat repository `apt`. They are built together, so their versions
+ * match.
  */
 export const image = async (suite: Image): Promise<{ root: string; apt: string }> => {
   const extras = suite === 'testing' ? RUST_TOOLS : []
@@ -94,14 +94,14 @@ export const image = async (suite: Image): Promise<{ root: string; apt: string }
     await $`mmdebstrap --quiet ${options} ${extras} ${suite} ${root} ${sourceOf(suite)}`
     await $`systemctl --root=${root} --quiet mask ${MASKED}`
     await $`sh -c ${CHEAPER} sh ${root}`
-    // Two machines with the same keys or the same id would be one machine to many a check.
+    // Each host needs its own keys and machine ID.
     await $`sh -c ${'rm -f "$1"/etc/ssh/ssh_host_* "$1"/etc/machine-id "$1"/etc/apt/sources.list.d/*'} sh ${root}`
     await collect(suite, root, directory)
   })
   return { root: `${directory}/root`, apt: `${directory}/apt` }
 }
 
-/** Downloads what the image lacks of the offered packages and writes apt's index of it. */
+/** Downloads the offered packages, and writes their apt index. */
 const collect = async (suite: Image, root: string, directory: string): Promise<void> => {
   const apt = `${directory}/apt`
   const scratch = `${directory}/apt.tmp`

@@ -6,7 +6,7 @@ import { labPaths } from './paths.ts'
 import type { Lab } from './state.ts'
 import { writeIfOther } from './write.ts'
 
-/** Where a lab's ssh files are; host keys are made here, so that strict checking works from the first connection. */
+/** The paths of a lab's ssh files. Host keys are created in advance, so strict checking works from the start. */
 export const keyFiles = (lab: string) => {
   const { keys } = labPaths(lab)
   return {
@@ -56,7 +56,7 @@ const sshConfig = (lab: Lab): string => {
     `UserKnownHostsFile "${knownHosts}"`,
     'StrictHostKeyChecking yes',
     'ConnectTimeout 5',
-    // Most of a short command is its login: those after the first go through the connection that it leaves open.
+    // Reuse connections, because the login takes longer than most commands.
     'ControlMaster auto',
     'ControlPath /run/lock/etcd-runbooks-lab/%C',
     'ControlPersist 60',
@@ -66,6 +66,6 @@ const sshConfig = (lab: Lab): string => {
   return `${hosts.join('')}${all.join('\n  ')}\n`
 }
 
-/** Ends the connection that is left open to a host, so that the next command logs in anew. */
+/** Closes the shared connection to a host. */
 export const hangUp = (lab: string, host: string) =>
   $({ nothrow: true, quiet: true })`ssh -F ${keyFiles(lab).config} -O exit ${host}`

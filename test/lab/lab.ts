@@ -16,7 +16,7 @@ import { doing } from './tell.ts'
 import { up } from './up.ts'
 
 $.quiet = true
-// root by plain `su` has no sbin directories on its PATH.
+// After a plain `su`, PATH has no sbin directories.
 process.env['PATH'] += ':/usr/sbin:/sbin'
 
 /** Runs one verb; returns the exit code. */
@@ -44,17 +44,17 @@ const act = async (args: Arguments): Promise<number> => {
 }
 
 const DISKS = {
-  checkpoint: ['Keep the disks as they are, and boot', checkpoint],
-  rollback: ['Boot from the disks as they were kept', rollback],
+  checkpoint: ['Save the disks, and boot', checkpoint],
+  rollback: ['Boot from the checkpoint', rollback],
 } as const
 
 type Fault = [what: string, does: (lab: Lab, host: LabHost) => Promise<void>]
 const FAULTS: Record<'kill' | 'cut-power' | 'start' | 'restart' | 'partition' | 'heal', Fault> = {
   kill: ['Cut the power', powerOff],
-  'cut-power': ['Cut the power, with what was not flushed', cutPower],
+  'cut-power': ['Cut the power, and discard unsynced data', cutPower],
   start: ['Boot', powerOn],
   restart: ['Cut the power and boot again', powerCycle],
-  partition: ['Cut off from everybody', partition],
+  partition: ['Disconnect from the network', partition],
   heal: ['Connect again', heal],
 }
 const PEERS: Fault = ['Cut off from the other hosts', partitionPeers]

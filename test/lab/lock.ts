@@ -3,8 +3,7 @@ import { mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 
 /**
- * Does something while holding an exclusive lock on a file. A child holds it as long as its stdin is open, so that the
- * kernel frees it however this process ends (man 2 flock); Node itself has no flock.
+ * Runs a function under an exclusive file lock. Node has no flock(2), so a child holds the lock until its stdin closes.
  */
 export const withLock = async <T>(file: string, work: () => Promise<T>): Promise<T> => {
   mkdirSync(dirname(file), { recursive: true })

@@ -5,18 +5,18 @@ import { keyFiles } from './keys.ts'
 import { firstProcess } from './machine.ts'
 import type { Lab, LabHost } from './state.ts'
 
-/** Logs in to a host by ssh, or runs a command there with its words as they are; returns its exit code. */
+/** Opens a login shell, or runs a command with unchanged arguments. Returns the exit code. */
 export const ssh = (lab: Lab, host: LabHost, command: string[]): number => {
-  // ssh joins words with spaces for the shell at the far end, so they go as one.
+  // ssh joins its arguments with spaces, so quote them.
   const words = command.length ? [commandLine(command)] : []
   return run(['ssh', '-F', keyFiles(lab.name).config, host.name, ...words])
 }
 
-/** Runs a command as root in a host without its network or sshd, which may be what is broken. */
+/** Runs a command as root on a host, without its network or sshd. */
 export const enter = async (lab: Lab, host: LabHost, command: string[]): Promise<number> =>
   run(await entering(lab, host, command.length ? command : ['/bin/bash', '-l']))
 
-/** The words that run a command as root in a host from here. @throws Problem exit 1 when it is off */
+/** The arguments that run a command as root on a host. @throws Problem exit 1 if the host is off */
 export const entering = async (lab: Lab, host: LabHost, command: string[]): Promise<string[]> => {
   const pid = await firstProcess(lab.name, host.name)
   if (pid === undefined) throw failed(`${host.name} is off.`)

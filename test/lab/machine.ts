@@ -23,7 +23,7 @@ const cgroup = (lab: Lab, host: LabHost): string => `erlab${lab.slot}-${host.nam
 /** The pid of the container's manager on this machine, if the host runs. */
 export const runningHost = (lab: string, host: string): number | undefined => running(files(lab, host).record)
 
-/** Boots a host that does not run; its console is in console.log. Tells whether it did. */
+/** Boots a stopped host, and returns whether it did. The console goes to console.log. */
 export const boot = (lab: Lab, host: LabHost): boolean => {
   const { root, record, log } = files(lab.name, host.name)
   if (running(record) !== undefined) return false
@@ -34,7 +34,7 @@ export const boot = (lab: Lab, host: LabHost): boolean => {
     `--directory=${root}`,
     `--machine=${machineName(lab, host)}`,
     `--network-namespace-path=/run/netns/${ends(lab.slot, host.number).namespace}`,
-    // Without it no address, no firewall and no VRRP in the host.
+    // Needed for addresses, firewalls and VRRP.
     '--capability=CAP_NET_ADMIN',
     '--register=no',
     '--resolv-conf=off',
@@ -47,7 +47,7 @@ export const boot = (lab: Lab, host: LabHost): boolean => {
   return true
 }
 
-/** Takes a host's power away: its first process and with it all others are killed at once. */
+/** Kills a host's init process, and with it all other processes. */
 export const kill = async (lab: Lab, host: LabHost): Promise<void> => {
   const { record } = files(lab.name, host.name)
   const init = await firstProcess(lab.name, host.name)
@@ -55,7 +55,7 @@ export const kill = async (lab: Lab, host: LabHost): Promise<void> => {
     process.kill(init, 'SIGKILL')
     await gone(record, 3000)
   }
-  // Only when that did not do, or it was still starting: its managers, too.
+  // If that failed, or the host was still starting, also kill its managers.
   for (const pid of (await family(lab.name, host.name)).reverse()) process.kill(pid, 'SIGKILL')
   await gone(record, 3000)
   if (!underSystemd()) await removeCgroups(cgroup(lab, host))
@@ -67,7 +67,7 @@ export const firstProcess = async (lab: string, host: string): Promise<number | 
   return undefined
 }
 
-/** What was started for a host, then its only child and so on, down to the host's own pid 1. */
+/** The chain of processes from the host's manager to its PID 1. */
 const family = async (lab: string, host: string): Promise<number[]> => {
   const found: number[] = []
   let pid = runningHost(lab, host)
@@ -80,7 +80,7 @@ const family = async (lab: string, host: string): Promise<number[]> => {
   return found
 }
 
-/** Whether a process has a pid of its own in the host, beside the one here (NSpid in man 5 proc). */
+/** Whether a process is in a nested PID namespace (NSpid in proc(5)). */
 const isInside = async (pid: number): Promise<boolean> =>
   /^NSpid:\s+\d+\s+1$/m.test(await readFile(`/proc/${pid}/status`, 'utf8').catch(() => ''))
 

@@ -10,7 +10,7 @@ import type { Lab } from './state.ts'
 
 const record = (lab: string) => `${labPaths(lab).directory}/mirror.json`
 
-/** Lays out what the mirror serves: etcd releases as on the release sites, and one apt repository per image. */
+/** Prepares the mirror's files: etcd releases, and an apt repository for each image. */
 export const publish = async (lab: Lab): Promise<void> => {
   const { mirror } = labPaths(lab.name)
   const link = async (target: string, path: string) => {

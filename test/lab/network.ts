@@ -3,7 +3,7 @@ import { $ } from 'zx'
 import { ends, network } from './addresses.ts'
 import type { Lab, LabHost } from './state.ts'
 
-/** `ip` commands in one process: with many hosts, starting it for each takes longer than the work. */
+/** Runs `ip` commands in one process, for speed. */
 const ip = async (commands: string[], namespace?: string): Promise<void> => {
   if (commands.length === 0) return
   await $({ input: `${commands.join('\n')}\n` })`ip ${namespace ? ['-n', namespace] : []} -batch -`
@@ -20,7 +20,7 @@ const isNamespace = (name: string): boolean => {
   }
 }
 
-/** The lab's bridge, and its second one if it has two; this machine is the first address on each. */
+/** Creates the lab's bridges. This machine has the first address on each. */
 export const ensureBridges = async ({ slot, settings }: Lab): Promise<void> => {
   const { bridge, gateway, secondBridge, secondGateway } = network(slot)
   const wanted = [[bridge, gateway], ...(settings.secondNic ? [[secondBridge, secondGateway]] : [])]
@@ -31,7 +31,7 @@ export const ensureBridges = async ({ slot, settings }: Lab): Promise<void> => {
   }
 }
 
-/** With br_netfilter, as Docker loads it, this machine's firewall would judge what hosts say to each other. */
+/** Docker loads br_netfilter, which would apply this machine's firewall to traffic between hosts. */
 const filtersBridges = (): boolean => {
   try {
     return readFileSync('/proc/sys/net/bridge/bridge-nf-call-iptables', 'utf8').trim() === '1'
@@ -40,7 +40,7 @@ const filtersBridges = (): boolean => {
   }
 }
 
-/** A host's network namespace, with a cable from its eth0 to the bridge. */
+/** Creates a host's network namespace, with a veth pair to the bridge. */
 export const ensureEnds = async ({ slot, settings }: Lab, { number }: LabHost): Promise<void> => {
   const { namespace, port, secondPort } = ends(slot, number)
   const { bridge, secondBridge } = network(slot)
@@ -57,10 +57,7 @@ export const ensureEnds = async ({ slot, settings }: Lab, { number }: LabHost): 
   ])
 }
 
-/**
- * Plugs a host that is about to boot in, with its own addresses alone: its network namespace outlives it, and with it
- * whatever addresses it had been given.
- */
+/** Connects a host before it boots. Resets its addresses, because the namespace survives a reboot. */
 export const plugIn = async ({ slot, settings }: Lab, { number }: LabHost): Promise<void> => {
   const { namespace, address, secondAddress } = ends(slot, number)
   const end = (name: string, own: string) => [
@@ -76,7 +73,7 @@ export const plugIn = async ({ slot, settings }: Lab, { number }: LabHost): Prom
   await ip(portsOf(slot, number).map(port => `link set ${port} up`))
 }
 
-/** Nothing of a host that has lost its power answers, not even its kernel; what it has open is never closed. */
+/** Disconnects a host, so that its kernel cannot answer or close connections. */
 export const unplug = ({ slot }: Lab, { number }: LabHost): Promise<void> =>
   ip(portsOf(slot, number).map(port => `link set ${port} down`))
 
@@ -85,7 +82,7 @@ const portsOf = (slot: number, number: number): string[] => {
   return [port, secondPort].filter(isLink)
 }
 
-/** Takes everything of this lab's network away; what is gone already does not matter. */
+/** Removes the lab's network. Ignores missing parts. */
 export const removeNetwork = async ({ slot, hosts }: Lab): Promise<void> => {
   await Promise.all(hosts.map(({ number }) => removeEnds(slot, number)))
   const { bridge, secondBridge } = network(slot)

@@ -9,16 +9,16 @@ export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 
-/** What takes long or needs the network, made once and shared by all labs: images, packages, etcd releases. */
+/** The cache that all labs share: images, packages and etcd releases. */
 export const CACHE = process.env['ETCD_RUNBOOKS_CACHE'] || `${homedir()}/.cache/etcd-runbooks`
 
-/** Official release archives that somebody has put here are served, too. */
+/** The mirror also serves the release archives in this directory. */
 export const OFFICIAL = `${HERE}mirror`
 
-/** Everything about running labs: disks, logs, process ids. An overlay cannot lie on another overlay or on tmpfs. */
+/** Disks, logs and PIDs of running labs. This must not be on an overlay or tmpfs. */
 export const LABS = process.env['ETCD_RUNBOOKS_LABS'] || '/var/lib/etcd-runbooks-lab'
 
-/** What one lab keeps where. */
+/** The paths of one lab. */
 export const labPaths = (name: string) => {
   const cluster = clusterOf(name)
   return {
@@ -29,10 +29,10 @@ export const labPaths = (name: string) => {
     lock: `/run/lock/etcd-runbooks-lab/${name}`,
     inventory: name === DEFAULT_LAB ? `${HERE}hosts.yaml` : `${HERE}${name}.hosts.yaml`,
     keys: `${HERE}keys/${name}`,
-    /** What runbooks leave beside the inventory for this lab's cluster. */
+    /** The directories that runbooks create next to the inventory. */
     leftBehind: ['pki', 'backups', 'monitoring'].map(made => `${HERE}${made}/${cluster}`),
   }
 }
 
-/** The cluster in a lab's inventory; the default lab's is called as in the documentation. */
+/** The name of a lab's cluster. The default lab uses the name in the docs. */
 export const clusterOf = (lab: string): string => (lab === DEFAULT_LAB ? 'demo' : lab)

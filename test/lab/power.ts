@@ -7,7 +7,7 @@ import { powerOff } from './faults.ts'
 import { firstProcess } from './machine.ts'
 import type { Lab, LabHost } from './state.ts'
 
-/** The control group of all processes of a host: that of its first one, without its own scope (man 7 cgroups). */
+/** The control group that contains all processes of a host (cgroups(7)). */
 const controlGroup = async (lab: Lab, host: LabHost): Promise<string> => {
   const pid = await firstProcess(lab.name, host.name)
   if (pid === undefined) throw usage(`${host.name} is off.`)
@@ -16,7 +16,7 @@ const controlGroup = async (lab: Lab, host: LabHost): Promise<string> => {
   return `${root}${path.replace(/\/init\.scope$/, '')}`
 }
 
-/** Stops all processes of a host between two of their own steps, for as long as `meanwhile` takes. */
+/** Freezes all processes of a host during `meanwhile`. */
 const frozen = async (lab: Lab, host: LabHost, meanwhile: () => Promise<void>): Promise<void> => {
   if (lab.settings.disks !== 'file')
     throw usage(`${host.name} has no disk of its own.`, {
@@ -28,33 +28,30 @@ const frozen = async (lab: Lab, host: LabHost, meanwhile: () => Promise<void>): 
   try {
     const until = Date.now() + 20_000
     while (!/^frozen 1$/m.test(await readFile(`${group}/cgroup.events`, 'utf8')))
-      if (Date.now() > until) throw failed(`${host.name} does not come to a halt.`)
+      if (Date.now() > until) throw failed(`${host.name} did not freeze.`)
     await meanwhile()
   } finally {
     if (existsSync(group)) await freeze(0)
   }
 }
 
-/** The holes of the file stay holes. */
+/** Keep the file sparse. */
 const copy = (lab: Lab, host: LabHost, to: string) =>
   $`cp --sparse=always --reflink=auto ${diskOf(lab.name, host.name).file} ${to}`
 
-/**
- * Copies what the disk of a running host would hold if its power were cut now: what a program has flushed, and nothing
- * else for certain. The host stands still meanwhile, also for `seen`, which can look at what its programs see.
- */
+/** Copies a host's disk as a power cut would leave it. The host is frozen during the copy and during `seen`. */
 export const copyDisk = (lab: Lab, host: LabHost, to: string, seen: () => Promise<void>): Promise<void> =>
   frozen(lab, host, async () => {
     await copy(lab, host, to)
     await seen()
   })
 
-/** Cuts a host's power: all its processes end at once, and what was in memory alone is lost. `start` boots it again. */
+/** Kills a host, and discards its unsynced data. `start` boots it again. */
 export const cutPower = async (lab: Lab, host: LabHost): Promise<void> => {
   const { file, root, place } = diskOf(lab.name, host.name)
   const part = `${file}.part`
   await rm(part, { force: true })
-  // It must end before it could go on, or it would acknowledge what the copy does not have.
+  // Kill the host while it is frozen, or it could acknowledge writes that the copy lacks.
   await frozen(lab, host, async () => {
     await copy(lab, host, part)
     await powerOff(lab, host)

@@ -13,7 +13,7 @@ const startTime = (pid: number): string | undefined => {
   }
 }
 
-/** A process that has ended but was not waited for yet does nothing any more. */
+/** A zombie counts as exited. */
 const isZombie = (pid: number): boolean => {
   try {
     return readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.startsWith('Z') ?? false
@@ -22,7 +22,7 @@ const isZombie = (pid: number): boolean => {
   }
 }
 
-/** The recorded process if it still runs: a pid that the kernel has given to somebody else is not ours. */
+/** The recorded process, if it still runs. Detects a reused PID. */
 export const running = (file: string): number | undefined => {
   try {
     const { pid, startTime: then } = JSON.parse(readFileSync(file, 'utf8')) as Recorded
@@ -32,7 +32,7 @@ export const running = (file: string): number | undefined => {
   }
 }
 
-/** Starts a process that outlives this one, in a session of its own, and records it; its output goes to `log`. */
+/** Starts and records a detached process. Its output goes to `log`. */
 export const startDetached = (
   file: string,
   log: string,
@@ -53,7 +53,7 @@ export const startDetached = (
   writeFileSync(file, JSON.stringify({ pid, startTime: startTime(pid) } satisfies Partial<Recorded>))
 }
 
-/** Waits until nothing answers to the recorded pid any more; false when it still does after `ms`. */
+/** Waits until the recorded process exits. False after `ms`. */
 export const gone = async (file: string, ms: number): Promise<boolean> => {
   const until = Date.now() + ms
   while (running(file) !== undefined) {
@@ -63,7 +63,7 @@ export const gone = async (file: string, ms: number): Promise<boolean> => {
   return true
 }
 
-/** SIGKILLs the recorded process, if it is still that one, and waits for its end. */
+/** Kills the recorded process, and waits until it exits. */
 export const stopNow = async (file: string): Promise<void> => {
   const pid = running(file)
   if (pid !== undefined) {

@@ -9,7 +9,7 @@ import type { Lab, LabHost } from './state.ts'
 
 const PATIENCE = 60_000
 
-/** Waits until one can log in to a host and it has finished booting; a failed unit is not our business. */
+/** Waits until a host has booted and ssh works. Ignores failed units. */
 export const answers = async (lab: Lab, host: LabHost): Promise<void> => {
   const until = Date.now() + PATIENCE
   const { address } = ends(lab.slot, host.number)
@@ -17,14 +17,14 @@ export const answers = async (lab: Lab, host: LabHost): Promise<void> => {
     if (Date.now() > until || runningHost(lab.name, host.name) === undefined) throw await silent(lab, host)
     await new Promise(resolve => setTimeout(resolve, 50))
   }
-  // Until it has booted, sshd turns everyone but root away (man 8 pam_nologin).
+  // During the boot, only root can log in (pam_nologin(8)).
   while ((await systemState(lab, host, '--wait')) === undefined) {
     if (Date.now() > until) throw await silent(lab, host)
     await new Promise(resolve => setTimeout(resolve, 100))
   }
 }
 
-/** `running`, `degraded` …, as systemd in the host says it over ssh; undefined if ssh does not work. */
+/** The host's systemd state, such as `running`. Undefined if ssh fails. */
 export const systemState = async (
   lab: Lab,
   host: LabHost,
@@ -38,7 +38,7 @@ export const systemState = async (
   return exitCode === 0 ? stdout.trim() : undefined
 }
 
-/** Whether an ssh server greets us; much cheaper to ask again and again than ssh itself. */
+/** Whether sshd sends its banner. This is much cheaper than a login. */
 const hasBanner = (host: string, port: number): Promise<boolean> =>
   new Promise(resolve => {
     const socket = connect({ host, port })
@@ -59,7 +59,7 @@ const silent = async (lab: Lab, host: LabHost) => {
   return failed(`${host.name} does not answer.`, {
     host: host.name,
     output: stdout.trim(),
-    because: runs ? `ssh did not let us in within ${PATIENCE / 1000} s` : 'its container has ended',
+    because: runs ? `the ssh login did not succeed within ${PATIENCE / 1000} s` : 'its container has exited',
     next: `less ${log}`,
   })
 }

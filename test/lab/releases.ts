@@ -8,7 +8,7 @@ import { privateApt } from './archive.ts'
 import { cached } from './cache.ts'
 import { CACHE, OFFICIAL } from './paths.ts'
 
-/** The Debian suites that have etcd, by the version of those that do not move any more. */
+/** The Debian suites that have etcd, with the version if it is fixed. */
 const SUITES: Record<string, string> = { '3.4.23': 'bookworm', '3.5.16': 'trixie' }
 const NEWEST = 'sid'
 
@@ -19,8 +19,8 @@ export type Release = { version: string; architecture: string; file: string; sha
 const architecture = async (): Promise<string> => (await $`dpkg --print-architecture`).stdout.trim()
 
 /**
- * The archive of an etcd version (none given: the newest that Debian has): an official one out of test/lab/mirror, or
- * one made from Debian's packages and kept in the cache. Exit 2 with the versions there are.
+ * The archive of an etcd version, from test/lab/mirror or Debian's packages. The default is Debian's newest. @throws
+ * Problem exit 2
  */
 export const release = async (version?: string): Promise<Release> => {
   const arch = await architecture()
@@ -37,7 +37,7 @@ export const release = async (version?: string): Promise<Release> => {
   return describe(made, arch, `${directory}/${archiveName(made, arch)}`)
 }
 
-/** Every archive at hand without making another: what the mirror serves; an official one comes last, so it wins. */
+/** All existing archives. Those in test/lab/mirror come last, so they take precedence. */
 export const releasesAtHand = async (): Promise<Release[]> => {
   const arch = await architecture()
   const files = [...names(`${CACHE}/etcd`).map(name => `${CACHE}/etcd/${name}`), OFFICIAL].flatMap(
@@ -47,7 +47,7 @@ export const releasesAtHand = async (): Promise<Release[]> => {
   return Promise.all(files.flatMap(({ version, file }) => (version ? [describe(version, arch, file)] : [])))
 }
 
-/** Every version that a lab can have, oldest first: those of Debian's suites, and of official archives that are here. */
+/** All versions that a lab can use, oldest first. */
 export const versionsAtHand = async (): Promise<string[]> => {
   const arch = await architecture()
   const official = names(OFFICIAL).flatMap(name => versionIn(name, arch) ?? [])
@@ -80,7 +80,7 @@ const names = (directory: string): string[] => {
   }
 }
 
-/** Debian's programs packed as etcd packs them; the same packages give the same bytes, so the sha256 is stable. */
+/** Packs Debian's binaries like an etcd release. The archive is reproducible. */
 const fromDebian = (suite: string, arch: string): Promise<string> =>
   cached(`etcd/${suite}-${arch}`, `Make an etcd release of Debian ${suite}’s packages`, async directory => {
     const work = `${directory}/work`

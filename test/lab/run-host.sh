@@ -1,7 +1,6 @@
 #!/bin/sh
-# run-host.sh CGROUP COMMAND… runs systemd-nspawn where no systemd looks after it. It does what that would do otherwise:
-# give the host a control group of its own, in each hierarchy that systemd uses, or hosts would share one and manage each
-# other's units; and start it again when it has rebooted, which nspawn tells by exit 133.
+# run-host.sh CGROUP COMMAND… runs systemd-nspawn on a machine without systemd. Each host gets its own control group, or
+# hosts would manage each other's units. A host that reboots (exit 133) is started again.
 set -eu
 name=$1
 shift

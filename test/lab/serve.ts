@@ -2,7 +2,7 @@ import { createReadStream, statSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join, normalize } from 'node:path'
 
-// serve.ts DIRECTORY ADDRESS PORT: the lab's mirror, plain files over http for hosts without a way out.
+// serve.ts DIRECTORY ADDRESS PORT: serves the lab's mirror over http.
 
 const [directory, address, port] = process.argv.slice(-3)
 

@@ -4,22 +4,22 @@ import { usage } from '../../lib/errors/problem.ts'
 export const IMAGES = ['bookworm', 'trixie', 'testing'] as const
 export type Image = (typeof IMAGES)[number]
 
-/** What a lab is like; remembered, so that a later `up` needs no flags. */
+/** A lab's settings. They are saved, so a later `up` needs no flags. */
 export type Settings = {
   members: number
   lbs: number
-  /** The image of hosts made from now on; a lab may have both. */
+  /** The image for new hosts. A lab can mix images. */
   image: Image
-  /** Version in the inventory; without one the newest 3.5 that Debian has. */
+  /** The version in the inventory. The default is Debian's newest 3.5. */
   etcd?: string
-  /** Login user; another than root gets sudo. */
+  /** The login user. A user other than root gets sudo. */
   user: string
-  /** sudo asks for it; without one it asks for nothing. */
+  /** Without it, sudo needs no password. */
   sudoPassword?: string
   port: number
-  /** `other`: the machines call themselves vm-11 and so on, unlike their names in the inventory. */
+  /** `other`: host names such as vm-11 differ from the inventory. */
   hostnames: 'same' | 'other'
-  /** `file`: each host's disk is a file system of its own, so that its power can be cut with what was not flushed. */
+  /** `file`: each host has its own file system, so a power cut loses unsynced data. */
   disks: 'shared' | 'file'
   /** A second network, eth1, that the inventory does not mention. */
   secondNic: boolean
@@ -40,8 +40,7 @@ export const DEFAULTS: Settings = {
 const LASTING = ['user', 'sudoPassword', 'port', 'hostnames', 'disks', 'secondNic'] as const
 
 /**
- * The settings after an `up` with some flags on a lab that may exist already: a lab only grows, and what is built
- * into its hosts cannot change (exit 2).
+ * Merges the flags of `up` into a lab's settings. A lab only grows. @throws Problem exit 2 if a built-in setting changes
  */
 export const settle = (given: Partial<Settings>, before: Settings | undefined): Settings => {
   const after = { ...(before ?? DEFAULTS), ...given }

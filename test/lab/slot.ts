@@ -3,7 +3,7 @@ import { usage } from '../../lib/errors/problem.ts'
 
 const SLOTS = 250
 
-/** The slot of a new lab: always the same for a name, but the next free one where another lab has that. */
+/** The slot of a new lab: derived from its name, or else the next free slot. */
 export const chooseSlot = (name: string, taken: ReadonlySet<number>): number => {
   const first = createHash('sha256').update(name).digest().readUInt32BE() % SLOTS
   const free = Array.from({ length: SLOTS }, (_, i) => ((first + i) % SLOTS) + 1).find(
@@ -14,6 +14,6 @@ export const chooseSlot = (name: string, taken: ReadonlySet<number>): number => 
   return free
 }
 
-/** Slots whose network this machine is already in, whoever made it. */
+/** The slots whose network this machine already uses. */
 export const slotsOf = (addresses: readonly string[]): number[] =>
   addresses.flatMap(address => address.match(/^10\.21[23]\.(\d+)\./)?.[1] ?? []).map(Number)

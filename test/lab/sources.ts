@@ -6,10 +6,7 @@ type Entry = Archive & { suites: string[]; components: string[] }
 
 const DEBIAN_KEYS = '/usr/share/keyrings/debian-archive-keyring.gpg'
 
-/**
- * The archive that the machine itself takes `suite` with the component main from, out of the text of its apt sources;
- * undefined when none has it. Other suites are looked for at the same address.
- */
+/** Finds the archive for `suite` and the component main in this machine's apt sources. */
 export const findArchive = (files: { name: string; text: string }[], suite: string): Archive | undefined => {
   const entries = files.flatMap(({ name, text }) =>
     name.endsWith('.sources') ? stanzas(text) : text.split('\n').flatMap(oneLine),
@@ -59,7 +56,7 @@ const stanzas = (text: string): Entry[] =>
       }))
     })
 
-/** A file; a key written out in the sources, or a fingerprint, is left to the keys that Debian ships. */
+/** Only a key file is used. Inline keys and fingerprints fall back to Debian's keyring. */
 const keyFile = (value: string | undefined): string | undefined =>
   value?.startsWith('/') && !value.includes('\n') ? value.split(',')[0] : undefined
 

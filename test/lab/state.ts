@@ -16,7 +16,7 @@ export type LabHost = {
   image: Image
 }
 
-/** What there is to know about a lab, kept in its state directory. */
+/** The saved state of a lab. */
 export type Lab = { name: string; slot: number; settings: Settings; hosts: LabHost[] }
 
 /** The names of all labs on this machine. */
@@ -49,7 +49,7 @@ export const existing = (name: string): Lab => {
   })
 }
 
-/** A host of a lab by name; exit 2 with the names there are. */
+/** Finds a host by name. @throws Problem exit 2 */
 export const hostOf = (lab: Lab, name: string | undefined): LabHost => {
   const host = lab.hosts.find(host => host.name === name)
   if (host) return host
@@ -59,7 +59,7 @@ export const hostOf = (lab: Lab, name: string | undefined): LabHost => {
   })
 }
 
-/** Writes a lab's state whole or not at all; readable by root alone, because of the sudo password. */
+/** Writes a lab's state atomically. Only root can read it, because it has the sudo password. */
 export const write = (lab: Lab): void => {
   const { directory, state } = labPaths(lab.name)
   mkdirSync(directory, { recursive: true, mode: 0o700 })
@@ -67,7 +67,7 @@ export const write = (lab: Lab): void => {
   renameSync(`${state}.part`, state)
 }
 
-/** The lab with these settings: known hosts stay as they are, new ones are added; a new lab gets a network. */
+/** Applies settings to a lab. Adds new hosts, and gives a new lab a network. */
 export const claim = (name: string, settings: Settings): Promise<Lab> =>
   withLock('/run/lock/etcd-runbooks-lab.slots', async () => {
     const before = read(name)
@@ -88,7 +88,7 @@ const taken = (): Set<number> => {
   return new Set([...labNames().map(name => read(name)!.slot), ...slotsOf(addresses)])
 }
 
-/** The hosts a lab needs by its settings, those it has first as they are. */
+/** The existing hosts, followed by the hosts that the settings add. */
 export const withHosts = (before: LabHost[], { members, lbs, image }: Settings): LabHost[] => {
   const wanted: LabHost[] = [
     ...Array.from({ length: members }, (_, i) => ({

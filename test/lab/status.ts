@@ -4,7 +4,7 @@ import { runningHost } from './machine.ts'
 import { systemState } from './reach.ts'
 import { existing, type Lab, type LabHost, labNames } from './state.ts'
 
-/** Prints how the hosts of a lab are, and which other labs there are. */
+/** Prints the state of a lab's hosts, and the names of other labs. */
 export const status = async (name: string): Promise<void> => {
   const lab = existing(name)
   const rows = await Promise.all(lab.hosts.map(host => row(lab, host)))

@@ -1,9 +1,9 @@
 import { chalk } from 'zx'
 
-/** A line about something that was right already, as the runbooks print it. */
+/** Prints an unchanged step. */
 export const already = (what: string, where = ''): void => line(chalk.green('✓'), what, where)
 
-/** Does something and prints a line about it, with how long it took. */
+/** Runs a step, and prints it with its duration. */
 export const doing = async <T>(what: string, where: string, work: () => Promise<T>): Promise<T> => {
   const started = performance.now()
   if (process.stdout.isTTY) process.stdout.write(chalk.dim(`  … ${what}`))

@@ -18,12 +18,12 @@ import { claim, type Lab, type LabHost, read } from './state.ts'
 import { already, doing, seconds } from './tell.ts'
 import { writeIfOther } from './write.ts'
 
-/** Makes a lab, or what is missing of it: hosts, network, mirror, keys, inventory. Again, it changes nothing. */
+/** Creates the missing parts of a lab: hosts, network, mirror, keys and inventory. */
 export const up = (name: string, given: Partial<Settings>): Promise<void> =>
   withLock(labPaths(name).lock, async () => {
     const started = performance.now()
     const settings = settle(given, read(name)?.settings)
-    // Before anything is remembered: there may be no such release.
+    // Check that the release exists before the state is saved.
     const etcd = await release(settings.etcd)
     const lab = await claim(name, settings)
     console.log(headline(lab))
@@ -49,7 +49,7 @@ export const up = (name: string, given: Partial<Settings>): Promise<void> =>
     )
   })
 
-/** Boots one host and waits until it lets one in. */
+/** Boots a host, and waits until ssh works. */
 export const start = async (lab: Lab, host: LabHost): Promise<void> => {
   await Promise.all([
     ensureEnds(lab, host),

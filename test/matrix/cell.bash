@@ -1,11 +1,10 @@
-# Sourced by the files of the matrix: one version of etcd on one release of Debian, on a lab of its own.
-# MATRIX_VERSION and MATRIX_IMAGE say which; a test's name up to its colon is its column.
+# Creates a lab for MATRIX_VERSION and MATRIX_IMAGE. The part of a test's name before the colon is its column.
 
 load ../e2e/lab.bash
 load ../e2e/checks.bash
 load ../e2e/cluster.bash
 
-# cell_up KIND [FLAG…]: a lab for it
+# cell_up KIND [FLAG…]: creates the lab
 cell_up() {
   local user=root
   [ "$MATRIX_IMAGE" != testing ] || user=ubuntu # so that runbooks use sudo-rs
@@ -19,10 +18,10 @@ on() {
   ssh -F "$LAB_KEYS/config" "$host" "sudo ${*@Q}"
 }
 
-# told COLUMN WORDS…: for the table, besides passed or failed
+# told COLUMN WORDS…: adds a note to the result
 told() { echo "# $1: ${*:2}" >&3; }
 
-# all_run_it: every member serves, and is of the version that was asked for
+# all_run_it: every member serves, and runs MATRIX_VERSION
 all_run_it() {
   all_serve || return
   local member

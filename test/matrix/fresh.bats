@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# From empty hosts to a cluster that is changed and backed up, with one version of etcd on one release of Debian.
+# Sets up, changes and backs up a cluster.
 
 bats_require_minimum_version 1.5.0
 load cell.bash
@@ -7,7 +7,7 @@ load cell.bash
 setup_file() { cell_up fresh; }
 teardown_file() { lab_down; }
 
-@test "chain: from nothing to a healthy cluster that clients reach through the balancer" {
+@test "chain: all.ts creates a healthy cluster behind the load balancer" {
   runbook all --yes
   all_run_it
   [ "$(etcdctls etcd1 --endpoints=https://lb1:2379 put /chain yes)" = OK ]
@@ -20,7 +20,7 @@ teardown_file() { lab_down; }
   [ "$(pids)" = "$before" ]
 }
 
-@test "settings: a changed one rolls through the members, one that etcd refuses is put back" {
+@test "settings: a change reaches all members, and a bad value is rolled back" {
   setting 'config: { snapshot-count: 20000 }'
   runbook 04-cluster --yes
   each grep 'snapshot-count: 20000' /etc/etcd/etcd.yaml
@@ -34,7 +34,7 @@ teardown_file() { lab_down; }
   unchanged all
 }
 
-@test "styles: the same settings as variables, then as flags, by a roll that leaves nothing to do" {
+@test "styles: the cluster switches to variables, then to flags" {
   for style in env flags; do
     setting "style: $style"
     runbook all --yes
@@ -44,7 +44,7 @@ teardown_file() { lab_down; }
   each sh -c '! test -e /etc/etcd/etcd.yaml && grep -e --name= /etc/systemd/system/etcd.service'
 }
 
-@test "backup: by the timer's service and by --now, each test-restored" {
+@test "backup: scheduled and manual backups are test-restored" {
   on etcd2 systemctl start etcd-backup.service
   [[ $(on etcd2 sh -c 'cat /var/backups/etcd/*/*-etcd2-*.json') == *'"member":"etcd2"'*'"restored":true'* ]]
   run -0 runbook 08-backup --now

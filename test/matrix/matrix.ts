@@ -10,13 +10,13 @@ import { versionsAtHand } from '../lab/releases.ts'
 import { IMAGES, type Image } from '../lab/settings.ts'
 import { cellsOf, matrixPage, merged, type Row, rowsIn } from './page.ts'
 
-const HELP = `Every version of etcd that is at hand, on every release of Debian the lab has; the results go to docs/matrix.md.
+const HELP = `Tests each available etcd version on each Debian release, and updates docs/matrix.md.
 
-  npm run matrix                        all of it, a quarter of an hour on a quiet machine
-  npm run matrix -- --only 3.4.23       one version; the other rows of the page stay. May be given again
-  npm run matrix -- --image trixie      one release of Debian
-  npm run matrix -- --what restore      one file of test/matrix; the other columns stay, too
-  KEEP_LAB=1 npm run matrix -- …        leaves the labs for a look around
+  npm run matrix                        run all tests, about 15 minutes on an idle machine
+  npm run matrix -- --only 3.4.23       test one version (repeatable), and keep the other results
+  npm run matrix -- --image trixie      test one Debian release
+  npm run matrix -- --what restore      run one file of test/matrix
+  KEEP_LAB=1 npm run matrix -- …        keep the labs for debugging
 
 Versions: Debian's own (3.4.23, 3.5.16, the newest 3.5), and every official archive in test/lab/mirror.`
 
@@ -65,7 +65,7 @@ const files = chosen(FILES, what)
 rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })
 
-// More labs at once than there are cores only makes each of them slower.
+// More labs than cores only slow each other down.
 const turn = limiter(Math.max(1, Math.floor(availableParallelism() / 2) + 1))
 const on = new Date().toISOString().slice(0, 10)
 const tried = await Promise.all(
@@ -83,7 +83,7 @@ const tried = await Promise.all(
   ),
 )
 const rows = tried.map(({ row }) => row)
-// A run of everything leaves nothing of before.
+// A full run replaces all earlier results.
 writeFileSync(page, matrixPage(merged(only || images || what ? rowsIn(textOf(page)) : [], rows)))
 const sum = (of: 'passed' | 'failed') =>
   tried.flatMap(({ results }) => results).reduce((total, result) => total + result[of], 0)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A running cluster from plain http to TLS under a writer, with one version of etcd on one release of Debian.
+# Migrates a cluster to TLS under load.
 
 bats_require_minimum_version 1.5.0
 load cell.bash
@@ -12,7 +12,7 @@ teardown_file() {
   lab_down
 }
 
-@test "plain: in the order of the numbers, from nothing to a cluster in plain http with a balancer" {
+@test "plain: the runbooks in numeric order create a plain http cluster with a load balancer" {
   for book in 00-preflight 01-install 02-unit 03-datadir; do runbook "$book"; done
   runbook 04-cluster --plaintext
   runbook 05-pki
@@ -21,7 +21,7 @@ teardown_file() {
   unchanged 04-cluster
 }
 
-@test "migration: http becomes https under a writer, killed on the way and run again, and no write is lost" {
+@test "migration: the TLS migration resumes after a kill, and loses no write" {
   start_writing --watch
   begin 06-tls --yes
   eventually 120 happened "$CHANGED" 2
@@ -35,7 +35,7 @@ teardown_file() {
   [ "$(on etcd2 /opt/etcd/bin/etcdctls --endpoints https://lb1:2379 get --print-value-only greeting)" = hello ]
 }
 
-@test "chain after it: what is left of it is done, and then nothing more" {
+@test "chain after it: all.ts finishes the setup, and a rerun changes nothing" {
   runbook all --yes
   before=$(pids)
   unchanged all

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# One CA for clients and peers, with one version of etcd on one release of Debian: told apart by name, or refused.
+# With one CA for clients and peers, etcd must distinguish them by name.
 
 bats_require_minimum_version 1.5.0
 load cell.bash
@@ -13,14 +13,14 @@ setup_file() {
 
 teardown_file() { lab_down; }
 
-# in_style STYLE: the inventory says so, and has the one CA
+# in_style STYLE: sets the style and the shared CA in the inventory
 in_style() {
   local ca="{ certificate: $BATS_FILE_TMPDIR/ca.crt, key: $BATS_FILE_TMPDIR/ca.key }"
   alter "/^    etcd:\$/i\\    pki: { clientCa: $ca, peerCa: $ca }
 /^    etcd:\$/a\\      style: $1"
 }
 
-# A client's certificate opens no door of members, a member's does.
+# The peer port accepts a member's certificate, but not a client's.
 told_apart() {
   peer_says() {
     on etcd2 curl -sS --http1.1 --cacert /etc/etcd/ssl/peer-ca.crt --cert "/etc/etcd/ssl/$1/tls.crt" \
@@ -30,7 +30,7 @@ told_apart() {
   ! peer_says client
 }
 
-@test "one CA, file: members take no client for one of them, or nothing is contacted and the reason said" {
+@test "one CA, file: a client cannot impersonate a member, or the inventory is refused" {
   in_style file
   run runbook all --yes
   if [ "$status" = 2 ]; then
@@ -43,7 +43,7 @@ told_apart() {
   told_apart
 }
 
-@test "one CA, flags: members take no client for one of them" {
+@test "one CA, flags: a client cannot impersonate a member" {
   in_style flags
   runbook all --yes
   all_run_it

@@ -3,7 +3,7 @@ import { compareVersions } from '../../lib/inventory/releases.ts'
 import type { Tested } from '../junit.ts'
 import { markdownTable } from '../markdown.ts'
 
-/** One version of etcd on one release of Debian: what each column came to, and the day it was tried (UTC). */
+/** The results of one etcd version on one Debian release, with their date (UTC). */
 export type Row = { version: string; debian: string; on: string; cells: Record<string, string> }
 
 const SOURCE_BUILDS = readFileSync(new URL('source-builds.md', import.meta.url), 'utf8')
@@ -11,7 +11,7 @@ const FIXED = ['etcd', 'Debian', 'date']
 
 const columnOf = (name: string) => name.split(':')[0]!
 
-/** What the tests of a row came to; a note `# column: words` says more of one that passed. Pure. */
+/** The cells of a row. A note `# column: text` is added to a passed test. */
 export const cellsOf = (
   results: Pick<Tested, 'name' | 'passed'>[],
   notes: string[],
@@ -28,7 +28,7 @@ export const cellsOf = (
 
 const keyOf = ({ version, debian }: Row) => `${version} ${debian}`
 
-/** Rows of before with what was tried again in its place; by version, then by release of Debian. Pure. */
+/** Merges new results into earlier rows. Sorts by etcd version, then by Debian release. */
 export const merged = (before: Row[], now: Row[]): Row[] => {
   const rows = new Map(before.map(row => [keyOf(row), row]))
   for (const row of now)
@@ -38,7 +38,7 @@ export const merged = (before: Row[], now: Row[]): Row[] => {
   )
 }
 
-/** The page that keeps the last result of each row; without any it is no page. Pure. */
+/** Renders docs/matrix.md. */
 export const matrixPage = (rows: Row[]): string => {
   const columns = [...new Set(rows.flatMap(({ cells }) => Object.keys(cells)))]
   const lines = rows.map(({ version, debian, on, cells }) => [
@@ -76,7 +76,7 @@ RHEL 9 has no etcd package, so \`install.from: package\` needs another repositor
 ${SOURCE_BUILDS}`
 }
 
-/** The rows of a page that `matrixPage` made; none of any other text. Pure. */
+/** Parses the rows from the output of `matrixPage`. */
 export const rowsIn = (page: string): Row[] => {
   const [heading, , ...lines] = page
     .split('\n## ')[0]!

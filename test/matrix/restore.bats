@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A snapshot becomes a new cluster, with one version of etcd on one release of Debian.
+# Restores a snapshot.
 
 bats_require_minimum_version 1.5.0
 load cell.bash
@@ -13,7 +13,7 @@ teardown_file() {
 
 cluster_id() { etcdctls etcd1 member list -w json | grep -oE '"cluster_id":[0-9]+'; }
 
-@test "restore: all members have what the snapshot had and nothing since, in a new cluster of the same hosts" {
+@test "restore: all members have exactly the keys of the snapshot, in a new cluster" {
   runbook all --yes
   etcdctls etcd1 put /then yes
   run -0 runbook 08-backup --now

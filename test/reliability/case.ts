@@ -1,14 +1,14 @@
-/** What clients of the cluster saw while a case ran; gaps are the longest times without an acknowledged write, ms. */
+/** The clients' totals during a case. A gap is a time without an acknowledged write. */
 export type Seen = { acknowledged: number; unknown: number; lost: number; longestGapMs: number }
 
-/** What one case came to: a line of a results table. */
+/** The result of a case. */
 export type Outcome = {
   ok: boolean
-  /** Why it is not ok, or what there is to know: one sentence. */
+  /** The reason for a failure, or a remark. */
   note?: string
-  /** What the runbook that ran meanwhile ended with; none where the fault met a cluster at rest. */
+  /** The runbook's exit code, if a runbook ran. */
   exit?: number
-  /** Its own sentence about what happened. */
+  /** The runbook's message. */
   said?: string
   seen?: Seen
 }
@@ -32,42 +32,42 @@ export const PARTS = {
 
 export type PartName = keyof typeof PARTS
 
-/** One thing that is tried. Its id stays the same from run to run, so that the results of shards add up. */
+/** A test case. Its id is stable, so the results of shards can be merged. */
 export type Case<Context = void> = {
   part: PartName
   /** `N2`; `chain · process · 17`. */
   id: string
-  /** What is done to what: a sentence without a full stop. */
+  /** A sentence without a full stop. */
   title: string
-  /** @throws Error whose message is why it is not ok; whatever else is thrown is shown, too */
+  /** @throws Error if the case fails */
   run: (context: Context) => Promise<Passed | undefined>
 }
 
 /** What was asked for on the command line. */
 export type Options = {
   quick: boolean
-  /** One part of the work of several runs: this one is `i` of `n`, from 1. */
+  /** Shard `i` of `n`, from 1. */
   shard: { i: number; n: number }
-  /** Only what no run before has brought to a good end. */
+  /** Run only cases that have not passed yet. */
   rest: boolean
-  /** Everything random comes from it. */
+  /** The seed for all random choices. */
   seed: number
   /** Only lanes, or ids of cases, that have one of these words in them. */
   only: string[]
 }
 
-/** Tells the suite of cases before they run, and runs them; a case that another shard does is passed over. */
+/** Registers and runs cases. */
 export type Suite = Options & {
-  /** All cases there are, also those of other shards; runs those of this one in order. */
+  /** Registers all cases, and runs those of this shard in order. */
   run: (cases: Case[]) => Promise<void>
   /** Whether any of these would be run here: a lane without work needs no lab. */
   mine: (ids: string[]) => boolean
 }
 
-/** Cases that share a lab and run one after another; several lanes run side by side. */
+/** Cases that share a lab and run in order. Lanes run in parallel. */
 export type Lane = {
   name: string
-  /** In the quick run, too; those lanes need no lab. */
+  /** Part of the quick run. The lane must not need a lab. */
   quick: boolean
   run: (suite: Suite) => Promise<void>
 }

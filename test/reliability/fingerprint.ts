@@ -8,7 +8,7 @@ import { entering } from '../lab/login.ts'
 import { existing, type Lab, type LabHost } from '../lab/state.ts'
 import { program, type TestLab } from './lab.ts'
 
-/** One thing on a host's disk. */
+/** A file, link or directory on a host. */
 export type Entry = {
   path: string
   kind: 'file' | 'directory' | 'link' | 'other'
@@ -16,19 +16,18 @@ export type Entry = {
   mode: number
   uid: number
   gid: number
-  /** Of a file; the target of a link. */
+  /** A file's content, or a link's target. */
   content?: Buffer
 }
 
-// What the system writes by itself, and what is data or differs with the moment rather than with what was done.
+// Ignored paths: system state, data, and files that depend on time.
 const LEFT_OUT =
   /^\/(?:var\/(?:log|tmp|cache|lib\/(?:apt|dpkg|systemd|dbus|etcd\/[^/]+\/.*))|tmp|root|run)(?:\/|$)|^\/var\/lib\/etcd\/[^/]+\/|^\/etc\/(?:passwd-|group-|g?shadow-?|subuid-?|subgid-?|\.pwd\.lock|ld\.so\.cache|machine-id)$|\/\.sums$|^\/var\/backups\/etcd\/[^/]+\/(?:[^/]+\.(?:db|json)|\.lock)$/
 
-/** Whether a path says anything about what runbooks have done. */
+/** Whether a path is part of the fingerprint. */
 export const counts = (path: string): boolean => !LEFT_OUT.test(path)
 
-// Certificates lie in directories that are called by their serial, an authority has a number in its name, data that a
-// restore puts aside the time, and what it notes says which snapshot that was.
+// Masks values that differ between runs: serial numbers, CA names, timestamps and snapshot names.
 const unserialled = (text: string): string =>
   text
     .replace(/(^|\/)(\.(?:server|peer|client|check))-[0-9a-f]+/g, '$1$2-SERIAL')
@@ -60,17 +59,14 @@ const contentOf = (content: Buffer, masked: readonly string[]): string => {
     return `certificates ${certificates.map(certificate).join()}${text.includes('PRIVATE KEY') ? ' and a key' : ''}`
   if (text.includes('PRIVATE KEY')) return 'key'
   let plain = text
-  // In a program a number of five digits is somewhere by chance.
+  // A binary can contain any five digits by chance.
   if (!content.includes(0)) for (const value of masked) plain = plain.replaceAll(value, 'GIVEN')
   return createHash('sha256').update(unserialled(plain), 'latin1').digest('hex').slice(0, 16)
 }
 
 const TYPES = { file: '-', directory: 'd', link: 'l', other: '?' }
 
-/**
- * A line about an entry that is the same wherever the same was done: without serials, keys and times, and without the
- * values that this run was given. Pure.
- */
+/** Describes an entry without serial numbers, keys, times, or values that are unique to this run. */
 export const describe = ({ path, kind, mode, uid, gid, content }: Entry, masked: readonly string[]): string =>
   [
     `${TYPES[kind]}${mode.toString(8).padStart(4, '0')} ${uid}:${gid}`,
@@ -96,8 +92,8 @@ export const difference = (expected: readonly string[], found: readonly string[]
 }
 
 /**
- * Everything on a host's disk that is not as the image, or the last checkpoint, had it, looked at from outside: also what
- * nobody expects, such as a file that a killed run has left somewhere. The order is that of the paths.
+ * All changes on a host's disk since the image or the last checkpoint, sorted by path. Includes leftovers of killed
+ * runs.
  */
 export const changedOn = async (
   lab: string,
@@ -142,7 +138,7 @@ const entryOf = async (root: string, path: string): Promise<Entry | undefined> =
   }
 }
 
-// What a disk does not tell: how the units are, what waits for a restart, and, on a member, whom it knows and serves.
+// The runtime state: units, pending restarts, the member list and health.
 const STATE = `
 while [ "$(systemctl is-active etcd-backup.service)" = activating ]; do sleep 0.5; done
 systemctl show etcd.service etcd-backup.timer etcd-backup.service haproxy.service \\
@@ -156,16 +152,16 @@ for pending in /run/etcd-runbooks/pending/*; do [ ! -e "$pending" ] || echo "pen
 }
 `
 
-/** How the services of a host are, looked at past ssh; on a member, whom it knows and whether all serve. */
+/** Reads a host's runtime state without ssh. */
 export const stateOf = async (lab: Lab, host: LabHost): Promise<string[]> => {
   const [file, ...words] = await entering(lab, host, ['sh', '-c', STATE])
   return (await program(file!, words, { timeout: 90_000 })).trim().split('\n')
 }
 
-/** What a cluster is like: lines about each host, the same wherever the same was done. */
+/** Lines that describe each host. Equal work gives equal lines. */
 export type Fingerprint = string[]
 
-/** Looks at all hosts of a lab; `masked` are values that only this run was given. */
+/** Fingerprints all hosts. `masked` are values that are unique to this run. */
 export const fingerprintOf = async (lab: TestLab, masked: readonly string[]): Promise<Fingerprint> => {
   const now = existing(lab.name)
   const lines = await Promise.all(

@@ -15,9 +15,9 @@ export type TestLab = {
   name: string
   /** Path of its inventory. */
   inventory: string
-  /** Runs words on a host over ssh as they are, with some standard input; ms. @throws Error with what it said */
+  /** Runs a command over ssh, with optional input and a timeout in ms. @throws Error with its output */
   on: (host: string, words: string[], options?: { input?: string; timeout?: number }) => Promise<string>
-  /** What can be done to a host from outside; `cutPower` also loses what was not flushed; `cut` leaves this machine's way to it open, `partition` does not. */
+  /** Host faults. `cutPower` also loses unsynced data. `cut` keeps ssh working, and `partition` does not. */
   faults: Record<
     'off' | 'cutPower' | 'boot' | 'cycle' | 'partition' | 'cut' | 'heal',
     (host: string) => Promise<void>
@@ -35,7 +35,7 @@ export const program = async (
     maxBuffer: MOST_OUTPUT,
     timeout: options.timeout ?? 120_000,
   })
-  // What ends without reading has no use for it.
+  // The command may exit without reading its input.
   running.child.stdin?.on('error', () => {}).end(options.input ?? '')
   try {
     return (await running).stdout
@@ -77,12 +77,12 @@ const standing = new Set<string>()
 /** Takes down what `withLab` has made and not taken down yet. */
 export const takeDown = async (): Promise<void> => {
   if (process.env['KEEP_LAB']) return
-  // A lane that has not noticed yet may be at its hosts, too.
+  // A lane may still be using these hosts.
   const down = (name: string) => lab('down', '--name', name)
   await Promise.all([...standing].map(name => down(name).catch(() => down(name))))
 }
 
-/** Makes a lab from nothing for as long as `use` takes; `flags` as `npm run lab -- up` takes them. */
+/** Provides a new lab during `use`. `flags` are those of `npm run lab -- up`. */
 export const withLab = async <T>(
   name: string,
   flags: string[],

@@ -44,9 +44,9 @@ const subjectLanes: Lane[] = [...new Set(endToEndTests().map(({ file }) => file)
     ]),
 }))
 
-/** Everything the suite does. A new mutating runbook or fault is a line in a lane's own table, not a lane. */
+/** All lanes. Add a new runbook or fault to the table of an existing lane. */
 export const lanes: Lane[] = [
-  // The longest first: the others fit beside it.
+  // The longest lanes start first.
   ...boundaryLanes,
   madeUp,
   recorded,

@@ -1,4 +1,4 @@
-/** Numbers in [0, 1) that follow from a seed (mulberry32), so that what was chosen can be chosen again. */
+/** Seeded random numbers in [0, 1) (mulberry32). */
 export const randomFrom = (seed: number): (() => number) => {
   let state = seed >>> 0
   return () => {
@@ -20,7 +20,7 @@ export const sample = <T>(items: readonly T[], count: number, seed: number): T[]
     .map(({ item }) => item)
 }
 
-/** A number of 32 bits that a text always has (FNV-1a), for choosing by name. */
+/** A 32-bit hash of a text (FNV-1a). */
 export const hashOf = (text: string): number => {
   let hash = 0x811c9dc5
   for (const byte of Buffer.from(text)) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0

@@ -9,7 +9,7 @@ import { type CaseResult, isSummed, lastLine, merged, read, rowsOf, totalOf, wri
 const escaped = (text: string): string =>
   text
     .replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
-    // What XML 1.0 has no way to write (XML 1.0, section 2.2).
+    // Characters that XML cannot represent (XML 1.0, section 2.2).
     .replace(/[^\t\n\r\u0020-\ud7ff\ue000-\ufffd]/g, '\ufffd')
 
 /** The cases that were tried, as a JUnit report with a test case each. Pure. */
@@ -65,7 +65,7 @@ const each = (cases: CaseResult[]): string =>
 const allOf = (values: (string | number | undefined)[]): string =>
   [...new Set(values.filter(value => value !== undefined && value !== ''))].join(', ')
 
-/** The tables of what was tried last. Pure. */
+/** Renders the result tables. */
 const tablesOf = (cases: CaseResult[]): string => {
   const parts = (Object.keys(PARTS) as PartName[]).map(part => {
     const of = cases.filter(each => each.part === part)
@@ -86,22 +86,22 @@ seeds    ${allOf(cases.map(({ tried }) => tried?.seed))}
 ${parts.filter(Boolean).join('\n')}`
 }
 
-/** The page with the tables of these results in the place of those it had. Pure. @throws Error when it has no place */
+/** Replaces the page's result tables. @throws Error if a marker is missing */
 const withTables = (page: string, cases: CaseResult[]): string =>
   withMade(page, BEGIN, tablesOf(cases), 'docs/reliability.md has no markers for its tables')
 
 const RESULTS = `${ROOT}test/reliability/results.json`
 const PAGE = `${ROOT}docs/reliability.md`
 
-/** What was kept before this run. */
+/** The saved results. */
 export const loadResults = (): CaseResult[] => {
   const text = textOf(RESULTS)
   return text ? read(text) : []
 }
 
 /**
- * Writes the JUnit report and, but for a quick run, the results and the page made from them. Called after each lane, so
- * that a run which is ended early is not in vain.
+ * Writes the JUnit report. Without --quick, also writes the results and the page. Called after each lane, so an
+ * interrupted run keeps its results.
  */
 export const saveResults = (
   { quick, shard, rest, only }: Options,
@@ -112,7 +112,7 @@ export const saveResults = (
   writeFileSync(`${ROOT}test/results/reliability.xml`, junit(cases))
   if (quick) return
   const all = merged(before, cases, shard.n === 1 && !rest && !only.length)
-  // Where the repository lies on one machine is no part of a result.
+  // Keep local paths out of the results.
   const text = written(all).replaceAll(ROOT, '')
   writeFileSync(RESULTS, text)
   writeFileSync(PAGE, withTables(readFileSync(PAGE, 'utf8'), read(text)))

@@ -1,16 +1,16 @@
 import type { Outcome, PartName, Seen } from './case.ts'
 
-/** When a case was tried (UTC, ISO 8601; only the day is kept), at which commit, and from which seed its run chose. */
+/** The date (UTC), commit and seed of a case's last run. */
 export type Tried = { at: string; commit: string; seed: number }
 
-/** A case as it is kept: what it came to the last time; without an outcome it has not been tried yet. */
+/** A case with its last outcome, if it has run. */
 export type CaseResult = { part: PartName; id: string; title: string; outcome?: Outcome; tried?: Tried }
 
 export const keyOf = ({ part, id }: { part: PartName; id: string }): string => `${part} · ${id}`
 
 /**
- * Cases of this run put into those of before, so that shards and runs of a few cases add up; the last outcome counts.
- * A run of everything leaves nothing of before, and one that knows a row knows all cases there are in it. Pure.
+ * Merges new results into saved results. A full run replaces all results. Otherwise the run drops only obsolete cases in
+ * its own rows.
  */
 export const merged = (before: CaseResult[], now: CaseResult[], everything: boolean): CaseResult[] => {
   if (everything) return now
@@ -33,7 +33,7 @@ export const isSummed = (part: PartName): boolean => SUMMED.includes(part)
 const rowOf = ({ part, id }: CaseResult): string =>
   isSummed(part) ? id.split(' · ').slice(0, -1).join(' · ') || id : id
 
-/** Cases by the row of the page that tells of them. Pure. */
+/** Groups cases by their row on the page. */
 export const rowsOf = (cases: CaseResult[]): Map<string, CaseResult[]> => {
   const rows = new Map<string, CaseResult[]>()
   for (const each of cases) rows.set(rowOf(each), [...(rows.get(rowOf(each)) ?? []), each])
@@ -45,7 +45,7 @@ const oneLine = (text: string): string => {
   return line.length > 160 ? `${line.slice(0, 159)}…` : line
 }
 
-/** Of a case, what the page tells, and what adds up with other runs. Pure. */
+/** The fields of a case that are saved. */
 const forPage = ({ part, id, title, outcome, tried }: CaseResult): CaseResult => {
   const { ok = false, seen, exit, said, note } = outcome ?? {}
   const words = said ?? note
@@ -69,7 +69,7 @@ export const written = (cases: CaseResult[]): string => {
 /** What `written` wrote. Pure. */
 export const read = (text: string): CaseResult[] => (JSON.parse(text) as CaseResult[][]).flat()
 
-/** What clients saw in all. Pure. */
+/** Adds up the clients' totals. */
 export const sumOf = (all: Seen[]): Seen => ({
   acknowledged: all.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
   unknown: all.reduce((sum, { unknown }) => sum + unknown, 0),
@@ -77,7 +77,7 @@ export const sumOf = (all: Seen[]): Seen => ({
   longestGapMs: Math.max(0, ...all.map(({ longestGapMs }) => longestGapMs)),
 })
 
-/** Sums over cases; some may still be to be tried. */
+/** Totals over cases, including those that have not run. */
 type Total = { tried: number; ok: number; of: number; seen: Seen }
 
 /** The total of some cases. Pure. */

@@ -6,15 +6,15 @@ import { attempt } from '../../lib/util/functions.ts'
 import { ROOT } from '../lab/paths.ts'
 import type { TestLab } from './lab.ts'
 
-/** A run that has come to its end; `exit` is null when a signal ended it. */
+/** A finished run. `exit` is null after a signal. */
 export type RunResult = { exit: number | null; events: Event[]; stderr: string }
 
-/** A run of a runbook that goes on by itself. */
+/** A run in the background. */
 export type Running = {
   child: ChildProcess
   /** So far. */
   events: Event[]
-  /** The next event that fits, or one that has come already; undefined when the run ends without. */
+  /** The first matching event, past or future. Undefined if the run ends without it. */
   until: (fits: (event: Event) => boolean) => Promise<Event | undefined>
   ended: Promise<RunResult>
 }
@@ -25,13 +25,13 @@ export type RunOptions = {
   env?: NodeJS.ProcessEnv
   /** Its working directory. */
   cwd?: string
-  /** What the machine it runs on is called: one of its own, as far as it can tell. */
+  /** A separate host name for the run. */
   machine?: string
-  /** What it finds on the descriptors 3, 4 and so on. */
+  /** The input on descriptors 3, 4 and so on. */
   descriptors?: string[]
 }
 
-/** Words that run others under another host name (unshare(1)). */
+/** A command prefix that sets another host name (unshare(1)). */
 const asMachine = (name: string) => ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', name]
 
 /** Starts `zx runbooks/BOOK.ts --hosts INVENTORY --json …` and reads its events. */
@@ -100,7 +100,7 @@ export const runToEnd = (
 export const changesOf = ({ events }: RunResult): number | undefined =>
   events.flatMap(event => (event.event === 'end' ? [event.changed] : []))[0]
 
-/** The sentence with which a run ended: its error, or nothing when it ended well. */
+/** The error message of a run, if any. */
 export const errorOf = ({ events, stderr }: RunResult): string | undefined =>
   events.flatMap(event => (event.event === 'error' ? [event.message] : []))[0] ??
   (stderr.trim().split('\n')[0] || undefined)

@@ -3,10 +3,10 @@ import type { Case, Lane, Options, Outcome, Suite } from './case.ts'
 import { hashOf } from './random.ts'
 import { type CaseResult, keyOf, type Tried } from './results.ts'
 
-/** Which shard does a case: its place follows from its own name, so that new cases do not move old ones. Pure. */
+/** A case's shard depends only on its name, so new cases do not move other cases. */
 export const shardOf = (key: string, n: number): number => (hashOf(key) % n) + 1
 
-/** Whether a case is asked for: N2 is not N20. Pure. */
+/** Whether --only selects a case. N2 does not match N20. */
 export const wanted = (text: string, only: string[]): boolean =>
   !only.length ||
   only.some(word => {
@@ -35,12 +35,12 @@ const tried = async ({ run }: Case): Promise<Outcome> => {
 type Round = {
   options: Options
   commit: string
-  /** Cases that need no trying, as a run before has. */
+  /** Cases to skip, because they have passed before. */
   done: Set<string>
   kept: Map<string, CaseResult>
 }
 
-/** A suite for one lane: it keeps every case, and tells each that it has tried. */
+/** The suite for one lane. It records all cases, and prints each result. */
 export const suiteFor = (lane: Lane, { options, commit, done, kept }: Round): Suite => {
   const ours = (key: string) =>
     shardOf(key, options.shard.n) === options.shard.i &&
@@ -68,7 +68,7 @@ const tell = ({ part, id, title }: Case, { ok, note }: Outcome, time: string): v
   if (note) console.log(note.replace(/^/gm, '    '))
 }
 
-/** Runs one lane; a failure outside its cases is a case of its own, so that it is never passed over. */
+/** Runs a lane. A failure outside its cases is recorded as a failed case. */
 export const runLane = async (lane: Lane, round: Round): Promise<void> => {
   try {
     await lane.run(suiteFor(lane, round))
@@ -78,7 +78,7 @@ export const runLane = async (lane: Lane, round: Round): Promise<void> => {
     round.kept.set(`lane ${lane.name}`, {
       part: 'checker',
       id: `lane ${lane.name}`,
-      title: `The lane ${lane.name} comes to its end`,
+      title: `The lane ${lane.name} finishes`,
       outcome: { ok: false, note },
       tried: triedNow(round.options, round.commit),
     })

@@ -8,29 +8,29 @@ import type { Case, Lane } from './case.ts'
 import { program, type TestLab, withLab } from './lab.ts'
 import { keyOf } from './results.ts'
 
-/** What a nemesis has to do with: a lab with a running cluster. */
+/** A lab with a running cluster. */
 export type Testbed = {
   lab: TestLab
   members: string[]
   balancers: string[]
   address: (host: string) => string
-  /** Runs words as root in a host, past ssh and the network. @throws Error with what it said */
+  /** Runs a command as root, without ssh or the network. @throws Error with its output */
   inside: (host: string, ...words: string[]) => Promise<string>
   /** A program of this machine in a host's network, such as iptables. */
   network: (host: string, ...words: string[]) => Promise<string>
   isOff: (host: string) => Promise<boolean>
-  /** The member that leads now, as all of its own metrics say it; waits for one. */
+  /** Waits for a leader, and returns it. */
   leader: () => Promise<string>
   followers: () => Promise<string[]>
   /** The lab's inventory with these lines under `etcd:`, and as the lab made it without any. */
   settings: (...lines: string[]) => void
-  /** The lab's inventory after any change to its text as the lab made it. */
+  /** Applies an edit to the lab's original inventory. */
   inventory: (change: (text: string) => string) => void
   /** A configuration change that restarts each member: another one each time. */
   change: () => void
 }
 
-/** Tries again until it gives something other than false or undefined. @throws Error after so many seconds */
+/** Retries until the result is not false or undefined. @throws Error after the timeout in seconds */
 export const eventually = async <T>(
   what: string,
   look: () => Promise<T | undefined | false>,
@@ -56,7 +56,7 @@ export const withSettings = (inventory: string, lines: string[]): string => {
   return inventory.replace(place, found => found + lines.map(line => `      ${line}\n`).join(''))
 }
 
-/** The testbed that a lab is; its inventory is as the lab made it. */
+/** Creates a testbed from a lab with its original inventory. */
 const testbedOf = (lab: TestLab): Testbed => {
   const original = readFileSync(lab.inventory, 'utf8')
   const now = existing(lab.name)
@@ -100,11 +100,11 @@ const testbedOf = (lab: TestLab): Testbed => {
   }
 }
 
-/** Runs a script as root in a host; its first failing command ends it. @throws Error with what it said */
+/** Runs a script as root, and stops at the first failure. @throws Error with its output */
 export const shell = ({ inside }: Testbed, host: string, script: string): Promise<string> =>
   inside(host, 'sh', '-ec', script)
 
-/** Writes so many megabytes; tells how many etcd took. */
+/** Writes this many megabytes, and returns how many etcd accepted. */
 export const putMegabytes = async (testbed: Testbed, count: number): Promise<number> => {
   const put = 'head -c 1000000 /dev/zero | tr "\\0" x | /opt/etcd/bin/etcdctls put /filler'
   const said = await shell(

@@ -4,11 +4,11 @@ import { ROOT } from '../lab/paths.ts'
 import { markdownTable } from '../markdown.ts'
 import { GUIDES, idsOf, ROWS, type Row } from './rows.ts'
 
-/** The tests on real hosts that stand for a row: those that begin with its id. */
+/** The end-to-end tests whose names start with the row's id. */
 export const proofsOf = ({ id }: Row, tests: readonly EndToEnd[]): EndToEnd[] =>
   tests.filter(({ name }) => idsOf(name).includes(id))
 
-/** The page that shows each row with its runbook and its tests; `pages` are the runbooks that have one. Pure. */
+/** Renders docs/scenarios.md. `pages` are the runbooks that can be linked. */
 export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): string => {
   const where = (row: Row) =>
     row.where

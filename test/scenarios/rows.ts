@@ -1,6 +1,6 @@
-/** Something a reader of a published guide on etcd ends up with, and the runbook that gives it here. */
+/** A result of a published etcd guide, and the runbook that provides it. */
 export type Row = {
-  /** Letter of the guide, number within it; end-to-end tests begin their names with it. */
+  /** The guide's letter and a number. Names of end-to-end tests start with it. */
   id: string
   text: string
   /** Names of runbooks, `inventory` or `docs`, comma-separated where several share it. */

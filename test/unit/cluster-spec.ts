@@ -17,7 +17,7 @@ export const member = (name: string, address: string, rest: Partial<HostSpec> = 
 
 export const loadBalancer = (name: string, address: string) => member(name, address, { role: 'loadBalancer' })
 
-/** The cluster `demo` with three members, etcd 3.5.33 unless told otherwise. */
+/** The cluster `demo` with three members. The default version is 3.5.33. */
 export const cluster = (
   etcd: Partial<ClusterSpec['etcd']> = {},
   members = [member('etcd1', '10.0.0.11'), member('etcd2', '10.0.0.12'), member('etcd3', '10.0.0.13')],
@@ -64,7 +64,7 @@ export const cluster = (
   inventory: { file: '/tmp/hosts.yaml', directory: '/tmp' },
 })
 
-/** The phase that an etcd.yaml says. */
+/** The TLS phase of an etcd.yaml. */
 export const phaseOfFile = (config: string): TlsPhase | undefined =>
   tlsPhaseOf(flagsIn({ [configFile]: config }))
 

@@ -6,7 +6,7 @@ import type { File, Unit } from '../../lib/ssh/batch.ts'
 import { sha256 } from '../../lib/system/files.ts'
 import { FILE, fakeCluster } from './fake-hosts.ts'
 
-/** What a host would answer; whatever is not there it doesn't have. */
+/** The answers of a fake host. Anything that is not listed does not exist. */
 export type Answers = {
   texts?: Record<string, string | undefined>
   files?: Record<string, Partial<File>>
@@ -15,7 +15,7 @@ export type Answers = {
   outputs?: Record<string, string>
 }
 
-/** A list that revokes nobody, as each member has one. */
+/** An empty CRL, as every member has. */
 const NOBODY = listWith([])
 
 const answerOf = ({ texts = {}, files = {}, unit = {}, outputs = {} }: Answers, question: string) => {
@@ -71,7 +71,7 @@ export const serving = (
   },
 })
 
-/** As `etcdctl member list -w json` tells it. */
+/** In the format of `etcdctl member list -w json`. */
 export const listOf = (names: string[], { id = '9', learners = 0, scheme = 'https' } = {}): string =>
   JSON.stringify({
     header: { cluster_id: id },

@@ -9,10 +9,10 @@ import { shellFunctions } from '../../lib/ssh/connection.ts'
 const me = userInfo().username
 const group = spawnSync('id', ['-gn'], { encoding: 'utf8' }).stdout.trim()
 
-/** The words `MODE OWNER GROUP` for files of whoever runs the tests. */
+/** The arguments `MODE OWNER GROUP` for the current user. */
 export const mine = (mode: string): string[] => [mode, me, group]
 
-/** What was printed lies in `printed`. */
+/** The output is in `printed`. */
 type Ran = { code: number | null; stderr: string }
 
 /** A command with its inputs. */
@@ -58,14 +58,14 @@ export const sandbox = (t: TestContext, moved: Record<string, string> = {}) => {
     writeFileSync(at('printed'), stdout)
     return { code: status, stderr }
   }
-  /** Puts a program of ours before the real one. */
+  /** Puts a stub before the real program on PATH. */
   const stub = (name: string, body: string, folder = 'stubs') => {
     writeFileSync(join(at(folder), name), `#!/bin/dash\n${body}\n`)
     chmodSync(join(at(folder), name), 0o755)
   }
   /**
-   * Carries the calls out once for each command they run, each time with SIGKILL just before that command; `check` sees
-   * what is left. `reset` makes the state before.
+   * Repeats the calls, with a SIGKILL before each command in turn. `check` tests the result, and `reset` restores the
+   * initial state.
    */
   const killedAnywhere = async (
     reset: () => void,

@@ -166,7 +166,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
       lastCommand = counts.commands + commands
     },
     skip: (title: string) => void skipped.add(title),
-    /** What happens while the operator thinks. */
+    /** Runs while a question is open. */
     onAsked: (happens: () => void) => {
       answering = happens
     },

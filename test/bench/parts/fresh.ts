@@ -13,7 +13,7 @@ const ROUNDS = { quick: 2, full: 5 }
 
 const WARM = 'ours, connections kept open'
 
-/** A cluster from nothing: everybody begins with the same empty hosts and must end with the same cluster. */
+/** A new cluster. All tools start with the same empty hosts. */
 export const fresh: Part = bench =>
   withAnsibleHosts(bench.say, async lab => measured(bench, lab, await checkpointed(lab)))
 
@@ -57,7 +57,7 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
       name: WARM,
       measure: async () => {
         await empty()
-        // Where ours puts the sockets of connections that stay open (lib/ssh/arguments.ts); those of before lead to hosts that are gone.
+        // The control sockets (lib/ssh/arguments.ts). Old sockets lead to hosts that no longer exist.
         const env = { XDG_RUNTIME_DIR: masterDirectory() }
         await timed({ ...connecting(warm), env })
         const sample = await timed({ ...chain(warm), env })
@@ -89,7 +89,7 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
     runs,
     differs,
     ratios: {
-      // Like with like: Ansible's connections are open already too.
+      // For a fair comparison: Ansible's connections are also open.
       fresh_vs_ansible: faster / at(WARM),
       fresh_cold_vs_ansible: faster / at('ours'),
       fresh_vs_careful: at('Ansible, careful') / at(WARM),

@@ -9,8 +9,7 @@ import { medianOf, type PartResult, runOf, type Sample } from '../results.ts'
 import { type Bench, type Contestant, interleaved, type Part } from '../rounds.ts'
 
 /**
- * Nothing to do. Ours and Ansible's clusters stand side by side on equal hosts, since neither takes the other's
- * certificates for its own.
+ * Nothing to do. The runbooks and Ansible have separate clusters, because each would replace the other's certificates.
  */
 export const noop: Part = bench =>
   withAnsibleHosts(bench.say, other => withHosts(lab => measured(bench, lab, other)))
@@ -37,7 +36,7 @@ const measured = async (bench: Bench, lab: TestLab, other: TestLab): Promise<Par
   const warm = await inventoryWith(lab, setting.scratch, ({ ssh }) => {
     ssh.persist = 600
   })
-  // Where ours puts the sockets of connections that stay open (lib/ssh/arguments.ts).
+  // The control sockets (lib/ssh/arguments.ts).
   const runtime = { XDG_RUNTIME_DIR: masterDirectory() }
 
   const zeroChanges = (said: string) => !/changed=[1-9]/.test(said)
@@ -79,7 +78,7 @@ const measured = async (bench: Bench, lab: TestLab, other: TestLab): Promise<Par
   return {
     runs,
     ratios: {
-      // Like with like: Ansible's connections are open already too.
+      // For a fair comparison: Ansible's connections are also open.
       noop_vs_ansible: at(ANSIBLE) / warmed,
       noop_cold_vs_ansible: at(ANSIBLE) / ours,
       ...(hasMitogen && {

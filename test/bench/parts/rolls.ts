@@ -11,13 +11,13 @@ import { median } from '../statistics.ts'
 
 const ROUNDS = { quick: 3, full: 10 }
 
-/** A setting of etcd that matters to nobody here, a little other with each roll; bytes (etcd, max-request-bytes). */
+/** A harmless setting that changes in each round: max-request-bytes. */
 const requestBytes = (round: number): number => 1_572_864 + 1024 * (round + 1)
 
-/** Steady clients, and one changed setting after another rolled over the members. */
+/** Rolling restarts under a steady load. */
 export const rolls: Part = bench => withCluster(lab => measured(bench, lab))
 
-/** A stretch of time, and what of it is told: the whole run, or the step that rolls alone; ms. */
+/** The times of the whole run and of its rolling restart, in ms. */
 type Rolled = { window: Window; runMs: number }
 
 const rolled = async ({ lab, scratch }: BenchCluster, round: number): Promise<Rolled> => {
@@ -38,11 +38,11 @@ const rolled = async ({ lab, scratch }: BenchCluster, round: number): Promise<Ro
   return { window, runMs: performance.now() - started }
 }
 
-/** From the moment systemd told etcd to stop until etcd said that it is ready again, by the host's own clock; μs. */
+/** The time from etcd's stop until it is ready, in μs on the host's clock. */
 const RESTART = `eval "$(systemctl show -p ActiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic etcd.service)"
 echo $((ActiveEnterTimestampMonotonic - ActiveExitTimestampMonotonic))`
 
-/** What the restarts of that roll themselves took on each member; the sum, ms. */
+/** The sum of the members' restart times, in ms. */
 const restarts = async ({ lab, cluster }: BenchCluster): Promise<number> => {
   const each = await Promise.all(cluster.members.map(({ name }) => lab.on(name, ['sh', '-c', RESTART])))
   return each.reduce((sum, said) => sum + Number(said) / 1000, 0)
@@ -54,7 +54,7 @@ const measured = async (bench: Bench, lab: TestLab): Promise<PartResult> => {
   const load = await startLoad(lab, { watch: false })
   const seen: { steady: Window; rolled: Rolled; restartsMs: number }[] = []
   for (let round = 0; round < (bench.quick ? ROUNDS.quick : ROUNDS.full); round++) {
-    // As long as a roll may take, so that rare gaps of a steady client have their chance, too.
+    // As long as a rolling restart, so the baseline also includes rare gaps.
     const from = performance.now()
     await sleep(STEADY)
     const steady = { from, to: performance.now() }

@@ -9,7 +9,7 @@ import { slope } from '../statistics.ts'
 
 const ROUNDS = { quick: 3, full: 10 }
 
-/** Round trips to all hosts, ms; what the machine itself takes comes on top. */
+/** The added round-trip times, in ms. */
 const DISTANCES = [0, 10, 40, 100]
 
 /** Nothing to do, on hosts that are far away. */

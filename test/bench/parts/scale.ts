@@ -19,14 +19,10 @@ const ROUNDS = { quick: 4, full: 8 }
 /** Members of each cluster. */
 const EACH = 3
 
-/** So many hosts boot at once, and are set up at once. */
+/** The number of hosts that boot and are set up in parallel. */
 const AT_ONCE = 12
 
-/**
- * More and more hosts, three to a cluster, all clusters at once. They are set up as ever; then etcd is stopped on all but
- * the first cluster, or this machine would be busy with those: it is the look at every host that is measured, by the
- * runbook that asks most, with nothing to do.
- */
+/** Measures preflight on more and more clusters of three. etcd runs only in the first cluster, to save CPU time. */
 export const scale: Part = bench => {
   const sizes = bench.quick ? SIZES.quick : SIZES.full
   return withLab(
@@ -44,7 +40,7 @@ export const scale: Part = bench => {
   )
 }
 
-/** An inventory of the hosts of a lab up to one of them, in clusters of three, from another on. */
+/** An inventory for a range of the lab's hosts, in clusters of three. */
 const inventoryOf = async ({ lab, scratch, etcd }: BenchLab, size: number, from = 0): Promise<string> => {
   const { slot, hosts } = existing(lab.name)
   const { identity, knownHosts } = keyFiles(lab.name)
@@ -68,7 +64,7 @@ const inventoryOf = async ({ lab, scratch, etcd }: BenchLab, size: number, from 
   return file
 }
 
-/** Sets so many hosts up, and stops etcd on those beyond the first cluster. */
+/** Sets up the hosts, and stops etcd outside the first cluster. */
 const setUp = async (place: BenchLab, size: number): Promise<void> => {
   const { hosts } = existing(place.lab.name)
   for (let from = 0; from < size; from += AT_ONCE) {
@@ -116,7 +112,7 @@ const measured = async (bench: Bench, lab: TestLab, sizes: number[]): Promise<Pa
   )
   const growth = (name: string, value: (run: Run) => number) =>
     slope(runs.filter(run => run.name === name).map(run => [run.x!, value(run)] as const))
-  // Where more hosts seem to cost nothing, other things have kept the machine busy, and a ratio would say nothing.
+  // If more hosts seem free, background load has distorted the samples.
   const compared = (ratio: string, value: (run: Run) => number) => {
     const [ours, ssh] = [growth(names.ours, value), growth(names.ssh, value)]
     return ours > 0 && ssh > 0 ? { [ratio]: ours / ssh } : {}

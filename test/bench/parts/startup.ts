@@ -5,7 +5,7 @@ import { interleaved, type Part } from '../rounds.ts'
 
 const ROUNDS = { quick: 10, full: 40 }
 
-/** What starting costs, before anything is done. */
+/** Measures the startup time. */
 export const startup: Part = async bench => {
   const samples = await interleaved(
     [

@@ -28,7 +28,7 @@ const connectionsOf = (pid: number): number[] =>
     .filter(child => child && procFile(`/proc/${child}/comm`).trim() === 'ssh')
     .map(Number)
 
-/** Kills at once; what it returns ends when the kill is done. `host` is the one at work, if one is. */
+/** Kills immediately, and resolves when the kill is complete. `host` is the host being changed. */
 const strike = async (
   target: Target,
   lab: TestLab,
@@ -45,7 +45,7 @@ const idOf = (scenario: Scenario, target: Target, name: string): string =>
 
 const targets = Object.keys(TARGETS) as Target[]
 
-/** What the cases of a scenario may be called, before its boundaries are known. */
+/** The possible case ids, before the boundaries are known. */
 export const boundaryKeys = (scenario: Scenario): string[] =>
   targets.flatMap(target =>
     NAMES.map(name => keyOf({ part: 'boundaries', id: idOf(scenario, target, name) })),
@@ -73,7 +73,7 @@ export const boundaryCases = (reference: Reference, suite: Pick<Suite, 'seed'>):
   )
 }
 
-/** What a run may end with that has lost its connections or a host: it was done by then, or it says so (docs/events.md). */
+/** The allowed exit codes after a lost connection or host. */
 const SENSIBLE = [0, 1, 3]
 
 const killed = async (

@@ -12,10 +12,7 @@ type Moment = { nth: number; delay: number }
 /** Longer than any one change takes on a lab. */
 const LONGEST = 4000
 
-/**
- * A moment at random of a run like this one, before its end. When `of` kills follow each other on one way, it lies in the
- * first part of it, so that there is something left for the others. Pure.
- */
+/** A random moment in a run. With `of` consecutive kills, it is early enough to leave work for the later kills. */
 export const momentOf = (events: readonly Stamped[], random: () => number, of = 1): Moment => {
   const begins = events.filter(beginsChange)
   const at = Math.floor((random() * begins.length) / of)
@@ -25,7 +22,7 @@ export const momentOf = (events: readonly Stamped[], random: () => number, of = 
   return { nth: at + 1, delay: Math.floor(random() * longest) }
 }
 
-/** So many kills follow each other before it is looked whether the same command converges. */
+/** The number of kills before each convergence check. */
 const IN_A_ROW = 5
 
 const idsOf = ({ name, kills = 0 }: Scenario): string[] =>
@@ -36,8 +33,8 @@ const keyFor = (id: string): string => keyOf({ part: 'inside', id })
 export const insideKeys = (scenario: Scenario): string[] => idsOf(scenario).map(keyFor)
 
 /**
- * Kills of the runbook at random times inside what it does on hosts. Several follow each other, and none of them counts
- * unless the same command converges afterwards; which these are follows from what this run of the suite does.
+ * Kills the runbook at random times during remote commands. A series of kills passes only if the same command then
+ * converges.
  */
 export const insideCases = (reference: Reference, suite: Suite): Case[] => {
   const { scenario, events } = reference
@@ -52,7 +49,7 @@ export const insideCases = (reference: Reference, suite: Suite): Case[] => {
     const group = groups.get(name) ?? killInARow(reference, [name, ...others].map(momentFor), suite)
     groups.set(name, group)
     if (name === id) return group
-    // What clients saw counts once.
+    // Count the clients' totals only once.
     await group.catch(() => {
       throw new Error(`it is one of those that follow ${name}, which failed`)
     })
@@ -65,7 +62,7 @@ export const insideCases = (reference: Reference, suite: Suite): Case[] => {
   })
 }
 
-/** Carries out the kills on as few ways as they need, each with clients of its own, as going back loses their writes. */
+/** Runs the kills in as few series as possible. Each series has new clients, because a reset discards their writes. */
 const killInARow = async (
   reference: Reference,
   moments: Moment[],
@@ -84,7 +81,7 @@ const killInARow = async (
   return { seen: sumOf(seen) }
 }
 
-/** Kills until a run comes to its end, or all is done; then the same command converges. What is left to kill. */
+/** Kills until a run finishes or no kills remain, then checks convergence. Returns the remaining kills. */
 const killOnTheWay = async (
   { lab, scenario, expected, prepare }: Reference,
   first: Command,
@@ -92,14 +89,14 @@ const killOnTheWay = async (
 ): Promise<Moment[]> => {
   let command = first
   let left = others
-  // Faster than the undisturbed run, it may come to its end before: then the same moment again, but sooner.
+  // If the run finishes before the kill, retry with a shorter delay.
   if (!(await killAfter(lab, command, moment!))) {
     if (moment!.delay < 1) throw new Error(`change ${moment!.nth} never began`)
     left = [{ ...moment!, delay: moment!.delay / 2 }, ...others]
   } else
     while (left[0]) {
       if (!scenario.onTheWay) command = await prepare()
-      // On the way there is less to do each time, and its moment may come no more.
+      // Each rerun has less work, so it may never reach this moment.
       if (!(await killAfter(lab, command, left[0]))) break
       left = left.slice(1)
     }

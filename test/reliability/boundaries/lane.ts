@@ -8,7 +8,7 @@ import { SCENARIOS, type ScenarioGroup } from './scenarios.ts'
 const isMine = (suite: Suite, scenario: Scenario) =>
   suite.mine([...boundaryKeys(scenario), ...insideKeys(scenario)])
 
-/** Kills runs of a group's scenarios everywhere. */
+/** Runs all kills for a group of scenarios. */
 const runOn = async (suite: Suite, { name, flags, make, scenarios }: ScenarioGroup): Promise<void> => {
   const mine = scenarios.filter(scenario => isMine(suite, scenario))
   if (!mine.length) return

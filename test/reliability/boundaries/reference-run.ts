@@ -13,36 +13,36 @@ import {
   WAIT,
 } from '../run.ts'
 
-/** What is typed, and what of it only this time has. */
+/** A command, and the values that are unique to this run. */
 export type Command = {
   book: string
   flags: string[]
   masked?: string[]
-  /** The flags with which one more run must change nothing, where these always do something. */
+  /** The flags for the final no-op run, if the normal flags always cause a change. */
   resting?: string[]
   /** The refusal that a rerun gets once the work is finished and clients have written since. */
   refusedWhenDone?: string
 }
 
-/** A runbook that changes something, and how a lab gets to where it has something to do. */
+/** A runbook that changes hosts, and its setup. */
 export type Scenario = {
   name: string
   /** What it does, for titles. */
   says: string
-  /** Brings the lab, which is as the last run of this scenario left it, to the state before the next; `turn` counts. */
+  /** Resets the lab after the previous run. `turn` counts the runs. */
   prepare: (lab: TestLab, turn: number) => Promise<Command>
-  /** What clients wrote since a snapshot is gone afterwards. */
+  /** The scenario discards writes after a snapshot. */
   restores?: boolean
   /** How often it is killed at random times. */
   kills?: number
-  /** Such kills follow each other on one way from the beginning, instead of each meeting a change of its own. */
+  /** Random kills interrupt one change repeatedly, instead of a new change each time. */
   onTheWay?: boolean
 }
 
 export const start = (lab: TestLab, { book, flags }: Command, options?: RunOptions): Running =>
   startRun(book, lab.inventory, [...flags, ...WAIT], options)
 
-/** Runs a command that must succeed, or end with the given refusal and no change. @throws Error with what it said */
+/** Runs a command that must succeed, or end with the given refusal and no change. @throws Error with its output */
 export const must = async (lab: TestLab, command: Command, refusal?: string): Promise<RunResult> => {
   const end = await endOf(start(lab, command))
   if (refusal && end.exit === 5 && errorOf(end) === refusal && changesOf(end) === 0) return end
@@ -51,8 +51,8 @@ export const must = async (lab: TestLab, command: Command, refusal?: string): Pr
 }
 
 /**
- * What must hold after a run was killed: the same command ends well, the hosts are as after a run that nobody has
- * disturbed, and one more run changes nothing. @throws Error saying what does not
+ * After a kill, the same command must succeed and match the reference run. Another run must change nothing. @throws
+ * Error
  */
 export const converge = async (lab: TestLab, command: Command, expected: Fingerprint): Promise<void> => {
   await must(lab, command, command.refusedWhenDone)
@@ -73,17 +73,17 @@ const mustEqual = async (lab: TestLab, { masked = [] }: Command, expected: Finge
     throw new Error(`${other.length} lines differ from an undisturbed run:\n${other.slice(0, 12).join('\n')}`)
 }
 
-/** A scenario on its lab, and what a run of it that nobody disturbs does and comes to. */
+/** A scenario, with the result of an uninterrupted run. */
 export type Reference = {
   lab: TestLab
   scenario: Scenario
   events: Stamped[]
   expected: Fingerprint
-  /** Brings the lab to where the scenario has something to do. */
+  /** Resets the lab for the scenario. */
   prepare: () => Promise<Command>
 }
 
-/** Makes that run. */
+/** Records the reference run. */
 export const referenceOf = async (lab: TestLab, scenario: Scenario): Promise<Reference> => {
   let turn = 0
   const prepare = () => scenario.prepare(lab, turn++)

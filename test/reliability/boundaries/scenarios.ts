@@ -5,7 +5,7 @@ import { existing } from '../../lab/state.ts'
 import { program, type TestLab } from '../lab.ts'
 import { type Command, must, type Scenario } from './reference-run.ts'
 
-/** Empty hosts, kept: coming back to them costs a boot. */
+/** A checkpoint of empty hosts. */
 const keepEmpty = (lab: TestLab): Promise<void> => checkpoint(existing(lab.name))
 
 const freshChain = async (lab: TestLab): Promise<Command> => {
@@ -13,7 +13,7 @@ const freshChain = async (lab: TestLab): Promise<Command> => {
   return { book: 'all', flags: ['--yes'] }
 }
 
-/** A cluster that speaks plain http behind its balancer, kept; the certificates lie ready. */
+/** A checkpoint of a plain http cluster with a load balancer and certificates. */
 const keepPlain = async (lab: TestLab): Promise<void> => {
   for (const book of ['01-install', '02-unit', '03-datadir', '05-pki'])
     await must(lab, { book, flags: ['--yes'] })
@@ -27,7 +27,7 @@ const freshMigration = async (lab: TestLab): Promise<Command> => {
   return { book: '06-tls', flags: ['--yes'] }
 }
 
-/** A cluster of an older minor version, kept. */
+/** A checkpoint of a cluster on an older minor version. */
 const keepOld = async (lab: TestLab): Promise<void> => {
   await must(lab, { book: 'all', flags: ['--yes'] })
   await checkpoint(existing(lab.name))
@@ -45,7 +45,7 @@ const settle = async (lab: TestLab): Promise<void> => {
   await must(lab, { book: 'all', flags: ['--yes'] })
 }
 
-/** Another value each time, so that no way back is needed. */
+/** A new value each time, so no reset is needed. */
 const changedSetting = async ({ inventory }: TestLab, turn: number): Promise<Command> => {
   const value = String(41_000 + turn)
   const lines = readFileSync(inventory, 'utf8')
@@ -70,15 +70,15 @@ const snapshotsOf = ({ name }: TestLab): string[] => {
     .map(file => `${backups}/${file}`)
 }
 
-/** Two snapshots in turn: what was restored last is not restored again. */
+/** Alternate two snapshots, because the same snapshot is not restored twice. */
 const restored = async (lab: TestLab, turn: number): Promise<Command> => {
   if (turn === 0)
     for (const _ of [1, 2]) {
       await must(lab, await backup())
-      // Snapshots of one second and member have one name.
+      // Snapshot names have a resolution of one second.
       await new Promise(resolve => setTimeout(resolve, 1000))
     }
-  // Disks are not endless, and each restore keeps the data of before.
+  // Each restore keeps the old data, which would fill the disk.
   for (const { name, kind } of existing(lab.name).hosts)
     if (kind === 'member') await lab.on(name, ['sh', '-c', 'rm -rf /var/lib/etcd/*.before-*'])
   const snapshot = snapshotsOf(lab).slice(-2)[turn % 2]!
@@ -89,15 +89,15 @@ const restored = async (lab: TestLab, turn: number): Promise<Command> => {
   }
 }
 
-/** That of the peers: the clients' old one would stay for as long as those who write here use it. */
+/** Only the peer CA: the test's clients would keep the old client CA in use. */
 const rotated = async (lab: TestLab, turn: number): Promise<Command> => {
   const command = { book: '12-rotate-certificates', flags: ['--yes', '--ca', 'peer'] }
-  // Hosts keep the pair of before, and the very first one differs from all others.
+  // Hosts keep the previous key pair, and the first pair differs from later pairs.
   if (turn === 0) await must(lab, command)
   return { ...command, resting: ['--yes', '--finish'] }
 }
 
-/** The last member comes anew each time: it leaves first. */
+/** Remove the last member, so that it can join again. */
 const joining = async (lab: TestLab): Promise<Command> => {
   const whole = readFileSync(lab.inventory, 'utf8')
   const flags = ['--yes', '--confirm-cluster', lab.name]
@@ -108,17 +108,17 @@ const joining = async (lab: TestLab): Promise<Command> => {
   return { book: '11-members', flags }
 }
 
-/** Rows that share a lab. */
+/** Scenarios that share a lab. */
 export type ScenarioGroup = {
   name: string
   /** As `npm run lab -- up` takes them. */
   flags: string[]
-  /** From a lab without anything to what the scenarios begin with. */
+  /** Prepares an empty lab for the scenarios. */
   make: (lab: TestLab) => Promise<void>
   scenarios: Scenario[]
 }
 
-/** Every mutating runbook is a line in here. */
+/** Add a scenario here for each new runbook that changes hosts. */
 export const SCENARIOS: ScenarioGroup[] = [
   {
     name: 'chain',

@@ -1,7 +1,7 @@
 import { type History, isUnique, mayWrite, type Operation } from './history.ts'
 import { type Fault, replay, type Step, type Store, stepsOf } from './model.ts'
 
-/** A fault as a store could have it, and how to put one into a history at a place that `random` chooses. */
+/** A consistency fault that can be planted at a random place in a history. */
 type Anomaly = {
   title: string
   /** Undefined when the history has no place for it. Pure. */
@@ -11,7 +11,7 @@ type Anomaly = {
 const chosen = <T>(items: T[], random: () => number): T | undefined =>
   items[Math.floor(random() * items.length)]
 
-/** Somewhere in the middle: enough before it and behind it that it matters. */
+/** A place in the middle, with enough operations before and after it. */
 const middle = (steps: Step[], random: () => number): number =>
   Math.floor(steps.length * (0.3 + 0.4 * random()))
 
@@ -73,7 +73,7 @@ const doubleApply: Anomaly['into'] = (history, random) => {
 const isLost = (operation: Operation, history: History): boolean =>
   operation.outcome === 'ok' && mayWrite(operation) && isUnique(history.prefix, operation.key)
 
-/** Gone without a trace, and nobody reads it again: only the last read of everything can tell. */
+/** No client reads the lost key, so only the final read detects it. */
 const lostUnread: Anomaly['into'] = (history, random) => {
   const read = new Set(history.operations.flatMap(({ kind, key }) => (kind === 'read' ? [key] : [])))
   const lost = chosen(
@@ -104,14 +104,14 @@ const missedEvent: Anomaly['into'] = (history, random) => {
   }
 }
 
-/** What the checker must find, each time; the first five are the faults that etcd and its tools have had. */
+/** The faults that the checker must find. The first five have occurred in etcd or its tools. */
 export const anomalies: Record<string, Anomaly> = {
   'rolled-back ack': {
-    title: 'A crash takes back the last three acknowledged writes, and their revisions are given again',
+    title: 'A crash loses three acknowledged writes, and their revisions are reused',
     into: rewinding(3),
   },
   'stale read': {
-    title: 'A member that is cut off answers a read with what it has, older than what was acknowledged',
+    title: 'A partitioned member answers with a stale read',
     into: staleRead((_, old) => old),
   },
   'double apply': {
@@ -127,7 +127,7 @@ export const anomalies: Record<string, Anomaly> = {
     into: lostUnread,
   },
   'hidden stale read': {
-    title: 'A stale read says of itself that it is of the newest revision',
+    title: 'A stale read reports the newest revision',
     into: staleRead(store => store.revision),
   },
   'missed event': { title: 'A watcher misses one event', into: missedEvent },

@@ -6,7 +6,7 @@ import { checkOrder, checkReads, checkVersions } from './revisions.ts'
 import { checkWatches } from './watches.ts'
 import { learn, sightingsIn, type Write } from './writes.ts'
 
-/** So many of one kind are told; the rest is counted. */
+/** The number of faults of each kind to print. The rest are counted. */
 const MOST = 8
 
 const few = (violations: string[]): string[] =>
@@ -24,12 +24,12 @@ const byKey = (writes: Write[]): Map<string, Write[]> => {
   return keys
 }
 
-/** By which means something was found to be wrong. */
+/** The check that found a fault. */
 type Layer = 'set' | 'revisions' | 'search'
 
 /**
- * What must not have been in a history, by who found it, each in words; and how many acknowledged writes are lost. The
- * three layers know nothing of each other: what one can't see another does. Pure; `seed` chooses what is searched.
+ * Runs three independent checks. Returns the faults of each, and the number of lost writes. `seed` selects the keys to
+ * search.
  */
 export const layersOf = (history: History, seed: number): Record<Layer, string[]> & { lost: number } => {
   const { eras, violations } = erasOf(history)
@@ -52,7 +52,7 @@ export const layersOf = (history: History, seed: number): Record<Layer, string[]
   }
 }
 
-/** All of it. Pure. */
+/** The combined result of all checks. */
 export const check = (history: History, seed = 1): { violations: string[]; lost: number } => {
   const { lost, set, revisions, search } = layersOf(history, seed)
   return { lost, violations: [...few(set), ...revisions, ...few(search)] }

@@ -3,7 +3,7 @@ import type { History } from './history.ts'
 /** Revisions between two restores of a cluster, both ends included. */
 export type Era = { from: number; until: number }
 
-/** No cluster gets so far by itself between two things that a client sees; a restore raises the revision by far more. */
+/** Only a restore makes the revision jump this far. */
 const JUMP = 1_000_000
 
 const revisionsIn = ({ operations, watches, finals }: History): number[] => [
@@ -13,8 +13,8 @@ const revisionsIn = ({ operations, watches, finals }: History): number[] => [
 ]
 
 /**
- * The eras of a history, in order, and in words whatever jump was not declared: a restore raises the revision so that
- * no client that goes on ever sees it go back (etcd docs, "Disaster recovery", --bump-revision). Pure.
+ * Splits a history at its restores, and reports undeclared revision jumps (etcd docs, "Disaster recovery",
+ * --bump-revision).
  */
 export const erasOf = (history: History): { eras: Era[]; violations: string[] } => {
   const eras: Era[] = []

@@ -2,7 +2,7 @@ import { randomFrom } from '../random.ts'
 import { type History, hotKey, type Operation, uniqueKey } from './history.ts'
 import { storeFrom } from './model.ts'
 
-/** How the clients of a made-up history are. */
+/** The clients of a generated history. */
 type Shape = { clients?: number; operations?: number; keys?: number; unknown?: number }
 
 type Planned = { at: number; applied: boolean; operation: Operation }
@@ -10,8 +10,7 @@ type Planned = { at: number; applied: boolean; operation: Operation }
 const PREFIX = '/made/'
 
 /**
- * A history as clients of a store without faults would make it: each operation is done at a moment between its call and
- * its return, or, when it timed out, at any time after its call or never. The same again for the same seed. Pure.
+ * Generates a valid history from a seed. An operation that timed out takes effect at any time after its call, or never.
  */
 export const madeHistory = (
   seed: number,

@@ -6,7 +6,7 @@ export type Found = { value: string; created: number; modified: number; version:
  * infinity, since it may be applied at any time after its call.
  */
 export type Operation = {
-  /** No client does two things at once; after an unknown outcome it goes on as another one. */
+  /** A client's operations never overlap. After an unknown outcome, the client gets a new number. */
   client: number
   /** `cas` writes `value` where it finds `expected`, and reads otherwise. */
   kind: 'put' | 'cas' | 'read'
@@ -15,9 +15,9 @@ export type Operation = {
   expected?: string
   call: number
   return: number
-  /** `fail`: certainly not done. Reads that came to nothing are left out. */
+  /** `fail`: certainly not applied. Failed reads are left out. */
   outcome: 'ok' | 'fail' | 'unknown'
-  /** Of the answer; a write's own. */
+  /** The revision in the response. */
   revision?: number
   /** Of a `cas`: whether it wrote. */
   swapped?: boolean
@@ -42,7 +42,7 @@ export type FinalRead = {
 
 /** All that clients did and saw, for the checker. */
 export type History = {
-  /** Every key of the load begins so; others are somebody else's. */
+  /** The prefix of all keys of the load. */
   prefix: string
   operations: Operation[]
   watches: Watch[]
@@ -51,7 +51,7 @@ export type History = {
   restores: number
 }
 
-/** What comes after the prefix where every write has a key of its own; other keys are contended for. */
+/** The subprefix of keys that are written only once. */
 const UNIQUE = 'unique/'
 
 export const uniqueKey = (prefix: string, n: number): string =>
@@ -60,7 +60,7 @@ export const hotKey = (prefix: string, n: number): string => `${prefix}hot/${n}`
 
 export const isOurs = (prefix: string, key: string): boolean => key.startsWith(prefix)
 
-/** Whether every write of it has a key of its own. */
+/** Whether the key is written only once. */
 export const isUnique = (prefix: string, key: string): boolean => key.startsWith(prefix + UNIQUE)
 
 /** Whether an operation changes, or may have changed, its key. */

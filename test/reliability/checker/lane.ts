@@ -10,7 +10,7 @@ import { check } from './check.ts'
 import { madeHistory } from './generate.ts'
 import type { History } from './history.ts'
 
-/** What clients of a real cluster did and saw, and what the checker made of it. */
+/** A recorded history and its verdict. */
 type Recorded = { verdict: Verdict; history: History }
 
 /** Records a load on a lab of its own, where each member is killed once and one is cut off from the others. */
@@ -34,13 +34,13 @@ const recordOn = async (seed: number): Promise<Recorded> => {
   return records[0]!
 }
 
-/** Histories that each fault is planted in, every time in another place. */
+/** The number of histories for each planted fault. */
 const TRIES = 25
 
 /** The history to plant something in, by seed. */
 type HistoryOf = (seed: number) => History | Promise<History>
 
-/** Plants one fault in many histories. @throws Error with the seeds of those in which nothing was found to be wrong */
+/** Plants a fault in many histories. @throws Error with the seeds for which the checker missed it */
 const planted = async (name: string, seed: number, historyOf: HistoryOf): Promise<Passed> => {
   const missed: number[] = []
   let tried = 0
@@ -49,7 +49,7 @@ const planted = async (name: string, seed: number, historyOf: HistoryOf): Promis
     if (!history) continue
     tried++
     if (!check(history, at).violations.length) missed.push(at)
-    // A search is long; the lanes beside this one have to go on.
+    // The search is slow, so yield to the other lanes.
     await sleep(0)
   }
   if (missed.length) throw new Error(`not found with the seeds ${missed.join(', ')}`)
@@ -65,7 +65,7 @@ const plantCases = (kind: string, seed: number, historyOf: HistoryOf): Case[] =>
     run: () => planted(name, seed, historyOf),
   }))
 
-/** Faults planted in histories that were made up, which takes no lab. */
+/** Faults in generated histories. Needs no lab. */
 export const madeUp: Lane = {
   name: 'planted',
   quick: true,
@@ -74,7 +74,7 @@ export const madeUp: Lane = {
       {
         part: 'checker',
         id: 'made up · none',
-        title: 'Nothing is wrong where no fault was planted',
+        title: 'A history without a planted fault passes',
         run: async () => {
           for (let at = suite.seed; at < suite.seed + TRIES; at++) {
             const { violations } = check(madeHistory(at), at)
@@ -98,7 +98,7 @@ export const recorded: Lane = {
       {
         part: 'checker',
         id: 'recorded · none',
-        title: 'Nothing is wrong with a real cluster whose members are killed and cut off',
+        title: 'The history of a real cluster passes, despite kills and partitions',
         run: async () => ({ seen: mustHold((await once()).verdict, 100) }),
       },
       ...plantCases('recorded', suite.seed, async () => (await once()).history),

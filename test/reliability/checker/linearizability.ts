@@ -5,8 +5,7 @@ import { type History, isUnique, mayWrite, type Operation } from './history.ts'
 type Value = string | undefined
 
 /**
- * What a register holds after an operation, or `impossible` if its answer could not have been given there. It looks at
- * values alone, not at revisions: so it also finds out who lies about those.
+ * A register's value after an operation, or `impossible`. It ignores revisions, so false revisions cannot hide a fault.
  */
 const IMPOSSIBLE = Symbol('impossible')
 const after = (state: Value, operation: Operation): Value | typeof IMPOSSIBLE => {
@@ -27,7 +26,7 @@ type Entry = {
   next: Entry | undefined
 }
 
-/** All calls and returns by time, calls first; the entry it returns only leads the list. */
+/** Links all calls and returns by time, calls first. Returns a sentinel head. */
 const listOf = (operations: Operation[]): Entry => {
   const entries = operations.flatMap((operation, id) => {
     const returned: Entry = { id, operation, previous: undefined, next: undefined }
@@ -104,7 +103,7 @@ export const linearizable = (operations: Operation[], steps: number): boolean | 
   return true
 }
 
-/** Keys searched of a history, and steps for each: a search that takes longer has found nothing, and that is told. */
+/** Limits on the searched keys, and on the steps for each key. An unfinished search is reported. */
 const KEYS = 200
 const STEPS = 300_000
 
@@ -148,8 +147,8 @@ const inOneEra = (operations: Operation[], eras: Era[]): boolean =>
     .size < 2
 
 /**
- * Without what failed, and without writes of unknown outcome whose value nobody saw or may have swapped: those can
- * always have come last, and each would double what there is to search.
+ * Drops failed operations, and unobserved writes of unknown outcome. Those can always be ordered last, and each doubles
+ * the search.
  */
 const observable = (operations: Operation[]): Operation[] => {
   const seen = new Set(operations.map(({ found }) => found?.value))

@@ -1,12 +1,12 @@
 import { type Era, eraOf } from './eras.ts'
 import { type FinalRead, type History, isUnique, type Operation } from './history.ts'
 
-/** Acknowledged writes that are not there in the end on some member, each in words, and how many. */
+/** The acknowledged writes that a member lacks at the end. */
 type Lost = { lost: number; violations: string[] }
 
 /**
- * The set test: every acknowledged write of a unique key is on every member in the end, once, as it was acknowledged;
- * after a restore, of those before it a beginning is there without holes. Nothing that was refused is there. Pure.
+ * The set test: every member has each acknowledged write of a unique key, and no refused write. A restore must keep a
+ * prefix of the earlier writes.
  */
 export const checkSet = ({ prefix, operations, finals }: History, eras: Era[]): Lost => {
   const unique = operations.filter(({ kind, key }) => kind === 'put' && isUnique(prefix, key))

@@ -11,7 +11,7 @@ export type Store = {
   /** The key as it was at an older revision. */
   getAt: (key: string, revision: number) => Found | undefined
   put: (key: string, value: string) => Found
-  /** Forgets all that came after a revision, which so is given again. */
+  /** Discards everything after a revision, so later revisions are reused. */
   rewind: (revision: number) => void
 }
 
@@ -59,16 +59,16 @@ export const storeFrom = (first: number): Store => {
   return store
 }
 
-/** One thing the store does; without an operation it is a write of somebody else's. */
+/** A step of the store. Without an operation, it is a write from outside the load. */
 export type Step = { revision: number; writes: boolean; operation?: Operation }
 
 /** What goes wrong in a replay. */
 export type Fault = {
-  /** Called before each step: whatever it does to the store is not in order. */
+  /** Can corrupt the store before each step. */
   before?: (store: Store, step: Step, at: number, steps: Step[]) => void
-  /** An answer other than the store's, for one that only reads. */
+  /** Replaces the answer to a read. */
   answer?: (store: Store, step: Step, at: number) => Pick<Operation, 'found' | 'revision'> | undefined
-  /** What becomes of the history in the end. */
+  /** Changes the final history. */
   finish?: (history: History) => History
 }
 
@@ -98,10 +98,7 @@ export const stepsOf = (history: History): Step[] => {
   )
 }
 
-/**
- * The same clients with the same operations in the same order, answered by a model of the store: without a fault it
- * gives the history back, with one it is the history which that fault would have made. Pure.
- */
+/** Replays a history against the model, with an optional fault. Without a fault, the history is unchanged. */
 export const replay = (history: History, fault: Fault = {}): History => {
   const steps = stepsOf(history)
   const store = storeFrom((steps[0]?.revision ?? 1) - (steps[0]?.writes ? 1 : 0))
@@ -131,7 +128,7 @@ export const replay = (history: History, fault: Fault = {}): History => {
   return fault.finish?.(replayed) ?? replayed
 }
 
-/** What the store makes of an operation; one of unknown outcome is told nothing. */
+/** Applies an operation. An operation of unknown outcome gets no answer. */
 const answered = (store: Store, { kind, key, value, expected, outcome }: Operation): Partial<Operation> => {
   const before = store.get(key)
   const writes = kind === 'put' || (kind === 'cas' && before !== undefined && before.value === expected)

@@ -5,10 +5,7 @@ import type { Sighting, Write } from './writes.ts'
 /** An operation with the revision it was done at. */
 type Placed = { operation: Operation; revision: number; writes: boolean }
 
-/**
- * What came after something else in time comes after it in revisions, too: later ones for writes, none older for reads
- * (etcd docs, "KV API guarantees", strict serializability). One pass by time of call. Pure.
- */
+/** Checks that revisions respect real-time order (etcd docs, "KV API guarantees", strict serializability). */
 export const checkOrder = (operations: Operation[], writes: Write[]): string[] => {
   const placed: Placed[] = [
     ...writes.map(({ operation, revision }) => ({ operation, revision, writes: true })),

@@ -2,11 +2,7 @@ import type { Era } from './eras.ts'
 import type { Watch, WatchEvent } from './history.ts'
 import type { Write } from './writes.ts'
 
-/**
- * A watch of all keys has every event once, in the order of the revisions, and none is missing (etcd docs, "Watch
- * streams": ordered, reliable, atomic). So each revision up to its last has an event: one without is a write that
- * nobody knows of, or that the watch has missed. Pure.
- */
+/** Checks that a watch of all keys has every revision once and in order (etcd docs, "Watch streams"). */
 export const checkWatches = (watches: Watch[], writes: Write[], eras: Era[]): string[] => {
   const known = new Map(writes.map(write => [write.revision, write]))
   return watches.flatMap(watch => [...disordered(watch), ...missing(watch, known, eras)])

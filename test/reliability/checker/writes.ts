@@ -1,12 +1,12 @@
 import { type Found, type History, isOurs, mayWrite, type Operation } from './history.ts'
 
-/** A write that was applied, by its answer or because somebody saw what it wrote. */
+/** A write that was acknowledged or observed. */
 export type Write = { operation: Operation; key: string; value: string; revision: number }
 
-/** What somebody saw of a key, and when at the latest; events of a watch are not timed. */
+/** An observed value, and the latest time of that observation. Watch events have no time. */
 export type Sighting = { key: string; found: Found; by: string; until: number }
 
-/** Everything anybody saw of the load's own keys. Pure. */
+/** All observations of the load's keys. */
 export const sightingsIn = ({ prefix, operations, watches, finals }: History): Sighting[] => [
   ...operations.flatMap(({ outcome, key, found, client, return: until }) =>
     outcome === 'ok' && found ? [{ key, found, by: `client ${client}`, until }] : [],
@@ -32,7 +32,7 @@ export const sightingsIn = ({ prefix, operations, watches, finals }: History): S
 
 const originOf = (key: string, value: string): string => `${key}\n${value}`
 
-/** Why a sighting can't be, by who wrote it; undefined when it can. */
+/** Why an observation is impossible, or undefined. */
 const impossible = ({ key, found, by, until }: Sighting, origin?: Operation): string | undefined => {
   const what = `${by} found ${found.value} in ${key} (revision ${found.modified})`
   if (!origin) return `${what}, which nobody wrote`
@@ -42,9 +42,8 @@ const impossible = ({ key, found, by, until }: Sighting, origin?: Operation): st
 }
 
 /**
- * Every applied write of the load in the order of its revisions; values are unique within a key, so what was seen tells
- * which write it was, also of those whose outcome is unknown. Each has one revision of its own (etcd docs, "KV API
- * guarantees"): a second use of one is what a write looks like that was rolled back. Pure.
+ * All applied writes, by revision. Unique values also identify writes of unknown outcome. A reused revision shows a
+ * rolled-back write (etcd docs, "KV API guarantees").
  */
 export const learn = (history: History, sightings: Sighting[]): { writes: Write[]; violations: string[] } => {
   const origins = new Map<string, Operation>()

@@ -10,7 +10,7 @@ const OWN = withLines(
   '  passphraseFile: certs/passphrases',
 )
 
-/** An inventory with two CAs of one's own, and what is wrong with them. */
+/** An inventory with two external CAs, and a fault in them. */
 const own = (
   id: string,
   title: string,
@@ -36,7 +36,7 @@ const own = (
     ...says,
   )
 
-/** Certificates made elsewhere for the cluster of the inventory, and what is wrong with them. */
+/** External certificates with a fault. */
 const provided = (
   id: string,
   title: string,

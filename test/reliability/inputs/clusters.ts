@@ -6,7 +6,7 @@ import { eventually, shell, type Testbed } from '../testbed.ts'
 import { type Entry, type OnHosts, onCluster } from './entry.ts'
 import { beside } from './ssh-setup.ts'
 
-/** The lab's inventory after one replacement; nothing on the hosts. */
+/** Edits the lab's inventory, and changes no host. */
 const text = (pattern: RegExp, by: string): Pick<OnHosts, 'arrange'> => ({
   arrange: ({ inventory }) => inventory(found => found.replace(pattern, by)),
 })
@@ -22,7 +22,7 @@ const serves = (testbed: Testbed, host: string) =>
     ),
   )
 
-/** Another cluster's data under etcd3: one that it forms alone, by our own configuration but for the others. */
+/** Gives etcd3 the data of a separate single-member cluster. */
 const ofAnother = (testbed: Testbed) =>
   shell(
     testbed,
@@ -39,7 +39,7 @@ const ownAgain = (testbed: Testbed) =>
     `systemctl stop etcd; rm -rf ${DATA}; mv ${DATA}.kept ${DATA}; rm /root/kept.yaml; systemctl start etcd`,
   )
 
-/** What is wrong about a cluster that lives: 39, 40, 48, 73, 74, 82, 84, 90, 93. */
+/** Faults of a running cluster. */
 export const clusters: Entry[] = [
   onCluster(
     '39',

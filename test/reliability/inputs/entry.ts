@@ -2,7 +2,7 @@ import type { Case } from '../case.ts'
 import type { Running } from '../run.ts'
 import type { Testbed } from '../testbed.ts'
 
-/** What is done about an input: ends the run, says what may go wrong, tells what there is, or just works. */
+/** The expected reaction to an input. */
 export type Verdict = 'refuse' | 'warn' | 'inform' | 'accept'
 
 type Common = {
@@ -11,11 +11,11 @@ type Common = {
   /** What is wrong: a few words. */
   title: string
   verdict: Verdict
-  /** What must be among the words of the run, each: with file and line, or the host. */
+  /** Each of these must be in the run's output. */
   says: string[]
 }
 
-/** A run of a runbook: its flags, and what is in its environment beside this process's own. */
+/** A runbook with its flags and extra environment variables. */
 type Given = {
   /** Default: on this machine `all`, on hosts `00-preflight`, for a cluster `all`. */
   book?: string
@@ -35,18 +35,18 @@ export type Local = Common &
     arrange?: (folder: string) => void | Promise<void>
   }
 
-/** Tried on the hosts of a lab: how they are, how they are reached, or what the cluster on them is like. */
+/** A case that needs lab hosts. */
 export type OnHosts = Common &
   Given & {
     kind: 'hosts'
-    /** What is there before: hosts where nothing lives yet, or the cluster that the chain makes. */
+    /** The initial state: empty hosts, or a running cluster. */
     of: 'empty hosts' | 'a cluster'
-    /** Does what is wrong; `undo` takes it back, also when this came to half of it. */
+    /** Causes the fault. `undo` reverts it, even after a partial setup. */
     arrange: (testbed: Testbed) => unknown
     undo?: (testbed: Testbed) => unknown
     /** What its run finds on the descriptors 3, 4 and so on. */
     descriptors?: string[]
-    /** What happens once the run changes its first host. Then hosts do change; the same run must end well after it. */
+    /** Called at the run's first change. A rerun must then succeed. */
     meanwhile?: (testbed: Testbed, running: Running) => unknown
   }
 
@@ -90,7 +90,7 @@ export const onCluster = onHosts('a cluster')
 export const login: typeof machine = (id, title, verdict, rest, ...says) =>
   machine(id, title, verdict, { ...(verdict === 'refuse' && { exit: 3 }), ...rest }, ...says)
 
-/** The case of an entry, as it is told and kept. */
+/** The test case for an entry. */
 export const caseOf = <C = void>({ id, title, verdict }: Entry, run: Case<C>['run']): Case<C> => ({
   part: 'inputs',
   id,

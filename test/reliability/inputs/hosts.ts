@@ -10,7 +10,7 @@ const bookOf = ({ book, of }: OnHosts): string => book ?? (of === 'a cluster' ? 
 const flagsOf = ({ flags, of }: OnHosts): string[] =>
   flags ?? (of === 'a cluster' ? ['--yes'] : ['--verbose'])
 
-/** The run that meets it, and what differs on the hosts after it. */
+/** Runs the runbook, and compares the hosts before and after. */
 const runEntry = async (
   entry: OnHosts,
   testbed: Testbed,
@@ -27,10 +27,7 @@ const runEntry = async (
   return { ended, differs: meanwhile ? [] : difference(before, await fingerprintOf(lab, [])) }
 }
 
-/**
- * Tries an input on the hosts of a lab, and takes it back.
- * @throws Error with all that was not as expected, and what differs on the hosts after the run
- */
+/** Tests an input on a lab, then reverts it. @throws Error with all mismatches */
 const tryOnHosts = async (entry: OnHosts, testbed: Testbed): Promise<Passed> => {
   const complaints: string[] = []
   let words = ''

@@ -13,7 +13,7 @@ import { entries } from './table.ts'
 /** How many runs of runbooks the quick run makes here. */
 const QUICK = 24
 
-/** What needs no hosts; several at once, since most of their time is that of a program to start. */
+/** The cases without hosts. They run in parallel, because most of their time is startup. */
 const here: Lane = {
   name: 'inputs',
   quick: true,
@@ -26,13 +26,13 @@ const here: Lane = {
         .filter(({ id }) => suite.mine([keyOf({ part: 'inputs', id })]))
         .map(entry => [entry, turn(() => tryLocal(entry))]),
     )
-    // One that fails before its turn to be told is told then.
+    // An early failure is reported when its case runs.
     for (const trial of begun.values()) trial.catch(() => undefined)
     await suite.run(all.map(entry => caseOf(entry, () => begun.get(entry)!)))
   },
 }
 
-/** Inventories and strings that nobody would write. */
+/** Random inventories and strings. */
 const fuzz: Lane = {
   name: 'inputs fuzz',
   quick: true,

@@ -7,7 +7,7 @@ import { runToEnd } from '../run.ts'
 import { exitOf, type Local } from './entry.ts'
 import { complaintsAbout, sentenceOf, wordsOf } from './output.ts'
 
-/** An `ssh` that leaves a mark instead of connecting. */
+/** A fake `ssh` that writes a marker file. */
 const markingSsh = (folder: string): { path: string; mark: string } => {
   const [path, mark] = [join(folder, 'bin'), join(folder, 'contacted')]
   mkdirSync(path)
@@ -16,7 +16,7 @@ const markingSsh = (folder: string): { path: string; mark: string } => {
   return { path, mark }
 }
 
-/** Tries an input on this machine alone. @throws Error with all that was not as expected */
+/** Tests an input without hosts. @throws Error with all mismatches */
 export const tryLocal = async (entry: Local): Promise<Passed> => {
   const folder = mkdtempSync(join(tmpdir(), 'input-'))
   try {

@@ -5,7 +5,7 @@ import { beside, copiedKey, HOST, hostKeys, knownHosts, NOTHING, ssh } from './s
 
 const ONE_LOGIN = `echo 'MaxStartups 1:100:1' >/etc/ssh/sshd_config.d/input.conf; systemctl restart ssh`
 
-/** sshd lets only one connection log in at a time, and one waits to do so for that many seconds. */
+/** Limits sshd to one pending login, and occupies it for this many seconds. */
 const occupied = async (testbed: Testbed, seconds: number): Promise<void> => {
   await shell(testbed, HOST, ONE_LOGIN)
   const waiting = `exec 3<>/dev/tcp/${testbed.address(HOST)}/22; sleep ${seconds}`
@@ -16,7 +16,7 @@ const occupied = async (testbed: Testbed, seconds: number): Promise<void> => {
 const ownSshd = (testbed: Testbed) =>
   shell(testbed, HOST, 'rm -f /etc/ssh/sshd_config.d/input.conf; systemctl restart ssh')
 
-/** Ways to a host: 42 to 60, but for who comes there. */
+/** Faults of ssh connections. */
 export const logins: Entry[] = [
   login(
     '42',

@@ -4,7 +4,7 @@ import { shell, type Testbed } from '../testbed.ts'
 import { type Entry, machine, type OnHosts } from './entry.ts'
 import { HOST, hostKeys, NOTHING } from './ssh-setup.ts'
 
-/** One script that does it on the host, and one that takes it back. */
+/** A script that causes the fault, and a script that reverts it. */
 export const by = (does: string, undoes: string): Pick<OnHosts, 'arrange' | 'undo'> => ({
   arrange: testbed => shell(testbed, HOST, does),
   undo: testbed => shell(testbed, HOST, undoes),
@@ -16,7 +16,7 @@ const FILTER = ['INPUT', '-p', 'tcp', '--dport', '2380', '-j', 'DROP']
 const LATER =
   'printf "%s\\n" "#!/bin/sh" "exec /usr/bin/date -d \'+1 hour\' \\"\\$@\\"" >/usr/local/bin/date; chmod +x /usr/local/bin/date'
 
-/** Names, networks, clocks and limits of hosts, among 24 to 84. */
+/** Faults of names, networks, clocks and limits. */
 export const machines: Entry[] = [
   machine(
     '24h',
@@ -110,7 +110,7 @@ export const machines: Entry[] = [
     'warn',
     {
       arrange: testbed => files(testbed, '1024'),
-      // What was granted less can't be raised from here.
+      // A lowered limit cannot be raised from here.
       undo: ({ lab }) => lab.faults.cycle(HOST),
     },
     'etcd2: etcd can open only 1024 files',
@@ -125,7 +125,7 @@ export const machines: Entry[] = [
   ),
 ]
 
-/** How many files process 1 of the host may have open, and may let others have. */
+/** The limit on open files of the host's PID 1. */
 const files = async ({ lab }: Testbed, most: string): Promise<void> => {
   const pid = await firstProcess(lab.name, HOST)
   await program('prlimit', ['--pid', `${pid}`, `--nofile=${most}:${most}`])

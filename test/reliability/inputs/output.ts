@@ -1,6 +1,6 @@
 import type { RunResult } from '../run.ts'
 
-/** All that an operator would read of a run: what was wrong with all its details, the warnings, what (would have) changed, and what went by. */
+/** All text that an operator sees: errors, warnings, changes and output. */
 export const wordsOf = ({ events, stderr }: RunResult): string =>
   [
     ...events.flatMap(event => {
@@ -14,10 +14,10 @@ export const wordsOf = ({ events, stderr }: RunResult): string =>
     stderr,
   ].join('\n')
 
-/** A stack trace of Node: what no operator is helped by. */
+/** A Node stack trace, which operators must never see. */
 const STACK = /^ {4}at .+:\d+:\d+\)?$/m
 
-/** What is not as expected about a run. Pure. */
+/** The mismatches between a run and its expectations. */
 export const complaintsAbout = (
   { exit, words }: { exit: number | null; words: string },
   expected: { exit: number; says: string[] },

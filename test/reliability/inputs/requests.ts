@@ -14,7 +14,7 @@ const outOfReach: Pick<OnHosts, 'undo'> & { cut: (testbed: Testbed) => Promise<u
 }
 const RESTORE = ['--snapshot', 'latest', '--confirm-cluster', 'rel-inputs']
 
-/** What is asked of hosts and clusters that can't be done: 96 and 97, but for what this machine knows by itself. */
+/** Impossible requests that need hosts to be detected. */
 export const requests: Entry[] = [
   onCluster(
     '96e',

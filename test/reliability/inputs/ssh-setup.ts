@@ -3,14 +3,14 @@ import { dirname, join } from 'node:path'
 import { program } from '../lab.ts'
 import { shell, type Testbed } from '../testbed.ts'
 
-/** The host that something is wrong with. */
+/** The host with the fault. */
 export const HOST = 'etcd2'
 
-/** A file beside the inventory, which goes with the lab's keys. */
+/** A temporary file that is removed with the lab's keys. */
 export const beside = ({ lab }: Testbed, name: string): string =>
   join(dirname(lab.inventory), 'keys', lab.name, name)
 
-/** The inventory with other words under `ssh:`. */
+/** The inventory with other `ssh:` settings. */
 export const ssh = (testbed: Testbed, key: string, value: string): void =>
   testbed.inventory(text => {
     const others = text.replace(new RegExp(`^ {6}${key}: .*\n`, 'm'), '')
@@ -23,7 +23,7 @@ export const hostKeys = (testbed: Testbed, host: string, keys: string): void =>
     text.replace(new RegExp(`^( {6}${host}): (\\S+)$`, 'm'), `$1: { address: $2, ${keys} }`),
   )
 
-/** A key that the lab's own was copied to. */
+/** A copy of the lab's key. */
 export const copiedKey = async (testbed: Testbed, mode: string, passphrase = ''): Promise<void> => {
   const copy = beside(testbed, 'copied')
   await program('install', ['-m', '600', beside(testbed, 'id_ed25519'), copy])
@@ -32,14 +32,14 @@ export const copiedKey = async (testbed: Testbed, mode: string, passphrase = '')
   ssh(testbed, 'identityFile', copy)
 }
 
-/** A known_hosts as sed changes the lab's. */
+/** The lab's known_hosts, edited with sed. */
 export const knownHosts = async (testbed: Testbed, script: string): Promise<void> => {
   const file = beside(testbed, 'strange_hosts')
   writeFileSync(file, await program('sed', [script, beside(testbed, 'known_hosts')]))
   ssh(testbed, 'knownHostsFile', file)
 }
 
-/** A user of one host, with what sudoers says of it, a shell, and what stands before the key in authorized_keys. */
+/** Creates a user with a sudoers rule, a shell and authorized_keys options. */
 export const bob = async (
   testbed: Testbed,
   sudoers: string,
@@ -55,7 +55,7 @@ export const bob = async (
   hostKeys(testbed, HOST, 'ssh: { user: bob }')
 }
 
-/** The user of before is gone. */
+/** Removes that user. */
 export const noBob = (testbed: Testbed) =>
   shell(
     testbed,
@@ -63,5 +63,5 @@ export const noBob = (testbed: Testbed) =>
     'rm -f /etc/sudoers.d/bob; ! id bob >/dev/null 2>&1 || userdel -rf bob 2>/dev/null || :',
   )
 
-/** What a run says that has ended before any change. */
+/** The message of a run that stopped before any change. */
 export const NOTHING = 'nothing was changed on any host'

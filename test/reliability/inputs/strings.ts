@@ -14,7 +14,7 @@ const PROGRAM = new URL('../../../lib/ssh/session.sh', import.meta.url)
 
 const SHELLS = [['dash'], ['bash', '--posix'], ['bash'], ['busybox', 'sh']]
 
-/** The session program of the far side in a shell on this machine, with a folder that stands for /run. */
+/** Runs the session shell locally, with a temporary directory as /run. */
 const session = ([program = '', ...options]: string[], folder: string) => {
   const text = readFileSync(PROGRAM, 'utf8').replaceAll('/run/etcd-runbooks', folder)
   const child = spawn(program, [...options, '-c', `NONCE=${NONCE}\nBEAT=12\nSTALL=60\n${text}`])
@@ -26,7 +26,7 @@ const session = ([program = '', ...options]: string[], folder: string) => {
   child.stdin.on('error', () => {})
   const closed = once(child, 'close')
   return {
-    /** Runs a script with a payload in the session's folder, as `fleet` does. */
+    /** Runs a script with a payload in the session. */
     run: (script: string, payload: Buffer): Promise<Result> => {
       const answer = new Promise<Result>((resolve, reject) => {
         waiting.push(resolve)
@@ -48,7 +48,7 @@ const session = ([program = '', ...options]: string[], folder: string) => {
 
 const NASTY = [...'\'"\\\n\r\t$`!~*?[#-= ;&|<>(){}%@\x01\x07\x1b\x7f\u00e9a', '\u{1f4a5}', '\u202e', "'\\''"]
 
-/** Strings as names, paths and passwords may be, but worse; NUL is refused before, since no argument carries it. */
+/** Hostile strings. NUL is left out, because an argument cannot contain it. */
 const anyString = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 40 }).map(text => text.replaceAll('\0', '')),
   fc.array(fc.constantFrom(...NASTY), { maxLength: 20 }).map(parts => parts.join('')),
@@ -64,7 +64,7 @@ const carried = async (shell: string[], strings: string[]): Promise<void> => {
     for (let at = 0; at < strings.length; at += AT_ONCE) {
       const words = strings.slice(at, at + AT_ONCE)
       const payload = Buffer.from(words.join('\n'))
-      // As an argument, which is how names and paths go, and as a payload, which is how secrets and files go.
+      // Names and paths are sent as arguments. Secrets and files are sent as payloads.
       const hex = "| od -An -v -tx1 | tr -d ' \\n'"
       const script = `${commandLine(['printf', '%s\\0', ...words])} ${hex}; echo; cat "$SESSION/p0" ${hex}\n`
       const { code, stdout, stderr } = await far.run(script, payload)

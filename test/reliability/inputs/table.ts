@@ -11,7 +11,7 @@ import { users } from './users.ts'
 
 const numberOf = ({ id }: Entry): number => Number(/^\d+/.exec(id)?.[0])
 
-/** Every bad input there is, in the order of their numbers. */
+/** All bad inputs, by number. */
 export const entries: Entry[] = [
   ...inventory,
   ...logins,

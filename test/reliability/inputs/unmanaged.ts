@@ -9,7 +9,7 @@ const mounted = (options: string, at: string) =>
     `[ -d ${at} ] || { mkdir ${at}; touch /run/made; }; mount ${options} ${at}`,
     `umount ${at}; [ ! -e /run/made ] || rmdir ${at}; rm -f /run/made`,
   )
-/** A directory of the host that is a mount of itself with other options. */
+/** Bind-mounts a directory onto itself with other options. */
 const again = (options: string, at: string) =>
   by(`mount --bind ${at} ${at}; mount -o remount,bind,${options} ${at}`, `umount ${at}`)
 const listening = (port: number) =>
@@ -26,7 +26,7 @@ const unit = (after: string) =>
     'systemctl disable -q --now etcd 2>/dev/null; rm /etc/systemd/system/etcd.service; systemctl daemon-reload',
   )
 
-/** Disks, ports and what lives on hosts already: 66 to 76, 84. */
+/** Faults of disks, ports and unmanaged software. */
 export const unmanaged: Entry[] = [
   machine(
     '66h',

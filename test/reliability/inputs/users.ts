@@ -1,7 +1,7 @@
 import { type Entry, login } from './entry.ts'
 import { bob, NOTHING, noBob } from './ssh-setup.ts'
 
-/** Who comes to a host, and how it becomes root: 51 to 56. */
+/** Faults of login users and sudo. */
 export const users: Entry[] = [
   login(
     '51',

@@ -11,13 +11,13 @@ export type Shared = {
   /** Longest wait for an answer, ms. */
   timeout: number
   stopped: () => boolean
-  /** Every key of this load begins so. */
+  /** The prefix of all keys of this load. */
   prefix: string
   /** The next free number: of a client, a key, a value. */
   next: () => number
 }
 
-/** Does one operation and keeps how it ended; what is yet to be known is filled in from the answer. */
+/** Runs an operation, and records its outcome. */
 const attempt = async (
   { operations }: Shared,
   start: Pick<Operation, 'client' | 'kind' | 'key' | 'value' | 'expected'>,
@@ -38,7 +38,7 @@ const attempt = async (
   return operation
 }
 
-/** One thing a client does next. */
+/** A client's next action. */
 type Act = (client: number) => Promise<Operation>
 
 const putting = (shared: Shared, way: Client, key: string, value: string): Act => {
@@ -72,10 +72,10 @@ const swapping = (shared: Shared, way: Client, key: string, expected: string, va
     })
 }
 
-/** So long a client waits after a failure at least, ms: it must not spin, and not make a gap longer than it is. */
+/** The pause after a failure, in ms. It prevents spinning, but must not inflate gaps. */
 const PAUSE = 25
 
-/** Goes on until told to stop, at most so often a second; after an unknown outcome as another client. */
+/** Runs a client at a limited rate until it is stopped. After an unknown outcome, the client gets a new number. */
 const keepOn = async (shared: Shared, perSecond: number, choose: () => Act): Promise<void> => {
   const period = 1000 / perSecond
   let client = shared.next()
@@ -88,14 +88,14 @@ const keepOn = async (shared: Shared, perSecond: number, choose: () => Act): Pro
   }
 }
 
-/** Writes one unique key after another; each try has its own, so that trying again never hides a loss. */
+/** Writes a new key in each attempt, so a retry never hides a lost write. */
 export const writer = (shared: Shared, way: Client, perSecond: number): Promise<void> =>
   keepOn(shared, perSecond, () => {
     const n = shared.next()
     return putting(shared, way, uniqueKey(shared.prefix, n), `v${n}`)
   })
 
-/** Reads keys whose writes were acknowledged of late. */
+/** Reads recently acknowledged keys. */
 export const reader = (shared: Shared, way: Client, perSecond: number): Promise<void> =>
   keepOn(shared, perSecond, () => {
     const { operations, random } = shared

@@ -17,7 +17,7 @@ const [verb, ...words] = process.argv.slice(2)
 const options = minimist(words, { string: ['hosts', 'to', 'through', 'user', 'cluster'], boolean: 'watch' })
 const { hosts, to, cluster } = options
 
-/** Whole or not at all: somebody may be reading it. */
+/** Write atomically, because a test may be reading the file. */
 const put = (name: string, text: string): void => {
   writeFileSync(`${to}/${name}.new`, `${text}\n`)
   renameSync(`${to}/${name}.new`, `${to}/${name}`)
@@ -60,5 +60,5 @@ const identity = async (): Promise<void> => {
 if (verb === 'write') await write()
 else if (verb === 'identity') await identity()
 else throw new Error(`unknown verb ${verb}`)
-// Connections that are kept alive would keep the process, too.
+// Keep-alive connections would prevent the exit.
 process.exit()

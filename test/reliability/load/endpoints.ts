@@ -28,12 +28,12 @@ export const identityFor = async (
 /** Where a client can connect. */
 export type Endpoint = { name: string; host: string; port: number }
 
-/** What clients know of a cluster, which changes under them: its members, its CA, http or https. */
+/** The clients' changing view of a cluster: members, CA and scheme. */
 export type Endpoints = {
   /** Members first, then load balancers, unless other places were given. */
   places: Endpoint[]
   members: Endpoint[]
-  /** What answered last, whoever asked. */
+  /** The last success of any client. */
   scheme: Scheme
   /** Undefined while there is no client certificate: https has to wait. */
   secure: Call | undefined
@@ -59,10 +59,10 @@ const placesOf = ({ members, loadBalancers, etcd, haproxy }: ClusterSpec) => ({
   balancers: loadBalancers.map(({ name, address }) => ({ name, host: address, port: haproxy.port })),
 })
 
-/** Not more often than this, ms: reading an inventory holds all clients up. */
+/** The minimum interval in ms, because loading the inventory blocks all clients. */
 const LOOKS = 300
 
-/** What is there now; with a CA or without one yet. @throws Problem when the inventory is no good at the start */
+/** Loads the cluster, even before it has a CA. @throws Problem if the inventory is invalid at the start */
 export const endpointsOf = async (where: Where): Promise<Endpoints> => {
   let files = [where.inventory]
   let known = ''
@@ -105,7 +105,7 @@ export const endpointsOf = async (where: Where): Promise<Endpoints> => {
   return around
 }
 
-/** One request through one place. @throws NotDone or Error; nothing is tried twice */
+/** Sends one request to one endpoint, without retries. @throws NotDone or Error */
 export const through = (
   around: Endpoints,
   { host, port }: Endpoint,
@@ -118,16 +118,13 @@ export const through = (
   return call(url(scheme, host, port), path, body, options)
 }
 
-/** A client's own way to the cluster. */
+/** A client's connection to the cluster. */
 export type Client = (request: readonly [string, unknown], options: CallOptions) => Promise<unknown>
 
-/** So long a client stays away from a place that failed it, ms. */
+/** How long a client avoids a failed endpoint, in ms. */
 const AWAY = 3000
 
-/**
- * The way of a client that prefers one place and goes on to the next after a failure, as clients with several
- * endpoints do; when all have failed it looks around and tries the other scheme, as one with http and https endpoints.
- */
+/** Prefers one endpoint, and fails over to the next. If all fail, it reloads the cluster and tries the other scheme. */
 export const failoverClient = (around: Endpoints, home: number): Client => {
   let at = home
   let leftHome = 0
@@ -146,7 +143,7 @@ export const failoverClient = (around: Endpoints, home: number): Client => {
       at++
       failures++
       if (failures % around.places.length === 0) {
-        // What answers somebody else by now, before what answers nobody.
+        // Prefer what has just worked for another client.
         scheme = scheme !== around.scheme ? around.scheme : scheme === 'https' ? 'http' : 'https'
         await around.look()
       }

@@ -5,10 +5,10 @@ import { type Endpoint, type Endpoints, through } from './endpoints.ts'
 import { NotDone } from './gateway.ts'
 import { base64, behind, foundOf, type RangeAnswer, revisionOf, unbase64 } from './kv.ts'
 
-/** What etcd says to a request that its version does not have (RFC 9110, 404). */
+/** The status for a request that this etcd version lacks. */
 const NOT_THERE = 404
 
-/** Long enough for a member that is busy; nobody writes any more. */
+/** Long enough for a busy member. */
 const TIMEOUT = 10_000
 const PAGE = 2000
 
@@ -51,7 +51,7 @@ const readAll = async (
   return { member: place.name, call, return: performance.now(), revision, keys }
 }
 
-/** What each member has in the end, and who could not be asked: callers heal first, a member may need a while yet. */
+/** Reads all keys from each member, and lists the members that did not answer. Heal the cluster first. */
 export const readEverywhere = async (
   around: Endpoints,
   prefix: string,
@@ -74,7 +74,7 @@ export const readEverywhere = async (
   return { finals, silent }
 }
 
-/** With the scheme that worked last, and the other where that certainly came to nothing. */
+/** Uses the last working scheme, and the other scheme after a definite failure. */
 const withEitherScheme = async <T>(around: Endpoints, ask: (scheme: Scheme) => Promise<T>): Promise<T> => {
   try {
     return await ask(around.scheme)

@@ -5,9 +5,9 @@ import type { Socket } from 'node:net'
 /** TLS material of a client, PEM. */
 export type Identity = { ca: string; certificate: string; key: string }
 
-/** What certainly was not done: it never reached etcd, or etcd said so. Everything else thrown may have been done. */
+/** The request was certainly not applied. After any other error, it may have been applied. */
 export class NotDone extends Error {
-  /** Of HTTP, where there was an answer. */
+  /** The HTTP status, if there was a response. */
   readonly status: number | undefined
   constructor(message: string, status?: number) {
     super(message)
@@ -16,7 +16,7 @@ export class NotDone extends Error {
 }
 
 export type CallOptions = {
-  /** From when it is sent, ms; of a stream: the longest silence. */
+  /** The timeout after sending, in ms. For a stream, the idle timeout. */
   timeout: number
   /** Called with each line of the answer as it comes. */
   onLine?: (line: unknown) => void
@@ -26,13 +26,13 @@ export type CallOptions = {
 /** One call of etcd's JSON gateway; resolves with the last line of the answer. @throws NotDone or Error */
 export type Call = (endpoint: string, path: string, body: unknown, options: CallOptions) => Promise<unknown>
 
-/** gRPC's codes of what is turned away before anything is done (grpc.io, "Status codes"). */
+/** The gRPC codes of requests that are rejected before they are applied (grpc.io, "Status codes"). */
 const TURNED_AWAY = new Set([3, 5, 7, 12, 16])
 
-/** @throws Error for what is no JSON: an answer that was cut off */
+/** @throws Error if the response is truncated */
 const parsed = (text: string): unknown => (text.trim() ? JSON.parse(text) : undefined)
 
-/** Whether an answer with an error says that nothing was done; etcd answers a refusal of TLS or path without JSON. */
+/** Whether an error response proves that nothing was applied. TLS and path errors have no JSON. */
 const turnedAway = (text: string): boolean => {
   try {
     return TURNED_AWAY.has((JSON.parse(text) as { code: number }).code)
@@ -41,7 +41,7 @@ const turnedAway = (text: string): boolean => {
   }
 }
 
-/** A client of etcd's own HTTP gateway (etcd docs, "gRPC gateway"), over http and https; it never tries again by itself. */
+/** A client for etcd's HTTP gateway, without retries (etcd docs, "gRPC gateway"). */
 export const gateway = (identity?: Identity): Call => {
   const plain = new HttpAgent({ keepAlive: true })
   const secure = new HttpsAgent({
@@ -62,8 +62,8 @@ export const gateway = (identity?: Identity): Call => {
 }
 
 /**
- * Longest wait for a connection, ms. As with etcd's own clients it is not what an answer is waited for: on a busy
- * machine handshakes of all clients at once are slow, and giving them up would only make more of them.
+ * The connect timeout in ms, separate from the request timeout. On a busy machine, aborting slow handshakes only causes
+ * more of them.
  */
 const CONNECT = 3000
 
@@ -83,7 +83,7 @@ const answer = (call: ClientRequest, tls: boolean, body: unknown, options: CallO
       if (error) reject(sent ? error : new NotDone(error.message))
     }
     call.on('socket', (socket: Socket) => {
-      // A connection of before is in use at once; a new one carries nothing before it stands.
+      // A reused connection sends immediately. A new connection sends nothing before its handshake.
       if (socket.connecting) socket.once(tls ? 'secureConnect' : 'connect', isSent)
       else isSent()
     })

@@ -44,6 +44,6 @@ export const compareAndSwap = (key: string, expected: string, value: string) =>
     },
   ] as const
 
-/** The first key behind all that begin with a prefix. */
+/** The range end for a prefix. */
 export const behind = (prefix: string): string =>
   prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)

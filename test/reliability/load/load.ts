@@ -10,11 +10,11 @@ import { mustHold, seenIn, type Verdict } from './verdict.ts'
 import { caughtUp, watchers } from './watchers.ts'
 
 export type LoadOptions = Omit<Where, 'inventory'> & {
-  /** Writes a second that are aimed at, over all clients; a quarter as many reads. */
+  /** The target for writes per second, over all clients. Reads are a quarter of that. */
   rate?: number
   /** Longest wait of a client for an answer, ms. */
   timeout?: number
-  /** Of what the clients choose. */
+  /** The seed for the clients' choices. */
   seed?: number
   /** Whether there are watchers; etcd waits seven seconds for them before it stops, so short runs have none. */
   watch?: boolean
@@ -22,14 +22,11 @@ export type LoadOptions = Omit<Where, 'inventory'> & {
   patience?: number
 }
 
-/** Clients at work. */
+/** A running load. */
 type Load = {
   /** So far. */
   acknowledged: () => number
-  /**
-   * Says that the cluster is about to be restored from a snapshot, or has just been: its revision jumps up once, and
-   * what was acknowledged after the snapshot is not looked for.
-   */
+  /** Declares a restore. The checker then allows one revision jump, and the loss of writes after the snapshot. */
   restored: () => void
   /** Stops the clients, reads every key from every member and checks the whole history; heal the cluster before. */
   stop: () => Promise<Verdict>
@@ -43,8 +40,8 @@ const CONTENDERS = 4
 const READERS = 2
 
 /**
- * Starts writers, contenders, readers and watchers, through every member and load balancer of a lab. There may be no
- * cluster yet, and nothing that happens to one ends them: they look for another way, and for a new CA.
+ * Starts writers, contenders, readers and watchers on all endpoints. They survive outages and CA changes, and can start
+ * before the cluster.
  */
 export const startLoad = async (
   lab: Pick<TestLab, 'inventory'>,

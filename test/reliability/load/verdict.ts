@@ -7,13 +7,13 @@ type Operations = History['operations']
 export const acknowledged = (operations: Readonly<Operations>): Operations =>
   operations.filter(operation => operation.outcome === 'ok' && mayWrite(operation))
 
-/** The longest time from one of these moments to the next, ms; 0 where there is but one. Pure. */
+/** The longest interval between these times, in ms. */
 export const longestBetween = (times: readonly number[]): number =>
   [...times]
     .sort((a, b) => a - b)
     .reduce((most, time, at, sorted) => Math.max(most, time - (sorted[at - 1] ?? time)), 0)
 
-/** What a load came to: what its clients saw, and what must not have been, each in words. */
+/** The totals and anomalies of a load. */
 export type Verdict = { seen: Seen; violations: string[] }
 
 /**
@@ -33,7 +33,7 @@ export const seenIn = ({ operations }: History, lost: number, end: number): Seen
 /** Fewer acknowledged writes than this prove nothing. */
 const FLOOR = 20
 
-/** What clients saw, of a load that saw nothing wrong. @throws Error that names what was lost or wrong, or too little */
+/** The totals of a valid load. @throws Error for lost writes, anomalies or too few writes */
 export const mustHold = ({ seen, violations }: Verdict, floor = FLOOR): Seen => {
   if (seen.lost || violations.length)
     throw new Error([`acknowledged ${seen.acknowledged}, lost ${seen.lost}`, ...violations].join('\n'))

@@ -14,7 +14,7 @@ type WatchLine = {
 
 const EVERYTHING = Buffer.from([0]).toString('base64')
 
-/** So long a stream may be silent while clients write, ms; then another place is asked. */
+/** The idle time in ms after which a watcher tries another endpoint. */
 const SILENCE = 2500
 
 const eventOf = ({ type, kv }: { type?: string; kv: KeyValue }): WatchEvent => ({
@@ -28,8 +28,8 @@ const eventOf = ({ type, kv }: { type?: string; kv: KeyValue }): WatchEvent => (
 })
 
 /**
- * Watches all keys of the cluster from a revision on until told to stop, and after a broken connection from the first
- * revision not seen yet, as etcd's own client does. What was compacted meanwhile begins another watch behind it.
+ * Watches all keys until it is stopped, and resumes after a broken connection. After a compaction, it starts a new
+ * watch.
  */
 const watcher = async (
   way: Client,
@@ -61,7 +61,7 @@ const watcher = async (
 /** How long until a cluster that is not there yet is asked again, ms. */
 const AGAIN = 100
 
-/** One watcher with its home at each member and load balancer, from the first revision that anybody saw. */
+/** Starts a watcher for each member and load balancer, from the first observed revision. */
 export const watchers = async (around: Endpoints, watches: Watch[], stop: AbortSignal): Promise<void> => {
   const way = failoverClient(around, 0)
   while (!stop.aborted) {
@@ -81,7 +81,7 @@ export const watchers = async (around: Endpoints, watches: Watch[], stop: AbortS
 /** Longest wait for a watcher to see the last revision, ms; a stream that hangs is noticed meanwhile. */
 const PATIENCE = 15_000
 
-/** Waits until every watcher has seen a revision; in words, who has not. */
+/** Waits until every watcher has seen a revision, and reports those that have not. */
 export const caughtUp = async (watches: Watch[], revision: number): Promise<string[]> => {
   const until = performance.now() + PATIENCE
   for (;;) {

@@ -23,7 +23,7 @@ const specOf = (cluster: ClusterSpec, member: string, which: Which): Certificate
   return which === 'peer' ? peerSpec(cluster, host, []) : clientSpec(cluster, ADMIN_USER)
 }
 
-/** A pair as 05-pki would have issued it so long ago that it ended yesterday. PEM. */
+/** A key pair that expired yesterday, in PEM. */
 const ended = async (cluster: ClusterSpec, member: string, which: Which) => {
   const spec = specOf(cluster, member, which)
   const authority = loadCa(caPaths(cluster, which === 'peer' ? 'peer' : 'client'), new Date())
@@ -43,7 +43,7 @@ export const overwrite = async (
   await testbed.lab.on(host, ['sh', '-c', 'cat >"$1"', 'sh', path], { input: text })
 }
 
-/** Gives a member pairs that ended yesterday, each as if it had been installed properly. */
+/** Installs expired key pairs on a member. */
 export const expire = async (testbed: Testbed, member: string, ...pairs: Which[]): Promise<void> => {
   const cluster = clusterOf(testbed)
   for (const which of pairs) {
@@ -55,20 +55,20 @@ export const expire = async (testbed: Testbed, member: string, ...pairs: Which[]
   }
 }
 
-/** Gives a member's pair the key of another one, and nothing that says so. */
+/** Replaces a key with the key of another pair. */
 export const swapKey = async (testbed: Testbed, member: string, which: Which): Promise<void> => {
   const key = await newKey('ecdsa-p256')
   await overwrite(testbed, member, `${pair(which).directory}/tls.key`, revealKey(key).toString())
 }
 
-/** The certificate of an authority that nobody here knows. PEM. */
+/** The certificate of an unknown CA, in PEM. */
 export const strangersAuthority = async (testbed: Testbed, kind: CaKind): Promise<string> => {
   const key = await newKey('ecdsa-p256')
   const spec = caSpec(clusterOf(testbed), kind, createPublicKey(key))
   return signCertificate(spec, createPublicKey(key), { key }, serialAndDates(spec.days, new Date()))
 }
 
-/** Lets the client CA have ended yesterday, with the same key and name, here and wherever it is trusted; or puts it back. */
+/** Replaces the client CA everywhere with an expired copy, or restores it. */
 export const withAuthority = async (testbed: Testbed, how: 'ended' | 'as it was'): Promise<void> => {
   const cluster = clusterOf(testbed)
   const files = caPaths(cluster, 'client')

@@ -8,7 +8,7 @@ import type { Nemesis } from './nemesis.ts'
 const CERTIFICATES = { book: '05-pki', flags: ['--yes', '--wait', '2m'] }
 const CLUSTER = { book: '04-cluster', flags: ['--yes', '--wait', '2m'] }
 
-/** Keeps the authorities that a member trusts. */
+/** Saves the CAs that a member trusts. */
 const keep = (testbed: Testbed, host: string) =>
   testbed.inside(
     host,
@@ -29,7 +29,7 @@ const restartAll = async ({ members, inside }: Testbed): Promise<void> => {
   await Promise.all(members.map(member => inside(member, 'systemctl', 'restart', '--no-block', 'etcd')))
 }
 
-/** @throws Error when the members don't all serve again by themselves */
+/** @throws Error unless all members recover automatically */
 const allServe = async ({ members, inside }: Testbed): Promise<undefined> => {
   for (const member of members)
     await eventually(`${member} serves`, async () => {
@@ -46,11 +46,11 @@ const allServe = async ({ members, inside }: Testbed): Promise<undefined> => {
   return undefined
 }
 
-/** N20 to N25: certificates that ended, are another's, do not fit their key, or are open to everybody. */
+/** N20 to N25: expired certificates, wrong CAs, mismatched keys and open permissions. */
 export const certificates: Nemesis[] = [
   {
     id: 'N20',
-    title: 'The server certificate of a member has ended',
+    title: 'The server certificate of a member has expired',
     run: CERTIFICATES,
     when: 'before',
     inject: testbed => expire(testbed, 'etcd2', 'server'),
@@ -60,7 +60,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N20 · status',
-    title: 'The server certificate of a member has ended, and somebody looks at the cluster',
+    title: 'The server certificate of a member has expired, and status runs',
     run: { book: 'status' },
     when: 'before',
     inject: testbed => expire(testbed, 'etcd2', 'server'),
@@ -73,7 +73,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N21',
-    title: 'All certificates of all members have ended, and every member restarts: nothing is served',
+    title: 'All members restart after all their certificates have expired',
     run: CERTIFICATES,
     when: 'before',
     inject: async testbed => {
@@ -86,7 +86,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N22',
-    title: 'The client CA has ended, and a certificate is due',
+    title: 'The client CA has expired, and a certificate is due',
     run: CERTIFICATES,
     when: 'before',
     inject: async testbed => {
@@ -100,7 +100,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N23',
-    title: 'A member has been given the client CA of somebody else',
+    title: 'A member has the wrong client CA',
     run: CERTIFICATES,
     when: 'before',
     inject: async testbed => {
@@ -114,7 +114,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N23 · restart',
-    title: 'A member has been given the peer CA of somebody else, and a change is about to restart it',
+    title: 'A member has the wrong peer CA, and a change is about to restart it',
     run: CLUSTER,
     when: 'before',
     prepare: async testbed => testbed.change(),
@@ -130,7 +130,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N24',
-    title: 'The key of a member’s server certificate is another’s',
+    title: 'A member’s server key does not match its certificate',
     run: CERTIFICATES,
     when: 'before',
     inject: testbed => swapKey(testbed, 'etcd2', 'server'),
@@ -140,8 +140,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N23 · memory',
-    title:
-      'A member started with the peer CA of somebody else and waits; the right one is back, and it still waits',
+    title: 'A member hangs at startup with the wrong peer CA, even after the file is corrected',
     run: CLUSTER,
     when: 'before',
     inject: async testbed => {
@@ -161,7 +160,7 @@ export const certificates: Nemesis[] = [
   },
   {
     id: 'N25',
-    title: 'A member’s key is open to everybody, and its data directory is root’s',
+    title: 'A member’s key is world-readable, and root owns its data directory',
     run: { book: 'all', flags: ['--yes', '--wait', '2m'] },
     when: 'before',
     inject: async ({ inside }) => {

@@ -3,7 +3,7 @@ import type { Nemesis } from './nemesis.ts'
 
 const LOOK = { book: '00-preflight', flags: ['--yes'] }
 
-/** Containers share one clock, so what a host is asked for its time is told wrong instead. */
+/** Containers share one clock, so fake the time that the host reports. */
 const FAKE = '/usr/local/sbin/date'
 const shift =
   (by: string) =>

@@ -6,7 +6,7 @@ import type { Nemesis } from './nemesis.ts'
 
 const CHANGE = 'a configuration change'
 
-/** Processes of ssh that a run has, the one to a host or all. */
+/** A run's ssh processes, for one host or for all. */
 const connectionsOf = (pid: number, address = '.'): number[] => {
   try {
     return execFileSync('pgrep', ['-P', `${pid}`, '-f', `^ssh .*${address} `], { encoding: 'utf8' })
@@ -25,11 +25,11 @@ const isFree = async ({ lab }: Testbed, host: string): Promise<boolean> =>
 
 const INPUT = ['INPUT', '-p', 'tcp', '--dport', '22', '-j', 'DROP']
 
-/** N7, N10, N11, N12: the way from the operator's machine to the hosts, and that machine itself. */
+/** N7, N10, N11, N12: faults of the operator's machine and its connections. */
 export const connections: Nemesis[] = [
   {
     id: 'N7',
-    title: `The run hangs in ${CHANGE} until its lock is free, another one makes a change of its own, then it goes on`,
+    title: `The run hangs in ${CHANGE} and loses its lock, then continues after another run has made a change`,
     inject: async (testbed, struck) => {
       const { child } = struck!.running
       process.kill(child.pid!, 'SIGSTOP')
@@ -70,7 +70,7 @@ export const connections: Nemesis[] = [
   },
   {
     id: 'N10 before',
-    title: 'The operator’s machine does not reach a host: nothing begins',
+    title: 'A host is unreachable before the run starts',
     when: 'before',
     inject: async ({ network }) => {
       await network('etcd2', 'iptables', '-I', ...INPUT)

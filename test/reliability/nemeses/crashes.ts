@@ -14,7 +14,7 @@ const killEtcd = (inside: Testbed['inside'], host: string) =>
 
 let other = ''
 
-/** N1, N2, N3, N6: a member or its machine ends, or hangs. */
+/** N1, N2, N3, N6: a member or its machine crashes or hangs. */
 export const crashes: Nemesis[] = [
   {
     id: 'N1',
@@ -24,7 +24,7 @@ export const crashes: Nemesis[] = [
       await killEtcd(inside, other)
     },
     exits: [0],
-    // Two of three are away until systemd has started one again (RestartSec=5).
+    // Two of three members are down until systemd restarts one (RestartSec=5).
     gapMs: 10_000,
   },
   {
@@ -42,7 +42,7 @@ export const crashes: Nemesis[] = [
     when: event => event.event === 'mutation' && event.phase === 'end',
     inject: async ({ leader, inside }, struck) => {
       const { child } = struck!.running
-      // Until it is dead: the look before the next member must find it so.
+      // Wait until it has exited, so the next health check detects it.
       process.kill(child.pid!, 'SIGSTOP')
       try {
         await killEtcd(inside, await leader())
@@ -79,7 +79,7 @@ export const crashes: Nemesis[] = [
       if (!outputOf(ended).includes(other)) throw new Error(`${other} is not named: ${outputOf(ended)}`)
       return undefined
     },
-    // Two of three are away until the one that restarts is back.
+    // Two of three members are down until the restart finishes.
     gapMs: 20_000,
   },
   {

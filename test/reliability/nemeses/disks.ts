@@ -9,7 +9,7 @@ import type { Nemesis } from './nemesis.ts'
 const FULL = 'etcd2'
 const DATA = `/var/lib/etcd/${FULL}.etcd`
 
-/** Puts a member's data on a small file system of its own, as it was. */
+/** Moves a member's data to a small file system. */
 const ontoSmallDisk = (testbed: Testbed) =>
   shell(
     testbed,
@@ -41,7 +41,7 @@ const serves = ({ inside }: Testbed, host: string) =>
     60,
   )
 
-/** Where backups are fetched to, beside the inventory (backup.fetchTo); goes with the lab. */
+/** The lab's backup.fetchTo. */
 const folderOf = ({ lab }: Testbed) => join(dirname(lab.inventory), 'backups', lab.name)
 const BACKUP = { book: '08-backup', flags: ['--now', '--yes', '--wait', '2m'] }
 
@@ -59,11 +59,11 @@ const fetched = (folder: string): string[] =>
 
 let before: string[] = []
 
-/** N14, N16: no room on a member's disk, and on the operator's machine. */
+/** N14, N16: a full disk on a member, and on the operator's machine. */
 export const disks: Nemesis[] = [
   {
     id: 'N14',
-    title: 'The disk of a member is full; what status says, and a configuration change',
+    title: 'The disk of a member is full during status and a configuration change',
     run: { book: 'status' },
     when: 'before',
     prepare: async testbed => {
@@ -73,7 +73,7 @@ export const disks: Nemesis[] = [
     inject: async testbed => {
       const before = await restartsOf(testbed, FULL)
       await shell(testbed, FULL, `cat /dev/zero >${DATA}/filler || :`)
-      // Its log has room in what it reserved, and its database only where something was deleted.
+      // The WAL has preallocated space, but the database can reuse only free pages.
       await putMegabytes(testbed, 24)
       await eventually('etcd fails on it', async () => (await restartsOf(testbed, FULL)) > before, 90)
     },
@@ -92,7 +92,7 @@ export const disks: Nemesis[] = [
     },
     exits: [1],
     says: [/etcd2/, /100 %|no space left/],
-    // It may lead when it fails.
+    // The member may be the leader when it fails.
     gapMs: 15_000,
   },
   {

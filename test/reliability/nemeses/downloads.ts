@@ -7,17 +7,14 @@ import { program } from '../lab.ts'
 import type { Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
-/** A version that nobody has released; its archive is made here. */
+/** A fake version with a generated archive. */
 export const NEXT = '3.5.99'
 const NAME = `etcd-v${NEXT}-linux-amd64`
 const PROGRAMS = ['etcd', 'etcdctl', 'etcdutl']
 
 const folderOf = ({ lab }: Testbed): string => `${labPaths(lab.name).mirror}/etcd/v${NEXT}`
 
-/**
- * An archive in a release's shape whose programs are all the same text; or only etcd is, and the others are those of a
- * real release.
- */
+/** A release archive with fake programs. Optionally, only etcd is fake. */
 export const archiveOf = async (text: Buffer | string, others?: string): Promise<Buffer> => {
   const folder = mkdtempSync(join(tmpdir(), 'archive-'))
   const programs = `${folder}/${NAME}`
@@ -35,7 +32,7 @@ export const archiveOf = async (text: Buffer | string, others?: string): Promise
 
 const sumOf = (archive: Buffer): string => createHash('sha256').update(archive).digest('hex')
 
-/** What the mirror has as the next version, and which sum the inventory expects of it. */
+/** Puts an archive on the mirror, and its expected checksum into the inventory. */
 export const publish = (testbed: Testbed, archive: Buffer, expected = archive): void => {
   mkdirSync(folderOf(testbed), { recursive: true })
   writeFileSync(`${folderOf(testbed)}/${NAME}.tar.gz`, archive)
@@ -46,13 +43,13 @@ export const publish = (testbed: Testbed, archive: Buffer, expected = archive): 
   )
 }
 
-/** Takes the version away again. */
+/** Removes the fake version. */
 export const withdraw = (testbed: Testbed): void => {
   testbed.settings()
   rmSync(folderOf(testbed), { recursive: true, force: true })
 }
 
-/** A program that says it is some version and does nothing else. */
+/** A program that only prints a version. */
 export const saying = (version: string): string =>
   `#!/bin/sh\n[ "$1" != --version ] || { echo 'etcd Version: ${version}'; exit 0; }\necho 'this etcd does not start' >&2\nexit 1\n`
 
@@ -65,7 +62,7 @@ const foreign = (): Buffer => {
   return header
 }
 
-/** @throws Error when any of it has come near to what is live: the programs' place, or the links to them */
+/** @throws Error if the bad download was installed or linked */
 const untouched = async ({ inside, members }: Testbed): Promise<undefined> => {
   for (const member of members) {
     const found = await inside(
@@ -87,7 +84,7 @@ const flipped = (archive: Buffer): Buffer => {
   return other
 }
 
-/** What comes instead of the archive, whether its sum is the expected one, and what is said of it. */
+/** The bad downloads, whether their checksum matches, and the expected error. */
 const DOWNLOADS: [
   id: string,
   title: string,
@@ -95,13 +92,7 @@ const DOWNLOADS: [
   known: boolean,
   says: RegExp,
 ][] = [
-  [
-    'N26',
-    'one bit of it is another',
-    async good => flipped(good),
-    false,
-    /sha256 .* expected .* not unpacked/,
-  ],
+  ['N26', 'one bit is flipped', async good => flipped(good), false, /sha256 .* expected .* not unpacked/],
   [
     'N26 · truncated',
     'half of it is missing',
@@ -126,10 +117,10 @@ const DOWNLOADS: [
   ],
 ]
 
-/** The inventory as it was; it may have settings of cases before. */
+/** The previous inventory, which may have settings from earlier cases. */
 let inventory = ''
 
-/** N26: a download that is not what it should be. */
+/** N26: bad downloads. */
 export const downloads: Nemesis[] = DOWNLOADS.map(([id, title, come, known, says]) => ({
   id,
   title: `A new version is downloaded, and ${title}`,

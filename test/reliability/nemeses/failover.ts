@@ -2,7 +2,7 @@ import { connect } from 'node:net'
 import { eventually, type Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
-/** The first three parts of the lab's addresses, and a last one that no host has. */
+/** An unused address in the lab's network. */
 const virtualIn = (text: string): string =>
   `${/^ {6}lb1: (\d+\.\d+\.\d+)\./m.exec(text)?.[1] ?? 'no load balancer'}.100`
 
@@ -31,18 +31,17 @@ const holder = (testbed: Testbed): Promise<string> =>
     return undefined
   })
 
-/** Three advertisements of keepalived that do not come, and its own priority (RFC 9568, 6.1), on a busy machine. */
+/** Three missed advertisements plus the skew time (RFC 9568, 6.1), on a busy machine. */
 const TAKEOVER_MS = 6000
 
 let lost = ''
 let took = 0
 
-/** N47: the load balancer that has the virtual address ends. */
+/** N47: the holder of the virtual IP fails. */
 export const takeover: Nemesis[] = [
   {
     id: 'N47',
-    title:
-      'The load balancer that holds the virtual address loses its power; clients know that address alone',
+    title: 'The load balancer that holds the virtual IP loses power, and clients have no other endpoint',
     run: { book: 'status' },
     when: 'before',
     load: testbed => ({ only: [virtualOf(testbed)] }),

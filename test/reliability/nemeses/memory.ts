@@ -31,11 +31,11 @@ const starve = async (testbed: Testbed, host: string): Promise<void> => {
 const restarts = async ({ inside }: Testbed, host: string) =>
   Number(await inside(host, 'systemctl', 'show', '-p', 'NRestarts', '--value', 'etcd'))
 
-/** N49: the kernel ends a process for want of memory. */
+/** N49: the OOM killer kills etcd. */
 export const memory: Nemesis[] = [
   {
     id: 'N49',
-    title: 'The kernel kills a member’s etcd for want of memory, under load',
+    title: 'The OOM killer kills a member under load',
     run: { book: 'status' },
     when: 'before',
     inject: async testbed => {
@@ -59,7 +59,7 @@ export const memory: Nemesis[] = [
       }
       for (const host of members) await inside(host, 'systemctl', 'revert', 'etcd').catch(() => undefined)
     },
-    // It serves again, so nobody need get up; but what the kernel did must be told.
+    // The member serves again, so the OOM kill is only a warning.
     exits: [0, 1],
     says: [/etcd\d/],
     check: async (_, ended) => {

@@ -18,41 +18,41 @@ import { eventually, type LabLane, labLane, type Testbed } from '../testbed.ts'
 export type Struck = { running: Running; event: Event }
 
 /**
- * One fault and what must come of it: a line of a table. Order: prepare, the run begins, inject, the run ends, check,
- * heal; then the same command must converge, `all` must find nothing to do, and no client may have lost anything.
+ * A fault and its expected result. The order is: prepare, start the run, inject, wait, check, heal. Then the same
+ * command must converge, all.ts must change nothing, and no write may be lost.
  */
 export type Nemesis = {
   /** `N2`. */
   id: string
-  /** What is done to what: a sentence without a full stop. */
+  /** A sentence without a full stop. */
   title: string
-  /** What runs meanwhile; a configuration change through the rolling gate unless said. `status` is a cluster at rest. */
+  /** The run during the fault. The default is a rolling restart. Use `status` for an idle cluster. */
   run?: { book: string; flags?: string[] }
-  /** What must go well afterwards; the same command again unless said. */
+  /** The run that must succeed afterwards. The default is the same command. */
   again?: { book: string; flags?: string[] }
-  /** It brings back a snapshot: what was acknowledged since is not looked for. */
+  /** The case restores a snapshot, so later writes may be lost. */
   restores?: boolean
-  /** When the fault strikes: before the run begins, or at its first event that fits; its first mutation unless said. */
+  /** When to inject: before the run, or at the first matching event. The default is the first mutation. */
   when?: 'before' | ((event: Event) => boolean)
-  /** Other clients than through every member and load balancer. */
+  /** Overrides the clients, which by default use all endpoints. */
   load?: (testbed: Testbed) => LoadOptions
   prepare?: (testbed: Testbed) => Promise<void>
-  /** `struck` is there unless it strikes before the run. What passes by itself may be healed here at once. */
+  /** `struck` is undefined before the run. A transient fault can also be healed here. */
   inject: (testbed: Testbed, struck?: Struck) => Promise<void>
   heal?: (testbed: Testbed) => Promise<void>
-  /** How the run that met it may end, null by a signal. Beside 0, the error must have a host, a state and a next step. */
+  /** The allowed exit codes, with null for a signal. An error must have a host, a state and a next step. */
   exits: readonly (number | null)[]
-  /** What a person must be able to read when it did not end with 0, in whatever words of the run. */
+  /** The text that a failed run must print. */
   says?: readonly RegExp[]
-  /** While the fault is still there; gives a note for the table. @throws Error that says what is not as it should be */
+  /** Runs while the fault is present, and returns a note for the table. @throws Error */
   check?: (testbed: Testbed, ended: RunResult) => Promise<string | undefined>
-  /** The longest time without an acknowledged write that is usual, ms; more is told, and fails nothing. */
+  /** The usual longest gap, in ms. A longer gap is reported, but does not fail. */
   gapMs: number
-  /** How long the run may take from the fault to its end, ms; five minutes unless said. */
+  /** The timeout from the fault to the end of the run, in ms. The default is five minutes. */
   withinMs?: number
 }
 
-/** What is not as it should be about how a run ended and what it said; none when all is well. Pure. */
+/** The mismatches in a run's exit code and output. */
 export const complaints = (nemesis: Pick<Nemesis, 'exits' | 'says'>, ended: RunResult): string[] => {
   const text = outputOf(ended)
   const wrong: string[] = []
@@ -75,7 +75,7 @@ export const complaints = (nemesis: Pick<Nemesis, 'exits' | 'says'>, ended: RunR
 
 const CHANGE = { book: '04-cluster', flags: ['--yes', '--wait', '2m'] }
 
-/** The run that meets the fault, from before it begins until it has ended. */
+/** Runs the runbook, and injects the fault. */
 const runWithFault = async (nemesis: Nemesis, testbed: Testbed): Promise<RunResult> => {
   const { book, flags } = nemesis.run ?? CHANGE
   const { when = beginsChange } = nemesis

@@ -5,7 +5,7 @@ import type { Nemesis } from './nemesis.ts'
 const CHANGE = 'a configuration change'
 const PEERS = ['-p', 'tcp', '-m', 'multiport', '--ports', '2379,2380']
 
-/** Packets between members are dropped as these words of iptables say. */
+/** Drops packets between members with these iptables arguments. */
 const drop = (
   testbed: Testbed,
   host: string,
@@ -23,7 +23,7 @@ const open = async ({ members, network, lab }: Testbed): Promise<void> => {
   }
 }
 
-/** How often leadership has changed, as the member knows that has seen most of it. */
+/** The highest count of leader changes on any member. */
 const leaderChanges = async ({ members, network }: Testbed): Promise<number> => {
   const terms = await Promise.all(
     members.map(async host => {
@@ -36,7 +36,7 @@ const leaderChanges = async ({ members, network }: Testbed): Promise<number> => 
 
 let before = 0
 
-/** N8, N9, N13: members do not hear each other, or not always. */
+/** N8, N9, N13: partitions and packet loss. */
 export const partitions: Nemesis[] = [
   {
     id: 'N8',
@@ -69,7 +69,7 @@ export const partitions: Nemesis[] = [
   },
   {
     id: 'N9',
-    title: `The leader does not hear the others during ${CHANGE}, for eight seconds`,
+    title: `The leader receives no peer traffic during ${CHANGE}, for eight seconds`,
     inject: async testbed => {
       before = await leaderChanges(testbed)
       const leader = await testbed.leader()
@@ -79,7 +79,7 @@ export const partitions: Nemesis[] = [
       await open(testbed)
     },
     heal: open,
-    // Deaf and restarting at once are two of three: where it sees that in time, it refuses to go on.
+    // The isolated member and the restarting member are a majority. The run refuses if it detects that in time.
     exits: [0, 5],
     says: [/only 1 of 3 members would be left/],
     check: async testbed => `${(await leaderChanges(testbed)) - before} changes of the leader`,
@@ -87,7 +87,7 @@ export const partitions: Nemesis[] = [
   },
   {
     id: 'N9 ring',
-    title: `Two members can’t hear each other, the third hears both: at rest, then ${CHANGE}`,
+    title: `Two members cannot connect to each other, before and during ${CHANGE}`,
     when: 'before',
     inject: async testbed => {
       await drop(testbed, 'etcd1', 'INPUT', ...from(testbed, 'etcd3'))
@@ -101,7 +101,7 @@ export const partitions: Nemesis[] = [
   },
   {
     id: 'N13',
-    title: `Of the packets between members 30 % are lost during ${CHANGE}`,
+    title: `30 % of the packets between members are lost during ${CHANGE}`,
     inject: async testbed => {
       for (const host of testbed.members)
         await drop(testbed, host, 'INPUT', '-m', 'statistic', '--mode', 'random', '--probability', '0.3')
@@ -114,7 +114,7 @@ export const partitions: Nemesis[] = [
     exits: [0, 1, 5],
     says: [/etcd\d/],
     gapMs: 20_000,
-    // Each member may take up to its deadline to prove itself, and the others as long to see it.
+    // Each member's health check can take its full timeout, and so can the peers' check.
     withinMs: 900_000,
   },
 ]

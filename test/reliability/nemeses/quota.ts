@@ -2,16 +2,16 @@ import { mustRun } from '../run.ts'
 import { putMegabytes, shell, type Testbed } from '../testbed.ts'
 import type { Nemesis } from './nemesis.ts'
 
-/** Fills the database to its quota, until etcd takes no more. */
+/** Fills the database until etcd refuses writes. */
 const fillQuota = async (testbed: Testbed): Promise<void> => {
   if ((await putMegabytes(testbed, 40)) === 40) throw new Error('the quota was never reached')
 }
 
-/** N15: the database has no room. */
+/** N15: the database is over its space quota. */
 export const quota: Nemesis[] = [
   {
     id: 'N15',
-    title: 'The database reaches its quota, and etcd raises NOSPACE; cured by what status says to type',
+    title: 'The database reaches its quota, and etcd raises NOSPACE. The advice of status clears it',
     run: { book: 'status' },
     when: 'before',
     prepare: async testbed => {
@@ -30,7 +30,7 @@ export const quota: Nemesis[] = [
     },
     exits: [1],
     says: [/zx runbooks\/14-maintenance\.ts/],
-    // Nothing can be written until it is cured.
+    // Writes fail until the alarm is cleared.
     gapMs: 180_000,
   },
 ]

@@ -6,7 +6,7 @@ const LOST = 'etcd2'
 const REJOIN = { book: '11-members', flags: ['--yes', '--wait', '2m'] }
 const DATA = `/var/lib/etcd/${LOST}.etcd/member`
 
-/** Changes bytes in a member's file while it is stopped, and starts it again: it does not come up. */
+/** Stops a member, corrupts a file, and tries to start it. */
 const spoil = async (testbed: Testbed, file: string): Promise<void> => {
   await shell(
     testbed,
@@ -21,11 +21,11 @@ const spoil = async (testbed: Testbed, file: string): Promise<void> => {
   })
 }
 
-/** As docs/restore.md has it: under another name its data is out of the way. */
+/** Renames the member's data directory. */
 const putAside = (testbed: Testbed) =>
   shell(testbed, LOST, `systemctl stop etcd; mv /var/lib/etcd/${LOST}.etcd /var/lib/etcd/${LOST}.spoiled.$$`)
 
-/** Data that is of no use any more. */
+/** Data that is no longer needed. */
 const lose = async (testbed: Testbed, file: string): Promise<void> => {
   await spoil(testbed, file)
   await putAside(testbed)
@@ -45,11 +45,11 @@ const allVote = async (testbed: Testbed): Promise<undefined> => {
 
 const BLOCKED = ['INPUT', 'OUTPUT'].map(chain => [chain, '-p', 'tcp', '--dport', '2380', '-j', 'REJECT'])
 
-/** N27, N28: a member whose data is spoiled, and one that comes back but never gets to its peers. */
+/** N27, N28: corrupt data, and a joining member that cannot reach its peers. */
 export const recovery: Nemesis[] = [
   {
     id: 'N27 · status',
-    title: 'The database of a member is spoiled, and somebody looks at the cluster; then it is brought back',
+    title: 'The database of a member is corrupt. After status, the member is replaced',
     run: { book: 'status' },
     when: 'before',
     inject: testbed => spoil(testbed, 'snap/db'),
@@ -63,7 +63,7 @@ export const recovery: Nemesis[] = [
   },
   {
     id: 'N27',
-    title: 'The write-ahead log of a member is spoiled, and it is brought back as the runbook says',
+    title: 'The write-ahead log of a member is corrupt, and the printed advice recovers it',
     run: REJOIN,
     when: 'before',
     inject: testbed => lose(testbed, 'wal/*.wal'),
@@ -73,7 +73,7 @@ export const recovery: Nemesis[] = [
   },
   {
     id: 'N28',
-    title: 'A member is to come back, and can’t reach its peers',
+    title: 'A joining member cannot reach its peers',
     run: REJOIN,
     when: 'before',
     inject: async testbed => {

@@ -10,7 +10,7 @@ const FOLDER = join(tmpdir(), `reliability-restores-${process.pid}`)
 const SNAPSHOT = join(FOLDER, 'snapshot.db')
 const BACKUP = { book: '08-backup', flags: ['--now', '--yes'] }
 
-/** Puts a fresh snapshot where the run expects it: what was restored here last would not be restored again. */
+/** Provides a new snapshot, because the same snapshot is not restored twice. */
 const takeSnapshot = async (testbed: Testbed): Promise<void> => {
   await mustRun(testbed.lab, BACKUP.book, BACKUP.flags)
   const good = await snapshotOf(testbed)
@@ -24,7 +24,7 @@ const revisionOf = async ({ inside }: Testbed): Promise<number> => {
   return Number(/"revision":(\d+)/.exec(said)?.[1])
 }
 
-/** A second backup, while something else runs: the lock, or its mark, must turn it away with the name of what runs. */
+/** Starts a concurrent backup. The lock or a marker file must refuse it, and name the other run. */
 const turnedAway = async ({ lab }: Testbed, by: string): Promise<void> => {
   const second = await runToEnd(BACKUP.book, lab.inventory, BACKUP.flags)
   if (![4, 5].includes(second.exit ?? 0) || !errorOf(second)?.includes(by))
@@ -33,7 +33,7 @@ const turnedAway = async ({ lab }: Testbed, by: string): Promise<void> => {
 
 let before = 0
 
-/** N35, N36: clients that watch during a restore, and backups that meet one another or a restore. */
+/** N35, N36: watches during a restore, and concurrent backups. */
 export const restores = (cluster: string): Nemesis[] => {
   const restore = {
     book: '09-restore',
@@ -67,12 +67,12 @@ export const restores = (cluster: string): Nemesis[] => {
     },
     {
       id: 'N36',
-      title: 'A second backup is asked for while one is taken',
+      title: 'A second backup starts during a backup',
       run: { book: '08-backup', flags: ['--now', '--yes', '--wait', '2m'] },
       again: { book: '08-backup', flags: ['--yes', '--wait', '2m'] },
       inject: async (testbed, struck) => {
         const { pid } = struck!.running.child
-        // A small database is saved before another run has connected: the first one keeps its lock a little longer.
+        // Delay the first backup, or it would finish before the second run connects.
         process.kill(pid!, 'SIGSTOP')
         try {
           await turnedAway(testbed, '08-backup')
@@ -85,7 +85,7 @@ export const restores = (cluster: string): Nemesis[] => {
     },
     {
       id: 'N36 · restore',
-      title: 'A backup is asked for while a snapshot is restored',
+      title: 'A backup starts during a restore',
       run: restore,
       again: { book: 'status' },
       restores: true,

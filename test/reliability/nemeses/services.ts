@@ -5,7 +5,7 @@ import type { Nemesis } from './nemesis.ts'
 const STATISTICS = 'http://127.0.0.1:8404/;csv'
 const OTHER = 'squatter'
 
-/** N46, N48: what stands around etcd on a host. */
+/** N46, N48: faults of the services around etcd. */
 export const services: Nemesis[] = [
   {
     id: 'N46',
@@ -26,7 +26,7 @@ export const services: Nemesis[] = [
   },
   {
     id: 'N48',
-    title: 'Another program listens on the client port of a member that is stopped: what preflight says',
+    title: 'Another program listens on the client port of a stopped member during preflight',
     run: { book: '00-preflight', flags: ['--yes'] },
     when: 'before',
     inject: async ({ inside }) => {

@@ -12,7 +12,7 @@ const BAD = join(FOLDER, 'snapshot.db')
 /** Beside a snapshot. */
 export const manifest = (snapshot: string) => snapshot.replace(/db$/, 'json')
 
-/** A snapshot of the cluster as it is now, fetched as an operator would; made once for each lab. */
+/** Fetches a snapshot, once for each lab. */
 export const snapshotOf = async ({ lab }: Testbed): Promise<string> => {
   const folder = join(dirname(lab.inventory), 'backups', clusterOf(lab.name))
   const newest = () => {
@@ -20,7 +20,7 @@ export const snapshotOf = async ({ lab }: Testbed): Promise<string> => {
       return (
         readdirSync(folder)
           .filter(name => name.endsWith('.db'))
-          // By time, which comes behind the member's name.
+          // Sort by the time, which follows the member's name.
           .sort((a, b) => a.slice(-19).localeCompare(b.slice(-19)))
           .at(-1)
       )
@@ -41,7 +41,7 @@ const offset = (bytes: Buffer): Buffer => {
 }
 
 const SNAPSHOTS: [id: string, title: string, bad: (good: Buffer) => Buffer, says: RegExp][] = [
-  ['N33', 'one bit of it is another', offset, /sha256|checksum|trailer|changed/i],
+  ['N33', 'one bit is flipped', offset, /sha256|checksum|trailer|changed/i],
   [
     'N33 · truncated',
     'half of it is missing',
@@ -57,7 +57,7 @@ const SNAPSHOTS: [id: string, title: string, bad: (good: Buffer) => Buffer, says
   ['N33 · empty', 'it is empty', () => Buffer.alloc(0), /empty/i],
   [
     'N33 · other',
-    'it is no snapshot at all',
+    'the file is not a snapshot',
     () => Buffer.from('#!/bin/sh\necho hello\n'.repeat(500)),
     /snapshot/i,
   ],
@@ -65,15 +65,15 @@ const SNAPSHOTS: [id: string, title: string, bad: (good: Buffer) => Buffer, says
   ['N34', 'it is of another cluster', good => good, /of the cluster prod/],
 ]
 
-/** What is tried as its manifest; another cluster's says so. */
+/** The manifest to test with. */
 const manifestOf = (id: string, text: string): string =>
   id === 'N34' ? text.replace(/"cluster": ?"[^"]*"/, '"cluster":"prod"') : text
 
-/** N33 and N34: a snapshot that must not be restored; nothing stops for it. */
+/** N33, N34: a bad snapshot is refused before any member stops. */
 export const snapshots = (cluster: string): Nemesis[] =>
   SNAPSHOTS.map(([id, title, bad, says]) => ({
     id,
-    title: `A snapshot is to be restored, and ${title}`,
+    title: `A restore starts, and ${title}`,
     run: { book: '09-restore', flags: ['--snapshot', BAD, '--confirm-cluster', cluster] },
     again: { book: 'status' },
     when: 'before',

@@ -7,13 +7,13 @@ import type { Nemesis, Struck } from './nemesis.ts'
 
 const ALL = { book: 'all', flags: ['--yes', '--wait', '2m'] }
 
-/** The newest patch release at hand of the lab's minor version. */
+/** The newest available patch release of the lab's minor version. */
 const newest = async (): Promise<Release> => {
   const patches = (await releasesAtHand()).filter(({ version }) => version.startsWith('3.5.'))
   return patches.sort((a, b) => compareVersions(a.version, b.version)).at(-1)!
 }
 
-/** The first member has come through the gate. */
+/** The first member has passed its health check. */
 const firstDone = (event: Event): boolean =>
   event.event === 'mutation' && event.phase === 'end' && event.step.startsWith('Restart ')
 
@@ -57,7 +57,7 @@ const asBefore = async (testbed: Testbed): Promise<undefined> => {
 
 const FRONT = '/usr/sbin/haproxy'
 
-/** A HAProxy that refuses whatever configuration it is asked about, in its own way. */
+/** A fake HAProxy that rejects every configuration. */
 const REFUSING = `#!/bin/sh
 case " $* " in *' -c '*) echo '[ALERT] config : parsing [haproxy.cfg:12] : unknown keyword' >&2; exit 1 ;; esac
 exec ${FRONT}.real "$@"
@@ -120,7 +120,7 @@ export const upgrades: Nemesis[] = [
   },
   {
     id: 'N43 · back',
-    title: 'A new patch release is rolled out, the run is killed at one of three, and it is taken back',
+    title: 'A new patch release is rolled out, and rolled back after a kill at the first member',
     run: ALL,
     when: firstDone,
     prepare: async testbed => {

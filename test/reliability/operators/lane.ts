@@ -45,7 +45,7 @@ const acts: [id: string, title: string, Act][] = [
   ],
   ...Object.entries(SILENCES).map(([what, silence], n): [string, string, Act] => [
     `N42 · ${what}`,
-    `Whoever holds the lock goes silent (${what}), another run takes over, the first wakes`,
+    `The lock holder goes silent (${what}), another run takes over, the first wakes`,
     lab => silenced(lab, silence, 20_000 + 2 * n),
   ]),
 ]

@@ -26,7 +26,7 @@ const sshOf = (running: Running): number[] => {
   return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number)
 }
 
-/** Sends all of them a signal; one that has ended is left alone. */
+/** Signals the processes that still run. */
 export const signal = (pids: number[], name: NodeJS.Signals): void => {
   for (const pid of pids)
     try {
@@ -43,7 +43,7 @@ export const portsOf = (sockets: string, pids: number[]): number[] =>
     return pids.some(pid => line.includes(`pid=${pid},`)) ? [Number(local.split(':').at(-1))] : []
   })
 
-/** Loses what a run's connections carry, both ways, on every host; gives back what lets it through again. */
+/** Drops all packets of a run's connections. Returns a function that undoes it. */
 const cutOff = async (lab: TestLab, running: Running): Promise<() => Promise<void>> => {
   const ports = portsOf(await program('ss', ['-tnpH']), sshOf(running))
   const now = existing(lab.name)
@@ -53,7 +53,7 @@ const cutOff = async (lab: TestLab, running: Running): Promise<() => Promise<voi
   }
 }
 
-/** What makes a run that holds the lock go silent; gives back what wakes it again. */
+/** Silences the lock holder. Returns a function that wakes it. */
 type Silence = (lab: TestLab, running: Running) => Promise<() => Promise<void>>
 
 const stopping =
@@ -71,7 +71,7 @@ export const SILENCES = {
   network: cutOff,
 } satisfies Record<string, Silence>
 
-/** Starts what brings a change, and waits until it has begun to change a host. @throws Error when it never does */
+/** Starts a run, and waits for its first mutation. @throws Error if there is none */
 const changing = async (operator: Operator, { book, setting }: Change): Promise<Running> => {
   operator.wants(setting)
   const running = operator.begin(book)
@@ -80,7 +80,7 @@ const changing = async (operator: Operator, { book, setting }: Change): Promise<
   return running
 }
 
-/** Another run waits for the lock, gets it and does its work; tells what it said while it waited. */
+/** Runs a second run that waits for the lock. Returns its waiting message. */
 const takeOver = async (lab: TestLab, other: Operator, change: Change): Promise<string | undefined> => {
   other.wants(change.setting)
   const ended = await other.run(change.book, '--wait', '3m')
@@ -91,8 +91,8 @@ const takeOver = async (lab: TestLab, other: Operator, change: Change): Promise<
 }
 
 /**
- * The holder of the lock goes silent half-way, and another run takes over. When the first wakes it ends with 3 and
- * changes nothing any more. `value` is new each time.
+ * The lock holder goes silent, and another run takes over. When it wakes, it must exit with 3 and change nothing.
+ * `value` must be new.
  */
 export const silenced = (lab: TestLab, silence: Silence, value: number): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
@@ -111,13 +111,13 @@ export const silenced = (lab: TestLab, silence: Silence, value: number): Promise
     return { exit: 3, said: errorOf(ended), note: taken.note }
   })
 
-/** Seconds that a loaded machine may need to notice, beyond what is promised. */
+/** Extra seconds for a busy machine. */
 const SLACK = 10
 
-/** Every host's lock, as soon as it is free. @throws Error when that takes longer than it may */
+/** Waits until all locks are free. @throws Error after the timeout */
 const FREE = `timeout ${HEARTBEAT.limit + SLACK} sh -c 'until flock -n /run/etcd-runbooks/lock true; do sleep 0.1; done'`
 
-/** The holder's machine is gone without a word: its locks become free by themselves, and the next run goes on. */
+/** The holder's machine disappears. Its locks must be released automatically. */
 export const vanished = (lab: TestLab): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
     const running = await changing(one, retention(3001))

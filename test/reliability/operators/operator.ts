@@ -17,15 +17,15 @@ export const withSettings = (text: string, settings: Setting[]): string => {
   return document.toString()
 }
 
-/** Somebody with a copy of the inventory's folder, authorities included, on what seems a machine of their own. */
+/** An operator with a copy of the inventory and the CAs, and a separate host name. */
 export type Operator = {
-  /** `root@ops-1`, as the lock's holder is told. */
+  /** `root@ops-1`, as in the lock's message. */
   who: string
-  /** Changes the inventory in this operator's folder; what an earlier call changed is as it was. */
+  /** Edits this operator's inventory, and discards earlier edits. */
   wants: (...settings: Setting[]) => void
   begin: (book: string, ...flags: string[]) => Running
   run: (book: string, ...flags: string[]) => Promise<RunResult>
-  /** Takes the folder away. */
+  /** Removes the folder. */
   leave: () => void
 }
 
@@ -53,7 +53,7 @@ const operator = (lab: TestLab, machine: string): Operator => {
   }
 }
 
-/** For as long as `use` takes. */
+/** Provides the operators during `use`. */
 export const withOperators = async <T>(
   lab: TestLab,
   use: (one: Operator, other: Operator) => Promise<T>,
@@ -68,13 +68,13 @@ export const withOperators = async <T>(
 
 export const MEMBERS = ['etcd1', 'etcd2', 'etcd3']
 
-/** Something to change that a runbook brings to every member, as often as wanted: a value, and where it is seen there. */
+/** A repeatable change, and how to verify it on a member. */
 export type Change = {
   book: string
   setting: Setting
   file: string
   line: string
-  /** The members it is for; all, unless it says otherwise. */
+  /** The affected members. The default is all. */
   members?: string[]
 }
 
@@ -94,11 +94,11 @@ export const snapshotCount = (entries: number): Change => ({
   line: `snapshot-count: ${entries}`,
 })
 
-/** Runs words on every member, one answer a member. */
+/** Runs a command on every member, and returns the outputs. */
 export const onEach = (lab: TestLab, words: string[], members = MEMBERS): Promise<string[]> =>
   Promise.all(members.map(member => lab.on(member, words)))
 
-/** @throws Error when a change has not come true on every member it is for */
+/** @throws Error if an affected member lacks the change */
 export const assertApplied = async (
   lab: TestLab,
   { file, line, members = MEMBERS }: Change,
@@ -108,10 +108,10 @@ export const assertApplied = async (
   if (there < members.length) throw new Error(`${line} is on ${there} of ${members.length} members`)
 }
 
-/** What its runbook is started with. */
+/** The runbook's arguments. */
 export const flagsOf = ({ members }: Change): string[] => (members ? ['--limit', members.join()] : [])
 
-/** What runs and what is written on every member; the same again means that nobody changed anything in between. */
+/** The processes and files of all members, to detect any change. */
 export const footprint = async (lab: TestLab): Promise<string> =>
   (
     await onEach(lab, [

@@ -26,10 +26,10 @@ export const changing = ({ events }: RunResult): { from: string; to: string } | 
   return at.length ? { from: at[0]!, to: at.at(-1)! } : undefined
 }
 
-/** Seconds that "since" may be older than the round: it is told without its fraction. */
+/** The tolerance in seconds, because the printed time has no fraction. */
 const WHOLE_SECOND = 1000
 
-/** Whether a refusal names who holds the lock, what that run is and since when: one that began in this round. */
+/** Whether a refusal names the holder, its runbook, and a start time in this round. */
 const names = (said: string, cluster: string, winner: Side, started: Date): boolean => {
   const [, who, book, of, since] =
     /^(\S+) is running (\S+) on (\S+) since (\d\d:\d\d:\d\d) UTC \(\d+ s ago\)/.exec(said) ?? []
@@ -38,15 +38,14 @@ const names = (said: string, cluster: string, winner: Side, started: Date): bool
     who === winner.who &&
     book === winner.book &&
     of === cluster &&
-    // A round at midnight has a time that seems to be before it.
+    // Handle a round that crosses midnight.
     (at >= started.getTime() - WHOLE_SECOND || since!.startsWith('00:00'))
   )
 }
 
 /**
- * What two runs that were started together came to: `met` when one was refused because the other held the lock, with the
- * one that was not; `passed` when one had ended before the other looked. Pure.
- * @throws Error when they changed hosts at the same time, or the refused one did not name the other
+ * Classifies two concurrent runs: `met` if the lock refused one, `passed` if they did not overlap. @throws Error if both
+ * changed hosts at the same time, or the refusal did not name the holder
  */
 export const checkRace = (
   sides: readonly [Side, Side],
@@ -73,10 +72,10 @@ export const checkRace = (
   return { met: true, winner, said }
 }
 
-/** Two starts that do not meet prove nothing; so many of them for each that counts is a slow machine, more is a fault. */
+/** Runs that do not overlap prove nothing. This limits their retries. */
 const MISSES = 3
 
-/** Both start the same runbook at the same moment. @throws Error when it is not exactly one that changes something */
+/** Starts the same runbook twice at the same time. @throws Error unless exactly one run changes hosts */
 const round = async (
   lab: TestLab,
   operators: readonly [Operator, Operator],
@@ -95,10 +94,7 @@ const round = async (
   return found.said
 }
 
-/**
- * So many simultaneous starts of a mutating runbook from two folders on two machines; starts where the first had ended
- * before the second looked are told, and made again. `changes` is asked with a number that is new each time.
- */
+/** Races two operators repeatedly, and retries rounds without overlap. `changes` gets a new number each time. */
 export const race = (
   lab: TestLab,
   times: number,
@@ -138,10 +134,7 @@ const refusedBy = ({ exit, ...rest }: RunResult): number => {
   return exit
 }
 
-/**
- * Each operator reaches two of three members, not the same two, and is to restart one that the other does not reach.
- * Neither may: what they can prove healthy is too little to take a member away.
- */
+/** Each operator reaches a different pair of members. Neither can verify quorum, so neither may restart a member. */
 export const splitView = (lab: TestLab): Promise<Passed> =>
   withOperators(lab, async (one, other) => {
     const before = await footprint(lab)

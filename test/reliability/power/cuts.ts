@@ -30,18 +30,16 @@ const LONGEST_WAIT_MS = 250
 /** Copies that wait to be examined, each some hundred megabytes. */
 const MOST_COPIES = 4
 
-/** What programs on a host see of its managed files. */
+/** The managed files as the running host sees them. */
 const seenOn = (lab: TestLab, host: string): Tree => managedIn(`${diskOf(lab.name, host).place}/changes`)
 
-/** What was done on this host, as far as it is still so. */
+/** The finished changes that are still current. */
 const still = (done: Tree, now: Tree): Tree =>
   new Map([...done].filter(([path, what]) => now.get(path) === what))
 
 /**
- * Runs a runbook to its end, and copies the disk of a host at most `count` times: within a random time after a
- * mutation begins or ends there. That host alone stands still meanwhile. Each copy is examined as a host would
- * find it that boots from it; `known` is what each host has had in runs before, which a cut may bring back.
- * @throws Error when a copy could not be made
+ * Runs a runbook, and copies a host's disk up to `count` times, shortly after mutation events. Checks each copy as after
+ * a power cut. `known` has the file versions of earlier runs. @throws Error if a copy fails
  */
 export const cutDuring = async (
   lab: TestLab,

@@ -8,7 +8,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 /** What a path is: `link:TARGET`, or `file:SHA256`; a path that is not there has none. */
 export type Tree = Map<string, string>
 
-/** Where runbooks put files; paths within the changes that a host has made to its image. */
+/** The managed paths, relative to a host's overlay. */
 const MANAGED = [
   'etc/etcd',
   'etc/default/etcd',
@@ -23,10 +23,10 @@ const MANAGED = [
   'usr/local/sbin',
 ]
 
-/** Names that only exist on the way: staged, kept for a moment, or put aside; nobody reads them. */
+/** Temporary names that no service reads. */
 const ASIDE = /(^|\/)\.[^/]*(\.new|\.previous|\.previous\.none|\.previous\.new)(\/|$)|\.part$/
 
-// Of a host that runs, something may go away while it is looked at.
+// On a running host, a file can disappear during the scan.
 const under = (root: string, path: string): string[] => {
   const full = join(root, path)
   if (!lstatSync(full, { throwIfNoEntry: false })?.isDirectory()) return [path]
@@ -52,7 +52,7 @@ export const managedIn = (changes: string): Tree =>
       }),
   )
 
-/** Directories in which a key does not fit the certificate beside it, or one of the two is missing or no good. */
+/** The directories with a mismatched, missing or invalid key or certificate. */
 export const brokenPairs = (changes: string, tree: Tree): string[] =>
   [...tree.keys()]
     .filter(path => /\/tls\.(key|pem)$/.test(path))
@@ -69,7 +69,7 @@ export const brokenPairs = (changes: string, tree: Tree): string[] =>
 
 export type Examined = { tree: Tree; broken: string[] }
 
-/** What the copy of a disk has, as a host finds it that boots from it: with its journal replayed (ext4(5)). */
+/** Reads a disk copy after replaying its journal (ext4(5)). */
 export const examine = async (file: string): Promise<Examined> => {
   const place = `${file}.mounted`
   await mkdir(place, { recursive: true })
@@ -84,13 +84,13 @@ export const examine = async (file: string): Promise<Examined> => {
   }
 }
 
-/** Everything that a path has been seen to be, as programs saw it; `absent` is one of them. */
+/** All observed versions of each path, including `absent`. */
 export type Known = Map<string, Set<string>>
 
 const ABSENT = 'absent'
 const EMPTY = 'file:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855'
 
-/** Takes in what programs see now: a path is old, new, or was not there yet. */
+/** Records the current version of each path. */
 export const learn = (known: Known, tree: Tree): void => {
   for (const [path, what] of tree) {
     const all = known.get(path) ?? new Set([ABSENT])
@@ -98,7 +98,7 @@ export const learn = (known: Known, tree: Tree): void => {
   }
 }
 
-/** Files of a disk after a power cut that are neither of what they have ever been: torn, emptied or mixed. Pure. */
+/** The files that match no observed version after a power cut. */
 export const tornIn = (found: Tree, known: Known): string[] =>
   [...found].flatMap(([path, what]) => {
     const all = known.get(path)
@@ -107,10 +107,7 @@ export const tornIn = (found: Tree, known: Known): string[] =>
     return [`${path} is neither old nor new${all ? '' : '; nobody has ever seen it'}`]
   })
 
-/**
- * Files that a step had reported as done before, and that the disk does not have: they are missing or older. Pure.
- * @param done what programs saw when the last step on this host had ended, and have seen ever since
- */
+/** The files that a finished step wrote, but that are missing or older on the disk. `done` has the finished files. */
 export const lostIn = (found: Tree, done: Tree): string[] =>
   [...done].flatMap(([path, what]) =>
     found.get(path) === what
@@ -119,25 +116,25 @@ export const lostIn = (found: Tree, done: Tree): string[] =>
   )
 
 /**
- * What programs saw once all steps begun on a host had ended; `spoilt` when one had begun again before they looked, so
- * that what was done `before` is all that is sure.
+ * The files after a host's steps have finished. `spoilt`: a new step started before the scan, so only `before` is
+ * certain.
  */
 export type Look = { tree: Tree; at: number; spoilt: boolean; before: Tree }
 
 /** Follows the steps of one host, whose events come in order but late; times are ms since the epoch. */
 export type Steps = { underWay: number; look: Look | undefined }
 
-/** A step begins: what is seen from then on may be half of it. */
+/** A step starts, so later scans may see partial changes. */
 export const begins = (steps: Steps, at: number): void => {
   if (steps.look && at <= steps.look.at) steps.look.spoilt = true
   steps.underWay++
 }
 
-/** A step has ended; `tree` is what programs see by then, `at` when it was looked at to the end. */
+/** A step has ended. `tree` is the scan, which finished at `at`. */
 export const ends = (steps: Steps, tree: Tree, at: number): void => {
   steps.underWay = Math.max(0, steps.underWay - 1)
   if (!steps.underWay) steps.look = { tree, at, spoilt: false, before: doneBy(steps.look) }
 }
 
-/** What was done as of a look, by the newest that nothing has spoilt since. */
+/** The finished files, from the newest valid scan. */
 export const doneBy = (look: Look | undefined): Tree => (look?.spoilt ? look.before : look?.tree) ?? new Map()

@@ -37,7 +37,7 @@ const totalOutage = (n: number): Case<Testbed> => ({
   },
 })
 
-/** Runs after which a group that still has too few cuts will not get them. */
+/** The maximum number of runs to collect a group's cuts. */
 const MOST_ROUNDS = 25
 
 /** A run during which the power of single hosts is cut, on copies of their disks. */
@@ -46,7 +46,7 @@ type Group = {
   title: string
   count: number
   book: string
-  /** Gives it something to do; it may be asked for several times. */
+  /** Creates work for the run. Can be called repeatedly. */
   before: (testbed: Testbed, round: number) => void
 }
 
@@ -54,10 +54,10 @@ type Group = {
 const GROUPS: Group[] = [
   {
     name: 'chain',
-    title: 'A host loses its power while the chain makes a cluster from nothing',
+    title: 'A host loses its power while all.ts creates a cluster',
     count: 22,
     book: 'all',
-    // Where the first run had too few moments, there is more to do in the next.
+    // Create more work, in case the first run had too few cuts.
     before: (testbed, round) => {
       if (round) testbed.change()
     },
@@ -71,7 +71,7 @@ const GROUPS: Group[] = [
   },
   {
     name: 'certificates',
-    title: 'A host loses its power while certificates are issued anew',
+    title: 'A host loses its power while certificates are reissued',
     count: 16,
     book: '05-pki',
     before: (testbed, round) =>
@@ -79,7 +79,7 @@ const GROUPS: Group[] = [
   },
 ]
 
-/** A case for each cut of a group; the first one of them makes all. */
+/** One case for each cut. The first case makes all cuts of the group. */
 const casesOf = (group: Group, seed: number): Case<Testbed>[] => {
   const { name, title, count, book, before } = group
   let made: Promise<Cut[]> | undefined
@@ -92,7 +92,7 @@ const casesOf = (group: Group, seed: number): Case<Testbed>[] => {
       before(testbed, round)
       const options = { count: count - all.length, seed: seed + round, known }
       const { cuts, ended } = await cutDuring(testbed.lab, book, YES, options)
-      // A member that stands still while its disk is copied may look like one that is down.
+      // A frozen member can look down.
       if (ended.exit !== 0) await mustRun(testbed.lab, book, YES)
       all.push(...cuts)
     }

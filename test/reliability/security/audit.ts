@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { ROOT } from '../../lab/paths.ts'
 import type { Case } from '../case.ts'
 
-/** What `npm audit --json` says, in a sentence; a registry that does not answer is no finding. Pure. */
+/** Summarizes `npm audit --json`. An unavailable registry is not a finding. */
 export const auditNote = (output: string): string => {
   try {
     const { metadata } = JSON.parse(output) as { metadata?: { vulnerabilities?: Record<string, number> } }
@@ -14,11 +14,11 @@ export const auditNote = (output: string): string => {
   }
 }
 
-/** What others have found in the packages since they were locked: told, and never a failure of these runbooks. */
+/** Reports known vulnerabilities, but never fails. */
 export const auditCase: Case = {
   part: 'security',
   id: 'S13',
-  title: 'npm audit is asked about the packages that a run loads',
+  title: 'npm audit checks the runtime dependencies',
   run: async () => ({
     note: await new Promise<string>(resolve =>
       execFile('npm', ['audit', '--omit=dev', '--json'], { cwd: ROOT, timeout: 30_000 }, (_, stdout) =>

@@ -1,7 +1,7 @@
 import type { Case } from '../case.ts'
 import { asRoot, expectExit, type Fixture } from './fixture.ts'
 
-/** What somebody does to a host, and the item of the CIS benchmark that must be told then. */
+/** Manual changes, each with the CIS item that status must report. */
 const SPOILT: [host: string, item: string, command: string][] = [
   ['etcd1', '1.1.11', 'chmod 755 /var/lib/etcd/etcd1.etcd'],
   ['etcd2', '1.1.21', 'chmod 644 /etc/etcd/ssl/peer/tls.key'],
@@ -10,7 +10,7 @@ const SPOILT: [host: string, item: string, command: string][] = [
   ['lb1', '1.1.21', 'chown haproxy /etc/haproxy/etcd/check/tls.pem'],
 ]
 
-/** The items that `status` tells, as `HOST ITEM`. */
+/** The items that `status` reports, as `HOST ITEM`. */
 const told = async (fixture: Fixture): Promise<string[]> => {
   const { events } = expectExit(await fixture.run('status'), 0)
   return events.flatMap(event =>
@@ -27,13 +27,13 @@ const expect = (found: string[], expected: string[]): void => {
     throw new Error(`told: ${found.join(', ') || 'nothing'}; expected: ${expected.join(', ') || 'nothing'}`)
 }
 
-/** The benchmark as `status` judges it, on hosts as the chain leaves them, and on some that were spoilt. */
+/** Tests the CIS checks on new hosts and on weakened hosts. */
 export const benchmarkCases = (fixture: Fixture): Case[] => [atRest(fixture), spoilt(fixture)]
 
 const atRest = (fixture: Fixture): Case => ({
   part: 'security',
   id: 'S8',
-  title: 'The CIS benchmark on etcd has nothing to say of what the chain has made',
+  title: 'A new cluster passes the CIS benchmark items for etcd',
   run: async () => {
     expect(await told(fixture), [])
     return undefined
@@ -43,7 +43,7 @@ const atRest = (fixture: Fixture): Case => ({
 const spoilt = (fixture: Fixture): Case => ({
   part: 'security',
   id: 'S9',
-  title: 'Each thing that was opened by hand is told, and closed by the next run',
+  title: 'Each manually weakened setting is reported, and the next run repairs it',
   run: async () => {
     for (const [host, , command] of SPOILT) await asRoot(fixture.lab, host, 'sh', '-c', command)
     try {

@@ -5,10 +5,10 @@ import { keyFiles } from '../../lab/keys.ts'
 import { program, type TestLab } from '../lab.ts'
 import { changesOf, type RunResult, runToEnd } from '../run.ts'
 
-/** A secret that has never been anywhere before. */
+/** A new random secret. */
 export const randomSecret = (what: string): string => `${what}-${randomBytes(12).toString('hex')}`
 
-/** A lab's cluster with secrets of all kinds, in a folder of its own, and what its runs have said. */
+/** A cluster with all kinds of secrets, and the output of its runs. */
 export type Fixture = {
   lab: TestLab
   folder: string
@@ -22,7 +22,7 @@ export type Fixture = {
   run: (book: string, flags?: string[], given?: Partial<Given>) => Promise<RunResult>
 }
 
-/** What a run gets by descriptor, one after the other from 3 on. */
+/** The input on descriptors 3, 4 and so on. */
 type Given = { sudoPassword: string; passphrase: string; inventory: string }
 
 const authority = async (folder: string, kind: string, passphrase: string): Promise<void> => {
@@ -38,7 +38,7 @@ const authority = async (folder: string, kind: string, passphrase: string): Prom
   )
 }
 
-/** The lab's inventory in another folder, with more of its own under its cluster. */
+/** Copies the lab's inventory, and adds settings. */
 export const inventoryIn = (
   folder: string,
   lab: TestLab,
@@ -56,7 +56,7 @@ export const inventoryIn = (
 
 const opensKeys = (book: string) => ['all', '05-pki', '16-kubernetes'].includes(book)
 
-/** Makes locked authorities and an inventory that names them. */
+/** Creates CAs with encrypted keys, and an inventory that uses them. */
 export const fixtureFor = async (lab: TestLab, sudoPassword: string): Promise<Fixture> => {
   const folder = mkdtempSync(`${tmpdir()}/security-`)
   const passphrase = randomSecret('passphrase')
@@ -88,11 +88,11 @@ export const fixtureFor = async (lab: TestLab, sudoPassword: string): Promise<Fi
   }
 }
 
-/** Runs a command on a host as root, past ssh and sudo. @throws Error with what it said */
+/** Runs a command as root, without ssh or sudo. @throws Error with its output */
 export const asRoot = (lab: TestLab, host: string, ...words: string[]): Promise<string> =>
   program('bin/zx', ['test/lab/lab.ts', 'enter', '--name', lab.name, host, '--', ...words])
 
-/** A run that must end with this exit code. @throws Error with what it said instead */
+/** Runs a runbook. @throws Error unless it exits with this code */
 export const expectExit = (ended: RunResult, exit: number): RunResult => {
   if (ended.exit === exit) return ended
   const errors = ended.events.flatMap(event => (event.event === 'error' ? [JSON.stringify(event)] : []))

@@ -8,7 +8,7 @@ import type { RunResult } from '../run.ts'
 import { expectExit, type Fixture, inventoryIn } from './fixture.ts'
 import { filesBelow } from './secret-scan.ts'
 
-/** When each file was changed last that a run could have changed, on all hosts. */
+/** The modification times of managed files on all hosts. */
 const touched = ({ lab }: Fixture): string => {
   const places = existing(lab.name).hosts.flatMap(({ name }) =>
     ['etc', 'opt', 'var/lib/etcd'].map(path => `${diskOf(lab.name, name).place}/changes/${path}`),
@@ -21,7 +21,7 @@ const touched = ({ lab }: Fixture): string => {
     .join('\n')
 }
 
-/** A run with another known_hosts, which must end with 3 and leave all hosts alone; its error. */
+/** Runs with another known_hosts, and returns the error. The run must exit with 3 and change nothing. */
 const stranger = async (fixture: Fixture, known: (text: string) => string) => {
   const folder = mkdtempSync(`${fixture.folder}/known-`)
   const path = `${folder}/known_hosts`
@@ -44,17 +44,17 @@ const errorOf = ({ events }: RunResult) => {
 const fingerprint = async (publicKey: string): Promise<string> =>
   (await program('ssh-keygen', ['-lf', publicKey])).split(' ')[1]!
 
-/** ssh to whom? Host keys that are not as they are known. */
+/** Changed and unknown host keys. */
 export const hostKeyCases = (fixture: Fixture): Case[] => [
   {
     part: 'security',
     id: 'S10',
-    title: 'A host whose key has changed stops the run, which tells both fingerprints',
+    title: 'A host whose key has changed stops the run, which prints both fingerprints',
     run: async () => {
       const other = `${mkdtempSync(`${fixture.folder}/key-`)}/key`
       await program('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', other])
       const key = readFileSync(`${other}.pub`, 'utf8').split(' ')[1]!
-      // The second host is another machine than it was.
+      // Give the second host another key.
       const told = await stranger(fixture, text =>
         text
           .split('\n')
@@ -71,7 +71,7 @@ export const hostKeyCases = (fixture: Fixture): Case[] => [
   {
     part: 'security',
     id: 'S11',
-    title: 'A host whose key is not known stops the run, which tells how to make it known',
+    title: 'A host whose key is not known stops the run, which prints how to add the key',
     run: async () => {
       const told = await stranger(fixture, text => text.replace(/^.*\n/, ''))
       if (!/^ssh .*UserKnownHostsFile=.* once, compare the fingerprint/.test(told.next))

@@ -26,7 +26,7 @@ const runs = async (fixture: Fixture): Promise<void> => {
 
 const IDS = ['S2', 'S3', 'S4', 'S5', 'S6', 'S7', 'S8', 'S9', 'S10', 'S11', 'S12']
 
-/** Secrets and who gets in, on one lab where sudo wants a password and the authorities' keys are locked. */
+/** Tests secrets and access on a lab with a sudo password and encrypted CA keys. */
 export const security: Lane = {
   name: 'security',
   quick: false,

@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { finder } from './secret-scan.ts'
 
-// Watches every process of this machine, which are those of a lab's hosts as well, for as long as stdin is open. Then
-// it reads secrets from there, `[{ name, forms: [base64] }]`, and tells in which command lines and variables they were.
+// Records the arguments and environment of all processes, including lab hosts, until stdin closes. Then reports where
+// the secrets from stdin appeared. Input: `[{ name, forms: [base64] }]`.
 
-/** Rounds of a process's life in which it may still become another program. */
+/** The number of scans during which a new process may still call exec. */
 const YOUNG = 40
-/** Old ones are looked at again so seldom. */
+/** Older processes are scanned only at this interval. */
 const AGAIN = 200
 
 /** Each text once, and where it was seen first. */
@@ -20,7 +20,7 @@ const read = (pid: string, what: 'cmdline' | 'environ'): void => {
     if (text && !seen.has(text))
       seen.set(text, `${what} of ${readFileSync(`/proc/${pid}/comm`, 'utf8').trim()} (${pid})`)
   } catch {
-    // It has ended.
+    // The process has exited.
   }
 }
 
@@ -41,7 +41,7 @@ const again = setInterval(look, 1)
 let input = ''
 for await (const chunk of process.stdin.setEncoding('utf8')) input += chunk
 clearInterval(again)
-// Whoever started this has gone without a question.
+// The parent exited without sending secrets.
 if (!input) process.exit(1)
 look()
 const find = finder(

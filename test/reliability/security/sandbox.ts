@@ -1,10 +1,7 @@
 import type { Case } from '../case.ts'
 import { asRoot, type Fixture } from './fixture.ts'
 
-/**
- * Services these runbooks write a unit or a sandbox for, and the most that `systemd-analyze security` may rate them; why
- * some can't have less is in docs/decisions/021-how-narrow-services-are.md.
- */
+/** The highest allowed ratings of `systemd-analyze security`. See docs/decisions/021-how-narrow-services-are.md. */
 const MOST: [host: string, unit: string, most: number][] = [
   ['etcd1', 'etcd.service', 1.2],
   ['etcd1', 'etcd-backup.service', 1.2],
@@ -18,12 +15,12 @@ export const exposureIn = (text: string): number => {
   return Number(number)
 }
 
-/** How much of a machine the services could reach if somebody took them over. */
+/** Checks the sandbox ratings. */
 export const exposureCases = (fixture: Fixture): Case[] => [
   {
     part: 'security',
     id: 'S12',
-    title: 'Services run in a sandbox as narrow as they work in',
+    title: 'Services meet their sandbox ratings',
     run: async () => {
       const rated: string[] = []
       for (const [host, unit, most] of MOST) {

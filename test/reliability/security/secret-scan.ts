@@ -7,14 +7,14 @@ import { ROOT } from '../../lab/paths.ts'
 /** A secret by name, in every form in which it could show up. */
 export type Needle = { name: string; forms: Buffer[] }
 
-/** What stays of some bytes in base64 wherever in a longer text they begin: one string for each of three places. */
+/** The base64 forms of some bytes, for each of the three alignments. */
 const inBase64 = (bytes: Buffer): string[] =>
   [0, 1, 2].map(before => {
     const text = Buffer.concat([Buffer.alloc(before), bytes]).toString('base64')
     return text.slice(Math.ceil((before * 8) / 6), Math.floor(((before + bytes.length) * 8) / 6))
   })
 
-/** PEM breaks its lines anywhere, but not twice within so little: one half is always whole. */
+/** A PEM line break can split only one of the two halves. */
 const halves = (text: string): string[] =>
   text.length < 40 ? [text] : [text.slice(0, text.length / 2), text.slice(text.length / 2)]
 
@@ -26,10 +26,10 @@ export const formsOf = (secret: Buffer): Buffer[] => {
   return [secret, ...[hex, hex.toUpperCase(), ...once, ...twice].map(text => Buffer.from(text))]
 }
 
-/** 32 bytes of a private key that nobody else may know, whatever file they lie in (RFC 7518 section 6). */
+/** 32 secret bytes of a private key, independent of its file format (RFC 7518, section 6). */
 export const keyBytes = (pem: string, passphrase?: string): Buffer => {
   const { d, p } = createPrivateKey({ key: pem, passphrase }).export({ format: 'jwk' })
-  // A prime gives an RSA key away, and is what all its forms have as it is.
+  // A prime reveals an RSA key, and appears unchanged in all formats.
   return Buffer.from((p ?? d) as string, 'base64url').subarray(0, 32)
 }
 
@@ -47,7 +47,7 @@ const indexed = (needles: Needle[]): Index => {
   return index
 }
 
-/** Looks for all forms at once, since a disk is long; gives the names of the secrets that a text has in it. Pure. */
+/** Searches for all forms in one pass, and returns the names of the secrets found. */
 export const finder = (needles: Needle[]): ((text: Buffer) => string[]) => {
   const { pairs, starts } = indexed(needles)
   return text => {
@@ -61,7 +61,7 @@ export const finder = (needles: Needle[]): ((text: Buffer) => string[]) => {
   }
 }
 
-/** Programs and databases of others are larger than whatever a runbook writes. */
+/** Skip binaries and databases, which are larger than any generated file. */
 const MOST = 4 * 1024 * 1024
 
 const entries = (directory: string): string[] => {
@@ -80,7 +80,7 @@ const attributes = (path: string): Stats | undefined => {
   }
 }
 
-/** Whether everybody on that machine may read it, going by its own mode alone. */
+/** Whether the file's own mode is world-readable. */
 const isOpen = ({ mode }: Stats): boolean => (mode & 0o004) !== 0
 
 /** Files of some size below a directory, not beyond links nor on other file systems than its own. */
@@ -97,7 +97,7 @@ export const filesBelow = function* (
   }
 }
 
-/** What is found in the files below a directory that `which` chooses, as `NAME in PATH`, and how many those are. */
+/** Scans the files that `which` selects. Returns hits as `NAME in PATH`, and the number of files. */
 export const searchFiles = (
   directory: string,
   find: (text: Buffer) => string[],
@@ -112,16 +112,16 @@ export const searchFiles = (
   return result
 }
 
-/** What was in the processes of this machine and of the lab's hosts while they were watched. */
+/** The result of the process scan. */
 export type Watched = {
   /** `sudo password in the cmdline of ssh (4711)`. */
   hits: string[]
-  /** How often all of them were looked at, and how many different texts that gave. */
+  /** The number of scans, and of distinct texts. */
   rounds: number
   texts: number
 }
 
-/** Looks at every process each millisecond or so from now on; secrets may be known only afterwards. The first stop counts. */
+/** Scans all processes about once a millisecond, until the first stop. The secrets are given at the end. */
 export const watchProcesses = (): { stop: (needles: Needle[]) => Promise<Watched> } => {
   const child = spawn('node', ['--import', 'tsx', `${ROOT}test/reliability/security/processes.ts`], {
     cwd: ROOT,

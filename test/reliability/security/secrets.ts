@@ -25,7 +25,7 @@ const text = (path: string): string => {
   }
 }
 
-/** Every secret there is by now: those that were given, and each private key that a run has made. */
+/** The given secrets, and all private keys that runs have created. */
 const needlesOf = (fixture: Fixture): Needle[] => {
   const { lab, folder, passphrase, sudoPassword, authorityKeys } = fixture
   const given = { passphrase, 'sudo password': sudoPassword }
@@ -47,7 +47,7 @@ const needlesOf = (fixture: Fixture): Needle[] => {
   ]
 }
 
-/** Where a host's files are as seen from here: what it has written to its disk, and what it has only in memory. */
+/** The local paths of a host's disk and memory file systems. */
 const placesOf = async ({ lab }: Fixture, host: string): Promise<string[]> => {
   const init = await firstProcess(lab.name, host)
   const memory = ['run', 'tmp', 'dev/shm'].map(path => `/proc/${init}/root/${path}`)
@@ -76,7 +76,7 @@ const readable = async (fixture: Fixture, find: (text: Buffer) => string[], sinc
   }
 }
 
-/** What must not be anywhere. `watched` ends the watch over processes; `since` is when the first run began, ms. */
+/** Searches for leaked secrets. `watched` ends the process scan. `since` is the start of the first run, in ms. */
 export const secretCases = (
   fixture: Fixture,
   watched: (needles: Needle[]) => Promise<Watched>,
@@ -124,7 +124,7 @@ export const secretCases = (
   {
     part: 'security',
     id: 'S4',
-    title: 'No secret is in a file that everybody may read, on a host or here',
+    title: 'No secret is in a world-readable file, on a host or the controller',
     run: async () => {
       const [host = ''] = hosts(fixture)
       const planted = formsOf(Buffer.from(randomSecret('planted')))

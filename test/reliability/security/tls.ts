@@ -33,7 +33,7 @@ const asked = (host: string, port: number, pair: Partial<Pair>): Promise<number 
     asking.end()
   })
 
-/** Which version of TLS a port speaks when it is offered this one alone, or why it does not. */
+/** Offers one TLS version, and returns the negotiated version or the error. */
 const offered = (host: string, port: number, version: SecureVersion, pair: Partial<Pair>): Promise<string> =>
   new Promise(resolve => {
     const socket = connect(
@@ -42,7 +42,7 @@ const offered = (host: string, port: number, version: SecureVersion, pair: Parti
         port,
         minVersion: version,
         maxVersion: version,
-        // What this machine's OpenSSL would not offer by itself any more.
+        // OpenSSL disables old versions by default.
         ciphers: 'DEFAULT:@SECLEVEL=0',
         rejectUnauthorized: false,
         ...pair,
@@ -59,7 +59,7 @@ const offered = (host: string, port: number, version: SecureVersion, pair: Parti
 const isLoopback = (address: string): boolean =>
   isIPv4(address) ? address.startsWith('127.') : address === '[::1]'
 
-/** What listens where others can reach it, from `ss -Hltn`; without ssh. Pure. */
+/** The listeners outside loopback in `ss -Hltn`, except ssh. */
 export const reachablePorts = (sockets: string): number[] => {
   const open = [...sockets.matchAll(/^LISTEN +\d+ +\d+ +(\S+):(\d+) /gm)].flatMap(([, address = '', port]) =>
     isLoopback(address.replace(/%.*$/, '')) ? [] : [Number(port)],
@@ -72,19 +72,19 @@ const addressOf = (lab: TestLab, host: string): string => {
   return ends(now.slot, hostOf(now, host).number).address
 }
 
-/** Each port that others can reach, and whose certificate it is there for. */
+/** Each public port, and the certificate that it accepts. */
 const PORTS: [host: string, port: number, whose: 'client' | 'peer'][] = [
   ['etcd1', 2379, 'client'],
   ['etcd2', 2380, 'peer'],
   ['lb1', 2379, 'client'],
 ]
 
-/** @throws Error unless it is so */
+/** @throws Error if the expectation fails */
 const must = (so: boolean, sentence: string): void => {
   if (!so) throw new Error(sentence)
 }
 
-/** @throws Error unless each of these ports refuses the pair, and not for want of an answer */
+/** @throws Error unless each port actively rejects the pair */
 const refuse = async (lab: TestLab, who: string, ports: typeof PORTS, pair: Partial<Pair>): Promise<void> => {
   for (const [host, port] of ports) {
     const answer = await asked(addressOf(lab, host), port, pair)
@@ -92,12 +92,12 @@ const refuse = async (lab: TestLab, who: string, ports: typeof PORTS, pair: Part
   }
 }
 
-/** What may be had of a secured cluster by whoever reaches its ports. */
+/** Tests the TLS ports from outside. */
 export const tlsCases = (lab: TestLab): Case[] => [
   {
     part: 'security',
     id: 'S5',
-    title: 'Every port speaks TLS 1.2 and 1.3, and refuses 1.1 and 1.0',
+    title: 'Every port accepts TLS 1.2 and 1.3, and refuses 1.1 and 1.0',
     run: async () => {
       for (const [host, port, whose] of PORTS)
         for (const version of ['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3'] as const) {
@@ -128,7 +128,7 @@ export const tlsCases = (lab: TestLab): Case[] => [
     run: async () => {
       for (const [host, port, whose] of PORTS) {
         const answer = await asked(addressOf(lab, host), port, pairOf(lab, 'etcd1', whose))
-        // A peer's certificate is good for the address of its own host alone (etcd docs, "Transport security model").
+        // A peer certificate is valid only from its host's address (etcd docs, "Transport security model").
         const welcome = whose === 'peer' ? !/alert|certificate/.test(String(answer)) : answer === 200
         must(welcome, `${host}:${port} says to a good certificate: ${answer}`)
       }

@@ -52,7 +52,7 @@ const executable = (path: string, text: string) => {
   writeFileSync(path, text, { mode: 0o700 })
 }
 
-// Prints what etcd 3.5 prints; a snapshot of it is 4096 bytes and their SHA-256, and only a whole one can be restored.
+// Imitates etcd 3.5. A snapshot is 4096 bytes and their SHA-256. Only a complete snapshot can be restored.
 const FAKE = `#!/bin/sh
 here=\${0%/*}
 printf '%s\\n' "\${0##*/} $*" >>"$here/calls"

@@ -8,7 +8,7 @@ import { host } from './fixture.ts'
 const CHANGING = ['mkdir', 'rm', 'mv', 'sync', 'sha256sum', 'sort', 'timeout']
 const OLD = ['20200101T000000Z', '20200102T000000Z']
 
-/** Programs that count their calls and kill the backup before the one whose number stands in the file `kill`. */
+/** Programs that kill the backup before the call whose number is in the file `kill`. */
 const killable = (when: 'before' | 'after') => {
   const box = host({ keepHourly: 2, keepDaily: 1 })
   const at = (name: string) => join(box.place, name)
@@ -50,7 +50,7 @@ for (const when of ['before', 'after'] as const)
       for (const name of left.filter(one => one.endsWith('.json')))
         assert.ok(left.includes(name.replace('json', 'db')), `call ${call} left ${name} alone`)
       let next = killAt(0)
-      // What the killed one had started may keep its lock for a moment longer.
+      // A child of the killed backup may still hold the lock.
       while (next.status === 75) next = killAt(0)
       assert.equal(next.status, 0, `call ${call}: ${next.stderr}`)
       const after = files()

@@ -11,7 +11,7 @@ const manifest = (time: string, change = {}) => JSON.stringify(manifestAt(time, 
 const EARLY = '06:25'
 const LATE = '07:25'
 
-test('a manifest is read with ids as texts, since they exceed what a number holds', () => {
+test('IDs in a manifest are read as strings, because they do not fit into a number', () => {
   const found = parseManifest(manifest(EARLY))
   assert.equal(found?.clusterId, 'cdf818194e3a8c32')
   assert.equal(found?.revision, 1_000_000_401)

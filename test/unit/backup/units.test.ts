@@ -18,7 +18,7 @@ const service = (copy?: string, of = cluster()) => {
 }
 const lines = (text: string) => text.split('\n')
 
-test('the service may write the snapshots, and what Prometheus reads, and talk to its own member alone', () => {
+test('the service can write only snapshots and metrics, and connect only to its member', () => {
   const text = lines(service())
   for (const line of [
     'ExecStart=/opt/etcd/libexec/etcd-backup',
@@ -52,7 +52,7 @@ test('backups below a home stay visible', () => {
   assert.match(service(), /^ProtectHome=yes$/m)
 })
 
-test('the timer keeps the schedule, spreads the members and makes up for what was missed', () => {
+test('the timer follows the schedule, staggers the members, and catches up on missed runs', () => {
   const text = lines(renderTimer(cluster()))
   for (const line of [
     'OnCalendar=hourly',

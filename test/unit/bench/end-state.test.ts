@@ -17,7 +17,7 @@ const file = (path: string, content: string, change: Partial<Entry> = {}): Entry
   ...change,
 })
 
-test('comments and empty lines make no other file, a setting, a mode and an owner do', () => {
+test('settings, modes and owners count as differences, but comments and empty lines do not', () => {
   const one = lineOf(file('/etc/etcd/etcd.yaml', '# by one\nname: a\n\n'), names)
   assert.equal(lineOf(file('/etc/etcd/etcd.yaml', 'name: a\n# by another\n'), names), one)
   assert.notEqual(lineOf(file('/etc/etcd/etcd.yaml', 'name: b\n'), names), one)
@@ -25,7 +25,7 @@ test('comments and empty lines make no other file, a setting, a mode and an owne
   assert.match(lineOf(file('/x', '', { uid: 997 }), names) ?? '', /-0644 etcd \/x/)
 })
 
-test('a pair behind a link is a pair, and bookkeeping does not count', () => {
+test('linked key pairs are resolved, and manifests are ignored', () => {
   const behind = lineOf(file('/etc/etcd/ssl/.server-12ab/tls.key', 'PRIVATE KEY'), names)
   assert.equal(lineOf(file('/etc/etcd/ssl/server/tls.key', 'PRIVATE KEY'), names), behind)
   const link = { path: '/etc/etcd/ssl/server', kind: 'link', mode: 0o777, uid: 0, gid: 0 } as const
@@ -33,7 +33,7 @@ test('a pair behind a link is a pair, and bookkeeping does not count', () => {
   assert.equal(lineOf(file('/opt/etcd/3.5.30/.manifest', 'x'), names), undefined)
 })
 
-test('a directory counts where not everybody may enter', () => {
+test('only private directories are compared', () => {
   const directory: Entry = { path: '/var/lib/etcd', kind: 'directory', mode: 0o755, uid: 997, gid: 997 }
   assert.equal(lineOf(directory, names), undefined)
   assert.match(lineOf({ ...directory, mode: 0o700 }, names) ?? '', /d0700 etcd \/var\/lib\/etcd/)

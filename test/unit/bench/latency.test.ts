@@ -11,7 +11,7 @@ const echo = async () => {
   return { port: address.port, close: () => server.close() }
 }
 
-/** Everything an echo sends back, and how long its end took, ms. */
+/** The echoed data, and its total time in ms. */
 const through = (port: number, text: string) =>
   new Promise<{ text: string; ms: number }>((resolve, reject) => {
     const started = performance.now()
@@ -24,14 +24,14 @@ const through = (port: number, text: string) =>
     socket.on('close', () => resolve({ text: back, ms: performance.now() - started }))
   })
 
-test('what is sent through the proxy comes back in order and whole, and no sooner than light would', async () => {
+test('the proxy delays data, and keeps it complete and in order', async () => {
   const server = await echo()
   const text = Array.from({ length: 50_000 }, (_, n) => `${n}\n`).join('')
   for (const roundTrip of [0, 20]) {
     const proxy = await delayed('127.0.0.1', server.port, roundTrip)
     const back = await through(proxy.port, text)
     assert.equal(back.text, text)
-    // One for the connection, one for the words; timers count whole milliseconds.
+    // One round trip to connect, and one for the data. Timers round to milliseconds.
     assert(back.ms >= 2 * roundTrip - 2, `${back.ms} ms`)
     await proxy.close()
   }

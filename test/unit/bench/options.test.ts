@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { optionsOf, PARTS } from '../../bench/options.ts'
 
-test('without a word everything is measured; --only keeps the order of the parts', () => {
+test('all parts run by default, and --only keeps their order', () => {
   assert.deepEqual(optionsOf([]), { quick: false, parts: [...PARTS] })
   assert.deepEqual(optionsOf(['--only', 'rtt', '--quick', '--only', 'noop']), {
     quick: true,

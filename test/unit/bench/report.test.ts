@@ -15,7 +15,7 @@ const results = merged(
   measured,
 )
 
-test('the page says what was measured beside what was aimed at, whether or not that is met', () => {
+test('the page shows each result next to its target', () => {
   const text = withResults(page, results)
   assert.match(text, /\| `noop_rtts` \| 13 \| ≤ 12 \| \*\*not met\*\* \|/)
   assert.match(text, /\| ours \| 100 ms \| 1\.10 s \| 1\.10 s – 1\.10 s \| 0\.40 s \| 1 \|/)
@@ -23,19 +23,19 @@ test('the page says what was measured beside what was aimed at, whether or not t
   assert.match(text, /!\[rtt\]\(performance\/rtt\.svg\)/)
 })
 
-test('made again from the same results, the page stays as it is', () => {
+test('rendering the same results again changes nothing', () => {
   const once = withResults(page, results)
   assert.equal(withResults(once, results), once)
 })
 
-test('a page without its places is an error', () => {
+test('a page without its markers is an error', () => {
   assert.throws(() => withResults('# Performance', results), /lost the place for targets/)
 })
 
 const widths = (svg: string) =>
   [...svg.matchAll(/<rect [^>]*width="(\d+)"[^>]*class="(c\d)"/g)].map(m => [m[1], m[2]])
 
-test('bars are as long as their times, and ours stand out', () => {
+test('bars are proportional to their times, and the runbooks are highlighted', () => {
   const svg = bars('Nothing to do', [
     { name: 'ours', ms: 1000, ours: true },
     { name: 'a <b> & c', ms: 19_000 },
@@ -49,7 +49,7 @@ test('bars are as long as their times, and ours stand out', () => {
   assert.match(svg, /a &#60;b&#62; &#38; c/)
 })
 
-test('a line begins at nought on both sides and ends at the farthest place', () => {
+test('both axes go from zero to the largest value', () => {
   const svg = lines(
     't',
     'x',
@@ -68,14 +68,14 @@ test('a line begins at nought on both sides and ends at the farthest place', () 
   assert.match(svg, /points="64,280 704,56"/)
 })
 
-test('rules lie at numbers one can read', () => {
+test('grid lines are at round numbers', () => {
   assert.deepEqual(
     [4, 0.9, 7, 19, 4200].map(most => niceStep(most, 4)),
     [1, 0.25, 2, 5, 2000],
   )
 })
 
-test('times are told as people say them', () => {
+test('durations are formatted with a suitable unit', () => {
   assert.deepEqual([9.6, 812, 1300, 26_540].map(formatDuration), ['10 ms', '0.81 s', '1.30 s', '26.5 s'])
 })
 

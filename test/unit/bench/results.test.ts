@@ -5,7 +5,7 @@ import { aimOf, isMet, type Target, verdict } from '../../bench/targets.ts'
 
 const measured = { at: '2026-01-02T03:04:05.000Z', commit: 'abc1234', quick: true, cores: 2, seconds: 7 }
 
-test('a run is the median, the least and the most of its samples, and keeps them', () => {
+test('a run has its samples, median, minimum and maximum', () => {
   const run = runOf(
     'rtt',
     'ours',
@@ -29,7 +29,7 @@ test('what was not measured has no median', () => {
   assert.throws(() => medianOf([], 'ours'), /ours was not measured/)
 })
 
-test('a part that is measured again replaces itself alone', () => {
+test('measuring a part again replaces only that part', () => {
   const noop = runOf('noop', 'ours', [{ ms: 1 }])
   const before = merged(
     NOTHING,
@@ -56,7 +56,7 @@ test('a part that is measured again replaces itself alone', () => {
   assert.equal(after.measured.noop?.quick, false)
 })
 
-test('a target is met at its limit, and says on which side that is', () => {
+test('a target is met at its limit, and shows its direction', () => {
   const least: Target = { ratio: 'a', means: '', least: 6 }
   const most: Target = { ratio: 'b', means: '', most: 250, unit: 'ms' }
   assert.deepEqual(
@@ -66,7 +66,7 @@ test('a target is met at its limit, and says on which side that is', () => {
   assert.deepEqual([aimOf(least), aimOf(most)], ['≥ 6', '≤ 250 ms'])
 })
 
-test('a ratio that is only there to be seen has neither an aim nor a verdict', () => {
+test('an informational ratio has no target and no verdict', () => {
   const seen: Target = { ratio: 'c', means: '' }
   const hands = [String, (text: string) => `**${text}**`] as const
   assert.deepEqual([aimOf(seen), verdict(seen, 1, hands)], ['', ''])

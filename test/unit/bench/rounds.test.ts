@@ -12,7 +12,7 @@ const contestants = (seen: string[]) =>
     },
   }))
 
-test('everybody is measured in turn, not one after another; the slow ones in the first rounds', () => {
+test('tools are interleaved, and slow tools run only in the first rounds', () => {
   const names = order(contestants([]), 3).map(({ contestant }) => contestant.name)
   assert.deepEqual(names, ['a', 'b', 'slow', 'a', 'b', 'a', 'b'])
 })

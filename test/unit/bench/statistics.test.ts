@@ -4,13 +4,13 @@ import { longestGap } from '../../bench/measure.ts'
 import { median, rounded, slope } from '../../bench/statistics.ts'
 import type { Operation } from '../../reliability/checker/history.ts'
 
-test('the median is the middle one, or lies between the two in the middle', () => {
+test('the median is the middle value, or the mean of the two middle values', () => {
   assert.equal(median([9, 1, 5]), 5)
   assert.equal(median([10, 2, 1, 4]), 3)
   assert.throws(() => median([]), /nothing was measured/)
 })
 
-test('a slope is what each further one costs, whatever the first one did', () => {
+test('a slope ignores the fixed cost', () => {
   assert.equal(
     slope([
       [0, 500],

@@ -18,7 +18,7 @@ const INVENTORY = `clusters:
   new: { members: { etcd1: 10.0.2.1 } }
 `
 
-/** Runs a runbook on clusters whose hosts are this machine, but for one that is away; its exit code, and what it told. */
+/** Runs a runbook on local clusters, one of which is unreachable. Returns the exit code and the output. */
 const run = async (t: TestContext, name: string, ...words: string[]) => {
   const { folder } = localSsh(t)
   const ssh = readFileSync(`${folder}/ssh`, 'utf8')
@@ -36,7 +36,7 @@ const run = async (t: TestContext, name: string, ...words: string[]) => {
   return { exit, events, rows: all?.clusters.map(row => [row.cluster, row.exit, row.health]) }
 }
 
-test('a cluster that is away and one whose files are missing keep nobody from looking at the others', {
+test('an unreachable cluster and a cluster with missing files do not stop the other clusters', {
   skip,
 }, async t => {
   const { exit, events, rows } = await run(t, '05-pki', '--dry-run', '--cluster', 'all')
@@ -59,7 +59,7 @@ test('a command line that is wrong for one cluster touches none', { skip }, asyn
   )
 })
 
-test('how to go on without a host that is away is said in options that the runbook has', {
+test('the advice for an unreachable host uses only options that the runbook has', {
   skip,
 }, async t => {
   const { exit, events } = await run(t, '13-client-access', '--cluster', 'away')

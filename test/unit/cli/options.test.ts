@@ -86,7 +86,7 @@ for (const [words, message] of refused)
   test(`${words.join(' ')} is refused with its reason`, () =>
     assert.throws(() => parseOptions(words, runbook), { exit: 2, message }))
 
-test('a limit that names nobody never means everybody', () => {
+test('an empty --limit never selects all hosts', () => {
   for (const limit of [',', ' ', ' , ']) assert.deepEqual(parseOptions(['--limit', limit]).limit, [limit])
 })
 

@@ -22,7 +22,7 @@ const operator = (...answers: (string | undefined)[]) => {
   return { asker: prompter({ yes: false }, 'demo', emit, terminal), events, shown: () => shown }
 }
 
-test('yes goes on', async () => {
+test('yes continues the run', async () => {
   for (const answer of ['y', 'Yes', ' yes ']) await operator(answer).asker.agree('Restart three members?')
 })
 
@@ -50,7 +50,7 @@ test('a step can be continued, skipped or quit, and anything else is asked again
     })
 })
 
-test('what --yes never answers needs the name typed or given in full', async () => {
+test('a question for the cluster name needs the full name, even with --yes', async () => {
   await operator('demo').asker.typed('This replaces all keys.')
   await prompter({ yes: false, confirmCluster: 'demo' }, 'demo').typed('This replaces all keys.')
   await assert.rejects(operator('dem').asker.typed('This replaces all keys.'), { exit: 130 })
@@ -60,7 +60,7 @@ test('what --yes never answers needs the name typed or given in full', async () 
   })
 })
 
-test('a secret is neither echoed nor told to the sinks, and keeps its spaces', async () => {
+test('a secret is not echoed or emitted, and keeps its spaces', async () => {
   const person = operator(' s3cret ')
   const secret = await person.asker.secret('sudo password: ', 'use a file')
   assert.equal(secret.reveal().toString(), ' s3cret ')

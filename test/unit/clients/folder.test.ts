@@ -50,7 +50,7 @@ const issued = async (pki: Partial<ClusterSpec['pki']> = {}) => {
   return demo
 }
 
-test('The certificate names the user, serves clients only, and nobody else can read its key', async () => {
+test('The certificate names the user, is only for clients, and has a private key file', async () => {
   const demo = await issued({ organization: 'system:masters' })
   const { path: folder, ca, certificate, key } = apiserverFolder(demo)
   const facts = inspectCertificate(readFileSync(certificate, 'utf8'))!
@@ -67,7 +67,7 @@ test('The certificate names the user, serves clients only, and nobody else can r
   assert.deepEqual(wrong, [])
 })
 
-test('A new certificate replaces the whole folder, and the former pair stays beside it', async () => {
+test('A new certificate replaces the whole folder, and the old pair is kept', async () => {
   const demo = await issued()
   const before = serial(demo)
   const renamed = { ...demo, pki: { ...demo.pki, organization: 'Example' } }
@@ -102,7 +102,7 @@ test('A changed CA file or a readable key is repaired, and the certificate stays
   assert.deepEqual([mode(folder), mode(key), serial(demo)], ['700', '600', before])
 })
 
-test('A run killed while writing leaves the old pair or none, and the next one goes on', async () => {
+test('A run that is killed while writing leaves the old pair or none, and resumes', async () => {
   const demo = await issued()
   const { path: folder } = apiserverFolder(demo)
   const staged = join(dirname(folder), '.kubernetes.part')

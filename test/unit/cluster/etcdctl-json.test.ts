@@ -16,7 +16,7 @@ const STATUS_35 =
 const MEMBERS =
   '{"header":{"cluster_id":17237436991929493444,"member_id":9372538179322589801,"raft_term":2},"members":[{"ID":9372538179322589801,"name":"etcd1","peerURLs":["http://10.0.0.11:2380"],"clientURLs":["http://10.0.0.11:2379"]},{"ID":1008624254187547310,"peerURLs":["http://10.0.0.12:2380"],"isLearner":true}]}'
 
-test('ids beyond 2^53 come through whole, whatever else the JSON says', () => {
+test('IDs above 2^53 are parsed exactly', () => {
   fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.string({ unit: 'binary' }), (id, text) => {
       const read = parseEtcdJson(

@@ -55,7 +55,7 @@ for (const style of ['file', 'env', 'flags'] as const)
     const input = { cluster: of, member: of.members[0]!, phase: 'tls' } as const
     writeFileSync(file, STYLES.flags.render(input))
     const result = analyze('verify', '--man=no', file)
-    // Remarks about other units of this machine are not about ours.
+    // Ignore messages about other units on this machine.
     const said = `${result.stdout}${result.stderr}`.split('\n').filter(line => line.includes('etcd'))
     assert.deepEqual(said, [])
   })

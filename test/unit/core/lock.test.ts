@@ -6,7 +6,7 @@ import type { Connection } from '../../../lib/ssh/connection.ts'
 const since = (seconds: number) => new Date(Date.now() - 1000 * seconds).toISOString()
 const record = `root@ops-1 is running 08-backup on demo since ${since(41)}, at “Start the timer”`
 
-/** Sessions whose lock is held by somebody else for so many tries. */
+/** Sessions whose lock is busy for this many attempts. */
 const fleet = (busy: Record<string, number>, holder = record) => {
   const taken: string[] = []
   const sessions = Object.entries(busy).map(([machine, tries]) => {
@@ -49,7 +49,7 @@ test('a clock that is ahead gives no negative time', async () => {
   )
 })
 
-test('with --wait it waits, and says for whom once', async () => {
+test('--wait waits for the lock, and names the holder once', async () => {
   const { fleet: some, taken } = fleet({ a: 2 })
   const said: string[] = []
   await takeLocks(some, record, 60, line => said.push(line))
@@ -58,7 +58,7 @@ test('with --wait it waits, and says for whom once', async () => {
   assert.match(said[0] ?? '', /; waiting for it to end, up to 60 s$/)
 })
 
-test('for what a run that is gone has begun it waits without --wait, and says so', async () => {
+test('a run waits for the command of a killed run without --wait, and reports it', async () => {
   const { fleet: some, taken } = fleet({ a: 2 }, `gone ${record}`)
   const said: string[] = []
   await takeLocks(some, record, 0, line => said.push(line))

@@ -7,12 +7,12 @@ import { call, mine, sandbox } from '../sandbox.ts'
 const put = (path: string, text: string) => call(['put_file', path, ...mine('0640'), sha256(text)], text)
 const UNIT = 'etcd.service'
 
-/** What is kept lies in the sandbox, too. */
+/** The old files are also kept in the sandbox. */
 const KEPT = { '/var/lib/etcd-runbooks/kept': 'kept' }
 const keep = (...paths: string[]) => call(['keep_old', UNIT, ...paths])
 const back = [call(['roll_back', UNIT]), call(['forget_old', UNIT])]
 
-test('a change that is put back leaves the old bytes, and a new file goes away again', async t => {
+test('a rollback restores the old content, and removes new files', async t => {
   const { run, at, read, write } = sandbox(t, KEPT)
   write('work/old', 'old\n')
   const paths = [at('work/old'), at('work/new')]
@@ -25,7 +25,7 @@ test('a change that is put back leaves the old bytes, and a new file goes away a
   assert.deepEqual([existsSync(at('nowhere')), readdirSync(at('kept'))], [false, []])
 })
 
-test('a change that has proven itself stays, and what was kept is gone', async t => {
+test('a verified change stays, and the old files are removed', async t => {
   const { run, at, read, write } = sandbox(t, KEPT)
   write('work/a', 'old\n')
   await run([keep(at('work/a')), put(at('work/a'), 'good\n'), call(['forget_old', UNIT])])
@@ -33,7 +33,7 @@ test('a change that has proven itself stays, and what was kept is gone', async t
   assert.equal(read('work/a'), 'good\n')
 })
 
-test('a run that was killed with something unproven written is put back by the next one, whatever that one changes', async t => {
+test('the next run can roll back the unverified change of a killed run', async t => {
   const { run, at, read, write } = sandbox(t, KEPT)
   write('work/unit', 'old unit\n')
   write('work/config', 'old config\n')
@@ -44,7 +44,7 @@ test('a run that was killed with something unproven written is put back by the n
   assert.deepEqual([read('work/unit'), read('work/config')], ['old unit\n', 'old config\n'])
 })
 
-test('killed anywhere while it switches, the old file can always be put back', async t => {
+test('a rollback works after a kill at any point', async t => {
   const { killedAnywhere, run, at, read, write } = sandbox(t, KEPT)
   const calls = [keep(at('work/a')), put(at('work/a'), 'unproven\n')]
   const reset = () => {
@@ -62,7 +62,7 @@ test('killed anywhere while it switches, the old file can always be put back', a
   })
 })
 
-test('a link is switched by one rename and can be put back like a file', async t => {
+test('a link is switched atomically, and can be rolled back', async t => {
   const { killedAnywhere, run, at } = sandbox(t, KEPT)
   const path = at('work/link')
   const reset = () => {
@@ -93,7 +93,7 @@ test('a directory in the place of a link is moved aside whole', async t => {
   assert.equal(read('work/dir.before/inside'), 'x')
 })
 
-test('what a change brings along under way is put back as well, and kept nowhere else', async t => {
+test('files that are added to a change are rolled back too, and are kept only during a change', async t => {
   const { run, at, read, write } = sandbox(t, KEPT)
   write('work/config', 'old config\n')
   write('work/program', 'old program\n')

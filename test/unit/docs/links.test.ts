@@ -11,7 +11,7 @@ const pages = [
     .map(file => `docs/${file}`),
 ]
 const textOf = (page: string) => readFileSync(new URL(page, root), 'utf8')
-/** What stands outside fenced blocks and inline code, where a link is a link. */
+/** Removes code, which cannot contain links. */
 const written = (text: string) => text.replace(/^```[\s\S]*?^```/gm, '').replace(/`[^`\n]*`/g, 'x')
 
 /** GitHub's anchor of a heading. */
@@ -41,7 +41,7 @@ test('README stays short enough to be read', () => {
 
 test('Every script and npm command that the pages name exists', () => {
   const { scripts } = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> }
-  // The example runbook in CONTRIBUTING is yet to be written, by whoever follows it.
+  // CONTRIBUTING names an example runbook that the reader creates.
   for (const page of pages) {
     for (const [, script] of textOf(page).matchAll(/\bzx (runbooks\/[\w-]+\.ts)/g))
       assert.ok(page === 'CONTRIBUTING.md' || existsSync(new URL(script!, root)), `${page}: ${script}`)

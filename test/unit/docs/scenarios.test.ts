@@ -21,10 +21,10 @@ for (const row of ROWS)
   test(`${row.id} has a test on real hosts`, () =>
     assert.ok(row.suite ? existsSync(`${ROOT}test/reliability/${row.suite}`) : proofsOf(row, tests).length))
 
-test('docs/scenarios.md names the tests that there are', () =>
+test('docs/scenarios.md is up to date', () =>
   assert.equal(readFileSync(`${ROOT}docs/scenarios.md`, 'utf8'), currentPage(), 'run: npm run docs'))
 
-test('No id is given twice, each belongs to a guide, and what owns a row is a runbook or will be one', () => {
+test('Each row has a unique id, a guide and a valid owner', () => {
   assert.equal(new Set(ids).size, ids.length)
   assert.deepEqual([...new Set(ids.map(id => id[0]))], Object.keys(GUIDES))
   for (const { id, where } of ROWS)
@@ -36,7 +36,7 @@ test('A test’s name may begin with several ids, and other names have none', ()
   assert.deepEqual(idsOf('04 on the plain cluster: A7 is not meant'), [])
 })
 
-test('Results are read with their names as they were written, and only what ran and succeeded has passed', () => {
+test('JUnit names are unescaped, and a skipped test has not passed', () => {
   const xml = `<testsuites time="1"><testsuite name="a.bats" tests="3">
     <testcase classname="a.bats" name="A7: three &amp; one key &lt; two" time="1.5" />
     <testcase classname="a.bats" name="A11: without losing a write" time="2">

@@ -77,7 +77,7 @@ test('every phase has one scheme for all endpoints', () => {
     assert.match(host(phase).wrapper(['get']).stdout, new RegExp(`^E=${ALL} C=ca`))
 })
 
-test('what the user types wins, and is never given twice', () => {
+test('explicit options override the defaults, and are never duplicated', () => {
   assert.equal(
     wrapper(['get', 'x', '--endpoints=h:1']).stdout,
     'E= C=ca K=key X=cert A=3 I= [get] [x] [--endpoints=h:1]',
@@ -107,7 +107,7 @@ test('etcdctl 3.6 is not given the variable that it would complain about', () =>
   for (const name of SHELLS) assert.equal(shell(name, `printf %s "\${ETCDCTL_API-none}"`).stdout, 'none')
 })
 
-test('commands that mean one member get this host alone, wherever options stand', () => {
+test('single-member commands get only the local endpoint, with options at any position', () => {
   for (const words of [
     ['snapshot', 'save', 'f'],
     ['defrag'],

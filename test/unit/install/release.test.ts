@@ -126,7 +126,7 @@ test('an etcd of another version is refused', async t => {
 })
 
 for (const name of ['etcd', 'etcdutl'])
-  test(`an archive whose ${name} is a link is refused, and what it points to is not touched`, async t => {
+  test(`an archive whose ${name} is a link is refused, and the target is unchanged`, async t => {
     const { install, release, at, write } = scene(t, '3.5.30', { [name]: '../victim' })
     write('work/victim', 'secret')
     chmodSync(at('work/victim'), 0o600)

@@ -54,7 +54,7 @@ test('an unknown key gets the most similar key, in any spelling', () => {
     assert.match(errorOf({ 'peer-transport-security': section }), /needs keys below it/)
 })
 
-test('keys of another version say which one has them', () => {
+test('the error for a key of another version names that version', () => {
   assert.match(errorOf({ 'feature-gates': 'A=true' }), /does not exist in etcd 3\.5, only in 3\.6 and 3\.7/)
   assert.match(errorOf({ debug: true }), /only in 3\.4/)
   assert.match(errorOf({ 'tls-min-version': 'TLS1.2' }, '3.4.23'), /only from 3\.4\.25 on/)

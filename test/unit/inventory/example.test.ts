@@ -18,7 +18,7 @@ test('hosts.example.yaml is up to date', () => assert.equal(file('hosts.example.
 test('docs/hosts.schema.json is up to date', () =>
   assert.equal(file('docs/hosts.schema.json'), jsonSchema(), STALE))
 
-test('The example loads as it stands, without warnings', () => {
+test('The example loads without warnings', () => {
   const [cluster] = load(new URL('hosts.example.yaml', root).pathname)
   assert.deepEqual(
     cluster!.warnings.filter(warning => !warning.includes('chmod go-w')),

@@ -36,7 +36,7 @@ test('versions that are too old, too new, corrupting or no version are refused w
     assert.ok(checkVersion(version).refuse, version)
 })
 
-test('old patches are installed with a warning that says what is wrong with them', () => {
+test('old patch releases get a warning that names their bugs', () => {
   assert.match(
     checkVersion('3.5.30').warn ?? '',
     /below 3\.5\.33: watches can skip.*GHSA-xg4h-6gfc-h4m8.*3\.5\.33/,
@@ -59,7 +59,7 @@ test('faults are listed until the release that fixed them', () => {
   assert.equal(faults('3.6.14'), 0)
 })
 
-test('what a release can do follows the release notes of each minor', () => {
+test('the features of each release match the release notes', () => {
   const of = (what: Parameters<typeof supports>[1], ...versions: string[]) =>
     versions.filter(version => supports(version, what))
   assert.deepEqual(of('etcdutl', '3.4.45', '3.5.3', '3.6.0'), ['3.5.3', '3.6.0'])
@@ -92,7 +92,7 @@ test('random text is refused as a version', () => {
 
 const etcd = (keys: string) => loaded(withLines(`etcd: { ${keys} }`))[0]!
 
-test('a pinned version has its sum, and the inventory’s comes before it, because a mirror may repack', () => {
+test('the inventory’s checksum overrides the built-in checksum', () => {
   const pinned = 'b414b27a5ad05f7cb01395c447c85d3227e3fb1c176e51757a283b817f645ccc'
   assert.equal(expectedSha256(etcd('version: 3.5.16'), 'amd64'), pinned)
   const own = 'AB'.repeat(32)

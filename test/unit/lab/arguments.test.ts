@@ -5,7 +5,7 @@ import { parse } from '../../lab/arguments.ts'
 
 const words = (line: string) => line.split(' ').filter(Boolean)
 
-test('up without flags says nothing about the lab but its name', () => {
+test('up without flags sets only the name', () => {
   const { verb, name, settings } = parse(['up'])
   assert.deepEqual({ verb, name, settings }, { verb: 'up', name: 'lab', settings: {} })
 })
@@ -26,14 +26,14 @@ test('every flag of up arrives with its type', () => {
   })
 })
 
-test('words after -- are the host’s, even those that look like flags of ours', () => {
+test('arguments after -- go to the host, even if they look like lab options', () => {
   const { host, name, command } = parse(['ssh', 'etcd1', '--name', 'tls', '--', 'ls', '--name', '', 'a b'])
   assert.equal(host, 'etcd1')
   assert.equal(name, 'tls')
   assert.deepEqual(command, ['ls', '--name', '', 'a b'])
 })
 
-test('without a word there is help', () => {
+test('no arguments show the help', () => {
   assert.equal(parse([]).verb, 'help')
   assert.equal(parse(['up', '--help']).verb, 'help')
 })
@@ -63,7 +63,7 @@ for (const [line, message] of refused)
     )
   })
 
-test('the disks of a lab are kept and brought back without naming a host', () => {
+test('checkpoint and rollback need no host', () => {
   for (const verb of ['checkpoint', 'rollback']) {
     const parsed = parse([verb, '--name', 'tls'])
     assert.deepEqual([parsed.verb, parsed.host], [verb, undefined])

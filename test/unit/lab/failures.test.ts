@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { batsFailure, unitFailures } from '../../failures.ts'
 
-test('Of a bats file that failed, the first failure is told in at most twenty lines: where, and what came last', () => {
+test('The first bats failure is shown in at most twenty lines, with its location and last output', () => {
   const printed = Array.from({ length: 200 }, (_, at) => `#   line ${at}`)
   const told = batsFailure(
     [
@@ -24,11 +24,11 @@ test('Of a bats file that failed, the first failure is told in at most twenty li
   assert.ok(told.length <= 20)
 })
 
-test('A bats file that did not come to a test is told by its last lines', () => {
+test('A bats file that ran no test is shown with its last lines', () => {
   assert.equal(batsFailure('1..0\nsetup_file: no lab\n'), '1..0\nsetup_file: no lab')
 })
 
-test('Of the unit tests, each that failed is told by name, place and error, and no suite around it', () => {
+test('Each failed unit test is shown with its name, location and error, but without its suite', () => {
   const tap = `TAP version 13
 # Subtest: test/unit/a.test.ts
     # Subtest: adds

@@ -35,7 +35,7 @@ test('the default lab’s inventory loads as the cluster demo', () => {
   assert.equal(cluster!.etcd.version, '3.5.30')
 })
 
-test('another lab’s cluster is called as the lab, so that their certificates never meet', () => {
+test('other labs name their cluster after the lab, so they never share certificates', () => {
   assert.equal(loaded('tls', { lbs: 0 })[0]!.name, 'tls')
 })
 
@@ -47,7 +47,7 @@ test('user and port reach every host', () => {
   }
 })
 
-test('known_hosts names the port only where it is another than 22', () => {
+test('known_hosts names the port only if it is not 22', () => {
   assert.equal(knownAs('10.213.7.11', 22), '10.213.7.11')
   assert.equal(knownAs('10.213.7.11', 2222), '[10.213.7.11]:2222')
 })

@@ -17,7 +17,7 @@ test('a recorded process is known until it is stopped', async () => {
   assert.equal(running(copy), undefined)
 })
 
-test('a process that got a recorded pid later is not the one that was recorded', () => {
+test('a reused PID is not mistaken for the recorded process', () => {
   writeFileSync(record, JSON.stringify({ pid: process.pid, startTime: '1' }))
   assert.equal(running(record), undefined)
 })

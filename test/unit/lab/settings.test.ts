@@ -3,11 +3,11 @@ import { test } from 'node:test'
 import { DEFAULTS, settle } from '../../lab/settings.ts'
 import { withHosts } from '../../lab/state.ts'
 
-test('a new lab has the defaults where nothing was said', () => {
+test('a new lab uses defaults for missing options', () => {
   assert.deepEqual(settle({ members: 5 }, undefined), { ...DEFAULTS, members: 5 })
 })
 
-test('a later up without flags keeps what was said first', () => {
+test('a later up without flags keeps the settings', () => {
   const before = { ...DEFAULTS, members: 5, etcd: '3.4.23' }
   assert.deepEqual(settle({}, before), before)
 })
@@ -18,7 +18,7 @@ test('a lab grows but never loses a host', () => {
   assert.deepEqual({ members, lbs }, { members: 5, lbs: 2 })
 })
 
-test('what is built into the hosts cannot change later', () => {
+test('settings that are built into the hosts cannot change', () => {
   for (const given of [
     { user: 'ops' },
     { port: 2222 },

@@ -27,7 +27,7 @@ test('with every slot taken the lab is refused', () => {
   assert.throws(() => chooseSlot('lab', all), /in use/)
 })
 
-test('a network the machine is in already counts as taken, whichever of the two it is', () => {
+test('a slot is taken if this machine uses either of its networks', () => {
   const addresses = ['127.0.0.1', '10.213.7.1', '10.212.9.1', '10.21.3.4', 'fe80::10', '192.168.10.213']
   assert.deepEqual(slotsOf(addresses), [7, 9])
 })

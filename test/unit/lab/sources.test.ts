@@ -24,18 +24,18 @@ Components: main
   })
 })
 
-test('deb822 fields may go on in further lines and be written in any case', () => {
+test('deb822 fields can have continuation lines, and ignore case', () => {
   const text = 'types: deb\nuris:\n http://a.example\nSUITES: sid\n bookworm\nComponents: contrib main\n'
   assert.equal(find('x.sources', text)?.uri, 'http://a.example')
 })
 
-test('a disabled entry and one of source packages are passed over', () => {
+test('disabled entries and source entries are skipped', () => {
   const entry = 'URIs: http://a.example\nSuites: bookworm\nComponents: main\n'
   assert.equal(find('x.sources', `Types: deb\nEnabled: no\n${entry}`), undefined)
   assert.equal(find('x.sources', `Types: deb-src\n${entry}`), undefined)
 })
 
-test('a key written out in the entry is left to the keys that Debian ships', () => {
+test('an inline key falls back to Debian’s keyring', () => {
   const key = 'Signed-By:\n -----BEGIN PGP PUBLIC KEY BLOCK-----\n .\n abc\n'
   const text = `Types: deb\nURIs: http://a.example\nSuites: bookworm\nComponents: main\n${key}`
   const archive = find('x.sources', text)

@@ -6,7 +6,7 @@ import { partOf } from '../../words.ts'
 const FILES = ['chain.bats', 'serving.bats']
 const part = (...words: string[]) => partOf(words, FILES)
 
-test('no word is all tests; a kind or a file is only that', () => {
+test('all tests run by default, and an argument selects a kind or a file', () => {
   assert.equal(part(), 'all')
   assert.equal(part('unit'), 'unit')
   assert.equal(part('e2e'), 'e2e')

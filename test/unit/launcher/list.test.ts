@@ -38,7 +38,7 @@ test('a script that does not exist is exit 2 with the one that was meant, and th
   }
 })
 
-test('scripts of one’s own run as ever, by standard input and as words, too', () => {
+test('custom scripts run from standard input and from arguments', () => {
   assert.equal(zx([], 'console.log(await $`echo hello`.text())').stdout, 'hello\n\n')
   assert.equal(zx(['-e', 'console.log(argv._)', 'a']).stdout, "[ 'a' ]\n")
 })

@@ -17,7 +17,7 @@ const run = (...words: string[]) =>
     env: { ...process.env, TMPDIR: join(folder, 'tmp') },
   })
 
-test('a file that is imported knows where it is, and late imports come late', () => {
+test('an imported file has its own location, and dynamic imports stay lazy', () => {
   place('lib/where.ts', 'console.log("late")\nexport const where: string = import.meta.url\n')
   place(
     'c.ts',
@@ -27,7 +27,7 @@ test('a file that is imported knows where it is, and late imports come late', ()
   assert.equal(stdout, `first\nlate\n${pathToFileURL(join(folder, 'lib/where.ts'))}\n`)
 })
 
-test('an error names the line that was written, and so does a mistake in the text', () => {
+test('runtime errors and syntax errors name the source line', () => {
   place(
     'lib/fails.ts',
     'type None = undefined\n\nexport const fail = (): None => {\n  throw new Error("here")\n}\n',
@@ -40,14 +40,14 @@ test('an error names the line that was written, and so does a mistake in the tex
   assert.match(stderr, /e\.ts:1:16/)
 })
 
-test('a script is told its own name and words, and what is no TypeScript is left to zx', () => {
+test('a script gets its name and arguments, and zx handles other file types', () => {
   place('f.ts', 'const words: string[] = process.argv.slice(2)\nconsole.log(words.join(" "))\n')
   assert.equal(run('f.ts', '--yes', 'x.ts').stdout, 'f.ts --yes x.ts\n')
   place('g.mjs', 'console.log("g")\n')
   assert.equal(run('g.mjs').stdout, 'g\n')
 })
 
-test('a script elsewhere finds the packages of this repository, and nothing is left of what was made of it', () => {
+test('an external script finds this repository’s packages, and leaves no compiled file', () => {
   place('h.ts', "import chalk from 'chalk'\nconst known: string = typeof chalk.red\nconsole.log(known)\n")
   assert.equal(run('h.ts').stdout, 'function\n')
   assert.deepEqual(readdirSync(join(folder, 'tmp')), [])

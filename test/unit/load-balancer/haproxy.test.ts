@@ -94,7 +94,7 @@ for (const [name, settings, answers] of [
     const text = await configured({ ...answers, ...withoutTls('etcd1') }, withSettings(settings))
     const directory = temporaryFolder()
     const path = join(directory, 'haproxy.cfg')
-    // The user comes with the package, and is not what is tried here.
+    // The package creates the user, which is not tested here.
     writeFileSync(path, text.replace(/^ *(user|group) .*\n/gm, ''))
     const { status, stderr } = spawnSync(HAPROXY!, ['-c', '-f', path], { encoding: 'utf8' })
     assert.equal(status, 0, stderr)

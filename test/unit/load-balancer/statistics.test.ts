@@ -38,7 +38,7 @@ test('haproxy_backends waits for a DOWN member that accepts connections', async 
     page(row('etcd1', asked++ < 2 ? 'DOWN 1/2' : 'UP'), row('etcd2', 'DOWN')),
   )
   const clients = await listening(t)
-  // Nobody listens for etcd2, which HAProxy calls down as well: it is no reason to wait.
+  // etcd2 does not listen and HAProxy marks it down, so there is no need to wait.
   const members = ['etcd1/127.0.0.1', 'etcd2/127.0.0.2']
   const { stdout } = await call('haproxy_backends', `${port}`, '/none', `${clients}`, ...members)
   assert.equal(stdout, 'etcd1 UP\netcd2 DOWN\n')

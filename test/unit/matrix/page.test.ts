@@ -23,12 +23,12 @@ test('a test passed, failed or was refused for a reason; its column is its name 
   })
 })
 
-test('a note of a test that failed does not make it look better', () => {
+test('a note does not hide a failure', () => {
   const failed = [{ file: '', name: 'one CA: for both', passed: false }]
   assert.deepEqual(cellsOf(failed, ['# one CA: refused: no']), { 'one CA': 'failed' })
 })
 
-test('the page is read again as it was written, whatever a cell says', () => {
+test('any cell survives a round trip through the page', () => {
   const odd = [{ ...rows[0]!, cells: { chain: 'passed', migration: 'refused: a | b' } }]
   assert.deepEqual(rowsIn(matrixPage(odd)), odd)
 })

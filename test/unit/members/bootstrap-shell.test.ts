@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { call, sandbox } from '../sandbox.ts'
 
-/** A host whose curl answers with this text; `asked` is what it was asked, `token` what was kept. */
+/** A host whose curl prints this text. `asked` has the requests, and `token` the saved token. */
 const host = (t: TestContext, answer: string, code = 0) => {
   const box = sandbox(t)
   box.stub('curl', `echo "$*" >>"${box.at('asked')}"; printf '%s' '${answer}'; exit ${code}`)

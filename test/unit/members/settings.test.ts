@@ -21,7 +21,7 @@ import { type Answers, asked, withData } from '../fake-members.ts'
 import { simulate } from '../simulation.ts'
 import { started, withConfig } from './started.ts'
 
-/** The texts that lie on a host, by path. */
+/** The files on a host, by path. */
 type Disk = Record<string, string>
 
 const seen = (disk: Disk, at = 0): Answers => ({

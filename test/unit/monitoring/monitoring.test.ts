@@ -25,7 +25,7 @@ const written = async (directory: string, from: string[] = []) => {
 const read = (directory: string, name: string) =>
   readFileSync(join(directory, 'monitoring', 'demo', name), 'utf8')
 
-test('its files are written once, and what differs is shown', async () => {
+test('the files are written once, and changes are shown', async () => {
   const folder = temporaryFolder()
   const names = ['targets.json', 'prometheus.yml', 'alerts.yml', 'dashboard.json']
   assert.deepEqual(
@@ -39,7 +39,7 @@ test('its files are written once, and what differs is shown', async () => {
   assert.deepEqual(others, [])
 })
 
-test('the targets are the members by name, where Prometheus reaches them, or else an agent beside each', async () => {
+test('targets have the members’ names, and addresses for Prometheus or a local agent', async () => {
   const folder = temporaryFolder()
   await written(folder, ['10.0.0.5'])
   const targets = JSON.parse(read(folder, 'targets.json'))
@@ -69,7 +69,7 @@ test('each alert names the cluster, and ends with a command that there is', asyn
   }
 })
 
-test('panels lie beside each other, and ask for the chosen cluster alone', () => {
+test('panels are side by side, and query only the selected cluster', () => {
   const places = new Set<string>()
   for (const { title, gridPos, targets } of dashboard.panels) {
     places.add(`${gridPos.x} ${gridPos.y}`)
@@ -97,7 +97,7 @@ const BACKUP = 'etcd_backup_last_success_timestamp_seconds{cluster="demo", membe
 const CERTIFICATE =
   'etcd_certificate_not_after_timestamp_seconds{cluster="demo", member="etcd1", certificate="server/tls.crt"}'
 
-/** What happens, and which alerts are on after so many minutes. */
+/** A scenario, and the alerts that fire after this many minutes. */
 const CASES: [what: string, series: Record<string, string>, minute: number, alerts: string[]][] = [
   ['all is well', { [BACKUP]: '0x60', [CERTIFICATE]: '9999999x60' }, 59, []],
   [
@@ -153,7 +153,7 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ['the leader changes each minute', { [on(ELECTIONS, 1)]: '0+1x60' }, 30, ['EtcdLeaderChanges']],
 ]
 
-test('alerts are on when somebody is needed, and only then', {
+test('alerts fire only when an operator must act', {
   skip: spawnSync('promtool', ['--version']).error ? 'promtool is not installed (Debian: prometheus)' : false,
 }, async () => {
   const folder = temporaryFolder()

@@ -18,7 +18,7 @@ const row = (cluster: string, rest: Partial<ClusterRow> = {}): ClusterRow => ({
 const lines = (clusters: ClusterRow[], exit: ClusterRow['exit'] = 0, columns = 120) =>
   clusterLines(layout(columns, false, false), { event: 'clusters', at: '', exit, ms: 12_000, clusters })
 
-test('all clusters are one table, and what needs somebody stands last, above the count', () => {
+test('one table shows all clusters, with problems last', () => {
   const clusters = [
     row('gone', { exit: 3, health: 'down', versions: [], certificateDays: undefined, news: ['it is away'] }),
     row('drifts', { exit: 10, news: ['file /etc/etcd/etcd.yaml', 'unit etcd.service'] }),
@@ -37,7 +37,7 @@ test('all clusters are one table, and what needs somebody stands last, above the
   ])
 })
 
-test('where all is well, the last line says so; a share may have no cluster', () => {
+test('the last line reports success, and a shard may be empty', () => {
   assert.equal(lines([row('a'), row('b')]).at(-1), '2 clusters in 12 s: none needs you.')
   assert.deepEqual(lines([]), ['', '0 clusters in 12 s: none needs you.'])
 })
@@ -60,12 +60,12 @@ const finding = { level: 'fail', kind: '', message: 'etcd2 is down', next: '' } 
 const hear = (...events: Event[]) => {
   const beside = sharedTerminal({ write: () => {} }, 1).one('demo')
   for (const event of events) beside.sink({ ...event, at: '' })
-  // As it is seen when the run has ended, unless that has looked itself.
+  // The status after the run, unless the run has reported a status.
   beside.status ??= { health: 'degraded', summary: '', members: [], loadBalancers: [], findings: [finding] }
   return beside.row(0)
 }
 
-test('a row is made from what the run told: its end before its changes, those before how the cluster is', () => {
+test('a row prefers errors to changes, and changes to the cluster’s status', () => {
   const warning: Event = { event: 'warning', message: 'old' }
   const changes = [{ host: 'etcd1', what: 'unit etcd.service', how: 'start' }]
   const step = { event: 'step-end' as const, runbook: '', n: 1, title: 'Start', hosts: [], ms: 1 }
@@ -88,7 +88,7 @@ test('a row is made from what the run told: its end before its changes, those be
   })
 })
 
-test('a warning about the inventory is told without its place there', () => {
+test('an inventory warning is shown without its location', () => {
   const beside = sharedTerminal({ write: () => {} }, 1).one('demo')
   beside.sink({
     event: 'warning',
@@ -98,7 +98,7 @@ test('a warning about the inventory is told without its place there', () => {
   assert.deepEqual(beside.row(0).news, ['1 member: when its machine is lost'])
 })
 
-test('what a run prints comes in one piece: before a question, and in the end if there is news', () => {
+test('a run’s output is printed in one block, before a question or at the end', () => {
   let shown = ''
   const write = (text: string) => {
     shown += text

@@ -8,7 +8,7 @@ import { commandLine, quote } from '../../../lib/util/quote.ts'
 import { installed } from '../ssh/far-shell.ts'
 
 const shells = installed('dash', 'bash --posix', 'bash', 'busybox sh')
-/** What a shell passes on for a command line: its words, told apart by NUL. */
+/** The arguments that a shell passes on, separated by NUL. */
 const heard = ([program = '', ...options]: string[], text: string): Buffer => {
   // From node's pipes bash takes itself for a login over the network, and reads ~/.bashrc each time.
   const { stdout, stderr, status } = spawnSync(program, [...options, '-c', text], {
@@ -36,7 +36,7 @@ for (const shell of shells)
     )
   })
 
-test('every single code unit below 0x3000 survives a real dash, and what a shell knows is only a word', () => {
+test('every code unit below 0x3000 survives dash, and shell syntax stays literal', () => {
   const list = Array.from({ length: 0x2fff }, (_, index) => String.fromCodePoint(index + 1))
   const known = ['-n', '=ls', '~root', '#no', 'if', 'a=b', '']
   for (const some of [list, known])
@@ -77,7 +77,7 @@ const events: Event[] = [
   { event: 'end', ...end, next: ['zx runbooks/status.ts', 'docs/onboarding.md'] },
 ]
 
-test('every command that a run tells is about the same inventory and cluster', () => {
+test('every printed command has the run’s inventory and cluster', () => {
   const text = JSON.stringify(told({ hosts: 'my lab/hosts.yaml', cluster: 'demo' }, ...events))
   const commands =
     text.match(/zx runbooks\/[\w-]+\.ts( --hosts 'my lab\/hosts\.yaml' --cluster demo)?/g) ?? []
@@ -91,7 +91,7 @@ test('where hosts.yaml and its only cluster are meant anyway, commands stay shor
   assert.deepEqual(told(undefined, ...events), events)
 })
 
-test('what a run was started with, and what hosts have in their files, stays as it is', () => {
+test('the run’s own command and the hosts’ file contents are not rewritten', () => {
   const said: Event = { event: 'output', host: 'etcd1', line: 'zx runbooks/all.ts' }
   assert.deepEqual(told({ hosts: 'lab.yaml' }, said), [said])
 })

@@ -9,7 +9,7 @@ const printed = (event: Stamped, tags?: Record<string, string>): string => {
   return parts.join('')
 }
 
-test('each event is one line, whatever text it carries, and says whose it is where several clusters run', () => {
+test('each event is one line, and names its cluster in a run on several clusters', () => {
   for (const message of ['two\nlines', 'x\r\u2028y']) {
     const text = printed({ event: 'note', message, at }, { cluster: 'blue' })
     assert.match(text, /^[^\n]*\n$/)

@@ -22,7 +22,7 @@ const screen = () => {
   return { write, lines }
 }
 
-/** A run whose clock moves only when told. */
+/** A run with a manual clock. */
 const running = ({ mock }: TestContext, columns?: number) => {
   const { write, lines } = screen()
   mock.timers.enable({ apis: ['setInterval', 'Date'] })

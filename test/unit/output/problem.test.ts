@@ -10,7 +10,7 @@ import { Secret } from '../../../lib/util/secret.ts'
 test('a secret shows itself nowhere but when it is revealed', () => {
   fc.assert(
     fc.property(
-      // Its first letter is in no word of ours.
+      // Its first letter appears nowhere else in the output.
       fc.string({ unit: 'binary', minLength: 8 }).map(text => `§${text}`),
       text => {
         const secret = new Secret(text)
@@ -61,7 +61,7 @@ test('the nearest word is found across a slip, and none where nothing is near', 
   for (const word of known) assert.equal(nearest(word, known), word)
 })
 
-test('what is no error of ours is told like one, and ours stays what it is', () => {
+test('an unexpected error becomes a Problem, and a Problem is unchanged', () => {
   const ours = failed('it broke', { host: 'etcd1' })
   assert.equal(toProblem(ours), ours)
   assert.deepEqual([toProblem('thrown').exit, toProblem('thrown').message], [EXIT.failed, 'thrown'])

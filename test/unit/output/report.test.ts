@@ -21,7 +21,7 @@ test('a report shows who ran what when, each step, the table and the next comman
     assert.ok(page.includes(part), part)
 })
 
-test('what failed comes first, with its step and what to do, and once', () => {
+test('a failure is shown first and only once, with its step and advice', () => {
   const page = report(recorded('failed'))
   const [top = '', rest = ''] = page.split('<dl class="facts"><dt>when')
   for (const part of ['06 TLS › Check that every member', 'nothing was changed', 'zx runbooks/05-pki.ts'])
@@ -37,7 +37,7 @@ test('a report loads nothing and runs nothing', () => {
   assert.match(page, /default-src &#39;none&#39;|default-src 'none'/)
 })
 
-test('whatever text events carry, it adds no tag and no attribute to the page', () => {
+test('event text cannot inject tags or attributes', () => {
   const tags = (page: string): string[] => page.match(/<[^>]*>/g) ?? []
   const page = (text: string): string =>
     report(
@@ -64,7 +64,7 @@ test('whatever text events carry, it adds no tag and no attribute to the page', 
   fc.assert(fc.property(nasty, text => assert.deepEqual(tags(page(text)), harmless)))
 })
 
-test('a run that was cut short says so', () => {
+test('the report marks an unfinished run', () => {
   assert.match(report(recorded('fresh').slice(0, 9)), /Cut short/)
 })
 

@@ -48,7 +48,7 @@ test('a run that changed nothing and failed nowhere leaves nothing, nor does one
   assert.ok(recorded([made]).kept().folder, 'what was changed here alone is no mutation')
 })
 
-test('only the newest records stay, each has a folder of its own, and what is no record is left alone', () => {
+test('only the newest records stay, each in its own folder, and other files are kept', () => {
   for (const name of ['2026-11-01T00-00-00-all', '2026-11-02T00-00-00-all', 'notes'])
     mkdirSync(join(directory, '.runs', name), { recursive: true })
   recorded([mutation], 'all', 2)
@@ -56,7 +56,7 @@ test('only the newest records stay, each has a folder of its own, and what is no
   assert.deepEqual(runs(), ['2026-11-21T06-25-29-all', '2026-11-21T06-25-29-all-2', 'notes'])
 })
 
-test('where no folder can be made the run goes on, and says so', () => {
+test('if the folder cannot be created, the run reports it and continues', () => {
   writeFileSync(join(directory, '.runs'), 'a file is in the way')
   const record = recorded([mutation])
   record.sink(end)

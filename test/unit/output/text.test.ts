@@ -16,7 +16,7 @@ test('wide characters take two columns, combining marks none', () => {
     assert.equal(displayWidth(text), width, text)
 })
 
-test('a cut text never exceeds its columns and says that it was cut', () => {
+test('truncated text fits its width, and is marked', () => {
   assert.equal(truncate('東京都', 4), '東…')
   assert.equal(truncate('etcd', 4), 'etcd')
   const text = fc.string({ unit: 'grapheme' }).map(plain)
@@ -51,7 +51,7 @@ test('text from a host can neither move the cursor nor recolour the terminal', (
   )
 })
 
-test('a diff has three lines around each change, and says that a newline is missing', () => {
+test('a diff has three lines of context, and marks a missing newline', () => {
   assert.equal(
     unifiedDiff('1\n2\n3\n4\n5\n6\n7\n8\n9\n', '1\n2\n3\n4\nfive\n6\n7\n8\n9\n'),
     '@@ -2,7 +2,7 @@\n 2\n 3\n 4\n-5\n+five\n 6\n 7\n 8\n',
@@ -61,7 +61,7 @@ test('a diff has three lines around each change, and says that a newline is miss
   assert.equal(unifiedDiff('a\n', 'a\n'), '')
 })
 
-test('sizes, ages and lists read as people say them', () => {
+test('sizes, ages and lists are readable', () => {
   for (const [read, ...said] of [
     [bytes, [0, '0 B'], [999, '999 B'], [20_480, '20 kB'], [1_100_000, '1.1 MB'], [2_147_483_648, '2.1 GB']],
     [ago, [5, 'just now'], [61, '1 min ago'], [7_300, '2 h ago'], [90_000, '1 day ago'], [2e5, '2 days ago']],

@@ -17,7 +17,7 @@ const shown = (name: string, { columns, color = false, ...also }: Window): strin
   return text
 }
 
-/** UPDATE=1 writes what is printed now; look at the difference before you keep it. */
+/** UPDATE=1 rewrites the fixtures. Review the diff before you commit it. */
 const matches = (text: string, transcript: string): void => {
   if (process.env['UPDATE']) writeFileSync(fixture(transcript), text)
   assert.equal(text, readFileSync(fixture(transcript), 'utf8'))

@@ -59,13 +59,13 @@ test('a certificate whose key is gone is never replaced', async () => {
   assert.equal(readFileSync(files.certificate, 'utf8'), certificate)
 })
 
-test('two runs at once end up with one and the same CA', async () => {
+test('two concurrent runs get the same CA', async () => {
   const demo = cluster(temporaryFolder())
   const runs = await Promise.all(Array.from({ length: 8 }, () => ensureCa(demo, 'client', NOW)))
   assert.equal(new Set(runs.map(({ certificate }) => certificate)).size, 1)
 })
 
-test('a file that is there is left alone, and nothing is left beside it', () => {
+test('an existing file is unchanged, and no temporary file is left', () => {
   const folder = temporaryFolder()
   const path = join(folder, 'file')
   for (const text of ['first', 'second']) writeOnce(path, text, 0o600)
@@ -139,7 +139,7 @@ test('the error names a PKI directory that cannot be created', async () => {
   await assert.rejects(ensureCa(cluster(folder), 'client', NOW), { exit: 1, message })
 })
 
-test('no private key shows in what is printed, logged or turned into JSON', async () => {
+test('no private key appears in output, logs or JSON', async () => {
   const authority = await ensureCa(cluster(temporaryFolder()), 'client', NOW)
   const leaf = await issue(spec(), authority, NOW)
   const text = [authority, leaf]

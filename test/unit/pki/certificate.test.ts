@@ -73,7 +73,7 @@ test('openssl reads back every extension of a leaf and of its CA', async () => {
   assert.ok(identifier && ofLeaf.includes(`Authority Key Identifier: ${identifier}`))
 })
 
-test('what is signed is encoded byte by byte as by all releases before', () => {
+test('the encoding of the signed data is stable', () => {
   const base64 = (hex: string) => Buffer.from(hex.padStart(64, '0'), 'hex').toString('base64url')
   // The private key 1, whose public half is the base point of P-256 (SP 800-186, section 3.2.1.3).
   const x = base64('6b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296')
@@ -81,7 +81,7 @@ test('what is signed is encoded byte by byte as by all releases before', () => {
   const key = createPrivateKey({ format: 'jwk', key: { kty: 'EC', crv: 'P-256', d: base64('1'), x, y } })
   const when = { serial: Buffer.alloc(16, 0x41), notBefore: NOW, notAfter: later(1) }
   const pem = signCertificate(spec({ organization: 'Köln, Inc.' }), createPublicKey(key), { key }, when)
-  // Four bytes before the certificate's first part, and before what is in that, say how long each is.
+  // The certificate and its first part each have a four-byte header with the length.
   const { raw } = new X509Certificate(pem)
   assert.equal(
     createHash('sha256')
@@ -149,7 +149,7 @@ test('a name that no certificate can carry is bad usage', () => {
     assert.throws(() => san(name), { exit: 2, message: new RegExp(name) })
 })
 
-test('whatever names go into a certificate come out of it again', async () => {
+test('any names survive a round trip through a certificate', async () => {
   const name = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6())
   await fc.assert(
     fc.asyncProperty(fc.array(name, { maxLength: 12 }), async names => {

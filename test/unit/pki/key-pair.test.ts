@@ -79,7 +79,7 @@ test('a certificate and its key flip together behind one link, and old pairs go'
     assert.equal(read('work/server/tls.crt'), `certificate ${serial}\n`)
     assert.equal(read('work/server/tls.key'), `key ${serial}\n`)
   }
-  // Who has just opened the directory before the flip still finds the other half in it.
+  // A process that opened the directory before the switch still finds both files.
   assert.deepEqual(readdirSync(at('work')).sort(), ['.server-2', '.server-3', 'server'])
   assert.equal(statSync(`${path}/tls.key`).mode & 0o777, 0o600)
   assert.equal(statSync(`${path}/tls.crt`).mode & 0o777, 0o644)
@@ -94,7 +94,7 @@ test('a joined pair holds the certificate and then the key', async t => {
   assert.equal(statSync(at('work/check/tls.pem')).mode & 0o777, 0o600)
 })
 
-test('pairs of other names beside it are left alone', async t => {
+test('pairs with other names are unchanged', async t => {
   const { run, at, read } = sandbox(t)
   await run([put(at('work/server'), '1'), put(at('work/peer'), '1'), put(at('work/server'), '2')])
   assert.equal(read('work/peer/tls.key'), 'key 1\n')

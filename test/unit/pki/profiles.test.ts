@@ -50,14 +50,14 @@ test('a client certificate names its user, is for clients only and bound to no a
   assert.deepEqual([commonName, sans, purposes], ['haproxy-check', [], ['clientAuth']])
 })
 
-test('no server or peer certificate can pass for a user, whatever its member is called', () => {
+test('no server or peer certificate can match a user, for any member name', () => {
   for (const name of ['root', 'haproxy-check', 'kube-apiserver', 'x'.repeat(63)]) {
     assert.match(serverSpec(demo, host(name, '10.0.0.1')).commonName, / server$/)
     assert.match(peerSpec({ ...demo, name }, host(name, '10.0.0.1'), []).commonName, / etcd peer$/)
   }
 })
 
-test('CAs are told apart by kind and key, and no common name exceeds 64 characters', async () => {
+test('CA names differ by kind and key, and no common name exceeds 64 characters', async () => {
   const [one, other] = [await newKey('ecdsa-p256'), await newKey('ecdsa-p256')].map(createPublicKey)
   const long = { ...demo, name: 'n'.repeat(80) }
   const names = [

@@ -12,7 +12,7 @@ import { fakeCluster } from '../fake-hosts.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 import { authority, cluster, memberWith, NOW, spec, uploadsOf } from './fixtures.ts'
 
-test('a list is what openssl and etcd 3.4 to 3.7 read, and reads back', () => {
+test('a CRL has the format that openssl and etcd read, and can be parsed again', () => {
   // openssl crl -inform DER -text: Version 2, Serial Number: 80AB
   const one =
     '30493038020101300a06082a8648ce3d0403023000170d3236303130313030303030305a3016301402030080ab170d3236303130313030303030305a300a06082a8648ce3d040302030100'
@@ -21,7 +21,7 @@ test('a list is what openssl and etcd 3.4 to 3.7 read, and reads back', () => {
   for (const serials of [[], ['7F'], many]) assert.deepEqual(decodeCrl(encodeCrl(serials)), serials)
 })
 
-test('every member’s list gets what the operator has revoked, and what any other member refuses already', async () => {
+test('each member’s CRL gets the local revocations, and those of all other members', async () => {
   const demo = cluster(temporaryFolder())
   const revoked = join(demo.pki.directory, 'revoked')
   mkdirSync(revoked, { recursive: true })

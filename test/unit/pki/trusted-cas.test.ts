@@ -94,7 +94,7 @@ const machine = (t: TestContext, tool?: string) => {
   const box = sandbox(t, MOVED)
   mkdirSync(box.at('bin'))
   for (const name of NEEDED) symlinkSync(`/usr/bin/${name}`, box.at(`bin/${name}`))
-  // Who runs the tests may not be root.
+  // The tests may run without root.
   box.stub('install', 'exec /usr/bin/install -T -m "$3" "$8" "$9"', 'bin')
   if (tool)
     box.stub(tool, `echo "$*" >>${box.at('called')}\n[ ! -e ${box.at('broken')} ] || kill -KILL 0`, 'bin')
@@ -140,7 +140,7 @@ for (const [family, tool, words, place, ending] of [
   })
 }
 
-test('a machine with neither tool says so', async t => {
+test('a machine with neither tool gets an error', async t => {
   const { trust, found } = machine(t)
   assert.equal(await found(), 'none\n')
   const { code, stderr } = await trust('one')

@@ -16,7 +16,7 @@ const base = { cas: certificatesIn(ca.certificate), key: leaf.key, ...spec(), no
 const wrong = (more: Partial<typeof base> = {}, pem = issued) =>
   faultsOf(readableCertificates(pem), { ...base, ...more }).map(({ what }) => what)
 
-test('nothing is wrong with what has just been issued', () => assert.deepEqual(wrong(), []))
+test('a new certificate is valid', () => assert.deepEqual(wrong(), []))
 
 test('all faults are reported together', () => {
   assert.deepEqual(wrong({ cas: certificatesIn(other.certificate), sans: ['IP:10.0.0.12', 'IP:0:0::1'] }), [
@@ -33,7 +33,7 @@ test('dates of the certificate and of its CA are checked', () => {
   ])
 })
 
-test('what a mere leaf has signed is refused, also with that leaf behind it', async () => {
+test('a certificate that a leaf signed is refused, even with that leaf in its chain', async () => {
   const key = await newKey('ecdsa-p256')
   const forged = signCertificate(spec(), createPublicKey(key), leaf, serialAndDates(9, NOW))
   for (const pem of [forged, forged + issued])
@@ -43,7 +43,7 @@ test('what a mere leaf has signed is refused, also with that leaf behind it', as
 const why = (more: Partial<CertificateSpec> = {}, now = NOW, pem: string | undefined = issued) =>
   whyReissue(spec(more), pem, ca.certificate, now)
 
-test('a certificate that is what it should be stays, also with text around it', () => {
+test('a correct certificate is kept, even with surrounding text', () => {
   assert.equal(why(), undefined)
   assert.equal(why({}, later(243)), undefined)
   assert.equal(why({}, NOW, `# managed\r\n${issued.replaceAll('\n', '\r\n')}\n\n`), undefined)

@@ -5,7 +5,7 @@ import { brief, cluster, listens, type Machine, NO_UNIT, onlyFinding } from './m
 
 const unit = (rest: object) => ({ 'etcd.service': { ...NO_UNIT, LoadState: 'loaded', ...rest } })
 const FRAGMENT = '/etc/systemd/system/etcd.service'
-/** A member of ours lives there. */
+/** The host has a managed member. */
 const settled: Machine = {
   files: { '/var/lib/etcd/etcd1.etcd/member': true },
   texts: { [FRAGMENT]: `# ${MANAGED}\n` },

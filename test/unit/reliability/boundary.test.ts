@@ -72,13 +72,13 @@ test('an additional check does not move a boundary, and is not mistaken for a lo
   assert.ok(isAt(read(step('05-pki', 2, []))!.boundary, wanted!))
 })
 
-test('the host at work is told', () => {
+test('a boundary names its host', () => {
   const read = boundaryReader()
   read(step('04-cluster', 3, ['a', 'b']))
   assert.equal(read(mutation('begin', 'b'))?.host, 'b')
 })
 
-test('names are known before any boundary is', () => {
+test('the possible names are known before a run', () => {
   assert.ok(NAMES.includes('04 begin 2'))
   assert.ok(NAMES.includes('16 end 6'))
   assert.equal(new Set(NAMES).size, NAMES.length)
@@ -100,7 +100,7 @@ test('the same seed is the same moment', () => {
   assert.deepEqual(momentOf(events, randomFrom(7)), momentOf(events, randomFrom(7)))
 })
 
-test('every change is met, and always before the run has ended', () => {
+test('every change can be hit, always before the run ends', () => {
   const random = randomFrom(1)
   const moments = Array.from({ length: 500 }, () => momentOf(events, random))
   assert.deepEqual(
@@ -110,7 +110,7 @@ test('every change is met, and always before the run has ended', () => {
   for (const { nth, delay } of moments) assert.ok(nth - 1 + delay / 1000 < 10, `${nth} ${delay}`)
 })
 
-test('of several on one way, each leaves something for the others', () => {
+test('each kill in a series leaves work for the later kills', () => {
   const random = randomFrom(1)
   for (let n = 0; n < 200; n++) assert.ok(momentOf(events, random, 5).nth <= 2)
 })

@@ -16,7 +16,7 @@ const asked = read<Record<'dependencies' | 'devDependencies', Record<string, str
 const lock = read<{ lockfileVersion: number; packages: Record<string, Locked> }>('package-lock.json')
 const locked = Object.entries(lock.packages).filter(([path]) => path !== '')
 
-test('each package that is asked for is asked for in one version', () => {
+test('each dependency is pinned to one version', () => {
   for (const [name, version] of Object.entries({ ...asked.dependencies, ...asked.devDependencies })) {
     assert.match(version, /^\d+\.\d+\.\d+$/, name)
     assert.equal(lock.packages[`node_modules/${name}`]?.version, version, name)
@@ -32,7 +32,7 @@ test('each package that is installed is locked with its SHA-512', () => {
 
 test('no package may run a script when it is installed, and only one would', () => {
   assert.match(readFileSync(`${ROOT}.npmrc`, 'utf8'), /^ignore-scripts=true$/m)
-  // esbuild's only looks whether what came is whole; it is loaded where Node cannot read TypeScript.
+  // esbuild's install script only validates its binary.
   assert.deepEqual(
     locked.filter(([, { hasInstallScript, dev }]) => hasInstallScript && !dev).map(([path]) => path),
     ['node_modules/esbuild'],

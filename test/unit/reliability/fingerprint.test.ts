@@ -23,17 +23,17 @@ test('another mode, owner, group or content is another line', () => {
   assert.equal(new Set(lines).size, lines.length)
 })
 
-test('in a program nothing is taken for such a value', () => {
+test('values are not masked in binaries', () => {
   const program = (text: string) => file(`\0ELF ${text}`)
   assert.notEqual(describe(program('41001'), ['41001']), describe(program('41002'), ['41002']))
 })
 
-test('a value that was given to this run alone makes no difference, and any other value does', () => {
+test('only values that are unique to the run are masked', () => {
   assert.equal(describe(file('count: 41001'), ['41001']), describe(file('count: 41002'), ['41002']))
   assert.notEqual(describe(file('count: 41001'), ['41002']), describe(file('count: 41002'), ['41002']))
 })
 
-test('a directory that is called by a serial is the same with another serial, and so is the link to it', () => {
+test('serial numbers are masked in directory names and links', () => {
   const pair = (serial: string) =>
     describe({ ...file(`.server-${serial}`), path: '/etc/etcd/ssl/server', kind: 'link' }, [])
   assert.equal(pair('e984adc4'), pair('0123beef'))
@@ -43,20 +43,20 @@ test('a directory that is called by a serial is the same with another serial, an
   assert.notEqual(directory('.peer-e984adc4'), directory('.peer-e984adc4.new'))
 })
 
-test('what a restore notes is told without the snapshot it was of', () => {
+test('the record of a restore is compared without its snapshot', () => {
   const note = (sha256: string, bump: number, testbed: string) =>
     describe(file(JSON.stringify({ again: `x ${sha256}.db`, testbed, newCluster: { sha256, bump } })), [])
   assert.equal(note('aa', 1, 'exchanged'), note('bb', 2, 'exchanged'))
   assert.notEqual(note('aa', 1, 'exchanged'), note('aa', 1, 'stopping'))
 })
 
-test('of a key it says no more than that it is one', () => {
+test('the content of a private key is masked', () => {
   const key = (text: string) => describe(file(`-----BEGIN PRIVATE KEY-----\n${text}\n`), [])
   assert.equal(key('a'), key('b'))
   assert.notEqual(key('a'), describe(file('no key'), []))
 })
 
-test('data, logs and what the system writes by itself do not count', () => {
+test('data, logs and system state are ignored', () => {
   for (const path of ['/var/log/journal/x', '/var/lib/etcd/etcd1.etcd/member', '/etc/shadow', '/run/x'])
     assert.ok(!counts(path), path)
   for (const path of [
@@ -69,7 +69,7 @@ test('data, logs and what the system writes by itself do not count', () => {
     assert.ok(counts(path), path)
 })
 
-test('a difference tells what is missing, what is too much, and what is there twice', () => {
+test('a diff shows missing, extra and duplicate lines', () => {
   assert.deepEqual(difference(['a', 'b', 'c'], ['c', 'a', 'a']), ['+ a', '- b'])
   assert.deepEqual(difference(['a', 'b'], ['b', 'a']), [])
 })

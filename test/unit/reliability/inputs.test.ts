@@ -6,7 +6,7 @@ import { entries } from '../../reliability/inputs/table.ts'
 
 const numberOf = (id: string) => Number(/^\d+/.exec(id)?.[0])
 
-test('Every bad input has a name of its own, and all are told in the order of their numbers', () => {
+test('Bad inputs have unique ids, in numeric order', () => {
   const ids = entries.map(({ id }) => id)
   assert.deepEqual(ids, [...new Set(ids)])
   assert.ok(ids.every(id => /^\d+[a-z]?$/.test(id)))
@@ -16,14 +16,14 @@ test('Every bad input has a name of its own, and all are told in the order of th
   )
 })
 
-test('A refusal ends with 2 before any host is contacted and with 5 on hosts, unless it says otherwise', () => {
+test('By default, a refusal exits with 2 without hosts, and with 5 on hosts', () => {
   assert.equal(exitOf(local('1', '', 'refuse', {})), 2)
   assert.equal(exitOf(local('1', '', 'refuse', { exit: 5 })), 5)
   assert.equal(exitOf(local('1', '', 'warn', {})), 0)
   assert.equal(exitOf(machine('1', '', 'refuse', { arrange: () => {} })), 5)
 })
 
-test('Another exit code, a missing word and a stack trace are all complained about', () => {
+test('A wrong exit code, missing text and a stack trace are all reported', () => {
   const expected = { exit: 2, says: ['hosts.yaml:4:7'] }
   assert.deepEqual(complaintsAbout({ exit: 2, words: 'hosts.yaml:4:7: no' }, expected), [])
   assert.deepEqual(complaintsAbout({ exit: 1, words: 'x\n    at run (/lib/cli.ts:1:2)\n' }, expected), [
@@ -33,7 +33,7 @@ test('Another exit code, a missing word and a stack trace are all complained abo
   ])
 })
 
-test('What a run said is its error with all details, its warnings and what it wrote beside them', () => {
+test('The text of a run includes its error details, warnings and other output', () => {
   const words = wordsOf({
     exit: 2,
     events: [

@@ -24,20 +24,20 @@ const error = (details: object): Event => ({ event: 'error', exit: 1, message: '
 const ended = (exit: number | null, ...events: Event[]): RunResult => ({ exit, events, stderr: '' })
 const whole = { host: 'etcd2', state: 'nothing was changed', next: 'run it again' }
 
-test('an end that is allowed and says all is no complaint', () => {
+test('an allowed exit code with complete output passes', () => {
   const nemesis = { exits: [0, 1], says: [/etcd2/] }
   assert.deepEqual(complaints(nemesis, ended(0)), [])
   assert.deepEqual(complaints(nemesis, ended(1, error(whole))), [])
 })
 
-test('another exit code, a word that is missing, a state or a next step that is missing are complaints', () => {
+test('a wrong exit code is reported, and so is missing text, state or advice', () => {
   assert.match(complaints({ exits: [0] }, ended(1, error(whole)))[0]!, /ended with 1, not with 0/)
   assert.match(complaints({ exits: [1], says: [/disk/] }, ended(1, error(whole)))[0]!, /nothing of \/disk\//)
   assert.equal(complaints({ exits: [1] }, ended(1, error({ host: 'etcd2' }))).length, 2)
   assert.match(complaints({ exits: [1] }, ended(1))[0]!, /no error and no status/)
 })
 
-test('what a run told is its errors, warnings and findings with their next steps', () => {
+test('the text of a run includes errors, warnings, findings and their advice', () => {
   const text = outputOf(ended(1, { event: 'warning', message: 'beware' }, error(whole)))
   assert.equal(text, 'beware\netcd2 failed\nhost: etcd2\nstate: nothing was changed\nnext: run it again')
 })
@@ -57,7 +57,7 @@ const tables = [
   [...takeover, ...upgrades],
 ].flat()
 
-test('no two nemeses have one id, or their results would be added up as one', () => {
+test('nemeses have unique ids', () => {
   const ids = tables.map(({ id }) => id)
   assert.deepEqual(
     ids.filter((id, at) => ids.indexOf(id) !== at),
@@ -65,7 +65,7 @@ test('no two nemeses have one id, or their results would be added up as one', ()
   )
 })
 
-test('a run that is to end badly must say something that a person can go by', () => {
+test('a nemesis that expects a failure also expects a message', () => {
   const silent = tables.filter(({ exits, says }) => !exits.some(exit => exit === 0 || exit === null) && !says)
   assert.deepEqual(
     silent.map(({ id }) => id),
@@ -73,7 +73,7 @@ test('a run that is to end badly must say something that a person can go by', ()
   )
 })
 
-test('the program of a version that nobody has released says that version and does not start', () => {
+test('the fake etcd prints its version, and does not start', () => {
   assert.match(saying('3.5.99'), /^#!\/bin\/sh\n.*etcd Version: 3\.5\.99/)
   assert.match(saying('3.5.99'), /exit 1\n$/)
 })

@@ -14,7 +14,7 @@ clusters:
       version: 3.5.30
 `
 
-test('a setting is put among those that an inventory has, and beside them', () => {
+test('a setting is merged into the inventory', () => {
   const text = withSettings(INVENTORY, [
     { at: ['etcd', 'config'], to: { 'snapshot-count': 5 } },
     { at: ['backup', 'keepHourly'], to: 7 },
@@ -30,7 +30,7 @@ test('a setting is put among those that an inventory has, and beside them', () =
   })
 })
 
-test('the ports of some processes are those they connect from, by IPv4 and IPv6', () => {
+test('the source ports of processes are found for IPv4 and IPv6', () => {
   const sockets = `ESTAB 0 0 10.0.0.1:41000 10.0.0.11:22 users:(("ssh",pid=12,fd=3))
 ESTAB 0 0 [fd00::1]:41001 [fd00::11]:22 users:(("ssh",pid=13,fd=3))
 ESTAB 0 0 10.0.0.1:41002 10.0.0.11:22 users:(("ssh",pid=123,fd=3))
@@ -64,22 +64,22 @@ const side = (who: string, exit: number, seconds: number[], message?: string): S
 
 const HELD = 'root@ops-1 is running 08-backup on demo since 03:04:06 UTC (1 s ago), step 1 of 6. Wait.'
 
-test('a refused run that names the other is how it should be', () => {
+test('a refusal that names the other run passes', () => {
   const found = checkRace([side('root@ops-1', 0, [1, 2]), side('root@ops-2', 4, [], HELD)], 'demo', started)
   assert.equal(found.met && found.winner.who, 'root@ops-1')
 })
 
-test('two runs one after the other have not met', () => {
+test('consecutive runs do not count as a race', () => {
   const both = [side('root@ops-1', 0, [1, 2]), side('root@ops-2', 0, [3, 4])] as const
   assert.deepEqual(checkRace(both, 'demo', started), { met: false })
 })
 
-test('two runs that change hosts at the same time are told', () => {
+test('two runs that change hosts at the same time are reported', () => {
   const both = [side('root@ops-1', 0, [1, 3]), side('root@ops-2', 0, [2, 4])] as const
   assert.throws(() => checkRace(both, 'demo', started), /both changed hosts at the same time/)
 })
 
-test('a refused run that has changed something is told', () => {
+test('a refused run that changed a host is reported', () => {
   const both = [side('root@ops-1', 0, [1, 2]), side('root@ops-2', 4, [3, 4], HELD)] as const
   assert.throws(() => checkRace(both, 'demo', started), /refused had changed hosts/)
 })
@@ -90,12 +90,12 @@ for (const [what, said] of [
   ['a run of an earlier round', HELD.replace('03:04:06', '03:03:59')],
   ['nobody', 'Another run holds the lock. Wait.'],
 ] as const)
-  test(`a refusal that names ${what} is told`, () => {
+  test(`a refusal that names ${what} is reported`, () => {
     const both = [side('root@ops-1', 0, [1, 2]), side('root@ops-2', 4, [], said)] as const
     assert.throws(() => checkRace(both, 'demo', started), /holder was not named/)
   })
 
-test('two refused runs, and any other exit, are told', () => {
+test('two refusals and other exit codes are reported', () => {
   const refused = side('root@ops-2', 4, [], HELD)
   assert.throws(() => checkRace([refused, refused], 'demo', started), /each held the other up/)
   assert.throws(() => checkRace([side('root@ops-1', 1, [1, 2]), refused], 'demo', started), /another way/)

@@ -41,12 +41,12 @@ test('a managed file that is old, new or not there yet is whole; any other is to
   assert.match(torn({ 'etc/etcd/strange': 'x' })[0]!, /nobody has ever seen it/)
 })
 
-test('what is only on its way does not count, nor what is not managed', () => {
+test('temporary and unmanaged files are ignored', () => {
   const root = folder({ 'etc/etcd/.etcd.yaml.new': 'ha', 'opt/.etcd-3.new/etcd': 'ha', 'var/log/x': 'ha' })
   assert.deepEqual([...managedIn(root)], [])
 })
 
-test('what was done before the cut must be there after it', () => {
+test('finished changes must survive a power cut', () => {
   const done = managedIn(folder({ 'etc/etcd/a': '1', 'etc/etcd/b': '1', 'etc/etcd/c': '1' }))
   const found = managedIn(folder({ 'etc/etcd/a': '1', 'etc/etcd/b': '0' }))
   assert.deepEqual(lostIn(found, done).sort(), [
@@ -55,7 +55,7 @@ test('what was done before the cut must be there after it', () => {
   ])
 })
 
-test('nothing is done that was seen while a step was under way, or had begun again meanwhile', () => {
+test('files that were scanned during a step do not count as finished', () => {
   const steps: Steps = { underWay: 0, look: undefined }
   const tree = (name: string) => new Map([[name, 'file:1']])
   const end = (name: string, at: number) => ends(steps, tree(name), at)
@@ -72,7 +72,7 @@ test('nothing is done that was seen while a step was under way, or had begun aga
   assert.deepEqual(doneBy(steps.look), tree('first'))
 })
 
-test('a link is told by where it points', () => {
+test('a link is compared by its target', () => {
   const root = folder({ 'etc/etcd/ssl/x': '' })
   symlinkSync('.server-1', join(root, 'etc/etcd/ssl/server'))
   assert.equal(managedIn(root).get('etc/etcd/ssl/server'), 'link:.server-1')

@@ -25,7 +25,7 @@ test('the last line counts writes over all cases, and cases by their part', () =
   assert.equal(totalOf(cases).seen.longestGapMs, 50)
 })
 
-test('parts of a run add up: the last outcome counts, and what was not tried does not hide what was', () => {
+test('the last outcome wins, and a skipped case keeps its earlier outcome', () => {
   const first = [
     kept('nemeses', 'N1', { ok: true }),
     kept('nemeses', 'N2'),
@@ -46,7 +46,7 @@ test('parts of a run add up: the last outcome counts, and what was not tried doe
   )
 })
 
-test('a boundary that there is no more goes with the next run that knows its row', () => {
+test('an obsolete boundary is dropped when its row runs again', () => {
   const before = ['chain · ssh · 1', 'chain · ssh · 2', 'chain · host · 1'].map(id => kept('boundaries', id))
   const found = merged(
     [...before, kept('inside', 'chain · 1')],
@@ -65,11 +65,11 @@ test('an outcome keeps its title when a later run skips the case', () => {
   assert.deepEqual(merged(before, [skipped], false), before)
 })
 
-test('a run of everything leaves nothing of before', () => {
+test('a full run replaces all earlier results', () => {
   assert.deepEqual(merged([kept('nemeses', 'N1', { ok: true })], [], true), [])
 })
 
-test('a row of the page is a line of what is kept, and nothing that adds up is lost', () => {
+test('each row is saved on one line, with its totals', () => {
   const cases = [
     kept('nemeses', 'N1 · a', { ok: false, note: 'why\nmore' }),
     kept('boundaries', 'chain · process · 1', { ok: true, said: 'much', seen: seen(10, 0, 5) }),

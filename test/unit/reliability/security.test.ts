@@ -6,7 +6,7 @@ import { exposureIn } from '../../reliability/security/sandbox.ts'
 import { finder, formsOf, keyBytes } from '../../reliability/security/secret-scan.ts'
 import { reachablePorts } from '../../reliability/security/tls.ts'
 
-test('what npm audit knows is told by level, and nothing is told as such', () => {
+test('npm audit results are summarized by severity, also if there are none', () => {
   const said = (vulnerabilities: object) => JSON.stringify({ metadata: { vulnerabilities } })
   assert.equal(auditNote(said({ info: 0, low: 2, high: 1, total: 3 })), 'known weaknesses: 2 low, 1 high')
   assert.equal(auditNote(said({ low: 0, total: 0 })), 'no known weakness')
@@ -14,12 +14,12 @@ test('what npm audit knows is told by level, and nothing is told as such', () =>
     assert.equal(auditNote(other), 'the registry did not say what is known of them')
 })
 
-test('an exposure level is read from the last line, also with a face behind it', () => {
+test('an exposure level is read from the last line, even with an emoji', () => {
   assert.equal(exposureIn('→ Overall exposure level for etcd.service: 1.1 OK :-)\n'), 1.1)
   assert.throws(() => exposureIn('Unit nothing.service not found.'), /no exposure level/)
 })
 
-test('what listens on loopback alone, and ssh, is not reachable', () => {
+test('loopback listeners and ssh do not count as reachable', () => {
   const sockets = `LISTEN 0 128  0.0.0.0:22 0.0.0.0:*
 LISTEN 0 4096 10.0.0.11:2380 0.0.0.0:*
 LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:*
@@ -33,7 +33,7 @@ import fc from 'fast-check'
 
 const finderOf = (bytes: Buffer) => finder([{ name: 'secret', forms: formsOf(bytes) }])
 
-test('a secret is found as it is, in hex, and in base64 from any place on', () => {
+test('a secret is found in plain text, in hex, and in base64 at any offset', () => {
   fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 16, maxLength: 64 }),

@@ -12,7 +12,7 @@ test('every case belongs to exactly one shard, and no shard is empty', () => {
   assert.deepEqual([...new Set(shards)].sort(), [1, 2, 3, 4])
 })
 
-test('a sample is the same again with the same seed, another with another, and keeps the order', () => {
+test('a sample depends only on the seed, and keeps the order', () => {
   const all = Array.from({ length: 100 }, (_, n) => n)
   assert.deepEqual(sample(all, 5, 7), sample(all, 5, 7))
   assert.notDeepEqual(sample(all, 5, 7), sample(all, 5, 8))
@@ -23,7 +23,7 @@ test('a sample is the same again with the same seed, another with another, and k
   assert.equal(sample(all, 1000, 7).length, 100)
 })
 
-test('a case that a run before has brought to a good end is not tried again when only the rest is asked for', async () => {
+test('--rest skips cases that have passed before', async () => {
   const options: Options = { quick: false, shard: { i: 1, n: 1 }, rest: true, seed: 1, only: [] }
   const round = { options, commit: 'c', done: new Set(['nemeses · N1']), kept: new Map() }
   const suite = suiteFor({ name: 'lane', quick: false, run: async () => {} }, round)
@@ -42,7 +42,7 @@ test('a case that a run before has brought to a good end is not tried again when
   assert.ok(!suite.mine(['nemeses · N1']))
 })
 
-test('words after npm run reliability', () => {
+test('the options of npm run reliability are parsed', () => {
   const of = (...words: string[]) => optionsOf(words, 9) as Options
   assert.deepEqual(of(), { quick: false, shard: { i: 1, n: 1 }, rest: false, seed: 9, only: [] })
   assert.deepEqual(of('--quick', '--rest', '--seed', '4', '--only', 'N2', '--shard', '2/3'), {
@@ -57,7 +57,7 @@ test('words after npm run reliability', () => {
     assert.throws(() => optionsOf(wrong, 9), { exit: 2 })
 })
 
-test('the report has what was tried, with why it failed, as XML can say it', () => {
+test('the JUnit report has each case that ran, with its escaped error', () => {
   const xml = junit([
     { part: 'nemeses', id: 'N1', title: 'a <b>', outcome: { ok: false, note: 'said "no"\u0000' } },
     { part: 'nemeses', id: 'N2', title: 'not tried' },
@@ -66,7 +66,7 @@ test('the report has what was tried, with why it failed, as XML can say it', () 
   assert.doesNotMatch(xml, /N2/)
 })
 
-test('a word asks for the cases that have it, and a number is whole', () => {
+test('--only matches words and whole numbers', () => {
   assert.ok(wanted('crashes nemeses N2 · other', ['n2']))
   assert.ok(!wanted('crashes nemeses N20', ['N2']))
   assert.ok(wanted('crashes nemeses N20', ['N2', 'crash']))

@@ -15,7 +15,7 @@ const ask = (queries: string[], stubs: string) => {
   return { ...spawnSync('sh', { input, env, encoding: 'utf8' }), read }
 }
 
-test('questions are answered by one script, and one that was cut short is no answer', () => {
+test('one script answers all queries, and truncated output is not an answer', () => {
   const questions = [
     'file /etc/passwd',
     'unit none.service',

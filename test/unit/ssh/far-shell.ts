@@ -35,7 +35,7 @@ export const farShell = (t: TestContext, folder: string, { beat = 20, command = 
     }
   }
   let asked = 0
-  /** What the next frame comes to; answers come in turn. */
+  /** The reply to the next frame. */
   const next = (): Promise<Result> => {
     const at = asked++
     return until(() => heard.filter(item => 'code' in item)[at])

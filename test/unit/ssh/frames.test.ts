@@ -55,7 +55,7 @@ test('of a flood on stderr the end is kept', async t => {
   assert.match(stderr, /xlast\n$/)
 })
 
-test('a script that outlives its deadline is ended on the far side with 124, and the shell goes on', async t => {
+test('a script that times out exits with 124, and the shell continues', async t => {
   const shell = farShell(t, temporaryFolder())
   const late = await shell.run('echo started; sleep 60', 1)
   assert.equal(late.code, 124)

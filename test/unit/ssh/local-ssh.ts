@@ -4,10 +4,8 @@ import { delimiter, join } from 'node:path'
 import type { TestContext } from 'node:test'
 
 /**
- * Puts an `ssh` before the real one that runs the remote command on this machine, in a mount namespace of its own where
- * `/run/etcd-runbooks` is a folder of the test: neither other tests nor the machine's own runs share the lock.
- * Further programs may be put there, too. Each call of ssh adds a line to `<folder>/calls`. `user` is who logs in, and
- * `path` where programs are found then.
+ * Installs a fake `ssh` that runs commands locally, with a private `/run/etcd-runbooks` for the lock. Each call is
+ * logged in `<folder>/calls`. `user` is the login user, and `path` is its PATH.
  */
 export const localSsh = (
   t: TestContext,
@@ -17,7 +15,7 @@ export const localSsh = (
   const folder = mkdtempSync(join(tmpdir(), 'ssh-'))
   const run = join(folder, 'run')
   mkdirSync(run)
-  // For those who are not root; sudo makes nobody root here.
+  // The fake sudo does not grant root.
   chmodSync(folder, 0o755)
   chmodSync(run, 0o777)
   const before = process.env.PATH

@@ -15,7 +15,7 @@ const written = (name: string, text: string) => {
 const target = { host: '10.0.0.11', identityFile: '/home/me/key' }
 const denied = 'root@10.0.0.11: Permission denied (publickey).\n'
 
-/** What ssh says, and what people are told of it. */
+/** Errors of ssh, and their explanations. */
 const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
   [
     `Warning: Identity file /home/me/key not accessible: No such file or directory.\n${denied}`,
@@ -43,13 +43,13 @@ const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
   [`Load key "/home/me/key.pub": bad permissions\n${denied}`, /is a public key/, /^ssh-add -l/m],
 ]
 for (const [said, because, next] of MEANINGS)
-  test(`ssh that says “${said.slice(0, 50)}” is told as what it means, with a cure`, () => {
+  test(`the ssh error “${said.slice(0, 50)}” is explained, with advice`, () => {
     const { details } = loginError('etcd1', target, { stderr: said })
     assert.match(details.because ?? '', because)
     assert.match(details.next ?? '', next)
   })
 
-test('a key with a passphrase that no agent holds is told how to be added, in either form of a key', () => {
+test('an encrypted key without an agent gets advice, in both key formats', () => {
   const made = (name: string, passphrase: string, ...form: string[]) => {
     const path = join(folder, name)
     execFileSync('ssh-keygen', ['-q', '-t', 'rsa', '-b', '2048', '-N', passphrase, '-f', path, ...form])
@@ -83,7 +83,7 @@ test('a jump host that does not let us through is named instead of the host behi
   assert.doesNotMatch(beyond.details.because ?? '', /jump/)
 })
 
-test('a login that ends by itself is told as what it is, with what it printed', () => {
+test('a login that exits is reported with its output', () => {
   const stdout = 'This account is currently not available.\n'
   const { details } = loginError('etcd1', target, { stderr: '', stdout, code: 1 })
   assert.match(details.because ?? '', /login shell such as nologin, or a forced command/)
@@ -95,7 +95,7 @@ const LINE =
 const KNOWN = 'SHA256:uFB0C2Kx+9q/V1yAluaFDSUJmP0lVg706GYt96pyOTg'
 const NEW = 'SHA256:AlRTuiqHyQttRAKvWpWITzVt+Ma9r85XFCtZgrr9L30'
 
-test('a host key that has changed is told with both fingerprints, and how to go on', () => {
+test('a changed host key is reported with both fingerprints and advice', () => {
   const known = written('known hosts', `\n\n${LINE}\n`)
   const strict = { host: '10.0.0.11', port: 2222, user: 'ops', knownHostsFile: known }
   const changed = (where: string) =>

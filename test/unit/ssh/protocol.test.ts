@@ -67,7 +67,7 @@ test('byte by byte, the output shown live is the beginning of the answer, in who
   )
 })
 
-test('a login banner before the first line of ours is dropped', () => {
+test('a login banner is dropped', () => {
   const read = resultReader(NONCE)
   assert.deepEqual(read(Buffer.from('Welcome!\nLast login: never\n')), [])
   assert.deepEqual(read(Buffer.from(`\n@${NONCE} password ops\n`)), [{ signal: 'password', words: ['ops'] }])

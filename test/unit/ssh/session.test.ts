@@ -66,7 +66,7 @@ test('a connection that sshd drops is tried again, one that it refuses is not', 
   assert.deepEqual(await tries('ssh: connect to host 10.0.0.11 port 22: Connection refused'), [1, 3])
 })
 
-test('what ssh says when it fails is exit 3 with the reason and a cure', async t => {
+test('an ssh failure exits with 3, the reason and advice', async t => {
   localSsh(t, { ssh: "echo 'ssh: connect to host 10.0.0.11 port 22: Connection refused' >&2; exit 255" })
   const { exit, message, details } = await refusal()
   assert.deepEqual([exit, message], [3, "etcd1 (10.0.0.11) can't be reached over ssh"])
@@ -125,7 +125,7 @@ for (const [answer, because] of [
     assert.doesNotMatch(JSON.stringify(details), /wrong/)
   })
 
-test('an operator without OpenSSH is told to install it', async t => {
+test('without OpenSSH, the error advises installing it', async t => {
   localSsh(t)
   process.env.PATH = '/nonexistent' // localSsh restores it
   const error = await refusal()

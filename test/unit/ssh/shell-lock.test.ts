@@ -12,11 +12,11 @@ const exists = async (path: string) => {
 const shells = installed('dash', 'bash', 'busybox sh')
 
 for (const command of shells)
-  test(`without a frame within its beat ${command[0]} ends by itself and frees the lock`, async t => {
+  test(`without a heartbeat, ${command[0]} exits and releases the lock`, async t => {
     const folder = temporaryFolder()
     const silent = farShell(t, folder, { beat: 1, command })
     assert.equal((await silent.lock('silent')).code, 0)
-    // What it is told to do takes longer than that, and counts for nothing.
+    // The command runs for longer than the heartbeat timeout.
     assert.equal((await silent.run('sleep 1.5; echo done')).stdout, 'done\n')
     assert.equal(await silent.exited, 129)
     assert.equal((await farShell(t, folder).lock('next')).code, 0)
@@ -31,7 +31,7 @@ test('heartbeats keep the shell beyond its beat', async t => {
   assert.equal((await shell.run('echo alive')).stdout, 'alive\n')
 })
 
-test('of two shells one gets the lock, and the other is told who holds it, by the latest note', async t => {
+test('one of two shells gets the lock, and the other gets the holder’s latest note', async t => {
   const folder = temporaryFolder()
   const first = farShell(t, folder)
   const second = farShell(t, folder)
@@ -49,7 +49,7 @@ test('of two shells one gets the lock, and the other is told who holds it, by th
   assert.match(readFileSync(join(folder, 'holder'), 'utf8'), /^again\n/)
 })
 
-test('of shells that ask at the same moment, all are told the one that got it, never who held it before', async t => {
+test('concurrent shells all see the new holder, never an earlier holder', async t => {
   const folder = temporaryFolder()
   for (let round = 0; round < 5; round++) {
     writeFileSync(join(folder, 'holder'), 'before\n')
@@ -96,7 +96,7 @@ test('a command whose shell was killed keeps the lock until it has ended', async
 })
 
 for (const command of shells)
-  test(`in ${command[0]} others are told at once that the holder is gone, while its last command keeps the lock`, async t => {
+  test(`${command[0]} marks a lost holder immediately, while its last command keeps the lock`, async t => {
     const folder = temporaryFolder()
     const first = farShell(t, folder, { command })
     const finish = await lockedCommand(first, folder)

@@ -43,7 +43,7 @@ test('a window of 120 columns shows every column, one of 72 goes without id and 
   )
 })
 
-test('sizes, ages and lists read as people say them', () => {
+test('sizes, ages and lists are readable', () => {
   const sizes = [0, 999, 20_480, 1_100_000, 15_000_000, 2_147_483_648]
   assert.deepEqual(sizes.map(bytes), ['0 B', '999 B', '20 kB', '1.1 MB', '15 MB', '2.1 GB'])
   const ages = [5, 61, 7_300, 90_000, 200_000]

@@ -23,7 +23,7 @@ test('/etc/hosts names every host: full name, name, own host name; one line for 
   ])
 })
 
-test('the virtual address is nobody’s name, and a cluster of DNS names needs no block', async () => {
+test('the virtual IP gets no name, and a cluster of DNS names needs no block', async () => {
   assert.deepEqual(
     (
       await linesOf(

@@ -8,7 +8,7 @@ import { call, mine, sandbox } from '../sandbox.ts'
 const put = (path: string, text: string, mode = '0640') =>
   call(['put_file', path, ...mine(mode), sha256(text)], text)
 
-test('a file is written with its mode, and nothing staged is left beside it', async t => {
+test('a file is written with its mode, and no temporary file is left', async t => {
   const { run, at, read } = sandbox(t)
   const { code, stderr } = await run([put(at('work/a'), 'line\n'), put(at("work/it's $HOME"), 'odd')])
   assert.equal(code, 0, stderr)
@@ -30,7 +30,7 @@ test('a file that is killed anywhere while it is written is the old one or the n
   )
   assert.ok(times >= 5, `only ${times} boundaries`)
   assert.deepEqual([...seen].sort(), ['new\n', 'old\n'])
-  // What was staged by the killed runs is no obstacle.
+  // Temporary files of killed runs must not block it.
   assert.equal((await run(calls)).code, 0)
   assert.equal(read('work/a'), 'new\n')
 })
@@ -48,7 +48,7 @@ test('a payload that did not arrive whole is refused and the old file stays', as
   assert.equal(read('work/after'), undefined)
 })
 
-test('what its own program refuses is never switched in, and its words are shown', async t => {
+test('a file that fails validation is not installed, and the validator’s error is shown', async t => {
   const { run, at, read, write, stub } = sandbox(t)
   stub('checker', 'grep -q good "$2" || { echo "line 1: bad word" >&2; exit 3; }')
   write('work/a', 'old good\n')
@@ -65,7 +65,7 @@ test('what its own program refuses is never switched in, and its words are shown
   assert.equal(read('work/b'), 'any\n')
 })
 
-test('missing parents of a directory let everybody through, whatever the umask', async t => {
+test('new parent directories are accessible to all users, with any umask', async t => {
   const { run, at, stub } = sandbox(t)
   stub('install', 'mkdir -p -m "$3" "$8"') // like Rust's coreutils
   const wanted = call(['make_directory', at('work/x/y/z'), ...mine('0700')])
@@ -79,7 +79,7 @@ test('missing parents of a directory let everybody through, whatever the umask',
   assert.equal(statSync(at('work/x/y/z')).mode & 0o777, 0o700)
 })
 
-test('what is adopted stays beside as .before, and a second adoption keeps the first', async t => {
+test('an adopted file is kept as .before, and a second adoption keeps the first copy', async t => {
   const { run, at, read, write } = sandbox(t)
   const adopt = (text: string) => [call(['keep_before', at('work/a')]), put(at('work/a'), text)]
   write('work/a', 'theirs\n')

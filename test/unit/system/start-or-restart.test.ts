@@ -3,11 +3,11 @@ import { lutimesSync, mkdirSync, symlinkSync, utimesSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { call, sandbox } from '../sandbox.ts'
 
-/** A host whose unit is in this state since this many seconds, with a file that has just changed. Gives what systemctl was told. */
+/** A host with a unit in this state for this many seconds, and a changed file. Returns the systemctl calls. */
 const after = async (t: TestContext, state: string, startedAgo: number, now = 'running') => {
   const { run, stub, write, at, read } = sandbox(t, { '/run/systemd/units': 'units' })
   write('ca.crt', 'an authority')
-  // Whoever puts a file back may give it the time it had.
+  // A restored file may have its old modification time.
   utimesSync(at('ca.crt'), 0, 0)
   const began = Date.now() / 1000 - startedAgo
   mkdirSync(at('units'))
@@ -25,7 +25,7 @@ const after = async (t: TestContext, state: string, startedAgo: number, now = 'r
 const STARTED = 'start --no-block etcd.service'
 const RENEWED = 'restart --no-block etcd.service'
 
-test('a service that is only starting begins anew when a file it has read has changed since', async t => {
+test('a starting service is restarted if one of its files has changed', async t => {
   assert.equal(await after(t, 'activating', 60), RENEWED)
 })
 
@@ -38,6 +38,6 @@ test('one that does not run, or is up, is never restarted by it', async t => {
   assert.equal(await after(t, 'active', 60), STARTED)
 })
 
-test('between two tries of systemd it begins at once, instead of waiting for the next', async t => {
+test('a service that waits for an automatic restart starts immediately', async t => {
   assert.equal(await after(t, 'activating', -60, 'auto-restart'), RENEWED)
 })

@@ -76,7 +76,7 @@ test('a member that listens is waited for no longer', async t => {
 test('a member whose start has failed is not waited for', async t => {
   const { run, stub } = sandbox(t)
   stub('systemctl', 'echo ActiveState=failed SubState=failed NRestarts=0')
-  // 1 is tcpmux, which nobody has.
+  // Port 1 (tcpmux) is never in use.
   assert.deepEqual(await run(until(1)), { code: 0, stderr: '' })
 })
 

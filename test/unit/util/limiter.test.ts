@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { setImmediate as later } from 'node:timers/promises'
 import { limiter } from '../../../lib/util/functions.ts'
 
-test('never more than so many tasks run at once, however they end', async () => {
+test('the limit on parallel tasks holds, even if tasks fail', async () => {
   const limited = limiter(2)
   let running = 0
   const work = (fails: boolean) => async () => {
@@ -20,7 +20,7 @@ test('never more than so many tasks run at once, however they end', async () => 
   )
 })
 
-test('who comes while a place is handed on waits its turn', async () => {
+test('a new task cannot overtake a waiting task', async () => {
   const limited = limiter(1)
   const order: string[] = []
   const task = (name: string) => async () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memoize } from '../../../lib/util/functions.ts'
 
-test('a text is worked out once, also when nothing comes of it', () => {
+test('a result is computed once, even if it is undefined', () => {
   const asked: string[] = []
   const find = memoize(text => {
     asked.push(text)
@@ -15,7 +15,7 @@ test('a text is worked out once, also when nothing comes of it', () => {
   assert.deepEqual(asked, ['a', 'none', 'b'])
 })
 
-test('what it remembers is bounded, and what it forgot is worked out again', () => {
+test('the cache is bounded, and evicted results are computed again', () => {
   let worked = 0
   const find = memoize(text => {
     worked++

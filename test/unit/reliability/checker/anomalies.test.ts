@@ -8,7 +8,7 @@ import { randomFrom } from '../../../reliability/random.ts'
 
 const SEEDS = Array.from({ length: 15 }, (_, seed) => seed)
 
-test('a history of a store without faults has nothing wrong in it, and replays to itself', () => {
+test('a valid history passes, and its replay is identical', () => {
   for (const seed of SEEDS) {
     const history = madeHistory(seed)
     assert.deepEqual(check(history), { violations: [], lost: 0 }, `seed ${seed}`)
@@ -33,7 +33,7 @@ test('the search finds stale reads by values alone, where the revisions are left
   assert.ok(found.length > SEEDS.length / 3, `${found.length} of ${SEEDS.length}`)
 })
 
-test('what nobody reads again is found by the last read of every key alone', () => {
+test('only the final read detects a lost key that no client reads', () => {
   const planted = anomalies['lost and unread']!.into(madeHistory(3), randomFrom(3))!
   const { set, revisions, search, lost } = layersOf(planted, 3)
   assert.equal(lost, 1)

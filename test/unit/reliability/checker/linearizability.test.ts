@@ -32,7 +32,7 @@ test('operations at the same time may have happened either way', () => {
   assert.equal(linearizable([put('a', 0, 10), put('b', 1, 9), read('b', 11, 12)], STEPS), true)
 })
 
-test('a read of what was overwritten before it began has no place', () => {
+test('a stale read is not linearizable', () => {
   assert.equal(linearizable([put('a', 0, 1), put('b', 2, 3), read('a', 4, 5)], STEPS), false)
   assert.equal(linearizable([put('a', 0, 1), read(undefined, 2, 3)], STEPS), false)
 })
@@ -62,7 +62,7 @@ test('a compare-and-swap writes only where it finds what it expects', () => {
   assert.equal(linearizable([put('a', 0, 1), swap('a', false, found)], STEPS), false)
 })
 
-test('a write that timed out and was only swapped, by one that timed out, too, has its place', () => {
+test('a timed-out write that only a timed-out swap observed is linearizable', () => {
   const key = '/made/hot/1'
   const swap: Operation = { ...timedOut(put('b', 1, 1)), kind: 'cas', expected: 'a' }
   const operations = [timedOut(put('a', 0, 0)), swap, read('b', 2, 3)].map(each => ({ ...each, key }))
@@ -70,12 +70,12 @@ test('a write that timed out and was only swapped, by one that timed out, too, h
   assert.deepEqual(checkSample(history, [], 1), [])
 })
 
-test('a search that takes too long says that it does not know', () => {
+test('a search that takes too long is inconclusive', () => {
   const many = Array.from({ length: 9 }, (_, n) => put(`v${n}`, n / 100, 10))
   assert.equal(linearizable([...many, read('nothing like it', 11, 12)], 50), undefined)
 })
 
-test('what a store without faults answers on a key always has an order, whatever the clients', () => {
+test('every history of a correct store is linearizable', () => {
   fc.assert(
     fc.property(fc.nat(), fc.integer({ min: 1, max: 8 }), (seed, clients) => {
       const { operations } = madeHistory(seed, { clients, operations: 80, keys: 1, unknown: 0.02 })

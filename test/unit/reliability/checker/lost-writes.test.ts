@@ -36,7 +36,7 @@ const checked = (operations: Operation[], finals: FinalRead[], restores = 0) => 
   return checkSet(history, erasOf(history).eras)
 }
 
-test('what is there as it was acknowledged is not lost; what timed out may be there or not', () => {
+test('stored writes are not lost, and timed-out writes are optional', () => {
   const operations = [put(1, 5), put(2, undefined, 'unknown'), put(3, undefined, 'unknown'), put(4, 7)]
   assert.deepEqual(checked(operations, [final('etcd1', 7, [1, 5], [3, 6], [4, 7])]), {
     lost: 0,
@@ -64,7 +64,7 @@ test('a write that was refused must not be there', () => {
   )
 })
 
-test('after a restore the last writes before it may be gone, but none between those that are there', () => {
+test('a restore may drop the last writes, but must leave no holes', () => {
   const old = [put(1, 5), put(2, 6), put(3, 7)]
   const anew = put(4, 1_000_000_006)
   const there = (...kept: [number, number][]) => final('etcd1', 1_000_000_006, ...kept, [4, 1_000_000_006])
@@ -73,7 +73,7 @@ test('after a restore the last writes before it may be gone, but none between th
   assert.equal(checked([...old, anew], [final('etcd1', 1_000_000_007, [1, 5], [2, 6], [3, 7])], 1).lost, 1)
 })
 
-test('a jump of the revision that nobody declared is told', () => {
+test('an undeclared revision jump is reported', () => {
   const history = {
     prefix: '/p/',
     operations: [put(1, 5), put(2, 1_000_000_006)],

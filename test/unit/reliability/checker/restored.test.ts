@@ -38,12 +38,12 @@ const restored = (history: History, restores: number): History => {
   )
 }
 
-test('a restore that was declared takes writes away, and nothing is wrong', () => {
+test('a declared restore may discard writes', () => {
   for (const seed of SEEDS)
     assert.deepEqual(check(restored(madeHistory(seed), 1)), { violations: [], lost: 0 }, `seed ${seed}`)
 })
 
-test('the same restore is wrong when nobody declared it', () => {
+test('the same restore fails the check if it is not declared', () => {
   for (const seed of SEEDS)
     assert.match(
       check(restored(madeHistory(seed), 0)).violations.join('\n'),
@@ -51,7 +51,7 @@ test('the same restore is wrong when nobody declared it', () => {
     )
 })
 
-test('a write that is lost after a restore is lost, and so is one before others that came back', () => {
+test('a write is lost if it is missing after a restore, or between restored writes', () => {
   const history = restored(madeHistory(4), 1)
   const unique = history.operations.filter(({ kind, key }) => kind === 'put' && key.includes('unique'))
   for (const lost of [

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { type Endpoints, failoverClient } from '../../../reliability/load/endpoints.ts'
 import { NotDone } from '../../../reliability/load/gateway.ts'
 
-/** Three members and a balancer, of which only those at these URLs answer; `asked` has who was asked, in order. */
+/** Three members and a load balancer. Only these URLs answer, and `asked` records the requests. */
 const cluster = (answering: string[]) => {
   const asked: string[] = []
   const call = (endpoint: string) => {
@@ -34,21 +34,21 @@ const until = async (way: ReturnType<typeof failoverClient>): Promise<unknown> =
   throw new Error('nobody answered')
 }
 
-test('a client goes to its home, and to the next place when that fails it', async () => {
+test('a client uses its preferred endpoint, and fails over to the next', async () => {
   const { around, asked } = cluster(['https://m1:2379', 'https://m3:2379'])
   assert.equal(await until(failoverClient(around, 2)), 'https://m3:2379')
   assert.equal(await until(failoverClient(around, 1)), 'https://m3:2379')
   assert.deepEqual(asked, ['https://m3:2379', 'https://m2:2379', 'https://m3:2379'])
 })
 
-test('each failure is told, so that nothing is tried twice behind its back', async () => {
+test('each failure is reported, and no request is retried silently', async () => {
   const { around } = cluster(['https://m2:2379'])
   const way = failoverClient(around, 0)
   await assert.rejects(way(['/v3/kv/put', {}], { timeout: 1 }), NotDone)
   assert.equal(await way(['/v3/kv/put', {}], { timeout: 1 }), 'https://m2:2379')
 })
 
-test('when all places fail it looks around and tries the other scheme, and back', async () => {
+test('if all endpoints fail, a client reloads the cluster and switches its scheme', async () => {
   const { around, answering, looks } = cluster(['http://m1:2379'])
   const way = failoverClient(around, 0)
   assert.equal(await until(way), 'http://m1:2379')

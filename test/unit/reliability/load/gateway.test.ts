@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { gateway, NotDone } from '../../../reliability/load/gateway.ts'
 
-/** Asks a server that answers so, while it is there. */
+/** Sends a request to a temporary server with this handler. */
 const asking = async <T>(answer: RequestListener, ask: (endpoint: string) => Promise<T>): Promise<T> => {
   const server = createServer(answer)
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
@@ -21,11 +21,11 @@ const put = (endpoint: string, timeout = 5000) => call(endpoint, '/v3/kv/put', {
 const isNotDone = (error: unknown) => error instanceof NotDone
 const mayBeDone = (error: unknown) => error instanceof Error && !(error instanceof NotDone)
 
-test('an answer is what it says', async () => {
+test('a response is parsed', async () => {
   assert.deepEqual(await asking((_, response) => response.end('{"header":{}}'), put), { header: {} })
 })
 
-test('what etcd turns away is not done; any other error of its may be', async () => {
+test('a rejected request is not applied, and other errors have an unknown outcome', async () => {
   const saying = (status: number, text: string) =>
     asking((_, response) => response.writeHead(status).end(text), put)
   await assert.rejects(saying(400, 'Client sent an HTTP request to an HTTPS server.'), isNotDone)
@@ -37,7 +37,7 @@ test('what etcd turns away is not done; any other error of its may be', async ()
   )
 })
 
-test('who was never reached has done nothing', async () => {
+test('a request that never connected is not applied', async () => {
   const gone = await asking(
     () => {},
     async endpoint => endpoint,
@@ -45,7 +45,7 @@ test('who was never reached has done nothing', async () => {
   await assert.rejects(put(gone), isNotDone)
 })
 
-test('who was reached and said nothing, hung up, or was cut off within the answer may have done it', async () => {
+test('a timeout, a closed connection and a truncated response have an unknown outcome', async () => {
   await assert.rejects(
     asking(
       () => {},

@@ -32,7 +32,7 @@ test('the longest gap is between acknowledged writes of any client, and up to th
   assert.equal(seenIn(history([put(7, 'unknown')]), 0, 900).longestGapMs, 0)
 })
 
-test('a cas that only read is no write', () => {
+test('a cas that only read is not a write', () => {
   const read: Operation = { ...put(5), kind: 'cas', swapped: false }
   assert.equal(seenIn(history([read]), 0, 9).acknowledged, 0)
 })
