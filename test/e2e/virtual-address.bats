@@ -32,7 +32,7 @@ holders() {
 
 other() { [ "$1" = lb1 ] && echo lb2 || echo lb1; } # BALANCER
 
-holds() { [ "$(holders)" = "$1" ]; } # BALANCER, and nobody else
+holds() { [ "$(holders)" = "$1" ]; } # BALANCER is the only holder
 
 has() { on "$1" ip -o addr show to "$VIRTUAL" | grep -q .; } # BALANCER
 

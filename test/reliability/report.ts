@@ -78,7 +78,7 @@ const tablesOf = (cases: CaseResult[]): string => {
 **${lastLine(cases)}**
 
 \`\`\`
-dates    ${allOf([days[0], days.at(-1)])}
+dates    ${allOf(days)}
 commits  ${allOf(cases.map(({ tried }) => tried?.commit))}
 seeds    ${allOf(cases.map(({ tried }) => tried?.seed))}
 \`\`\`

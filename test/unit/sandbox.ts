@@ -87,7 +87,7 @@ export const sandbox = (t: TestContext, moved: Record<string, string> = {}) => {
       if (code === 0) return killed
       killed++
     }
-    throw new Error('it never came to its end')
+    throw new Error('the script never finished')
   }
   return {
     directory,

@@ -101,7 +101,7 @@ export const authorities: Entry[] = [
   ),
   provided(
     '92b',
-    'A certificate for clients alone on a member',
+    'A client-only certificate on a member',
     certs => certs.member('etcd2', { purposes: 'clientAuth' }),
     'certs/etcd2.pem',
   ),

@@ -43,7 +43,7 @@ const ownAgain = (testbed: Testbed) =>
 export const clusters: Entry[] = [
   onCluster(
     '39',
-    'The cluster has a member that the inventory has not',
+    'The cluster has a member that is not in the inventory',
     'refuse',
     text(/^ {6}etcd3: .*\n/m, ''),
     'The cluster has a member etcd3 that the inventory does not list',
@@ -51,7 +51,7 @@ export const clusters: Entry[] = [
   ),
   onCluster(
     '40',
-    'The cluster has got another name',
+    'The cluster was renamed',
     'refuse',
     text(/^ {2}rel-inputs:/m, '  other:'),
     'etcd1 was set up as a member of rel-inputs, not of other',
@@ -131,7 +131,7 @@ export const clusters: Entry[] = [
   ),
   onCluster(
     '82d',
-    'A drop-in that starts etcd otherwise',
+    'A drop-in that overrides ExecStart',
     'refuse',
     {
       arrange: testbed =>
@@ -147,7 +147,7 @@ export const clusters: Entry[] = [
   ),
   onCluster(
     '84',
-    'An upgrade holds the lock of packages where none is needed',
+    'The package manager is locked, but no package is needed',
     'accept',
     {
       arrange: testbed =>
@@ -162,7 +162,7 @@ export const clusters: Entry[] = [
   ),
   onCluster(
     '90',
-    'Another authority than the one the hosts trust',
+    'A CA that the hosts do not trust',
     'refuse',
     {
       arrange: ({ inventory }) =>
@@ -172,7 +172,7 @@ export const clusters: Entry[] = [
   ),
   onCluster(
     '93',
-    'The folder of the authorities as somebody copied it when they were made: nothing else is kept there',
+    'An old copy of the PKI folder, with only the CAs',
     'accept',
     {
       arrange: async testbed => {

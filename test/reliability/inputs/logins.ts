@@ -55,7 +55,7 @@ export const logins: Entry[] = [
   ),
   login(
     '46',
-    'A host key that is another than before',
+    'A changed host key',
     'refuse',
     {
       arrange: async testbed => {
@@ -111,7 +111,7 @@ export const logins: Entry[] = [
   ),
   login(
     '54',
-    'A shell that talks at each login',
+    'A login shell that prints text',
     'accept',
     {
       arrange: testbed =>
@@ -148,7 +148,7 @@ export const logins: Entry[] = [
   ),
   login(
     '58',
-    'Other languages here and there',
+    'Non-English locales',
     'accept',
     {
       arrange: testbed =>

@@ -20,7 +20,7 @@ const LATER =
 export const machines: Entry[] = [
   machine(
     '24h',
-    'A host that has not the address of the inventory',
+    'A host without its inventory address',
     'refuse',
     { arrange: testbed => hostKeys(testbed, HOST, 'peerAddress: 10.9.9.9') },
     'etcd2: it does not have 10.9.9.9, its peerAddress',
@@ -38,7 +38,7 @@ export const machines: Entry[] = [
   ),
   machine(
     '41h',
-    'A host that calls itself otherwise',
+    'A host with another host name',
     'inform',
     by('hostname db-17', `hostname ${HOST}`),
     'its host name is db-17',
@@ -61,7 +61,7 @@ export const machines: Entry[] = [
   ),
   machine(
     '78h',
-    'A firewall before a member',
+    'A firewall blocks a member',
     'refuse',
     {
       arrange: ({ network }) => network(HOST, 'iptables', '-I', ...FILTER),
@@ -106,7 +106,7 @@ export const machines: Entry[] = [
   ),
   machine(
     '82h',
-    'A host that grants few open files',
+    'A low limit on open files',
     'warn',
     {
       arrange: testbed => files(testbed, '1024'),

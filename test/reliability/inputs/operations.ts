@@ -17,7 +17,7 @@ export const operations: Entry[] = [
   ),
   asked(
     '96b',
-    'A restore without a member there is not',
+    'A restore with an unknown member in --without',
     '09-restore',
     ['--snapshot', 'latest', '--without', 'etcd9', '--confirm-cluster', 'demo'],
     '--without etcd9: there is no such member',
@@ -32,14 +32,14 @@ export const operations: Entry[] = [
   ),
   asked(
     '96d',
-    'A restore from two places at once',
+    'A restore with two sources',
     '09-restore',
     ['--snapshot', 'latest', '--from-survivor'],
     '--snapshot cannot be combined with --from-survivor',
   ),
   asked(
     '97m',
-    'A time that is none',
+    'An invalid duration',
     'all',
     ['--wait', 'soon'],
     '--wait soon is not a time',

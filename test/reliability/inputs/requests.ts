@@ -18,7 +18,7 @@ const RESTORE = ['--snapshot', 'latest', '--confirm-cluster', 'rel-inputs']
 export const requests: Entry[] = [
   onCluster(
     '96e',
-    'A restore while a member is out of reach',
+    'A restore while a member is unreachable',
     'refuse',
     { ...asked('09-restore', ...RESTORE), arrange: outOfReach.cut, undo: outOfReach.undo, exit: 3 },
     'etcd3 (',
@@ -48,7 +48,7 @@ export const requests: Entry[] = [
   ),
   onCluster(
     '96i',
-    'A restore from the survivor of a cluster that lives',
+    'A restore from the survivor of a healthy cluster',
     'refuse',
     asked('09-restore', '--from-survivor', '--confirm-cluster', 'rel-inputs'),
     'The cluster still has quorum',
@@ -79,7 +79,7 @@ export const requests: Entry[] = [
   machine('97s', 'Backups before there is a cluster', 'refuse', asked('08-backup', '--yes'), 'zx runbooks/'),
   onCluster(
     '97t',
-    'Plain http for a cluster that speaks TLS',
+    'Plain http for a cluster that uses TLS',
     'refuse',
     asked('04-cluster', '--plaintext', '--yes'),
     '--plaintext cannot turn it off',

@@ -30,7 +30,7 @@ const unit = (after: string) =>
 export const unmanaged: Entry[] = [
   machine(
     '66h',
-    'Programs on a mount from which none starts',
+    'Binaries on a noexec mount',
     'refuse',
     again('noexec', '/opt'),
     'etcd2: /opt is mounted noexec',
@@ -55,7 +55,7 @@ export const unmanaged: Entry[] = [
   ),
   machine(
     '68i',
-    'A disk without room for one more file',
+    'A disk with too few inodes',
     'refuse',
     mounted('-t tmpfs -o nr_inodes=100 tmpfs', '/opt'),
     'inodes free for the binaries',
@@ -84,7 +84,7 @@ export const unmanaged: Entry[] = [
   ),
   machine(
     '70i',
-    'The directory for data is a link to where nothing is',
+    'The data directory is a dangling link',
     'refuse',
     by('ln -s /mnt/gone /var/lib/etcd', 'rm /var/lib/etcd'),
     'etcd2: /var/lib/etcd is a link to /mnt/gone',
@@ -110,7 +110,7 @@ export const unmanaged: Entry[] = [
   ),
   machine(
     '72h',
-    'An etcd of somebody else runs',
+    'An unmanaged etcd runs',
     'refuse',
     stranger('systemd-run -q --unit=stranger /usr/local/bin/etcd 1000'),
     'etcd2: another etcd runs there (pid ',
@@ -136,14 +136,14 @@ export const unmanaged: Entry[] = [
   ),
   machine(
     '72k',
-    'k3s lives there',
+    'The host has k3s',
     'refuse',
     by('mkdir -p /var/lib/rancher/k3s/server/db/etcd', 'rm -r /var/lib/rancher'),
     'etcd2: k3s has an etcd of its own here',
   ),
   machine(
     '73h',
-    'The data of an etcd that nobody knows of',
+    'Data of an unknown etcd',
     'refuse',
     {
       ...by(`mkdir -p ${DATA}/member/wal; echo precious >${DATA}/member/wal/0.wal`, 'rm -r /var/lib/etcd'),
@@ -168,7 +168,7 @@ export const unmanaged: Entry[] = [
   ),
   machine(
     '76h',
-    'A user etcd with another home and number',
+    'A user etcd with another home and UID',
     'accept',
     {
       ...by('useradd -u 4242 -d /home/etcd -s /bin/bash etcd', 'userdel etcd'),

@@ -26,16 +26,16 @@ export const users: Entry[] = [
   ),
   login(
     '52',
-    'sudo wants a terminal',
+    'sudo needs a terminal',
     'refuse',
     { arrange: testbed => bob(testbed, 'Defaults:bob requiretty\nbob ALL=(ALL) NOPASSWD: ALL'), undo: noBob },
     "Root can't be had on etcd2",
-    'sudo wants a terminal there (requiretty in sudoers), which no run has',
+    'sudo needs a terminal there (requiretty in sudoers), which no run has',
     'visudo there: Defaults:bob !requiretty',
   ),
   login(
     '53',
-    'A user whom sudo does not know',
+    'A user without sudo rights',
     'refuse',
     {
       arrange: testbed => bob(testbed, '# not bob'),
@@ -61,7 +61,7 @@ export const users: Entry[] = [
   ),
   login(
     '56',
-    'A key with a command of its own',
+    'A key with a forced command',
     'refuse',
     {
       arrange: testbed =>

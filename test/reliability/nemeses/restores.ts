@@ -58,7 +58,7 @@ export const restores = (cluster: string): Nemesis[] => {
         const said = await testbed
           .inside('etcd1', 'timeout', '10', '/opt/etcd/bin/etcdctls', ...words)
           .catch(error => String(error))
-        if (!said.includes('compacted')) throw new Error(`a watch from before the restore was told: ${said}`)
+        if (!said.includes('compacted')) throw new Error(`a watch from before the restore got: ${said}`)
         return `revision ${before} became ${after}`
       },
       heal: async () => rmSync(FOLDER, { recursive: true, force: true }),

@@ -9,7 +9,7 @@ import type { Nemesis } from './nemesis.ts'
 
 const FOLDER = join(tmpdir(), `reliability-snapshots-${process.pid}`)
 const BAD = join(FOLDER, 'snapshot.db')
-/** Beside a snapshot. */
+/** Next to a snapshot. */
 export const manifest = (snapshot: string) => snapshot.replace(/db$/, 'json')
 
 /** Fetches a snapshot, once for each lab. */

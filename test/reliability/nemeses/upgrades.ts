@@ -106,7 +106,7 @@ export const upgrades: Nemesis[] = [
       for (const balancer of balancers) {
         await inside(balancer, 'systemctl', 'is-active', 'haproxy')
         const config = await inside(balancer, 'cat', '/etc/haproxy/haproxy.cfg')
-        if (config.includes('1800')) throw new Error('the refused configuration lies in its place')
+        if (config.includes('1800')) throw new Error('the refused configuration was installed')
       }
       return undefined
     },

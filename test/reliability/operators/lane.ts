@@ -11,17 +11,17 @@ type Act = (lab: TestLab) => Promise<Passed>
 const acts: [id: string, title: string, Act][] = [
   [
     'N40 · the same',
-    'Two operators start a runbook at the same time, again and again, and want the same',
+    'Two operators start a runbook at the same time, with the same value',
     lab => race(lab, 40, n => [retention(n), retention(n)]),
   ],
   [
     'N40 · another',
-    'Two operators start a runbook at the same time, again and again, and want different values',
+    'Two operators start a runbook at the same time, with different values',
     lab => race(lab, 40, n => [retention(1000 + n), retention(1001 + n)]),
   ],
   [
     'N40 · restarts',
-    'Two operators restart the members one at a time, at the same time, again and again',
+    'Two operators start a rolling restart at the same time',
     lab => race(lab, 15, n => [snapshotCount(10_000 + n), snapshotCount(10_001 + n)]),
   ],
   [
@@ -33,16 +33,8 @@ const acts: [id: string, title: string, Act][] = [
         { ...snapshotCount(11_001 + n), members: ['etcd2', 'etcd3'] },
       ]),
   ],
-  [
-    'N40 · out of sight',
-    'Two operators, each out of reach of another member, restart the one that only they reach',
-    splitView,
-  ],
-  [
-    'N41',
-    'The machine of whoever holds the lock vanishes without closing a connection; the next run goes on',
-    vanished,
-  ],
+  ['N40 · out of sight', 'Two operators each restart a member that the other cannot reach', splitView],
+  ['N41', 'The lock holder disappears without closing its connections, and the next run resumes', vanished],
   ...Object.entries(SILENCES).map(([what, silence], n): [string, string, Act] => [
     `N42 · ${what}`,
     `The lock holder goes silent (${what}), another run takes over, the first wakes`,

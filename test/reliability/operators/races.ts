@@ -58,7 +58,7 @@ export const checkRace = (
   const refused = sides.filter(({ ended }) => ended.exit === 4)
   const done = sides.filter(({ ended }) => ended.exit === 0)
   if (refused.length + done.length < 2) throw new Error(`a run ended in another way: ${told}`)
-  if (refused.length === 2) throw new Error(`each held the other up: ${told}`)
+  if (refused.length === 2) throw new Error(`both runs were refused: ${told}`)
   const [one, other] = done.map(({ ended }) => changing(ended))
   if (one && other && one.from <= other.to && other.from <= one.to)
     throw new Error(`both changed hosts at the same time: ${told}`)

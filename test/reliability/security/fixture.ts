@@ -15,7 +15,7 @@ export type Fixture = {
   inventory: string
   passphrase: string
   sudoPassword: string
-  /** Private keys of the two authorities, locked with the passphrase. */
+  /** Private keys of the two CAs, encrypted with the passphrase. */
   authorityKeys: string[]
   /** Everything that runs have put out so far: events and errors. */
   said: string[]

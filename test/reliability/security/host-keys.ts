@@ -35,7 +35,7 @@ const stranger = async (fixture: Fixture, known: (text: string) => string) => {
 
 const errorOf = ({ events }: RunResult) => {
   const error = events.find(event => event.event === 'error')
-  if (error?.event !== 'error') throw new Error('the run told no error')
+  if (error?.event !== 'error') throw new Error('the run reported no error')
   if (events.some(event => event.event === 'mutation')) throw new Error('the run changed something')
   const { because = '', output = '', next = '' } = error.details
   return { message: error.message, because, output, next }

@@ -128,7 +128,7 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ],
   ['a certificate ends in 13 days', { [CERTIFICATE]: '1123200x60' }, 6, ['EtcdCertificateEnds']],
   [
-    'an authority ends in 59 days',
+    'a CA expires in 59 days',
     { [CERTIFICATE.replace('server/tls.crt', 'peer-ca.crt')]: '5097600x60' },
     6,
     ['EtcdCertificateEnds'],

@@ -42,7 +42,7 @@ const cases: [sentence: string, window: Window, transcript: string][] = [
   ['a failed step prints its facts, its exit code and where the report is', {}, 'failed.txt'],
   ['facts fold in a narrow window, commands do not', { columns: 60 }, 'failed.60.txt'],
   ['a mistake in the inventory is quoted with its place', {}, 'inventory.txt'],
-  ['a lock held by somebody else is two lines', {}, 'locked.txt'],
+  ['a busy lock is reported in two lines', {}, 'locked.txt'],
   ['a refusal says why and what to type', { columns: 80 }, 'refused.80.txt'],
   ['an unreachable host prints its facts without a step', {}, 'unreachable.txt'],
   ['a runbook that only looks shows its findings when run alone', {}, 'preflight.txt'],

@@ -97,7 +97,7 @@ for (const [what, said] of [
 
 test('two refusals and other exit codes are reported', () => {
   const refused = side('root@ops-2', 4, [], HELD)
-  assert.throws(() => checkRace([refused, refused], 'demo', started), /each held the other up/)
+  assert.throws(() => checkRace([refused, refused], 'demo', started), /both runs were refused/)
   assert.throws(() => checkRace([side('root@ops-1', 1, [1, 2]), refused], 'demo', started), /another way/)
 })
 

@@ -83,7 +83,7 @@ test('lines are shown as they come, before the answer', () => {
   assert.deepEqual(read(Buffer.from(`\n@${NONCE} 0\n`)), [answer])
 })
 
-test("a host's own clock tells how long a script took there, to ten milliseconds", () => {
+test('a script is timed on the host, to ten milliseconds', () => {
   const read = resultReader(NONCE)
   const told = (line: string) => answersOf(read(Buffer.from(`\n@${NONCE} ${line}\n`)))
   const answer = { code: 0, stdout: '', stderr: '' }

@@ -91,7 +91,7 @@ test('an adopted file is kept as .before, and a second adoption keeps the first 
   assert.equal(read('work/a.before.~1~'), 'theirs\n')
 })
 
-test("a block stands once in somebody else's file, and the rest of it stays byte for byte", async t => {
+test('a block appears once in an unmanaged file, and the rest is unchanged', async t => {
   const { run, at, read, write } = sandbox(t)
   const path = at('work/hosts')
   const ours = (line: string) => `# BEGIN demo\n${line}\n# END demo\n`

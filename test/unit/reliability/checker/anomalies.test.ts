@@ -17,7 +17,7 @@ test('a valid history passes, and its replay is identical', () => {
 })
 
 for (const [name, { into }] of Object.entries(anomalies))
-  test(`a planted fault is found whatever the seed: ${name}`, () => {
+  test(`a planted fault is found with any seed: ${name}`, () => {
     for (const seed of SEEDS) {
       const planted = into(madeHistory(seed), randomFrom(seed))
       assert.ok(planted, `seed ${seed}: there is no place for it`)
