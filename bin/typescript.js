@@ -1,13 +1,13 @@
-// For Node 20, which can't run TypeScript itself: esbuild makes one JavaScript of a script and all that it imports.
+// Node 20 cannot run TypeScript, so esbuild bundles the script and its imports into one JavaScript file.
 import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 
-/** Each file still knows where it lies. */
-const places = {
-  name: 'places',
+/** Keeps the original `import.meta.url` of each file. */
+const keepUrls = {
+  name: 'keepUrls',
   setup: ({ onLoad }) =>
     onLoad({ filter: /\.ts$/ }, ({ path }) => {
       const meta = `({ url: ${JSON.stringify(pathToFileURL(path).href)} })`
@@ -18,12 +18,12 @@ const places = {
     }),
 }
 
-/** Its path; it is gone as soon as it runs. @throws what esbuild finds wrong in the script */
+/** Returns the path of the bundle, which deletes itself when it runs. @throws the errors of esbuild */
 export const javascriptOf = async script => {
   const { outputFiles } = await build({
     entryPoints: [script],
     outfile: 'script.mjs',
-    // Without a name of its own: any script may have the same.
+    // The banner declares no name, because a name could collide with the script's names.
     banner: {
       js: "(await import('node:fs')).rmSync(new URL('.', import.meta.url), { recursive: true });",
     },
@@ -36,7 +36,7 @@ export const javascriptOf = async script => {
     sourcesContent: false,
     write: false,
     logLevel: 'silent',
-    plugins: [places],
+    plugins: [keepUrls],
   })
   const folder = mkdtempSync(join(tmpdir(), 'etcd-runbooks-'))
   symlinkSync(fileURLToPath(new URL('../node_modules', import.meta.url)), join(folder, 'node_modules'))

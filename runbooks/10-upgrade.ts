@@ -279,7 +279,7 @@ function remainingWork(state: ClusterState) {
     mixed && passwordsAtRisk(state),
     down.length > 0 &&
       warning(`Skipped members that are down: ${names(down)}`, {
-        next: `start them with etcd ${state.etcd.version}: zx runbooks/all.ts`,
+        next: `start them with etcd ${state.etcd.version}:\nzx runbooks/all.ts`,
       }),
   ]
 }

@@ -85,7 +85,9 @@ export const notAdoptable = (member: Member): Problems => {
 const noAnswer = async ({ name, etcdctl, output }: Member): Promise<Problem> => {
   const error = await output(sh`${etcdctl} endpoint health 2>&1 | tail -n 2`)
   if (error?.includes('no etcdctl'))
-    return refused(`${name} has no etcdctl`, { next: 'install it there; on Debian: apt install etcd-client' })
+    return refused(`${name} has no etcdctl`, {
+      next: 'install it there. On Debian:\napt install etcd-client',
+    })
   return refused(`${name} is not serving`, {
     because: error || 'it has no leader',
     next: 'repair it first: all members must be healthy',
@@ -113,7 +115,7 @@ export const differsFromInventory = (state: ClusterState): Problems => {
     (unlisted && `The cluster has a member ${unlisted.name} that the inventory does not list`)
   if (difference)
     return refused(difference, {
-      next: `write a new inventory: zx runbooks/17-adopt.ts --from ${state.members[0]!.address} --hosts adopted/hosts.yaml`,
+      next: `write a new inventory:\nzx runbooks/17-adopt.ts --from ${state.members[0]!.address} --hosts adopted/hosts.yaml`,
     })
   return [
     severalClusters(state),

@@ -8,18 +8,19 @@ export const SIGNALS = ['SIGINT', 'SIGTERM'] as const
  * Handles Ctrl-C and SIGTERM. The first signal stops the run after the current host. The second signal calls `end`,
  * which closes the output, and exits immediately.
  */
-export const interrupts = (say: (line: string) => void, end: () => void = () => {}) => {
+export const interrupts = (print: (line: string) => void, end: () => void = () => {}) => {
   let current = { what: 'the current step', seconds: 30 }
   /** The number of signals so far. */
   let asked = 0
   let immediate: AbortController | undefined
-  const hear = () => {
+  const onSignal = () => {
     if (immediate && !immediate.signal.aborted) return immediate.abort()
     const { what, seconds } = current
     asked++
-    if (asked === 1) return say(`Finishing ${what} first (up to ${seconds} s); press again to stop at once.`)
-    say(
-      `Stopped at once. ${what} may still run on its host for up to ${seconds} s and keeps the lock until then. (exit 130)`,
+    if (asked === 1)
+      return print(`Finishing ${what} first (up to ${seconds} s). Press Ctrl-C again to stop immediately.`)
+    print(
+      `Stopped immediately. ${what} may still run on its host for up to ${seconds} s and keeps the lock until then. (exit 130)`,
     )
     end()
     // The runs on other clusters must get the signal first.
@@ -27,7 +28,7 @@ export const interrupts = (say: (line: string) => void, end: () => void = () => 
   }
   // Node warns about more than ten listeners, and each cluster has one.
   process.setMaxListeners(0)
-  for (const signal of SIGNALS) process.on(signal, hear)
+  for (const signal of SIGNALS) process.on(signal, onSignal)
   return {
     isAsked: (): boolean => asked > 0,
     /** Call this between changes. @throws Problem exit 130 after a signal */
@@ -44,7 +45,7 @@ export const interrupts = (say: (line: string) => void, end: () => void = () => 
       return immediate.signal
     },
     dispose: (): void => {
-      for (const signal of SIGNALS) process.off(signal, hear)
+      for (const signal of SIGNALS) process.off(signal, onSignal)
     },
   }
 }

@@ -57,13 +57,19 @@ export type OptionSpec = {
 
 /** The common options that a runbook refuses, each with the reason. */
 export const unsupportedOptions = ({ takes = [], readOnly, wholeCluster }: OptionSpec) => {
-  const looks = 'it changes no host'
+  const changesNothing = 'it changes no host'
   const reasons: Partial<Record<Common, string>> = {
     'allow-downtime': 'it has no rolling restart of members',
-    'confirm-cluster': 'it does nothing that the name must be typed for',
+    'confirm-cluster': 'it never asks for the cluster name',
     'pki-passphrase-fd': 'it opens no private key',
-    ...(readOnly && { 'dry-run': looks, yes: looks, confirm: looks, wait: looks, adopt: looks }),
-    ...(wholeCluster && { limit: 'it needs every host at once' }),
+    ...(readOnly && {
+      'dry-run': changesNothing,
+      yes: changesNothing,
+      confirm: changesNothing,
+      wait: changesNothing,
+      adopt: changesNothing,
+    }),
+    ...(wholeCluster && { limit: 'it needs every host' }),
   }
   for (const option of takes) delete reasons[option]
   return reasons
@@ -132,7 +138,7 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
   }
   for (const [option, why] of Object.entries(unsupportedOptions(runbook)))
     if (parsed[option])
-      throw usage(`--${option} means nothing to this runbook: ${why}`, { next: 'leave it out; see --help' })
+      throw usage(`--${option} does not apply to this runbook: ${why}`, { next: 'leave it out; see --help' })
   for (const [name, form] of forms) {
     const value = parsed[name] as string | string[] | boolean | undefined
     if (Array.isArray(value)) throw usage(`--${name} was given twice`, { next: 'give it once' })
@@ -174,5 +180,5 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
     ),
   }
 }
-/** What the command line says. */
+/** The parsed command line. */
 export type Options = ReturnType<typeof parseOptions>

@@ -55,16 +55,15 @@ export const prompter = (
   terminal: Terminal | null = ownTerminal(),
 ) => {
   if (confirmCluster !== undefined && confirmCluster !== cluster)
-    throw usage(
-      `--confirm-cluster ${confirmCluster} names another cluster than this run is about, which is ${cluster}`,
-      { next: 'look at --hosts and --cluster; one run can change one cluster that must be named' },
-    )
+    throw usage(`--confirm-cluster ${confirmCluster} does not match the selected cluster, ${cluster}`, {
+      next: 'check --hosts and --cluster. A run can confirm only one cluster',
+    })
   const stopAfterSignal = () => {
     if (isStopping?.()) throw interrupted('Stopped by a signal.')
   }
   const ask = async (question: string, insteadOf: string, hidden = false): Promise<string | undefined> => {
     if (!terminal)
-      throw usage(`“${question.trim()}” needs an answer, and there is no terminal to ask on`, {
+      throw usage(`“${question.trim()}” needs an answer, and there is no terminal`, {
         next: insteadOf,
       })
     return inTurn(async () => {
@@ -97,13 +96,16 @@ export const prompter = (
     /** Asks for the cluster's name. `--yes` does not answer it. @throws Problem exit 130 for any other answer */
     typed: async (question: string): Promise<void> => {
       if (confirmCluster) return
-      const answer = await ask(`${question}\nType ${cluster} to go on: `, `use --confirm-cluster ${cluster}`)
+      const answer = await ask(
+        `${question}\nType ${cluster} to continue: `,
+        `use --confirm-cluster ${cluster}`,
+      )
       if (answer !== cluster) throw interrupted(`Stopped: ${cluster} was not typed.`)
     },
     /** Fails early if `typed` would fail later. @throws Problem exit 2 */
     canType: (because: string): void => {
       if (!terminal && !confirmCluster)
-        throw usage(`The name ${cluster} must be typed, and there is no terminal to type it on`, {
+        throw usage(`The name ${cluster} must be typed, and there is no terminal`, {
           because,
           next: `--confirm-cluster ${cluster}`,
         })

@@ -32,12 +32,12 @@ export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): P
     options.quiet,
   )
   const stopping = interrupts(screen.say)
-  stopping.busy('what was begun', 300)
+  stopping.busy('the running clusters', 300)
   const turn = limiter(PARALLEL_CLUSTERS)
   const runNext = async (cluster: ClusterSpec) => {
     const shared = screen.one(cluster.name)
     if (stopping.isAsked())
-      return { ...NO_COUNTS, row: { ...shared.row(EXIT.interrupted), news: ['not begun'] } }
+      return { ...NO_COUNTS, row: { ...shared.row(EXIT.interrupted), news: ['not started'] } }
     const outcome = await runOnCluster({ ...run, shared, problem: problems.get(cluster) }, cluster)
     return { ...outcome, row: shared.row(outcome.exit) }
   }

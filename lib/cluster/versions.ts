@@ -33,7 +33,10 @@ export const unfinishedUpgrade = (state: ClusterState): { what: string; next: st
   }
   return {
     what: `${membersOn(newer)}, ${membersOn(older)}`,
-    next: `To finish: etcd.version ${newer}, then zx runbooks/10-upgrade.ts. To roll back: etcd.version ${older}, then zx runbooks/10-upgrade.ts --back`,
+    next: `To finish, set etcd.version to ${newer} and run:
+zx runbooks/10-upgrade.ts
+To roll back, set etcd.version to ${older} and run:
+zx runbooks/10-upgrade.ts --back`,
   }
 }
 

@@ -39,6 +39,6 @@ export const requireReachable = (hosts: Host[], alternative?: string): void => {
   throw new Problem(exit, `${message}${others.length ? `, nor can ${names(others)}` : ''}`, {
     ...details,
     state: 'nothing was changed on any host',
-    next: [details.next, alternative].filter(Boolean).join('; '),
+    next: [details.next, alternative].filter(Boolean).join('\n'),
   })
 }

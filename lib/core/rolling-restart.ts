@@ -152,7 +152,7 @@ const previewRestarts = async ({ emit, progress }: Steps, service: Service, orde
   // Earlier changes of the dry run may remove the obstacle.
   const blocked = !progress.totals.changed && (await firstFailure(order.map(host => service.blocked?.(host))))
   if (blocked)
-    emit({ event: 'note', message: `it would be refused now: ${blocked.message}; ${blocked.details.next}` })
+    emit({ event: 'note', message: `it would be refused now: ${blocked.message}\n${blocked.details.next}` })
 }
 
 /** Changes one host and verifies it, or rolls it back and throws. So an unverified change is never on two hosts. */

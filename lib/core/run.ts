@@ -181,6 +181,6 @@ const requireHosts = ({ needs, wholeCluster, options = {} }: Runbook, run: Run):
   const limit = up.length && !wholeCluster ? `or leave it out: --limit ${up}` : undefined
   requireReachable(
     needed,
-    'without NAME' in options ? `or, if it is gone, go on without: --without ${down}` : limit,
+    'without NAME' in options ? `or, if it is gone, continue without it: --without ${down}` : limit,
   )
 }

@@ -138,7 +138,7 @@ export const createSteps = (
       shown.add(message)
       progress.startSection()
       if (level === 'info') emit({ event: 'note', message })
-      else emit({ event: 'warning', message: [message, details.next].filter(Boolean).join('; ') })
+      else emit({ event: 'warning', message: [message, details.next].filter(Boolean).join('\n') })
     }
   }
 

@@ -1,6 +1,6 @@
-/** The known word that a misspelt one was most likely meant to be, if any is near (Levenshtein distance). */
+/** The most similar known word by Levenshtein distance. Undefined if no word is similar. */
 export const nearest = (word: string, known: Iterable<string>): string | undefined => {
-  // Comparing a pasted essay with every word would only take time.
+  // A long text is not a typo, and comparing it is slow.
   if (word.length > 80) return undefined
   const limit = Math.max(2, Math.floor(word.length / 3))
   const candidates = [...known]

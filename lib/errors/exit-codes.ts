@@ -1,4 +1,4 @@
-/** Exit codes of every runbook; the contract with scripts that call them. */
+/** The exit codes of all runbooks. Scripts depend on them. */
 export const EXIT = {
   done: 0,
   failed: 1,

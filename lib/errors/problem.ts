@@ -51,7 +51,7 @@ export const refused = (message: string, details?: More) =>
 
 /** The operator has stopped the run. Exit 130. */
 export const interrupted = (message: string, details?: More) =>
-  new Problem(EXIT.interrupted, message, { ...details, next: 'run the same command to go on' })
+  new Problem(EXIT.interrupted, message, { ...details, next: 'run the same command to resume' })
 
 /** The run continues after a warning or a notice. */
 export const warning = (message: string, details?: More) =>
@@ -66,9 +66,9 @@ export const toProblem = (error: unknown): Problem => {
   const frames = stack.match(/(?<=^ +)at .*\.ts:.*/gm) ?? []
   return failed(message, {
     output: frames.slice(0, 3).join('\n'),
-    because: 'these runbooks did not foresee it: something is wrong on this machine, or with them',
-    state: 'a change that was under way may be half done; the next run finds it and goes on',
-    next: 'the same command again; if it ends like this again, report it with these lines',
+    because: 'this error is unexpected: a fault on this machine, or a bug in the runbooks',
+    state: 'a change may be half done. The next run resumes it',
+    next: 'run the same command again. If the error repeats, see docs/troubleshooting.md, “Report a bug”',
   })
 }
 

@@ -57,7 +57,7 @@ groups:
             Do not restart any member now. After the repair, this alert may fire until the members restart.
             Find the corrupt member: zx runbooks/status.ts TARGET
 
-      - alert: EtcdCertificateEnds
+      - alert: EtcdCertificateExpiring
         # A CA fires earlier, because all its clients need new certificates.
         expr: >-
           etcd_certificate_not_after_timestamp_seconds{cluster="CLUSTER"} - time() < RENEWAL or

@@ -5,7 +5,7 @@ import { canRewrite, type Layout, layout, liveLines, type Output, wantsColor } f
 import { earliestEnd, newestBackup, type Status, untilEnd } from './status-table.ts'
 import { tableLines } from './table.ts'
 
-// What people see of a run on several clusters.
+// The terminal output of a run on several clusters.
 
 const needsAttention = ({ exit, health = 'healthy' }: ClusterRow) =>
   ![0, 10].includes(exit) || health !== 'healthy'
@@ -32,8 +32,8 @@ const cellsOf = ({
   const more = others.length ? `; ${others.length} more` : ''
   const ends = certificateDays !== undefined && untilEnd(certificateDays)
   const saved = backupAgeSeconds !== undefined && ago(backupAgeSeconds)
-  const said = truncate(plain(first).split('\n')[0]!, LONGEST - more.length) + more
-  return [cluster, versions.join(', '), health, ends, saved, said].map(cell => cell || '–')
+  const summary = truncate(plain(first).split('\n')[0]!, LONGEST - more.length) + more
+  return [cluster, versions.join(', '), health, ends, saved, summary].map(cell => cell || '–')
 }
 
 /** The table of all clusters, and the number of clusters that need attention. */
@@ -41,11 +41,11 @@ export const clusterLines = (layout: Layout, { clusters, exit, ms }: Of<'cluster
   const { paint, width } = layout
   const urgent = clusters.filter(needsAttention).length
   const differing = clusters.filter(row => row.exit === 10).length
-  const said = [
+  const summary = [
     differing && `${differing} would change`,
     urgent ? `${urgent} need${urgent === 1 ? 's' : ''} you` : 'none needs you',
   ].filter(Boolean)
-  const last = `${count(clusters.length, 'cluster')} in ${duration(ms)}: ${said.join(', ')}.${exit ? ` (exit ${exit})` : ''}`
+  const last = `${count(clusters.length, 'cluster')} in ${duration(ms)}: ${summary.join(', ')}.${exit ? ` (exit ${exit})` : ''}`
   const columns = ['cluster', 'version', 'health', 'certificate', 'backup', 'news']
   const rows = bySeverity(clusters).map(cellsOf)
   return [

@@ -1,8 +1,8 @@
 import { displayWidth, wrap } from '../util/text.ts'
 
-/** A runbook's command with its options; what follows one may be its value. */
+/** A runbook command with its options and their values. */
 const RUNBOOK_COMMAND = /zx runbooks\/\S+(?: --[\w-]+(?: [^\s-]\S*)?)*/g
-/** Any other command, by how it begins: at the latest its third word is an option, a path or a pipe. */
+/** Any other command: its second or third word is an option, a path or a pipe. */
 const OTHER_COMMAND = /^[a-z][\w./-]*(?: \S+)? [-/|]/
 const NO_BREAK = '\u00a0'
 const whole = (text: string) => text.replaceAll(' ', NO_BREAK)

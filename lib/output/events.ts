@@ -73,7 +73,7 @@ export type Event =
     }
   | { event: 'runbook-end'; number: string; title: string; changed: number; ok: number }
   | ({ event: 'table' } & Table)
-  /** The cluster as it is now, for machines; its findings are shown to people. */
+  /** The current state of the cluster. The terminal prints its findings. */
   | ({
       event: 'status'
       /** Only with --watch. `changed`: more than sizes and ages differs from the last event. */
@@ -106,7 +106,7 @@ export type Event =
 
 /** An event with its time, ISO 8601 in UTC. */
 export type Stamped = Event & { at: string }
-/** One kind of them. */
+/** The event with this name. */
 export type Of<K extends Event['event']> = Extract<Stamped, { event: K }>
 
 /** Receives every event in order. It must not throw: a full disk or a closed pipe must not stop a restart. */

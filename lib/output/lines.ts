@@ -17,7 +17,7 @@ import type { Table } from './table.ts'
 
 // Formats the lines that terminal.ts prints.
 
-/** Which cluster, which version, which hosts, which file. */
+/** The first line of a run: cluster, version, hosts and inventory. */
 export const openingLines = ({ paint, width }: Layout, start: Of<'start'>): string[] => {
   const named = (noun: string, names: string[]) =>
     names.length ? `${noun}${names.length === 1 ? '' : 's'} ${names.join(' ')}` : ''
@@ -53,10 +53,10 @@ export const stepLines = (
   const { sign, colour } = STATUS[status]
   const names = hosts.join(' ')
   const on = displayWidth(names) <= where - 2 ? names : count(hosts.length, 'host')
-  const beside = `${pad(on, where)}${notable(ms).padStart(time)}`.trimEnd()
+  const suffix = `${pad(on, where)}${notable(ms).padStart(time)}`.trimEnd()
   const [first = '', ...rest] = wrap(plain(text), Number.isFinite(width) ? title - 2 : width)
   return hangingIndent(`  ${paint[colour](sign)} `, [
-    beside ? `${pad(first, title - 2)}  ${paint.dim(beside)}` : first,
+    suffix ? `${pad(first, title - 2)}  ${paint.dim(suffix)}` : first,
     ...rest,
   ])
 }
@@ -75,7 +75,7 @@ export const findingLines = ({ paint, width }: Layout, findings: Finding[]): str
 export const DETAILS = ['host', 'command', 'output', 'because', 'state', 'next'] as const
 const LABEL = 10
 
-/** Aligned below a failed step's line, or, where there was none, below the message itself. */
+/** The details of an error, aligned below the failed step or below the message. */
 export const detailLines = (
   { paint, width }: Layout,
   { message, details, step }: Of<'error'>,
@@ -84,7 +84,7 @@ export const detailLines = (
   const facts = DETAILS.flatMap(key => {
     const text = plain(details[key] ?? '').trimEnd()
     if (!text) return []
-    // What is copied must not be folded.
+    // Commands and diffs are not wrapped, so they can be copied.
     const isWhole = key === 'command' || text.startsWith('@@')
     const lines = isWhole ? text.split('\n') : wrapKeepingCommands(text, width - 6 - LABEL)
     return hangingIndent(
@@ -94,23 +94,25 @@ export const detailLines = (
   })
   const title = wrap(plain(message), width - 6)
   if (!isStep) return [...hangingIndent(`${paint.red.bold('✗')} `, title), ...facts]
-  const isSaid = message === details.because || message === step
-  return [...(isSaid ? [] : title.map(line => `      ${paint.red.bold(line)}`)), ...facts]
+  const isRepeated = message === details.because || message === step
+  return [...(isRepeated ? [] : title.map(line => `      ${paint.red.bold(line)}`)), ...facts]
 }
 
 /** An error without host, command or output, as running text. */
 export const proseLines = ({ paint, width }: Layout, { exit, message, details }: Of<'error'>): string[] => {
   const [first = '', ...quoted] = plain(message).trimEnd().split('\n')
-  const told = (text = '') => (text && text !== message ? sentence(plain(text)) : '')
+  const asSentence = (text = '') => (text && text !== message ? sentence(plain(text)) : '')
   const next = plain(details.next ?? '').replace(/^(?=[a-z./])/, 'Next: ')
-  const last = [next, `(exit ${exit})`].filter(Boolean).join(' ')
-  const state = told(details.state)
+  // The exit code must not be copied with a command.
+  const gap = /\n|zx runbooks\//.test(next) ? '\n' : ' '
+  const last = [next, `(exit ${exit})`].filter(Boolean).join(gap)
+  const state = asSentence(details.state)
   const whole = [state, last].filter(Boolean).join(' ')
   return [
     ...wrap(first, width).map(line => paint.red.bold(line)),
     // Wrapping would move the caret away from the quoted line.
     ...quoted,
-    ...[told(details.because), ...(displayWidth(whole) > width ? [state, last] : [whole])]
+    ...[asSentence(details.because), ...(displayWidth(whole) > width ? [state, last] : [whole])]
       .filter(Boolean)
       .flatMap(line => wrapKeepingCommands(line, width)),
   ]
@@ -119,12 +121,12 @@ export const proseLines = ({ paint, width }: Layout, { exit, message, details }:
 /** The single line of a run that changed nothing. */
 export const unchangedLine = (layout: Layout, names: string[], { hosts, ms }: Of<'end'>): string => {
   const { paint, title, where, time } = layout
-  const said = `nothing to change on ${count(hosts, 'host')}`
-  const room = title + where + 2 - displayWidth(`  ✓ ${said}`)
+  const text = `nothing to change on ${count(hosts, 'host')}`
+  const room = title + where + 2 - displayWidth(`  ✓ ${text}`)
   const all = names.join(' ')
   const name = names.length === 1 || displayWidth(all) <= room ? all : count(names.length, 'runbook')
   const gap = ' '.repeat(Math.max(0, room - displayWidth(name)))
-  return `${paint.bold(name)}  ${paint.green('✓')} ${said}${paint.dim((gap + notable(ms).padStart(time + 2)).trimEnd())}`
+  return `${paint.bold(name)}  ${paint.green('✓')} ${text}${paint.dim((gap + notable(ms).padStart(time + 2)).trimEnd())}`
 }
 
 /** By exit code. A dry run has its own sentence. */
@@ -143,13 +145,13 @@ export const resultOf = ({ exit, ms, changed, failed, ok }: Of<'end'>): string =
     failed ? `${failed} failed` : '',
     ok ? `${ok} unchanged` : '',
   ].filter(Boolean)
-  const came = `${RESULTS[exit] ?? 'Stopped after'} ${duration(ms)}`
-  return `${came}${counts.length ? `: ${counts.join(', ')}` : ''}.`
+  const outcome = `${RESULTS[exit] ?? 'Stopped after'} ${duration(ms)}`
+  return `${outcome}${counts.length ? `: ${counts.join(', ')}` : ''}.`
 }
 
 export const reportLine = (record: string): string => `Report: ${plain(record)}/report.html`
 
-/** The same with where the report is, and the exit code; in one line where that fits. */
+/** The result, the path of the report and the exit code. They share a line if they fit. */
 export const resultLines = ({ paint, width }: Layout, end: Of<'end'>): string[] => {
   const { exit, record } = end
   const result = resultOf(end)
@@ -159,7 +161,7 @@ export const resultLines = ({ paint, width }: Layout, end: Of<'end'>): string[] 
   return isLong ? [painted, rest] : [`${painted} ${rest}`.trimEnd()]
 }
 
-/** Commands to try next; side by side where they fit, one a line where not, never broken. */
+/** Commands to try next. They share a line if they fit, and are never wrapped. */
 export const nextLines = ({ width }: Layout, next: string[]): string[] => {
   const joined = next.map(plain).join(' · ')
   return hangingIndent(
@@ -170,7 +172,7 @@ export const nextLines = ({ width }: Layout, next: string[]): string[] => {
 
 /** Round trips and times per machine. */
 export const timingTable = (timings: Of<'timing'>[]): Table => ({
-  columns: ['host', 'round trips', 'connected in', 'worked there'],
+  columns: ['host', 'round trips', 'connected in', 'time on host'],
   rows: timings.map(({ host, roundTrips, connectMs, remoteMs }) => [
     host,
     `${roundTrips}`,

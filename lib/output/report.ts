@@ -15,13 +15,13 @@ const rendered = (part: Part): string => {
   return plain(String(part)).replaceAll(/[&<>"']/g, character => `&#${character.charCodeAt(0)};`)
 }
 
-/** Whatever is put into it is escaped, unless it came from `html` itself. */
+/** Escapes all values, except the results of `html`. */
 const html = (text: TemplateStringsArray, ...parts: Part[]): Markup => ({
   markup: text.map((piece, i) => piece + rendered(parts[i])).join(''),
 })
 
 const resultMarkup = (end: Of<'end'> | undefined): Markup => {
-  if (!end) return html`<p class="result failed">Cut short: the run has no end</p>`
+  if (!end) return html`<p class="result failed">The run did not finish</p>`
   const { exit } = end
   return html`<p class="result ${exit ? 'failed' : 'ok'}">${resultOf(end)}${exit > 0 && ` (exit ${exit})`}</p>`
 }
@@ -29,7 +29,7 @@ const resultMarkup = (end: Of<'end'> | undefined): Markup => {
 const factsMarkup = (facts: [name: string, value: Part][]): Markup =>
   html`<dl class="facts">${facts.map(([name, value]) => value && html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`
 
-/** Wide ones scroll inside themselves. */
+/** A wide table scrolls horizontally. */
 const tableMarkup = ({ columns, rows }: Table): Markup =>
   html`<div class="scroll"><table><thead><tr>${columns.map(name => html`<th>${name}</th>`)}</tr></thead>
 <tbody>${rows.map(row => html`<tr>${row.map(cell => html`<td>${cell}</td>`)}</tr>`)}</tbody></table></div>`
@@ -46,7 +46,7 @@ const errorMarkup = ({ message, details }: Of<'error'>): Markup => {
 
 const CLASS: Record<string, string> = { '@': 'hunk', '+': 'add', '-': 'del' }
 
-/** The same change on several hosts once; diffs open where they are short. */
+/** Groups identical changes. Short diffs are expanded. */
 const changeMarkup = ({ hosts, what, how, diff }: ChangeNote & { hosts: string[] }): Markup => {
   const told = html`<code>${what}</code> ${how} <span class="soft">on ${hosts.join(', ')}</span>`
   if (diff === undefined) return html`<p class="note">${told}</p>`
@@ -61,7 +61,7 @@ const stepMarkup = (step: Of<'step-end'>, notes: Markup[], longest: number): Mar
   const { status, title, hosts, changes, ms } = step
   const share = Math.max(1, Math.round((100 * ms) / longest))
   const time = notable(ms)
-  // Signs are for the eye; screen readers get the word.
+  // Screen readers get the word instead of the sign.
   const { sign, word } = STATUS[status]
   return html`<div class="step">
 <span class="sign ${status}" role="img" aria-label="${word}" title="${word}">${sign}</span>
@@ -76,8 +76,8 @@ const sectionMarkup = (title: Part, ...parts: Part[]): Markup =>
   html`<section><header><h2>${title}</h2></header>${parts}</section>`
 
 /**
- * A run as one self-contained HTML page: no scripts, nothing loaded, light or dark as its reader prefers. It knows only
- * what events tell, so it can hold no secret; all text in it is escaped.
+ * Renders a run as one HTML page without scripts or external files.
+ * It uses only the events, so it holds no secret. All text is escaped.
  */
 export const report = (events: Stamped[]): string => {
   const all = <K extends Event['event']>(kind: K) =>

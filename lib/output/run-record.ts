@@ -12,7 +12,7 @@ const isWorthKeeping = (event: Stamped): boolean =>
   (event.event === 'step-end' && (event.changes.length > 0 || event.status === 'failed')) ||
   (event.event === 'error' && !NOT_FAILED.includes(event.exit))
 
-/** Makes `<time>-<name>`, in UTC, with a number when two runs start in the same second; drops the oldest of the others. */
+/** Creates `<UTC time>-<name>`, with a number if that name is taken. Removes the oldest records. */
 const makeFolder = (runs: string, time: string, name: string, most: number): string => {
   mkdirSync(runs, { recursive: true, mode: 0o700 })
   const base = `${time.slice(0, 19).replaceAll(':', '-')}-${name}`

@@ -24,7 +24,7 @@ export const wantsColor = (stream: Output, env: Environment = process.env): bool
 export const canRewrite = (stream: Output, env: Environment = process.env): boolean =>
   stream.isTTY === true && env['TERM'] !== 'dumb'
 
-/** Lines longer than this are hard to read across, whatever the window offers. */
+/** Longer lines are hard to read, even in a wide window. */
 const WIDEST = 93
 
 /** Colours and column widths. `columns` is undefined without a terminal. Colour never carries meaning alone. */
@@ -35,7 +35,7 @@ export const layout = (columns: number | undefined, color: boolean, verbose: boo
   const time = 7
   return {
     paint: new Chalk({ level: color ? 1 : 0 }),
-    /** Columns usable for running text; Infinity without a terminal, as a log's lines may be as long as they like. */
+    /** Columns for running text. Infinity without a terminal, because logs are not wrapped. */
     width: columns === undefined ? Number.POSITIVE_INFINITY : Math.max(40, columns),
     /** Columns of a step's title, its hosts and its time, gaps included. */
     title: total - 4 - where - time,
@@ -53,7 +53,7 @@ export type Layout = ReturnType<typeof layout>
 export const region = (stream: Output) => {
   let shown: string[] = []
   const columns = () => Math.max(20, stream.columns ?? 80)
-  /** Counts rows by the window's present width: one made narrower has folded the lines meanwhile. */
+  /** Counts rows at the current width, because a resized window rewraps the lines. */
   const erase = () => {
     if (!shown.length) return
     const rows = shown.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns())), 0)
@@ -65,7 +65,7 @@ export const region = (stream: Output) => {
     /** Replaces what is shown; each line is cut to the window. */
     draw: (lines: string[]) => {
       erase()
-      // One column stays free: a character in the last one makes some terminals fold.
+      // Some terminals wrap after a character in the last column, so that column stays free.
       const cut = lines.slice(0, Math.max(1, (stream.rows ?? 24) - 2)).map(line => {
         const bare = truncate(stripVTControlCharacters(line), columns() - 1)
         return { bare, line: bare === stripVTControlCharacters(line) ? line : bare }
@@ -85,7 +85,7 @@ const MOST_HOSTS = 8
 /** Shows the running step and the last line of each host: in place on a terminal, or now and then in a log. */
 export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layout) => {
   const area = region(stream)
-  let running: { title: string; since: number; said: Map<string, string> } | undefined
+  let running: { title: string; since: number; lastLines: Map<string, string> } | undefined
   let timer: NodeJS.Timeout | undefined
   let frame = 0
   let pausedAt: number | undefined
@@ -94,30 +94,30 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
     const { paint } = layout()
     const room = Math.max(20, stream.columns ?? 80) - 1
     const time = ` ${duration(Date.now() - running.since)}`
-    const said = [...running.said].slice(-MOST_HOSTS)
-    const names = Math.max(0, ...said.map(([host]) => host.length))
+    const lastLines = [...running.lastLines].slice(-MOST_HOSTS)
+    const names = Math.max(0, ...lastLines.map(([host]) => host.length))
     area.draw([
       truncate(`  ${FRAMES[frame++ % FRAMES.length]} ${running.title}`, room - time.length) + time,
-      ...said.map(([host, line]) => paint.dim(truncate(`      ${pad(host, names)}  ${line}`, room))),
+      ...lastLines.map(([host, line]) => paint.dim(truncate(`      ${pad(host, names)}  ${line}`, room))),
     ])
   }
   const remind = () => {
     if (!running || pausedAt !== undefined) return
-    const [host, line] = [...running.said].at(-1) ?? []
+    const [host, line] = [...running.lastLines].at(-1) ?? []
     const waited = duration(Date.now() - running.since)
     stream.write(`  … still waiting: ${running.title} (${waited})${host ? `   ${host}: ${line}` : ''}\n`)
   }
   return {
     begin: (title: string) => {
       clearInterval(timer)
-      running = { title, since: Date.now(), said: new Map() }
+      running = { title, since: Date.now(), lastLines: new Map() }
       if (stream.isHeld) return
       timer = (rewrites ? setInterval(draw, TICK) : setInterval(remind, REMIND)).unref()
       draw()
     },
     output: (host: string, line: string) => {
       const text = plain(line).trim()
-      if (text) running?.said.set(plain(host), text)
+      if (text) running?.lastLines.set(plain(host), text)
     },
     /** Makes room for lines to print, until `show` or the next tick. */
     hide: area.erase,

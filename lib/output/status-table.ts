@@ -9,7 +9,7 @@ export type MemberRow = {
   version?: string
   dbSize?: number
   quota: number
-  /** Without days it can't be read. */
+  /** An unreadable certificate has no days. */
   certificates: { days?: number }[]
   backends: Record<string, string>
   backup?: { ageSeconds: number; restored: boolean }
@@ -27,7 +27,7 @@ export type Finding = {
   next: string
 }
 
-/** How a cluster is, as plain data. */
+/** The state of a cluster, as plain data. */
 export type Status = {
   /** `down`: no member answers. */
   health: 'healthy' | 'degraded' | 'down'
@@ -55,7 +55,7 @@ export const newestBackup = (members: MemberRow[]): number | undefined => {
   return ages.length ? Math.min(...ages) : undefined
 }
 
-/** The table for people: one row per member; ids and versions give way where the window is narrow. */
+/** One row for each member. A narrow window leaves out IDs and versions. */
 export const statusTable = ({ members }: Pick<Status, 'members'>): Table => ({
   columns: ['member', 'id', 'version', 'role', 'db', 'certificate', 'lb', 'backup'],
   rows: members.map(({ member, id, version, role, dbSize, quota, certificates, backends, backup }) => {

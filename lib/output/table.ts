@@ -4,17 +4,17 @@ import type { Layout } from './screen.ts'
 export type Table = {
   columns: string[]
   rows: string[][]
-  /** Columns that a narrow window may leave out, the first one first. */
+  /** Columns that a narrow window may leave out, in this order. */
   optional?: string[]
 }
 
 const GAP = 2
-/** A last column narrower than this is no pleasure to read wrapped; then each row becomes a block. */
+/** If the last column would be narrower, each row becomes a block. */
 const NARROWEST = 20
 
 /**
- * Lines of a table with aligned columns, the header (upper case) first. What does not fit into `width` columns folds its
- * last column, or, when that leaves too little, becomes one block of `COLUMN  value` lines per row.
+ * The lines of a table, with an upper-case header. A table wider than `width` wraps its last column.
+ * If that column gets too narrow, each row becomes a block of `COLUMN  value` lines.
  */
 export const table = (columns: string[], rows: string[][], width = Number.POSITIVE_INFINITY): string[] => {
   const head = columns.map(column => plain(column).toUpperCase())

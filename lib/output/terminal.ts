@@ -19,19 +19,19 @@ import { statusTable } from './status-table.ts'
 import { tableLines } from './table.ts'
 
 /*
- * What the terminal shows. Whoever changes a line here changes what operators, docs and test/unit/output expect.
+ * The terminal output. The docs and test/unit/output quote these lines.
  *
  *   demo · etcd 3.5.30 · members … · hosts.yaml    one line first: which cluster, from which file
- *   04 Cluster                                     a runbook of which something is worth telling
+ *   04 Cluster                                     a runbook with something to report
  *     ● title    hosts   1.2 s                     changed      ✓ unchanged     ✗ failed, its facts aligned below
  *     ~ title    hosts                             would change, each diff once     - skipped
- *   02 Unit  ✓ unchanged                       a runbook without news, when another one has some
- *   00 01 02  ✓ nothing to change on 4 hosts       the whole run when nothing had news; nothing follows but `Next:`
- *   ! message                                      a warning; what to do about a finding stands below
+ *   02 Unit  ✓ unchanged                           an unchanged runbook, if other runbooks report something
+ *   00 01 02  ✓ nothing to change on 4 hosts       the whole run, if there is nothing to report
+ *   ! message                                      a warning or a finding
  *   Done in 5.1 s: 58 changed, 9 unchanged. Report: …
  *   Next: command · command
  *
- * Lines fold between words, but not inside a command, and only on a terminal. An exit code other than 0 is said once, as
+ * Lines wrap only on a terminal, and never inside a command. An exit code other than 0 is printed once, as
  * `(exit N)`, near the end. --verbose adds every step's line, what changed where, and what hosts printed.
  */
 
@@ -73,10 +73,10 @@ export const terminal = ({
   /** What belongs below the running step's line. */
   let remarks: string[] | undefined
   let hasFailed = false
-  let isExitSaid = false
+  let isExitPrinted = false
   let isWatching = false
   /** The summary of a status run. */
-  let judged = ''
+  let statusSummary = ''
   const would = { changes: 0, hosts: new Set<string>() }
   const timings: Of<'timing'>[] = []
 
@@ -126,13 +126,13 @@ export const terminal = ({
     const { paint } = view()
     live.end()
     if (isWatching) {
-      const last = `Watched for ${duration(ms)}.${exit && !isExitSaid ? ` (exit ${exit})` : ''}`
-      return print(rewrites && !isExitSaid ? ['', '', last] : ['', last])
+      const last = `Watched for ${duration(ms)}.${exit && !isExitPrinted ? ` (exit ${exit})` : ''}`
+      return print(rewrites && !isExitPrinted ? ['', '', last] : ['', last])
     }
     close()
     const isClean = !exit && !hasBody && clean.length > 0
     if (isClean) {
-      // Of several their numbers are enough.
+      // Several runbooks are listed by their numbers.
       const names = clean.flatMap(({ name }) => (clean.length > 1 ? (/^\d+/.exec(name)?.[0] ?? []) : name))
       print([unchangedLine(view(), [...new Set(names)], event)])
     }
@@ -140,8 +140,8 @@ export const terminal = ({
     if (exit === 10) {
       const what = `${count(would.changes, 'resource')}${would.hosts.size ? ` on ${count(would.hosts.size, 'host')}` : ''}`
       print(['', `${paint.cyan(`Would change ${what}.`)} Nothing was touched. (exit 10)`])
-    } else if (!exit && judged) print(['', paint.green(`Healthy: ${plain(judged)}.`)])
-    else if (isExitSaid) print(record ? [reportLine(record)] : [])
+    } else if (!exit && statusSummary) print(['', paint.green(`Healthy: ${plain(statusSummary)}.`)])
+    else if (isExitPrinted) print(record ? [reportLine(record)] : [])
     else if (!isClean) print(['', ...resultLines(view(), event)])
     print(nextLines(view(), next))
     if (timings.length) print(['', ...tableLines(view(), timingTable(timings))])
@@ -223,7 +223,7 @@ export const terminal = ({
     status: event => {
       const lines = findingLines(view(), event.findings)
       if (event.watched) return watch(event, lines)
-      if (section) judged = event.summary
+      if (section) statusSummary = event.summary
       if (lines.length) open()
       add(lines)
     },
@@ -241,15 +241,15 @@ export const terminal = ({
       const { host, command, output } = event.details
       if (isWatching) print(rewrites ? ['', ''] : [''])
       if (hasFailed || host || command || output) return print(detailLines(view(), event, hasFailed))
-      isExitSaid = true
-      print([...(judged ? [''] : []), ...proseLines(view(), event)])
+      isExitPrinted = true
+      print([...(statusSummary ? [''] : []), ...proseLines(view(), event)])
     },
     timing: event => (wantsTimings || verbose) && timings.push(event),
     end,
   }
 
   return event => {
-    // Output may come by the hundred; the next tick shows it.
+    // Output events are frequent, so only the next tick draws them.
     const isDrawn = event.event !== 'mutation' && event.event !== 'output'
     if (isDrawn) live.hide()
     ;(on[event.event] as ((event: Event) => void) | undefined)?.(event)

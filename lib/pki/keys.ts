@@ -110,7 +110,7 @@ export const unlock = async (
       if (given || tries === TRIES)
         throw usage(`${shown} is locked, and the passphrase is wrong`, {
           because: 'hosts need the unencrypted key. It is decrypted only in memory, and sent over ssh',
-          next: `try the passphrase: openssl pkey -in ${path} -noout`,
+          next: `try the passphrase:\nopenssl pkey -in ${path} -noout`,
         })
       const again = tries ? 'Wrong passphrase. ' : ''
       const insteadOf = 'use --pki-passphrase-fd N, or pki.passphraseFile in the inventory'

@@ -93,7 +93,10 @@ const filesIn = (cluster: ClusterSpec, directory: string): ProvidedFile[] => {
     const { code, path = directory } = error as NodeJS.ErrnoException
     throw unreadable(error, path, {
       because: 'pki.from in the inventory names this directory',
-      next: code === 'ENOENT' ? 'put them there, or correct pki.from' : `make it readable: ls -la ${path}`,
+      next:
+        code === 'ENOENT'
+          ? 'put them there, or correct pki.from'
+          : `make it readable. To see its permissions:\nls -la ${path}`,
     })
   }
 }

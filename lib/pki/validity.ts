@@ -44,7 +44,7 @@ export const faultsOf = ([leaf, ...chain]: X509Certificate[], expected: Expectat
       {
         what: 'has its chain in the wrong order: the certificate of its key is not the first',
         because: 'etcd uses the first certificate, and would not start',
-        next: 'put it first, followed by its issuers in order: cat leaf.pem intermediate.pem',
+        next: 'put it first, followed by its issuers in order:\ncat leaf.pem intermediate.pem',
       },
     ]
   return [
@@ -80,7 +80,7 @@ const dateFault = (certificate: X509Certificate, now: Date, which = ''): Fault |
 const unordered: Fault = {
   what: 'has its chain in the wrong order',
   because: 'TLS needs the certificate first, followed by its issuers in order (RFC 5246, section 7.4.2)',
-  next: 'put them in that order: cat leaf.pem intermediate.pem',
+  next: 'put them in that order:\ncat leaf.pem intermediate.pem',
 }
 
 const isCa = ({ ca }: X509Certificate): boolean => ca

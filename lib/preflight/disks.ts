@@ -94,7 +94,7 @@ const wrongMountOptions = (host: Host, { content, mountPoint, options }: Volume)
   if (options.includes('ro'))
     return refused(`${mountPoint} is mounted read-only`, {
       because: `the ${content} cannot be written, and the cause may be a disk error`,
-      next: `dmesg | tail   # on ${host.name}; if the disk is healthy: mount -o remount,rw ${mountPoint}`,
+      next: `dmesg | tail   # on ${host.name}\nif the disk is healthy:\nmount -o remount,rw ${mountPoint}`,
     })
   if (content === 'binaries' && options.includes('noexec'))
     return refused(`${mountPoint} is mounted noexec`, {

@@ -197,7 +197,7 @@ const otherFirewalls = async (host: Host) => {
 ! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw`)
   const advice: Record<string, string> = {
     ufw: 'set firewall: ufw in the inventory',
-    firewalld: `open the ports in firewalld and set firewall: off; or: systemctl disable --now firewalld   # on ${host.name}`,
+    firewalld: `open the ports in firewalld and set firewall: off, or disable firewalld:\nsystemctl disable --now firewalld   # on ${host.name}`,
   }
   return linesOf(active)
     .filter(other => other !== tool)

@@ -7,7 +7,7 @@ import { commandLine } from '../util/quote.ts'
 /** Seconds between heartbeats, and seconds without a heartbeat until the host ends the session. */
 export const HEARTBEAT = { every: 5, limit: 20 } as const
 
-/** A socket's path has 108 bytes (unix(7)); ssh's own name in it has 40 for %C and, while it is made, 17 more. */
+/** A socket path has at most 108 bytes (unix(7)). ssh needs 40 for %C, and 17 for a temporary suffix. */
 const LONGEST = 107 - 'etcd-runbooks-'.length - 1 - 40 - 17
 
 /** The ControlPath in the first directory that exists and is short enough, or `none`. */
@@ -56,7 +56,7 @@ export const sshArguments = (target: SshTarget, command: string): string[] => {
   return ['-T', ...overridden, ...loginOptions(target), '--', destination(target), command]
 }
 
-/** The same for people to type. */
+/** The ssh command for an interactive login. */
 export const loginByHand = (target: SshTarget): string =>
   commandLine(['ssh', ...loginOptions(target), destination(target)])
 

@@ -5,20 +5,22 @@ import { quote } from '../util/quote.ts'
 import { linesOf } from '../util/text.ts'
 import { loginByHand } from './arguments.ts'
 
-const OWN_KEYS = 'for key in /etc/ssh/ssh_host_*_key.pub; do ssh-keygen -lf $key; done'
+const SHOW_FINGERPRINTS = `print the fingerprints on the console of the host:
+cat /etc/ssh/ssh_host_*_key.pub | ssh-keygen -lf -`
+const ACCEPT_KEY = 'log in once, and answer yes if the fingerprint matches:'
 
 /** sshd ends connections that have not logged in yet when there are more than MaxStartups of them (sshd_config(5)). */
-const DROPPED = 'sshd closed the connection before we were in; it does so with more than MaxStartups at once'
-const NOT_ACCEPTED = 'it does not accept our key for this user'
+const DROPPED = 'sshd closed the connection before the login, possibly because of its MaxStartups limit'
+const NOT_ACCEPTED = 'it does not accept the key for this user'
 
 type Meaning = [because: string | undefined, next: string]
 
-/** What OpenSSH says, what it means, and what to do. LOGIN is the command that logs in, KEY the private key's file. */
-const MEANINGS: [said: RegExp, ...Meaning][] = [
+/** Errors of OpenSSH, with cause and advice. LOGIN is the command that logs in, KEY the private key's file. */
+const MEANINGS: [pattern: RegExp, ...Meaning][] = [
   [
     /Host key verification failed|No .* host key is known/,
     'its host key is not known yet, and unknown keys are never accepted silently',
-    `LOGIN once, compare the fingerprint, say yes; then run this again\nthe machine's own console shows it: ${OWN_KEYS}`,
+    `${SHOW_FINGERPRINTS}\n${ACCEPT_KEY}\nLOGIN\nthen run this again`,
   ],
   [
     /Password change required|password (has|is) expired/i,
@@ -42,8 +44,8 @@ const MEANINGS: [said: RegExp, ...Meaning][] = [
   ],
   [
     /(Identity file .* not accessible|no such identity)[\s\S]*Permission denied/,
-    'the private key is not there: KEY',
-    'correct ssh.identityFile in the inventory, or bring the key here',
+    'the private key is missing: KEY',
+    'correct ssh.identityFile in the inventory, or copy the key to this machine',
   ],
   [
     /(bad permissions|are too open)[\s\S]*Permission denied/i,
@@ -53,12 +55,12 @@ const MEANINGS: [said: RegExp, ...Meaning][] = [
   [
     /Load key[\s\S]*Permission denied/,
     'the private key file could not be used: KEY',
-    'check that it is a private key: ssh-keygen -y -f KEY',
+    'check that it is a private key:\nssh-keygen -y -f KEY',
   ],
   [
     /Permission denied/,
     NOT_ACCEPTED,
-    'check ssh.user and ssh.identityFile in the inventory, and that the agent holds the key: ssh-add -l',
+    'check ssh.user and ssh.identityFile in the inventory, and that the agent holds the key:\nssh-add -l',
   ],
   [
     /Connection refused/,
@@ -79,17 +81,17 @@ const MEANINGS: [said: RegExp, ...Meaning][] = [
   [
     /Connection (closed|reset)|kex_exchange_identification/,
     DROPPED,
-    'try again; if it stays so, look at sshd on the machine: journalctl -u ssh -n 20',
+    'try again. If the error repeats, read the log of sshd on the host:\njournalctl -u ssh -n 20',
   ],
 ]
 /** sshd(8), command=; nologin(8) */
 const OTHER_PROGRAM: Meaning = [
-  'it let us in, but no shell of ours came up: the user has a login shell such as nologin, or a forced command',
-  'LOGIN by hand shows what runs; give the user a shell (usermod -s /bin/sh), or take command= from its line in authorized_keys',
+  'the login worked, but no shell started: the user has a login shell such as nologin, or a forced command',
+  'give the user a shell (usermod -s /bin/sh), or remove command= from its line in authorized_keys. To see what runs:\nLOGIN',
 ]
 const LOCKED_KEY: Meaning = [
   'its private key has a passphrase, and no agent holds it',
-  'ssh-add KEY, then run this again; or check ssh.user and ssh.identityFile in the inventory',
+  'check ssh.user and ssh.identityFile in the inventory, and add the key to the agent:\nssh-add KEY',
 ]
 
 /** How ssh ended before the session started. */
@@ -112,8 +114,10 @@ export const loginError = (name: string, target: SshTarget, ending: Ending): Pro
   return unreachable(`${name} (${host}${port ? ` port ${port}` : ''}) can't be reached over ssh`, {
     host: `${name} (${host})`,
     output: lastLines(stderr) ?? lastLines(stdout),
-    because: jump ? `the jump host ${jump} does not let us through: ${because ?? 'see above'}` : because,
-    next: jump ? `ssh ${jump} by hand; correct ssh.proxyJump in the inventory` : next,
+    because: jump
+      ? `the jump host ${jump} does not forward the connection: ${because ?? 'see above'}`
+      : because,
+    next: jump ? `check ssh.proxyJump in the inventory, and test the login:\nssh ssh://${jump}` : next,
     ...(/REMOTE HOST IDENTIFICATION HAS CHANGED|Offending .*key/.test(stderr) && changedKey(target, stderr)),
   })
 }
@@ -131,8 +135,8 @@ export const sessionError = (name: string, ssh: SshTarget, stderr: string, silen
   return unreachable(silentFor ? `${name} does not answer any more` : `The connection to ${name} was lost`, {
     ...details,
     because: silentFor ? `the result of a command did not arrive within ${silentFor} s` : undefined,
-    state: 'a command that ran there ends by itself under its deadline, and keeps the lock until then',
-    next: 'run the same command again; it goes on from what it finds',
+    state: 'a running command continues until it ends or times out, and keeps the lock until then',
+    next: 'run the same command again to resume',
   })
 }
 
@@ -142,16 +146,16 @@ export const wasDropped = (error: unknown): boolean =>
 
 const meaningOf = (target: SshTarget, { stderr, stdout = '', code = 255 }: Ending): Meaning => {
   const { identityFile } = target
-  const [, ...said] = MEANINGS.find(([pattern]) => pattern.test(stderr)) ?? []
+  const [, ...known] = MEANINGS.find(([pattern]) => pattern.test(stderr)) ?? []
   const ranThere = code !== 255 && code !== null
   const message = linesOf(stderr).at(-1)?.trim()
   const ranOtherProgram = ranThere && (!message || stdout.includes('account is currently not available'))
-  if (!said.length && !ranOtherProgram)
+  if (!known.length && !ranOtherProgram)
     return [
       message && `the login ended with “${message}”`,
       `log in by hand to see more:\n${loginByHand(target)} -v`,
     ]
-  let [because, next = ''] = said.length ? said : OTHER_PROGRAM
+  let [because, next = ''] = known.length ? known : OTHER_PROGRAM
   if (because === NOT_ACCEPTED && identityFile && isLocked(identityFile)) [because, next] = LOCKED_KEY
   const values: Record<string, string> = {
     LOGIN: loginByHand(target),
@@ -177,25 +181,28 @@ const SUM = /SHA256:[A-Za-z0-9+/]{43}/
 const changedKey = (target: SshTarget, stderr: string) => {
   const [, file = '', line = ''] = /Offending .*key in (.+):(\d+)\r?$/m.exec(stderr) ?? []
   const [shown] = SUM.exec(stderr) ?? []
-  const [known = 'another key'] = SUM.exec(here('sed -n "$2"p "$1" | ssh-keygen -lf -', file, line)) ?? []
+  const [known = 'another key'] =
+    SUM.exec(runLocally('sed -n "$2"p "$1" | ssh-keygen -lf -', file, line)) ?? []
   const name = target.port && target.port !== 22 ? `[${target.host}]:${target.port}` : target.host
   return {
-    because: 'its host key is not the one we know: a rebuilt machine, or somebody in between',
+    because: 'its host key has changed: the machine was rebuilt, or this is a man-in-the-middle attack',
     ...(shown && {
-      output: `we know  ${known}${file ? `   ${file}:${line}` : ''}\nit shows ${shown}`,
+      output: `expected ${known}${file ? `   ${file}:${line}` : ''}\nreceived ${shown}`,
     }),
-    next: `on the machine's own console: ${OWN_KEYS}
-only if it shows there what it shows here: ssh-keygen -R ${quote(name)}${file ? ` -f ${quote(file)}` : ''}
-then ${loginByHand(target)} once, and say yes to that fingerprint`,
+    next: `${SHOW_FINGERPRINTS}
+only if the received fingerprint is among them, remove the old key:
+ssh-keygen -R ${quote(name)}${file ? ` -f ${quote(file)}` : ''}
+${ACCEPT_KEY}
+${loginByHand(target)}`,
   }
 }
 
 /** Whether a private key has a passphrase. ssh only reports "Permission denied". */
 const isLocked = (keyFile: string): boolean =>
-  here('ssh-keygen -y -P "" -f "$1"', keyFile).includes('incorrect passphrase')
+  runLocally('ssh-keygen -y -P "" -f "$1"', keyFile).includes('incorrect passphrase')
 
 /** The output of a script on the operator's machine. */
-const here = (script: string, ...words: string[]): string =>
+const runLocally = (script: string, ...words: string[]): string =>
   spawnSync('sh', ['-c', `{ ${script}; } 2>&1`, 'sh', ...words], { encoding: 'utf8', timeout: 10_000 }).stdout
 
 // The messages of sudo and of sudo-rs.
@@ -208,12 +215,12 @@ export const sudoRefused = (stderr: string): boolean =>
   [WRONG_PASSWORD, NOT_ALLOWED, NEEDS_TERMINAL].some(pattern => pattern.test(stderr))
 
 /** The login works, but sudo does not: exit 3. */
-export const noRoot = (name: string, { host, user = 'the user' }: SshTarget, why: string, said: string) => {
+export const noRoot = (name: string, { host, user = 'the user' }: SshTarget, why: string, stderr: string) => {
   const meanings: [RegExp, ...Meaning][] = [
     [
       NEEDS_TERMINAL,
-      'sudo wants a terminal there (requiretty in sudoers), which no run has',
-      `visudo there: Defaults:${user} !requiretty; or log in as root`,
+      'sudo requires a terminal (requiretty in sudoers), and the runbooks use none',
+      `log in as root, or add this line with visudo:\nDefaults:${user} !requiretty`,
     ],
     [
       NOT_ALLOWED,
@@ -226,10 +233,10 @@ export const noRoot = (name: string, { host, user = 'the user' }: SshTarget, why
     ,
     because = why,
     next = 'log in as root, give the user NOPASSWD in sudoers, or run this on a terminal to be asked once for the password',
-  ] = meanings.find(([pattern]) => pattern.test(said)) ?? []
-  return unreachable(`Root can't be had on ${name}`, {
+  ] = meanings.find(([pattern]) => pattern.test(stderr)) ?? []
+  return unreachable(`Cannot become root on ${name}`, {
     host: `${name} (${host})`,
-    output: lastLines(said),
+    output: lastLines(stderr),
     because,
     next,
   })

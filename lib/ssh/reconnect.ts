@@ -4,7 +4,7 @@ import type { Connection } from './connection.ts'
 
 /**
  * A connection for runs that only read. A query that fails, or takes more than `seconds`, still throws. But the host is then
- * `unreachable`, so the run can go on without it, and `reconnect` logs in again.
+ * `unreachable`, so the run can continue without it, and `reconnect` logs in again.
  */
 export const reconnectable = async (
   logIn: () => Promise<Connection>,

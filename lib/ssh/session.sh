@@ -6,7 +6,7 @@
 #   put NAME LENGTH            store the bytes that follow in the session's directory
 #   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
 #                              "@NONCE RC BEGAN ENDED" (seconds of /proc/uptime)
-#   lock RECORD                take the machine's lock for as long as this shell lives; the record tells of its holder
+#   lock RECORD                lock the machine until this shell exits; the record describes the holder
 #   unlock                     release the lock
 #   note RECORD                replace the holder's record
 #   ping                       a heartbeat; without one the shell exits, which frees the lock of a vanished controller

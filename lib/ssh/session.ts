@@ -15,7 +15,7 @@ import { becomeRoot, type SudoLogs } from './sudo.ts'
 /** A script for a machine. */
 type Script = {
   text: string
-  /** Seconds, kept on the far side. */
+  /** Seconds. The host enforces it. */
   deadline: number
   onOutput?: (lines: string) => void
 }
@@ -134,7 +134,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
     child.once('close', refuse)
     child.stderr.on('data', (chunk: Buffer) => {
       stderr = (stderr + chunk.toString()).slice(-16384)
-      // After a wrong password sudo waits for another one, which we don't have.
+      // After a wrong password, sudo would wait for another password.
       if (!isReady && sudoRefused(stderr)) refuseRoot('sudo refused')
     })
     onSignal = ({ signal, words }) => {
@@ -144,7 +144,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
       else if (signal === 'no-sudo') refuseRoot(`${user} is not root and there is no sudo`)
       else if (sudoPassword) {
         sudoFailure = 'sudo did not start a shell after the password'
-        clearTimeout(timer) // a person may be asked
+        clearTimeout(timer) // the operator may need time to type
         sudoPassword().then(password => {
           wait()
           send(password.reveal(), '\n')

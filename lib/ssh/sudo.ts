@@ -15,7 +15,7 @@ export const becomeRoot = (nonce: string): string => {
   const say = (words: string) => `echo; echo "@${nonce} ${words}"`
   const root = `echo; echo @${nonce} root; LOGIN_PID=$$ exec /bin/sh`
   const program = [
-    'LC_ALL=C; export LC_ALL', // we read what sudo says of a refusal
+    'LC_ALL=C; export LC_ALL', // login-errors.ts parses the messages of sudo
     'if [ -r /proc/1/environ ]; then exec /bin/sh; fi', // only root may read that
     `command -v sudo >/dev/null 2>&1 || { ${say('no-sudo $(id -un)')}; exit; }`,
     // sudo runs only once, because each call can wait for DNS. `exit 0` keeps a failed session from reaching the next

@@ -46,14 +46,14 @@ put_file() { # PATH MODE OWNER GROUP SHA256 PAYLOAD
   split "$1"
   staged=$place/.$name.new
   install -T -m "$2" -o "$3" -g "$4" "$SESSION/$6" "$staged" # never readable with another mode
-  sha256sum --check --quiet - >&2 <<END || die "$1 did not arrive whole"
+  sha256sum --check --quiet - >&2 <<END || die "$1 has a wrong checksum after the upload"
 $5  $staged
 END
-  # shellcheck disable=SC2086 # a command line of ours
+  # shellcheck disable=SC2086 # $CHECK is a list of words
   [ -z "${CHECK:-}" ] || $CHECK "$staged" >"$SESSION/out" 2>&1 || {
     tail -n 8 "$SESSION/out" >&2
     rm -f "$staged"
-    die "$1 was refused by its own program ($CHECK); the old one stays"
+    die "$1 failed validation ($CHECK). The old file is unchanged"
   }
   CHECK=
   switch_in "$staged" "$1"

@@ -98,8 +98,8 @@ const unmanagedFile = (host: Host, message: string, output?: string) =>
   refused(`${message}, on ${host.name}`, {
     host: `${host.name} (${host.address})`,
     output,
-    state: 'it was left as it is',
-    next: 'move it away, or let it be replaced and kept beside as .before: --adopt',
+    state: 'it was not changed',
+    next: 'move it away, or add --adopt to replace it and keep a copy as .before',
   })
 
 /** Removes a managed file. An unmanaged file stays. */
@@ -129,8 +129,8 @@ export const directory =
     const found = await host.file(path)
     if (found && found.type !== 'directory')
       throw refused(`${path} on ${host.name} is a ${found.type}, not a directory`, {
-        because: found.target && `it points to ${found.target}; a mount that is missing may be behind it`,
-        state: 'it was left as it is',
+        because: found.target && `it points to ${found.target}, which may be on a disk that is not mounted`,
+        state: 'it was not changed',
         next: 'move it aside by hand, then run this again',
       })
     const how = found ? difference(wanted, found) : 'create'

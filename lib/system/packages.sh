@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Brings distribution packages onto a host, by apt-get or dnf.
+# Installs distribution packages with apt-get or dnf.
 
 # Keeps a package from starting or stopping a unit. A mask in /run would not override a unit in /etc.
 hold_unit() { # [UNIT]
@@ -20,7 +20,7 @@ release_unit() { # [UNIT]
   systemctl daemon-reload
 }
 
-refresh_packages() { # what the distribution offers now
+refresh_packages() { # updates the package lists
   if command -v apt-get >/dev/null; then apt_update; else run_dnf makecache; fi
   date +%s >/run/etcd-runbooks/packages-refreshed
 }

@@ -30,7 +30,7 @@ export const unsupportedVersionChange = (state: ClusterState, back: boolean): Pr
     if (back) return unsupportedDowngrade(older, newer, wanted)
     return refused(`etcd.version is ${wanted}, which is older than the running etcd ${newer}`, {
       because: 'a downgrade needs --back',
-      next: `zx runbooks/10-upgrade.ts --back; or set etcd.version to ${newer}`,
+      next: `zx runbooks/10-upgrade.ts --back\nor set etcd.version to ${newer}`,
     })
   }
   if (!back || minor(wanted) === minor(older)) return unsupportedUpgrade(oldest, wanted)
@@ -53,7 +53,7 @@ const unsupportedUpgrade = (running: string, wanted: string): Problem | undefine
   if (minor(wanted) === minor(running) || !needed || compareVersions(running, needed) >= 0) return
   return refused(`etcd ${running} is too old for an upgrade to ${minor(wanted)}`, {
     because: `${minor(wanted)} may not start with the data of a release before ${needed}`,
-    next: `set etcd.version to ${newestOf(minor(running))}, then zx runbooks/all.ts; then upgrade to ${wanted}`,
+    next: `set etcd.version to ${newestOf(minor(running))}, and run:\nzx runbooks/all.ts\nthen upgrade to ${wanted}`,
   })
 }
 
@@ -85,7 +85,7 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
   if (settings['enable-v2'] === 'true')
     return refused(`${name} serves the v2 API, which etcd 3.6 no longer has`, {
       because: 'etcd 3.6 does not start with v2 requests in its write-ahead log',
-      next: `set etcd.version to ${status.version}, remove enable-v2 from etcd.config, then zx runbooks/all.ts; then upgrade`,
+      next: `set etcd.version to ${status.version}, remove enable-v2 from etcd.config, and run:\nzx runbooks/all.ts\nthen upgrade`,
     })
   const crl = settings['peer-crl-file']
   if (crl && crl !== revokedFile && (await member.text(crl))?.startsWith('-----BEGIN'))

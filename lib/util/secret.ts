@@ -8,7 +8,7 @@ export class Secret {
   constructor(value: string | Buffer) {
     this.#bytes = Buffer.from(value)
   }
-  /** The bytes themselves; call it only to send them to a host or to write a 0600 file. */
+  /** Call this only to send the bytes to a host, or to write a 0600 file. */
   reveal(): Buffer {
     return this.#bytes
   }
@@ -34,7 +34,7 @@ export const fromDescriptor = (option: string, descriptor: number, seconds = 120
     const isTimeout = (error as NodeJS.ErrnoException).code === 'ETIMEDOUT'
     throw usage(`--${option} ${descriptor} can't be read`, {
       because: isTimeout ? `its writer did not close it within ${seconds} s` : undefined,
-      next: `open it for the command: 3< <(pass show NAME) zx … --${option} 3`,
+      next: `open the descriptor in the same command, for example:\n--${option} 3 3< <(pass show NAME)`,
     })
   }
 }

@@ -11,14 +11,14 @@ export const listed = (names: string[]): string =>
 /** `etcd1, etcd2` */
 export const names = (hosts: readonly { name: string }[]): string => hosts.map(({ name }) => name).join(', ')
 
-/** Lines that say something. */
+/** The lines that are not blank. */
 export const linesOf = (text = ''): string[] => text.split('\n').filter(line => line.trim())
 
 /** The rest of each line that starts with `prefix`. */
 export const linesAfter = (text: string | undefined, prefix: string): string[] =>
   linesOf(text).flatMap(line => (line.startsWith(prefix) ? line.slice(prefix.length) : []))
 
-/** Starts upper case and ends with a full stop, so that sentences can stand side by side. */
+/** Capitalizes the first letter, and adds a missing full stop. */
 export const sentence = (text: string): string => {
   const trimmed = text.trim()
   const started = trimmed.charAt(0).toUpperCase() + trimmed.slice(1)
@@ -52,20 +52,20 @@ export const bytes = (n: number): string => {
 }
 
 /**
- * Text from a host without anything that could move the cursor or recolour the terminal: escape sequences go,
- * tabs become two spaces, other control characters but newline vanish.
+ * Makes text from a host safe for the terminal. Removes escape sequences and control characters, except newlines.
+ * A tab becomes two spaces.
  */
 export const plain = (text: string): string =>
   stripVTControlCharacters(text)
     .replaceAll('\t', '  ')
     .replaceAll(/[\0-\x09\x0b-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g, '')
 
-/** Letters, punctuation and lines that take one column each and join with nothing: nearly all that is ever printed. */
+/** Fast path: characters that take exactly one column. */
 const NARROW = /^[\x20-\x7e\xa1-\xac\xae-\u02ff\u2010-\u2027\u2500-\u25fc\u2713\u2717]*$/
 const WIDE =
   /^[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|^\p{Emoji_Presentation}|\ufe0f/u
 
-/** Each character as it is seen, with its columns: wide ones take two (Unicode UAX #11), marks none. */
+/** Each grapheme with its width: two columns if it is wide (Unicode UAX #11), none for a mark. */
 const characters = (text: string): [character: string, columns: number][] =>
   NARROW.test(text)
     ? [...text].map(letter => [letter, 1])
@@ -78,7 +78,7 @@ const characters = (text: string): [character: string, columns: number][] =>
 export const displayWidth = (text: string): number =>
   NARROW.test(text) ? text.length : characters(text).reduce((sum, [, columns]) => sum + columns, 0)
 
-/** Cuts to at most `width` columns, with `…` as the last one when something is lost. */
+/** Cuts a text to `width` columns. A cut text ends with `…`. */
 export const truncate = (text: string, width: number): string => {
   if (displayWidth(text) <= width) return text
   let out = ''

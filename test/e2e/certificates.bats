@@ -123,7 +123,7 @@ health_of() {
     by_cfssl etcd3 'etcd members' member "$(names etcd3)")
   cat below/etcd3.pem below.crt >etcd3.pem && cp below/etcd3-key.pem .
   run -2 runbook 05-pki </dev/null
-  [[ $output == *'etcd2-key.pem'*'there is no terminal to ask on'*'--pki-passphrase-fd'* ]]
+  [[ $output == *'etcd2-key.pem'*'there is no terminal'*'--pki-passphrase-fd'* ]]
   run -2 runbook 05-pki --pki-passphrase-fd 4 4<<<wrong
   [[ $output == *'etcd2-key.pem is locked, and the passphrase is wrong'* ]]
   runbook 05-pki --pki-passphrase-fd 4 4<<<'a b'

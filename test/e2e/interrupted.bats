@@ -128,7 +128,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   kill -INT "$RUN"
   ended 130
   happened 'Finishing “Restart etcd'
-  happened 'run the same command to go on'
+  happened 'run the same command to resume'
   [ "$(grep -c -- "$CHANGING" "$EVENTS")" = "$(grep -c -- "$CHANGED" "$EVENTS")" ]
   all_serve
   settled
@@ -143,10 +143,10 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   begin 04-cluster --yes
   eventually 60 happened "$CHANGING"
   kill -INT "$RUN"
-  eventually 60 happened 'press again to stop at once'
+  eventually 60 happened 'Press Ctrl-C again to stop immediately'
   kill -INT "$RUN"
   ended 130
-  happened 'Stopped at once. “Restart etcd.” may still run on its host'
+  happened 'Stopped immediately. “Restart etcd.” may still run on its host'
   runbook 04-cluster --yes
   applied 'snapshot-count: 50003'
   all_serve

@@ -104,7 +104,7 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   watched '/^    etcd:$/i\    pki: { leafDays: 10 }'
   runbook 12-rotate-certificates --yes
   each systemctl start etcd-backup
-  eventually 40 calls EtcdCertificateEnds
+  eventually 40 calls EtcdCertificateExpiring
   watched
   runbook 12-rotate-certificates --yes
   each systemctl start etcd-backup

@@ -80,7 +80,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   sed "/^$(address etcd2) /s|ssh-.*|$key|" "$LAB_KEYS/known_hosts" >"$strange"
   alter "s|knownHostsFile: .*|knownHostsFile: $strange|"
   run -3 runbook 01-install
-  [[ $output == *'its host key is not the one we know: a rebuilt machine, or somebody in between'* ]]
+  [[ $output == *'its host key has changed'* ]]
   run ! on etcd1 test -e /opt/etcd
 }
 
@@ -88,7 +88,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   ssh-keygen -q -t ed25519 -N '' -f other
   alter "s|identityFile: .*|identityFile: $PWD/other|"
   run -3 runbook 01-install
-  [[ $output == *'it does not accept our key for this user'* ]]
+  [[ $output == *'it does not accept the key for this user'* ]]
   run ! on etcd1 test -e /opt/etcd
 }
 

@@ -55,7 +55,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   run -2 runbook 09-restore --snapshot "$SNAPSHOT" --yes
   [[ $output == *'No host was contacted. --confirm-cluster e2e-restore (exit 2)'* ]]
   run -2 runbook 09-restore --snapshot "$SNAPSHOT" --confirm-cluster demo
-  [[ $output == *'names another cluster'* ]]
+  [[ $output == *'does not match the selected cluster'* ]]
   run -2 runbook 09-restore
   [[ $output == *'No snapshot was named'* ]]
   run -10 runbook 09-restore --snapshot "$SNAPSHOT" --dry-run
@@ -65,7 +65,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
 
   run -130 script -qec "'$ROOT/bin/zx' '$ROOT/runbooks/09-restore.ts' --hosts '$INVENTORY' --snapshot '$SNAPSHOT' --yes" \
     "$BATS_TEST_TMPDIR/seen" <<<'e2e'
-  [[ $output == *'Type e2e-restore to go on'* ]]
+  [[ $output == *'Type e2e-restore to continue'* ]]
   [ "$(pids)" = "$processes" ]
   run ! marked
   [ "$(ctl etcd1 get --print-value-only /since)" = yes ]

@@ -117,7 +117,7 @@ client() { etcdctls etcd1 --endpoints="https://$VIRTUAL:2379" "$@"; }
   virtual "{ address: $VIRTUAL, interface: eth7 }"
   before=$(holders)
   run -1 runbook 07-haproxy
-  [[ $output == *'eth7'*"doesn't exist"*'was refused by its own program'* ]]
+  [[ $output == *'eth7'*"doesn't exist"*'failed validation'* ]]
   holds "$before"
   virtual "{ address: $VIRTUAL, prefix: 24 }"
   unchanged 07-haproxy

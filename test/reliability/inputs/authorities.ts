@@ -75,7 +75,8 @@ export const authorities: Entry[] = [
     'refuse',
     lock,
     'certs/client-key.pem is locked, and the passphrase is wrong',
-    'try the passphrase: openssl pkey -in',
+    'try the passphrase:',
+    'openssl pkey -in',
   ),
   own(
     '87b',

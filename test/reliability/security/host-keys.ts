@@ -74,7 +74,7 @@ export const hostKeyCases = (fixture: Fixture): Case[] => [
     title: 'A host whose key is not known stops the run, which prints how to add the key',
     run: async () => {
       const told = await stranger(fixture, text => text.replace(/^.*\n/, ''))
-      if (!/^ssh .*UserKnownHostsFile=.* once, compare the fingerprint/.test(told.next))
+      if (!/fingerprint matches:\nssh .*UserKnownHostsFile=/.test(told.next))
         throw new Error(`nothing to type: ${told.next}`)
       return { exit: 3, said: `${told.message}: ${told.because}` }
     },

@@ -52,7 +52,7 @@ test('an unreachable cluster and a cluster with missing files do not stop the ot
 test('a command line that is wrong for one cluster touches none', { skip }, async t => {
   const { exit, events } = await run(t, 'all', '--dry-run', '--cluster', 'all', '--confirm-cluster', 'new')
   assert.equal(exit, 2)
-  assert.match(events[0].message, /^--confirm-cluster new names another cluster/)
+  assert.match(events[0].message, /^--confirm-cluster new does not match the selected cluster/)
   assert.deepEqual(
     events.map(({ event }) => event),
     ['error', 'end'],

@@ -43,7 +43,7 @@ test('every example has valid options', async () => {
 test('status offers no option that is about changes', () => {
   assert.doesNotMatch(help(status), /--(yes|confirm|adopt|allow-downtime|wait|dry-run)/)
   assert.throws(() => parseOptions(['-y'], status), {
-    message: '--yes means nothing to this runbook: it changes no host',
+    message: '--yes does not apply to this runbook: it changes no host',
   })
 })
 

@@ -24,7 +24,7 @@ test('the first signal stops each run at its next checkpoint, and the second sig
   process.emit('SIGINT')
   for (const { printed, checkpoint } of runs) {
     assert.deepEqual(printed, [
-      'Finishing the restart of etcd2 first (up to 120 s); press again to stop at once.',
+      'Finishing the restart of etcd2 first (up to 120 s). Press Ctrl-C again to stop immediately.',
     ])
     assert.throws(() => checkpoint('etcd2'), { exit: 130, message: 'Stopped after etcd2' })
   }

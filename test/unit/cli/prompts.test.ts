@@ -56,7 +56,7 @@ test('a question for the cluster name needs the full name, even with --yes', asy
   await assert.rejects(operator('dem').asker.typed('This replaces all keys.'), { exit: 130 })
   assert.throws(() => prompter({ yes: true, confirmCluster: 'prod' }, 'demo'), {
     exit: 2,
-    message: '--confirm-cluster prod names another cluster than this run is about, which is demo',
+    message: '--confirm-cluster prod does not match the selected cluster, demo',
   })
 })
 

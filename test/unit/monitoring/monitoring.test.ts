@@ -126,12 +126,12 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
     5,
     ['EtcdFull'],
   ],
-  ['a certificate ends in 13 days', { [CERTIFICATE]: '1123200x60' }, 6, ['EtcdCertificateEnds']],
+  ['a certificate ends in 13 days', { [CERTIFICATE]: '1123200x60' }, 6, ['EtcdCertificateExpiring']],
   [
     'a CA expires in 59 days',
     { [CERTIFICATE.replace('server/tls.crt', 'peer-ca.crt')]: '5097600x60' },
     6,
-    ['EtcdCertificateEnds'],
+    ['EtcdCertificateExpiring'],
   ],
   ['the last backup was three hours ago', { [BACKUP]: '-10800x60' }, 6, ['EtcdNoBackup']],
   [

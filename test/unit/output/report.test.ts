@@ -65,7 +65,7 @@ test('event text cannot inject tags or attributes', () => {
 })
 
 test('the report marks an unfinished run', () => {
-  assert.match(report(recorded('fresh').slice(0, 9)), /Cut short/)
+  assert.match(report(recorded('fresh').slice(0, 9)), /did not finish/)
 })
 
 test('a report without any event is still a page', () => {

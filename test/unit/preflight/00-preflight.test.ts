@@ -51,7 +51,7 @@ test('a warning shows the table, and does not stop the run', async () => {
     etcd2: { prints: rooms(ROOM, ROOM, '48828 1000000 900000 /') },
   })
   assert.deepEqual([error, rows.length, warnings.length], [undefined, 4, 1])
-  assert.match(warnings[0]!, /^etcd2: 50 MB free for the backups: .* df -h \/ /)
+  assert.match(warnings[0]!, /^etcd2: 50 MB free for the backups: .*\ndf -h \/ /)
 })
 
 test('all failures become one error with exit 5', async () => {
@@ -75,7 +75,7 @@ test('a wrong clock of this machine is one sentence about all hosts', async () =
   const { warnings } = await run({ etcd1: behind, etcd2: behind, etcd3: behind, lb1: behind })
   assert.match(
     warnings.join('\n'),
-    /^etcd1, etcd2, etcd3 and lb1: this machine's clock differs by \+4\.0 s .*$/,
+    /^etcd1, etcd2, etcd3 and lb1: this machine's clock differs by \+4\.0 s .*\ntimedatectl .*$/,
   )
 })
 
@@ -136,7 +136,7 @@ test('errors of later runbooks stop preflight', async () => {
 
 test('a member that cannot download etcd gets a warning', async () => {
   const { warnings } = await run({ etcd2: { prints: { unreachable_sites: 'curl: (6) no host' } } })
-  assert.match(warnings.join(), /^etcd2: it cannot download etcd: curl: \(6\).*install\.from/)
+  assert.match(warnings.join(), /^etcd2: it cannot download etcd: curl: \(6\).*\n.*install\.from/)
 })
 
 test('an unmanaged haproxy.cfg is refused before any change, unless --adopt is given', async () => {

@@ -19,7 +19,7 @@ const denied = 'root@10.0.0.11: Permission denied (publickey).\n'
 const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
   [
     `Warning: Identity file /home/me/key not accessible: No such file or directory.\n${denied}`,
-    /private key is not there: \/home\/me\/key/,
+    /private key is missing: \/home\/me\/key/,
     /ssh\.identityFile/,
   ],
   [
@@ -32,8 +32,8 @@ const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
     /could not be used/,
     /ssh-keygen -y -f \/home\/me\/key/,
   ],
-  [denied, /does not accept our key/, /ssh-add -l/],
-  ['Host key verification failed.', /not known yet/, /^ssh .*10\.0\.0\.11 once, compare/],
+  [denied, /does not accept the key/, /ssh-add -l/],
+  ['Host key verification failed.', /not known yet/, /fingerprint matches:\nssh .*10\.0\.0\.11\n/],
   ['ssh: connect to host 10.0.0.11 port 22: Connection timed out', /nothing answered/, /start the machine/],
   ['ssh: Could not resolve hostname x: Name or service not known', /does not resolve/, /inventory/],
   ['ssh: something new', /ended with “ssh: something new”/, /^ssh .*10\.0\.0\.11 -v$/m],
@@ -60,13 +60,13 @@ test('an encrypted key without an agent gets advice, in both key formats', () =>
   const locked = [made('new', 'secret'), made('old', 'secret', '-m', 'PEM')]
   for (const path of locked) {
     assert.equal(said(path).because, 'its private key has a passphrase, and no agent holds it')
-    assert.match(said(path).next ?? '', /^ssh-add .*\/(new|old),/)
+    assert.match(said(path).next ?? '', /\nssh-add .*\/(new|old)$/)
   }
   for (const path of [made('open', ''), `${locked[0]}.pub`])
-    assert.match(said(path).because ?? '', /does not accept our key/)
+    assert.match(said(path).because ?? '', /does not accept the key/)
 })
 
-test('a jump host that does not let us through is named instead of the host behind it', () => {
+test('a jump host that does not forward the connection is named instead of the host behind it', () => {
   const behind = { ...target, proxyJump: 'admin@bastion:22,10.9.9.9' }
   const { details } = loginError('etcd1', behind, {
     stderr:
@@ -74,9 +74,9 @@ test('a jump host that does not let us through is named instead of the host behi
   })
   assert.match(
     details.because ?? '',
-    /^the jump host 10\.9\.9\.9 does not let us through: there is no network/,
+    /^the jump host 10\.9\.9\.9 does not forward the connection: there is no network/,
   )
-  assert.match(details.next ?? '', /ssh 10\.9\.9\.9 by hand; correct ssh\.proxyJump/)
+  assert.match(details.next ?? '', /ssh\.proxyJump.*\nssh ssh:\/\/10\.9\.9\.9$/)
   const beyond = loginError('etcd1', behind, {
     stderr: 'channel 0: open failed: connect failed: Connection refused\nstdio forwarding failed\n',
   })
@@ -103,11 +103,11 @@ test('a changed host key is reported with both fingerprints and advice', () => {
       stderr: `@ WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED! @\nsent by the remote host is\n${NEW}.\n${where}Host key verification failed.`,
     }).details
   const { output, because, next } = changed(`Offending ED25519 key in ${known}:3\r\n  remove with:\n`)
-  assert.equal(output, `we know  ${KNOWN}   ${known}:3\nit shows ${NEW}`)
-  assert.match(because ?? '', /not the one we know/)
+  assert.equal(output, `expected ${KNOWN}   ${known}:3\nreceived ${NEW}`)
+  assert.match(because ?? '', /host key has changed/)
   assert.ok(next?.includes(`ssh-keygen -R '[10.0.0.11]:2222' -f '${known}'\n`), next)
-  assert.ok(next?.includes(`ssh -p 2222 -o 'UserKnownHostsFile="${known}"' ops@10.0.0.11 once`), next)
-  assert.equal(changed('').output, `we know  another key\nit shows ${NEW}`)
+  assert.ok(next?.endsWith(`ssh -p 2222 -o 'UserKnownHostsFile="${known}"' ops@10.0.0.11`), next)
+  assert.equal(changed('').output, `expected another key\nreceived ${NEW}`)
 })
 
 test('sockets of open connections go to the first directory that is there and short enough, or nowhere', () => {

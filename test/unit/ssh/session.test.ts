@@ -77,7 +77,7 @@ test('an ssh failure exits with 3, the reason and advice', async t => {
 for (const [how, words, because, next] of [
   ['wants a password', 'sudo: a password is required', /sudo asks nobody for a password/, /NOPASSWD/],
   ['ends without a word', '', /sudo asks nobody for a password/, /NOPASSWD/],
-  ['wants a terminal', 'sudo: sorry, you must have a tty to run sudo', /wants a terminal/, /!requiretty/],
+  ['wants a terminal', 'sudo: sorry, you must have a tty to run sudo', /requires a terminal/, /!requiretty/],
 ] as const)
   test(`a login without root is refused with what to do when sudo ${how}`, asRoot, async t => {
     localSsh(t, { sudo: `${words && `echo '${words}' >&2; `}exit 1` }, notRoot)
@@ -140,7 +140,7 @@ test('a host that lets in and then never answers is given up', async t => {
   t.mock.timers.tick(60_000)
   const error = await refused
   assert.equal(error.exit, 3)
-  assert.match(error.details.because ?? '', /no shell of ours came up/)
+  assert.match(error.details.because ?? '', /no shell started/)
 })
 
 test('a host that misses the deadline of a command is given up 30 s later', asRoot, async t => {

@@ -35,7 +35,7 @@ test('a file that is killed anywhere while it is written is the old one or the n
   assert.equal(read('work/a'), 'new\n')
 })
 
-test('a payload that did not arrive whole is refused and the old file stays', async t => {
+test('a payload that has a wrong checksum is refused and the old file stays', async t => {
   const { run, at, read, write } = sandbox(t)
   write('work/a', 'old\n')
   const { code, stderr } = await run([
@@ -43,7 +43,7 @@ test('a payload that did not arrive whole is refused and the old file stays', as
     put(at('work/after'), 'never'),
   ])
   assert.equal(code, 1)
-  assert.match(stderr, /work\/a did not arrive whole/)
+  assert.match(stderr, /work\/a has a wrong checksum/)
   assert.equal(read('work/a'), 'old\n')
   assert.equal(read('work/after'), undefined)
 })
@@ -56,7 +56,7 @@ test('a file that fails validation is not installed, and the validator’s error
   const refused = await run([check, put(at('work/a'), 'worse\n')])
   assert.equal(refused.code, 1)
   assert.match(refused.stderr, /line 1: bad word/)
-  assert.match(refused.stderr, /was refused by its own program \(checker -c\); the old one stays/)
+  assert.match(refused.stderr, /failed validation \(checker -c\)\. The old file is unchanged/)
   assert.equal(read('work/a'), 'old good\n')
   assert.deepEqual(readdirSync(at('work')), ['a'])
   // The check is for one file only: the second here would not pass it.
