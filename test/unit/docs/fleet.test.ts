@@ -13,32 +13,32 @@ const folderOf = (t: TestContext) => {
   t.after(() => rmSync(folder, { recursive: true }))
   return folder
 }
-const ran = (command: string, ...words: string[]) => {
+const run = (command: string, ...words: string[]) => {
   const { status, stdout, stderr, error } = spawnSync(command, words, { encoding: 'utf8' })
-  return { code: status, said: `${stdout}${stderr}`, isThere: !error }
+  return { code: status, output: `${stdout}${stderr}`, isInstalled: !error }
 }
 
-test('The units of docs/fleet.md are ones that systemd takes', t => {
+test('systemd accepts the example units', t => {
   const folder = folderOf(t)
   const [service = '', timer = ''] = ['etcd-drift.service', 'etcd-drift.timer'].map(example)
-  // Verified is also that the program is there.
+  // systemd-analyze also checks that the program exists.
   const here = service.replaceAll('/opt/etcd-runbooks', ROOT.replace(/\/$/, ''))
   writeFileSync(`${folder}/etcd-drift.service`, here)
   writeFileSync(`${folder}/etcd-drift.timer`, timer)
-  const { isThere, code, said } = ran('systemd-analyze', 'verify', `${folder}/etcd-drift.timer`)
-  if (!isThere) return t.skip('there is no systemd here')
-  assert.deepEqual([code, said.split('\n').filter(line => line.includes('etcd-drift'))], [0, []])
+  const { isInstalled, code, output } = run('systemd-analyze', 'verify', `${folder}/etcd-drift.timer`)
+  if (!isInstalled) return t.skip('systemd is not installed')
+  assert.deepEqual([code, output.split('\n').filter(line => line.includes('etcd-drift'))], [0, []])
 })
 
-test('Its script is one that sh and shellcheck take', t => {
+test('sh and shellcheck accept upgrade-rings.sh', t => {
   const folder = folderOf(t)
   writeFileSync(`${folder}/rings`, example('upgrade-rings.sh'))
-  assert.deepEqual(ran('sh', '-n', `${folder}/rings`), { code: 0, said: '', isThere: true })
-  const { isThere, said } = ran('shellcheck', `${folder}/rings`)
-  if (isThere) assert.equal(said, '')
+  assert.deepEqual(run('sh', '-n', `${folder}/rings`), { code: 0, output: '', isInstalled: true })
+  const { isInstalled, output } = run('shellcheck', `${folder}/rings`)
+  if (isInstalled) assert.equal(output, '')
 })
 
-test('Its pipelines and its job are YAML, and every place that is mounted is there to be mounted', () => {
+test('The example pipelines and the CronJob are valid YAML, and every mount has a volume', () => {
   const [gitlab, github, job] = ['gitlab-ci.yml', 'github-actions.yml', 'kubernetes-cronjob.yaml'].map(name =>
     parse(example(name)),
   )
@@ -65,7 +65,7 @@ test('The image has all that its runbooks need', t => {
   }
   for (const file of ['hosts.example.yaml', 'docs/restore.md']) assert.ok(existsSync(join(image, file)), file)
   symlinkSync(`${ROOT}node_modules`, `${image}/node_modules`)
-  assert.match(ran(`${image}/bin/zx`, '--help').said, /^zx .*runbooks\/all\.ts/m)
-  const help = ran(`${image}/bin/zx`, `${image}/runbooks/all.ts`, '--help')
-  assert.equal(help.code, 0, help.said)
+  assert.match(run(`${image}/bin/zx`, '--help').output, /^zx .*runbooks\/all\.ts/m)
+  const help = run(`${image}/bin/zx`, `${image}/runbooks/all.ts`, '--help')
+  assert.equal(help.code, 0, help.output)
 })
