@@ -1,12 +1,15 @@
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { interrupted, usage } from '../errors/problem.ts'
+import { wrapKeepingCommands } from '../output/commands.ts'
 import type { Emit } from '../output/events.ts'
 import { limiter } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
 import { SIGNALS } from './interrupts.ts'
 
-type Terminal = { input: NodeJS.ReadableStream; output: NodeJS.WritableStream }
+const ANSWER_WIDTH = ' yes'.length
+
+type Terminal = { input: NodeJS.ReadableStream; output: NodeJS.WritableStream & { columns?: number } }
 
 /** With --json, only standard error may be the terminal. */
 const ownTerminal = (): Terminal | null => {
@@ -17,8 +20,11 @@ const ownTerminal = (): Terminal | null => {
 /** One line of input; undefined at ^C, SIGTERM or end of input. */
 const line = ({ input, output }: Terminal, question: string, hidden: boolean): Promise<string | undefined> =>
   new Promise(resolve => {
-    const lines = question.split('\n')
-    const prompt = lines.pop() ?? ''
+    const lines = wrapKeepingCommands(
+      question.trimEnd(),
+      (output.columns || Number.POSITIVE_INFINITY) - ANSWER_WIDTH,
+    )
+    const prompt = `${lines.pop()} `
     output.write(lines.map(text => `${text}\n`).join('') + (hidden ? prompt : ''))
     const terminal = (input as { isTTY?: boolean }).isTTY === true
     // readline echoes its input, so a secret needs an output that discards it.

@@ -233,7 +233,7 @@ export const terminal = ({
       add(
         hangingIndent(
           `${section ? '  ' : ''}${paint.yellow('!')} `,
-          wrapKeepingCommands(plain(message), width - 2),
+          wrapKeepingCommands(plain(message), width - 4),
         ),
       )
     },

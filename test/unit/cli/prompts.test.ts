@@ -7,7 +7,7 @@ import type { Event } from '../../../lib/output/events.ts'
 
 /** A terminal whose operator answers each question with the next of these; undefined ends the input. */
 const operator = (...answers: (string | undefined)[]) => {
-  const terminal = { input: new PassThrough(), output: new PassThrough() }
+  const terminal = { input: new PassThrough(), output: Object.assign(new PassThrough(), { columns: 80 }) }
   const events: Event[] = []
   let shown = ''
   terminal.output.on('data', part => {
@@ -78,4 +78,10 @@ test('SIGTERM ends the open question and the queued questions', async t => {
     for (const listener of process.listeners('SIGTERM')) if (!others.includes(listener)) listener('SIGTERM')
   })
   await Promise.all(['First?', 'Second?'].map(question => assert.rejects(agree(question), /by a signal/)))
+})
+
+test('a long question wraps between words', async () => {
+  const person = operator('y')
+  await person.asker.agree(`${'Clients stop. '.repeat(5)}Restart now?`)
+  assert.match(person.shown(), /stop\.\nRestart now\? \[y\/N\] $/)
 })

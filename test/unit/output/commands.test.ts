@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { wrapKeepingCommands } from '../../../lib/output/commands.ts'
 import { type Event, emitter, type Target } from '../../../lib/output/events.ts'
+import { terminal } from '../../../lib/output/terminal.ts'
 import { commandLine, quote } from '../../../lib/util/quote.ts'
 import { installed } from '../ssh/far-shell.ts'
 
@@ -128,3 +129,23 @@ const folded: [sentence: string, text: string, width: number, lines: string[]][]
 ]
 for (const [sentence, text, width, lines] of folded)
   test(sentence, () => assert.deepEqual(wrapKeepingCommands(text, width), lines))
+
+const linesAt80 = (...events: Event[]): string[] => {
+  const parts: string[] = []
+  const stream = { write: (text: string) => parts.push(text), isTTY: true, isHeld: true, columns: 80 }
+  events.forEach(emitter([terminal({ stream, color: false })]))
+  return parts.join('').split('\n')
+}
+
+test('a warning fits the window', () => {
+  const lines = linesAt80(
+    { event: 'runbook', number: '00', title: 'Preflight' },
+    { event: 'warning', message: 'a '.repeat(99) },
+  )
+  assert.equal(Math.max(...lines.map(line => line.length)), 79)
+})
+
+test('the exit code is not appended to a command on its own line', () => {
+  const lines = linesAt80({ event: 'error', exit: 2, message: 'm', details: { next: 'run:\nnpm ci' } })
+  assert.deepEqual(lines.slice(-3), ['npm ci', '(exit 2)', ''])
+})
