@@ -9,6 +9,7 @@ import { binary, releaseDirectory } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
 import { directory } from '../system/files.ts'
 import { attempt } from '../util/functions.ts'
+import { commandLine } from '../util/quote.ts'
 import { archiveName, expectedSha256 } from './checksums.ts'
 import { BINARIES, matchesManifest } from './manifest.ts'
 import { blockedPackageUnit, etcdPackages } from './packages.ts'
@@ -46,7 +47,7 @@ const release: Resource = async host => {
   const architecture = ARCHITECTURES[machine] ?? (machine as Architecture)
   const sha256 = expectedSha256(cluster, architecture)
   const urls = [install.url, install.fallbackUrl].flatMap(site =>
-    site ? `${site}/v${etcd.version}/${archiveName(etcd.version, architecture)}` : [],
+    site ? archiveUrl(site, etcd.version, architecture) : [],
   )
   const sources =
     install.from === 'push' ? upload(() => readFileSync(localArchive(cluster, architecture))) : urls
@@ -58,12 +59,15 @@ const release: Resource = async host => {
   }
 }
 
+const archiveUrl = (site: string, version: string, architecture: Architecture): string =>
+  `${site}/v${version}/${archiveName(version, architecture)}`
+
 const localArchive = ({ etcd, install }: ClusterSpec, architecture: Architecture): string => {
   const path = join(install.archives, archiveName(etcd.version, architecture))
   if (existsSync(path)) return path
   throw usage(`${path} is missing`, {
-    because: 'install.from is push, so the hosts get the archive from this machine',
-    next: 'download the archive there, set install.archives to its folder, or set install.from: release',
+    because: 'with install.from: push, this machine uploads the archive to the hosts',
+    next: `download it, or set install.archives to its directory:\n${commandLine(['curl', '-fL', '--create-dirs', '-o', path, archiveUrl(install.url, etcd.version, architecture)])}`,
   })
 }
 

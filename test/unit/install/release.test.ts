@@ -52,11 +52,16 @@ test('a missing, truncated or different manifest reinstalls the release', async 
 })
 
 test('an archive to push that is missing here is a usage error that names it', async () => {
-  const due = await change({}, { from: 'push', archives: '/nowhere' })
+  const due = await change({}, { from: 'push', archives: '/nowhere', url: 'https://mirror' })
   const [archive] = render(due!.script!).uploads.values()
   await assert.rejects(async () => archive!.read(), {
     exit: 2,
     message: '/nowhere/etcd-v3.5.33-linux-amd64.tar.gz is missing',
+    details: {
+      because: 'with install.from: push, this machine uploads the archive to the hosts',
+      next: `download it, or set install.archives to its directory:
+curl -fL --create-dirs -o /nowhere/etcd-v3.5.33-linux-amd64.tar.gz https://mirror/v3.5.33/etcd-v3.5.33-linux-amd64.tar.gz`,
+    },
   })
 })
 
