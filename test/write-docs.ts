@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { example, jsonSchema } from './inventory-docs.ts'
 import { ROOT } from './lab/paths.ts'
+import { PICTURE, picture, saveRecording } from './readme-picture.ts'
 import { collectPages, PAGES } from './runbook-pages.ts'
 import { currentPage } from './scenarios/page.ts'
 
@@ -10,3 +11,7 @@ writeFileSync(`${ROOT}docs/hosts.schema.json`, jsonSchema())
 mkdirSync(PAGES, { recursive: true })
 for (const [file, text] of await collectPages()) writeFileSync(new URL(file, PAGES), text)
 writeFileSync(`${ROOT}docs/scenarios.md`, currentPage())
+
+const [newRun] = process.argv.slice(2)
+if (newRun) saveRecording(newRun)
+writeFileSync(PICTURE, picture())

@@ -16,7 +16,7 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 }`
 
 /** Escapes text for XML. */
-const escaped = (text: string): string => text.replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
+export const escaped = (text: string): string => text.replace(/[&<>"]/g, sign => `&#${sign.charCodeAt(0)};`)
 
 /** An SVG text element. */
 const label = (x: number, y: number, text: string, look = '', anchor = 'start'): string =>

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { stripVTControlCharacters } from 'node:util'
+import { transcript } from '../../readme-picture.ts'
 import { collectPages } from '../../runbook-pages.ts'
 
 // A transcript may be cut short, but what it shows must still be what the runbooks say.
@@ -14,9 +16,14 @@ const known = [...(await collectPages()).values()]
   .concat(lab)
   .map(title => new RegExp(`^${title.replace(/[^\w …]/g, '\\$&').replaceAll('…', '.+')}$`))
 
-for (const page of ['README.md', 'docs/onboarding.md', 'docs/safety.md'])
+const transcripts = new Map(
+  ['docs/onboarding.md', 'docs/safety.md'].map(page => [page, readFileSync(new URL(page, root), 'utf8')]),
+)
+transcripts.set('the README picture', stripVTControlCharacters(transcript()))
+
+for (const [page, text] of transcripts)
   test(`Every step that ${page} shows is one there is`, () => {
-    const shown = [...readFileSync(new URL(page, root), 'utf8').matchAll(/^ {2}[✓●✗~] (.+)$/gm)]
+    const shown = [...text.matchAll(/^ {2}[✓●✗~] (.+)$/gm)]
     assert.ok(shown.length)
     for (const [, line] of shown) {
       const sentence = line!.split(/ {2,}/)[0]!
