@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The second part of docs/onboarding.md, "A year in an afternoon", command by command as it stands there.
+# Runs every command in the second part of docs/onboarding.md.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -8,13 +8,13 @@ setup_file() { called e2e-year; }
 
 teardown_file() { lab_down; }
 
-# commands: what its blocks marked `sh` say, for a lab that is nobody else's; outputs have no mark
+# commands: prints the page's `sh` blocks, adapted to this lab
 commands() {
   sed -n '/^# A year in an afternoon/,$p' "$ROOT/docs/onboarding.md" |
     sed -n '/^```sh$/,/^```$/{/^```/!{s/tutorial/e2e-year/g;p;};}'
 }
 
-# The helpers that the page defines; nobody is here to answer.
+# The page's helpers, without questions.
 rb() {
   local yes=--yes
   case "$* " in *--dry-run* | 16-*) yes= ;; esac
