@@ -41,6 +41,7 @@ stays_empty() {
   lose_disk etcd2
   run -5 runbook all --yes
   [[ $output == *'etcd2 has no data'*'11-members.ts'* && $output != *'03 Data directory'* ]]
+  runbook 03-datadir
   fault restart etcd2
   stays_empty etcd2
   run -1 runbook status
