@@ -68,13 +68,17 @@ export const runsWithoutData = (member: Member): boolean =>
   member.settings?.['data-dir'] === dataDirectory(member.cluster, member) &&
   member.hasManagedUnit
 
-/** A majority was set back in time and has elected a leader. This member has the lost writes, and cannot follow. */
+/** A majority was set back in time and has elected a leader. Only this member has the lost writes. */
 export const isAheadOfLeader = async (member: Member): Promise<boolean> => {
   const leading = leader(member.cluster)
   if (!leading || !member.status || member.cluster.lists.length > 1) return false
   // Members are not read at the same instant, so a healthy follower can also have a higher revision.
-  const isHigher = member.status.revision > leading.status!.revision
-  return isHigher && (await isStalled(member)) && !(await isStalled(leading))
+  const { revision, id } = member.status
+  if (revision <= leading.status!.revision) return false
+  if (await isStalled(member)) return !(await isStalled(leading))
+  // Once the leader's log is longer, the member follows again. But a later linearizable read must see its revision.
+  const reply = await leading.output(sh`${leading.etcdctl} get health --keys-only -w json`)
+  return leading.status!.links.includes(id) && Number(/"revision":(\d+)/.exec(reply ?? '')?.[1]) < revision
 }
 
 /** A single member elects itself immediately, unless `member add` has raised its quorum to two. */

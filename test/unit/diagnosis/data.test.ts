@@ -30,6 +30,9 @@ const at = (id: number, revision: number, probe_commit = ''): Overrides => ({
     probe_commit,
   },
 })
+const leaderThatReads = (revision: number) => ({
+  outputs: { ...at(1, 10).outputs, 'get health': `"revision":${revision}` },
+})
 const findings = async (hosts: Hosts) =>
   (await statusWith(hosts)).findings
     .map(({ message, next }) => `${message} → ${next}`.replaceAll('\n', ' '))
@@ -66,6 +69,11 @@ const FAULTS: [string, Hosts, RegExp][] = [
     /^etcd3 has revision 28.*--from-survivor.*\n(?!etcd3)/,
   ],
   [
+    'a newer member that follows an older majority',
+    { etcd1: leaderThatReads(10), etcd3: at(3, 13) },
+    /^etcd3 has revision 13.*--from-survivor/,
+  ],
+  [
     'a torn log and a machine that is off',
     { etcd1: NO_LEADER, etcd2: NO_SSH, etcd3: crashes(TORN) },
     /first bring back etcd2.*--from-survivor --without etcd2/,
@@ -85,7 +93,7 @@ const HARMLESS: [string, Hosts][] = [
   ['a log that etcd has loaded since', { etcd3: crashes(TORN, { current_revision: '7' }) }],
   ['a stopped unit', { etcd3: crashes(TORN, {}, 'inactive') }],
   ['an old member that can still vote', { etcd1: NO_LEADER, etcd2: NO_SSH, etcd3: crashes(SET_BACK) }],
-  ['a follower that was read after the leader', { etcd1: at(1, 10), etcd3: at(3, 11) }],
+  ['a follower that was read after the leader', { etcd1: leaderThatReads(11), etcd3: at(3, 11) }],
   ['a leader with a hung disk', { etcd1: at(1, 10, 'stalled'), etcd3: at(3, 11, 'stalled') }],
 ]
 for (const [name, hosts] of HARMLESS)

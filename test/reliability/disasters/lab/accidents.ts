@@ -94,7 +94,9 @@ export const dataLosses: Disaster[] = [
     prepare: testbed => shell(testbed, 'etcd3', 'systemctl stop etcd'),
     faults: { etcd1: setBack, etcd2: setBack },
     afterwards: async testbed => {
-      await testbed.leader()
+      // Each restart of the leader raises the term. With a higher term, etcd3 could win and repair the others.
+      for (let round = 0; round < 4; round++)
+        await shell(testbed, await testbed.leader(), 'systemctl restart etcd')
       await shell(testbed, 'etcd3', 'systemctl start --no-block etcd')
     },
     finding: /set back in time/,
