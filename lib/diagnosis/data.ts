@@ -74,7 +74,8 @@ export const isAheadOfLeader = async (member: Member): Promise<boolean> => {
   if (!leading || !member.status || member.cluster.lists.length > 1) return false
   // Members are not read at the same instant, so a healthy follower can also have a higher revision.
   const { revision, id } = member.status
-  if (revision <= leading.status!.revision) return false
+  const isHigher = revision > leading.status!.revision
+  if (!isHigher) return false
   if (await isStalled(member)) return !(await isStalled(leading))
   // Once the leader's log is longer, the member follows again. But a later linearizable read must see its revision.
   const reply = await leading.output(sh`${leading.etcdctl} get health --keys-only -w json`)
