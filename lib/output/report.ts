@@ -48,10 +48,10 @@ const CLASS: Record<string, string> = { '@': 'hunk', '+': 'add', '-': 'del' }
 
 /** Groups identical changes. Short diffs are expanded. */
 const changeMarkup = ({ hosts, what, how, diff }: ChangeNote & { hosts: string[] }): Markup => {
-  const told = html`<code>${what}</code> ${how} <span class="soft">on ${hosts.join(', ')}</span>`
-  if (diff === undefined) return html`<p class="note">${told}</p>`
+  const label = html`<code>${what}</code> ${how} <span class="soft">on ${hosts.join(', ')}</span>`
+  if (diff === undefined) return html`<p class="note">${label}</p>`
   const lines = diff.trimEnd().split('\n')
-  return html`<details${lines.length < 30 && html` open`}><summary>${told}</summary><pre>${lines.map(
+  return html`<details${lines.length < 30 && html` open`}><summary>${label}</summary><pre>${lines.map(
     line => html`<span class="${CLASS[line.charAt(0)]}">${line || ' '}</span>`,
   )}</pre></details>`
 }
@@ -162,7 +162,7 @@ ${books.map(({ name, title, steps, parts }) => {
 })}
 ${end?.next && sectionMarkup('Next', html`<ul class="commands">${end.next.map(line => html`<li><code>${line}</code></li>`)}</ul>`)}
 ${timings.length > 0 && sectionMarkup('Connections', tableMarkup(timingTable(timings)))}
-<footer>Every event of this run is in events.jsonl beside this page.</footer>
+<footer>Every event of this run is in events.jsonl, next to this page.</footer>
 </main></body>
 </html>
 `.markup
