@@ -7,6 +7,8 @@ load checks.bash
 
 setup_file() {
   lab_up e2e-restore --lbs 0
+  # A scheduled backup would change what `latest` means in the middle of a test.
+  sed -i 's/^    etcd:/    backup: { schedule: yearly }\n&/' "$INVENTORY"
   runbook all --yes
   ctl etcd1 put /then yes
   runbook 08-backup --now
