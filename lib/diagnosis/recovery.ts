@@ -63,7 +63,7 @@ const tracesOf = async (state: ClusterState): Promise<string[]> => {
 }
 
 /** Without a write-ahead log, etcd would start as a new member. */
-const isEmpty = (member: Member): boolean => !member.unreachable && !member.hasWal && !member.isActive
+export const isEmpty = (member: Member): boolean => !member.unreachable && !member.hasWal && !member.isActive
 
 /** All members get a marker file before any member starts. A member that lacks it later has lost its disk. */
 const canResumeBootstrap = ({ members }: ClusterState): boolean => {

@@ -1,6 +1,6 @@
 import { inspect } from '../../lib/cluster/state.ts'
-import { reachable } from '../../lib/core/host.ts'
 import type { Definition, Run } from '../../lib/core/run.ts'
+import { isEmpty } from '../../lib/diagnosis/recovery.ts'
 import { tlsPhaseFor } from '../../lib/members/settings.ts'
 import install from '../01-install.ts'
 import unit from '../02-unit.ts'
@@ -9,9 +9,7 @@ import pki from '../05-pki.ts'
 
 /** --set-up: gives members without data everything that etcd needs to start. It starts nothing. */
 export async function setUpNewMachines({ cluster, include }: Run): Promise<void> {
-  const empty = reachable((await inspect(cluster)).members).filter(
-    member => !member.hasWal && !member.isActive,
-  )
+  const empty = (await inspect(cluster)).members.filter(isEmpty)
   if (!empty.length) return
   const usesTls = empty.some(member => tlsPhaseFor(member) !== 'plain')
 

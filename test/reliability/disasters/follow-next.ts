@@ -19,12 +19,15 @@ const firstRunbook = ({ next = '' }: Advice): string[] | undefined => {
   return name ? [name, ...(words.match(/\S+/g) ?? [])] : undefined
 }
 
+/** A recovery may take this many commands. Runs of status do not count. */
+export const MAX_COMMANDS = 5
+
 /**
  * Follows the first urgent finding of status until there is none. After a runbook fails, it follows that error instead.
  * Returns the commands. A repair counts as a command, and status does not.
  * @throws Error with a transcript, at a dead end or after `limit` commands
  */
-export const followNext = async (site: Site, limit = 5): Promise<string[]> => {
+export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<string[]> => {
   const commands: string[] = []
   const transcript: string[] = []
   const record = ({ message, next = '' }: Advice) =>

@@ -3,7 +3,7 @@ import type { Finding } from '../../../../lib/output/status-table.ts'
 import type { Passed } from '../../case.ts'
 import { endOf, errorOf, mustRun, outputOf, startRun } from '../../run.ts'
 import { eventually, shell, type Testbed } from '../../testbed.ts'
-import { followNext, type Site } from '../follow-next.ts'
+import { followNext, MAX_COMMANDS, type Site } from '../follow-next.ts'
 import { dataOf, ETCDCTL, etcdctl, type Fault, OLD_DATA } from './faults.ts'
 
 /** An accident on lab hosts, and the expected result. */
@@ -25,7 +25,6 @@ export type Disaster = {
 const keys = (prefix: string) => [1, 2, 3].map(number => `/keys/${prefix}-${number} value-${number}`)
 const OLD_KEYS = keys('old')
 const NEW_KEYS = keys('new')
-const MAX_COMMANDS = 5
 
 /** Sets up a cluster. Its backup and `OLD_DATA` have only the old keys. */
 export const setUp = async (testbed: Testbed): Promise<void> => {
@@ -140,7 +139,7 @@ export const runDisaster = async (disaster: Disaster, testbed: Testbed): Promise
     const findings = await watchStatus(testbed, 20, found => namesFaults(disaster, found))
     assert.ok(namesFaults(disaster, findings), ['status misses a fault', ...findings.map(textOf)].join('\n'))
 
-    const steps = await followNext(siteOf(testbed, unrepaired, findings), MAX_COMMANDS)
+    const steps = await followNext(siteOf(testbed, unrepaired, findings))
     const commands = steps.flatMap(step => step.replace(/ --hosts \S+/, '').split('\n'))
     const note = commands.join(' → ')
     assert.ok(commands.length <= MAX_COMMANDS, `Too many commands: ${note}`)

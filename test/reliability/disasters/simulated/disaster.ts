@@ -11,8 +11,6 @@ import { type Hosts, simulateHosts } from './hosts.ts'
 type Event = [keyof typeof ACCIDENTS | 'backup', ...number[]]
 export type Disaster = { size: number; events: Event[] }
 
-const MAX_COMMANDS = 5
-
 /** The same seed gives the same disaster. */
 export const randomDisaster = (seed: number, accidents: number): Disaster => {
   const random = randomFrom(seed)
@@ -106,7 +104,7 @@ const strike = (hosts: Hosts, events: Event[]): number => {
 export const recover = async (disaster: Disaster): Promise<string[]> => {
   const hosts = await simulateHosts(disaster.size)
   const most = strike(hosts, disaster.events)
-  const commands = await followNext(siteOf(hosts), MAX_COMMANDS)
+  const commands = await followNext(siteOf(hosts))
   const after = `after: ${commands.join(', ') || 'no command'}`
   for (const node of hosts.nodes) {
     const votes = hosts.commits(node) && !hosts.entryOf(node)?.isLearner
