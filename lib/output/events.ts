@@ -55,6 +55,7 @@ export type Event =
   | { event: 'step-start'; runbook: string; n: number; title: string; hosts: string[] }
   | { event: 'mutation'; phase: 'begin' | 'end'; host: string; step: string; what: string[] }
   | { event: 'output'; host: string; line: string }
+  | { event: 'progress'; host: string; what: string; bytes: number; total: number; bytesPerSecond: number }
   | { event: 'note'; message: string }
   | { event: 'warning'; message: string }
   /** The spinner pauses until the answer. */
