@@ -98,6 +98,9 @@ clusters:
       #walBase: /var/lib/etcd-wal
       # etcd’s initial-cluster-token, unique for each cluster. Default: the cluster’s name.
       #token: demo
+      # Timeout for each task that takes longer with more data: start, catch-up, snapshot, copy,
+      # hash and defragmentation. A change restarts no member.
+      dataTimeoutSeconds: 1800
       # Other etcd settings, such as `quota-backend-bytes: 8589934592`. Use the keys of etcd’s
       # configuration file with every `style`. They must exist in your etcd version. A change is
       # rolled out one member at a time.

@@ -15,6 +15,8 @@ export const COMMAND_TIMEOUT = 60
 type ShellOptions = Pick<Details, 'state' | 'next'> & {
   /** Seconds. */
   timeout?: number
+  /** Replaces `next` after a timeout. */
+  onTimeout?: string
   /** Return the output of a failed command instead of throwing. */
   nothrow?: boolean
 }
@@ -120,7 +122,10 @@ const commandFailed = (host: string, text: string, output: ProcessOutput, option
       ? `it did not finish within ${options.timeout} s`
       : `it exited with code ${output.exitCode}`,
     state: options.state ?? 'earlier steps are done, later steps did not start',
-    next: options.next ?? 'fix the cause, then run the same command again',
+    next:
+      (timedOut(output) && options.onTimeout) ||
+      options.next ||
+      'fix the cause, then run the same command again',
   })
 }
 

@@ -26,6 +26,7 @@ export const cluster = (
   members,
   loadBalancers: [],
   etcd: {
+    dataTimeoutSeconds: 1800,
     version: '3.5.33',
     sha256: {},
     style: 'file',

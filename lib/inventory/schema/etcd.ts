@@ -1,4 +1,4 @@
-import { directory, domain, localPath, persistentDirectory, port, urlRule } from '../formats.ts'
+import { directory, domain, localPath, persistentDirectory, port, seconds, urlRule } from '../formats.ts'
 import { DEFAULT_VERSION } from '../releases.ts'
 import { anyMap, choice, list, section, shorthand, text, type Validator } from '../value-types.ts'
 
@@ -109,6 +109,12 @@ export const etcd = section({
     about: 'etcd’s initial-cluster-token, unique for each cluster. Default: the cluster’s name.',
     type: text('a word of letters, digits and . _ -', /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/),
     example: 'demo',
+  },
+  dataTimeoutSeconds: {
+    about:
+      'Timeout for each task that takes longer with more data: start, catch-up, snapshot, copy, hash and defragmentation. A change restarts no member.',
+    type: seconds(1, 86_400),
+    default: 1800,
   },
   config: {
     about:

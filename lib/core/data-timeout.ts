@@ -1,0 +1,8 @@
+import type { ClusterSpec } from '../inventory/cluster.ts'
+
+/** Options for a command or step that takes longer with more data. `timeout` is in seconds. */
+export const dataTimeout = ({ etcd }: Pick<ClusterSpec, 'etcd'>) => ({
+  timeout: etcd.dataTimeoutSeconds,
+  onTimeout: `to allow more time, set this under \`etcd:\` in the inventory and run the same command again:
+dataTimeoutSeconds: ${2 * etcd.dataTimeoutSeconds}`,
+})
