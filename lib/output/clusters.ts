@@ -97,6 +97,8 @@ export const sharedTerminal = (stream: Output, total: number, quiet = false) => 
           self.status = event
           errors.unshift(...event.findings.map(({ message }) => message))
         }
+        if (event.event === 'progress') live.setBar(`${cluster}/${event.host}`, event)
+        if (event.event === 'step-end') live.removeBars(`${cluster}/`)
         if (event.event === 'question') {
           live.pause()
           print(held)

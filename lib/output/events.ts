@@ -1,6 +1,7 @@
 import type { ExitCode } from '../errors/exit-codes.ts'
 import type { Details } from '../errors/problem.ts'
 import { quote } from '../util/quote.ts'
+import type { Bar } from './bar.ts'
 import { redact } from './redact.ts'
 import type { Status } from './status-table.ts'
 import type { Table } from './table.ts'
@@ -55,7 +56,7 @@ export type Event =
   | { event: 'step-start'; runbook: string; n: number; title: string; hosts: string[] }
   | { event: 'mutation'; phase: 'begin' | 'end'; host: string; step: string; what: string[] }
   | { event: 'output'; host: string; line: string }
-  | { event: 'progress'; host: string; what: string; bytes: number; total: number; bytesPerSecond: number }
+  | ({ event: 'progress'; host: string } & Bar)
   | { event: 'note'; message: string }
   | { event: 'warning'; message: string }
   /** The spinner pauses until the answer. */

@@ -35,6 +35,7 @@ export const runRecord = (directory: string, name: string, most = 50) => {
   let folder: string | undefined
   let problem: string | undefined
   const sink: Sink = event => {
+    if (event.event === 'progress') return
     events.push(event)
     if (problem || !(folder || isWorthKeeping(event))) return
     try {

@@ -1,6 +1,7 @@
 import { stripVTControlCharacters } from 'node:util'
 import { Chalk } from 'chalk'
 import { displayWidth, duration, pad, plain, truncate } from '../util/text.ts'
+import { type Bar, barLine, barText } from './bar.ts'
 
 /** A place to print: process.stdout, or anything with `write`. */
 export type Output = {
@@ -81,24 +82,40 @@ const TICK = 120
 /** Milliseconds between progress lines in a log. */
 const REMIND = 30_000
 const MOST_HOSTS = 8
+/** Milliseconds without a `progress` event, after which a bar shows a rate of 0. */
+const STALLED = 5000
 
-/** Shows the running step and the last line of each host: in place on a terminal, or now and then in a log. */
+/** Shows the running step, and the last line and the bar of each host: in place on a terminal, or now and then in a log. */
 export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layout) => {
   const area = region(stream)
   let running: { title: string; since: number; lastLines: Map<string, string> } | undefined
   let timer: NodeJS.Timeout | undefined
   let frame = 0
   let pausedAt: number | undefined
+  const bars = new Map<string, Bar & { updated: number }>()
+  const currentBars = () =>
+    [...bars]
+      .map(([host, bar]) => ({
+        ...bar,
+        host,
+        ...(Date.now() - bar.updated > STALLED && { bytesPerSecond: 0 }),
+      }))
+      .sort((a, b) => a.host.localeCompare(b.host))
   const draw = () => {
     if (!running || !rewrites || pausedAt !== undefined) return
     const { paint } = layout()
     const room = Math.max(20, stream.columns ?? 80) - 1
     const time = ` ${duration(Date.now() - running.since)}`
     const lastLines = [...running.lastLines].slice(-MOST_HOSTS)
-    const names = Math.max(0, ...lastLines.map(([host]) => host.length))
+    const names = Math.max(0, ...[...lastLines, ...bars].map(([host]) => host.length))
+    const labels = Math.max(0, ...[...bars.values()].map(({ what }) => what.length))
     area.draw([
       truncate(`  ${FRAMES[frame++ % FRAMES.length]} ${running.title}`, room - time.length) + time,
       ...lastLines.map(([host, line]) => paint.dim(truncate(`      ${pad(host, names)}  ${line}`, room))),
+      ...currentBars().map(bar => {
+        const head = `      ${pad(bar.host, names)}  ${pad(bar.what, labels)}  `
+        return paint.dim(head) + barLine(bar, room - head.length, paint)
+      }),
     ])
   }
   const remind = () => {
@@ -106,11 +123,13 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
     const [host, line] = [...running.lastLines].at(-1) ?? []
     const waited = duration(Date.now() - running.since)
     stream.write(`  … still waiting: ${running.title} (${waited})${host ? `   ${host}: ${line}` : ''}\n`)
+    for (const bar of currentBars()) stream.write(`      ${bar.host}: ${barText(bar)}\n`)
   }
   return {
     begin: (title: string) => {
       clearInterval(timer)
       running = { title, since: Date.now(), lastLines: new Map() }
+      bars.clear()
       if (stream.isHeld) return
       timer = (rewrites ? setInterval(draw, TICK) : setInterval(remind, REMIND)).unref()
       draw()
@@ -118,6 +137,10 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
     output: (host: string, line: string) => {
       const text = plain(line).trim()
       if (text) running?.lastLines.set(plain(host), text)
+    },
+    setBar: (host: string, bar: Bar) => void bars.set(host, { ...bar, updated: Date.now() }),
+    removeBars: (prefix: string) => {
+      for (const host of bars.keys()) if (host.startsWith(prefix)) bars.delete(host)
     },
     /** Makes room for lines to print, until `show` or the next tick. */
     hide: area.erase,

@@ -174,6 +174,7 @@ export const terminal = ({
       live.output(host, line)
       if (verbose) remarks?.push(view().paint.dim(`      ${plain(host)} │ ${plain(line)}`))
     },
+    progress: event => live.setBar(event.host, event),
     note: ({ message }) => {
       const { paint, width } = view()
       const lines = wrapKeepingCommands(plain(message), width - 6).map(line => paint.dim(line))
@@ -249,8 +250,8 @@ export const terminal = ({
   }
 
   return event => {
-    // Output events are frequent, so only the next tick draws them.
-    const isDrawn = event.event !== 'mutation' && event.event !== 'output'
+    // These events are frequent, so only the next tick draws them.
+    const isDrawn = !['mutation', 'output', 'progress'].includes(event.event)
     if (isDrawn) live.hide()
     ;(on[event.event] as ((event: Event) => void) | undefined)?.(event)
     if (isDrawn) live.show()

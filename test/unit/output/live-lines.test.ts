@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { sharedTerminal } from '../../../lib/output/clusters.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import { canRewrite, wantsColor } from '../../../lib/output/screen.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
 import { displayWidth } from '../../../lib/util/text.ts'
-import { step, stepEnd } from './recorded.ts'
+import { progress, step, stepEnd } from './recorded.ts'
 
 /** A screen that understands what the live line uses: newline, carriage return, cursor up, erase below. */
 const screen = () => {
@@ -30,6 +31,7 @@ const running = ({ mock }: TestContext, columns?: number) => {
   const sink = terminal({ stream, color: false, rewrites: columns !== undefined })
   return {
     lines,
+    stream,
     send: (event: Event) => sink({ ...event, at: '' }),
     wait: (ms: number) => mock.timers.tick(ms),
   }
@@ -82,6 +84,46 @@ test('without a terminal a long step gives a sign of life, and nothing is rewrit
   send({ event: 'output', host: 'etcd1', line: 'unpacking' })
   wait(30_000)
   assert.deepEqual(lines, ['  … still waiting: 04 Cluster › Start the members (30 s)   etcd1: unpacking', ''])
+})
+
+for (const [columns, bar] of [
+  [120, `${'█'.repeat(20)}${'░'.repeat(20)}  1.25/2.50 GB   98 MB/s  13 s left`],
+  [80, '██████████░░░░░░░░░░  1.25/2.50 GB   98 MB/s  13 s left'],
+  [60, '█████░░░░░  1.25/2.50 GB  13 s left'],
+  [50, '1.25/2.50 GB  13 s left'],
+] as const)
+  test(`each host has a progress bar that fits ${columns} columns, until the next step`, t => {
+    const { lines, send, wait } = running(t, columns)
+    for (const event of [begin, { ...progress, host: 'etcd2' }, progress]) send(event)
+    wait(120)
+    assert.deepEqual(lines.slice(1), [`      etcd1  upload  ${bar}`, `      etcd2  upload  ${bar}`])
+    send(begin)
+    assert.equal(lines.length, 1)
+  })
+
+test('a log gets the figures every 30 s, without a time left for stalled or complete work', t => {
+  const { lines, send, wait } = running(t)
+  send(begin)
+  send({ ...progress, host: 'etcd2' })
+  send({ ...progress, host: 'etcd3', bytes: 250e6, total: 250e6 })
+  wait(29_000)
+  send(progress)
+  wait(1000)
+  assert.deepEqual(lines.slice(1, -1), [
+    '      etcd1: upload 1.25/2.50 GB, 98 MB/s, 13 s left',
+    '      etcd2: upload 1.25/2.50 GB, 0 B/s',
+    '      etcd3: upload 250/250 MB',
+  ])
+})
+
+test('with several clusters, a bar names its cluster and ends with its step', t => {
+  const { lines, stream, wait } = running(t)
+  const { one } = sharedTerminal(stream, 2)
+  const [blue, red] = [one('blue'), one('red')]
+  for (const { sink } of [blue, red]) sink({ ...progress, at: '' })
+  blue.sink({ ...stepEnd, at: '' })
+  wait(30_000)
+  assert.deepEqual(lines.join().match(/\w+\/etcd1/g), ['red/etcd1'])
 })
 
 test('the table of an included runbook is left out', t => {

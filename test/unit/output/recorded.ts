@@ -12,3 +12,12 @@ export const recorded = (name: string): Stamped[] =>
 
 export const step = { runbook: '04-cluster', n: 1, title: 'Start the members', hosts: ['etcd1'], at: '' }
 export const stepEnd: Of<'step-end'> = { event: 'step-end', ...step, status: 'changed', changes: [], ms: 0 }
+
+export const progress = {
+  event: 'progress',
+  host: 'etcd1',
+  what: 'upload',
+  bytes: 1.25e9,
+  total: 2.5e9,
+  bytesPerSecond: 98e6,
+} as const

@@ -5,7 +5,7 @@ import { beforeEach, test } from 'node:test'
 import type { Event, Stamped } from '../../../lib/output/events.ts'
 import { runRecord } from '../../../lib/output/run-record.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
-import { stepEnd } from './recorded.ts'
+import { progress, stepEnd } from './recorded.ts'
 
 const at = '2026-11-21T06:25:29.123Z'
 const mutation: Event = { event: 'mutation', phase: 'begin', host: 'etcd1', step: 'Start', what: ['start'] }
@@ -24,8 +24,8 @@ const recorded = (events: Event[], name = 'all', most?: number) => {
   return record
 }
 
-test('a run that changed something keeps all its events and a report, for its user alone', () => {
-  const record = recorded([clean, mutation, clean], '04-cluster')
+test('a run that changed something keeps its events except progress and a report, for its user alone', () => {
+  const record = recorded([clean, mutation, progress, clean], '04-cluster')
   const { folder = '' } = record.kept()
   assert.equal(folder, join(directory, '.runs/2026-11-21T06-25-29-04-cluster'))
   // On disk before the run ends, so that a crash leaves them.
