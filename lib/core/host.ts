@@ -3,6 +3,7 @@ import { type Details, failed, Problem } from '../errors/problem.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import type { File, Unit } from '../ssh/batch.ts'
 import type { Clock, Connection } from '../ssh/connection.ts'
+import type { Growth } from '../ssh/growth.ts'
 import type { SudoLogs } from '../ssh/sudo.ts'
 import { linesOf, names } from '../util/text.ts'
 import type { FactCache } from './facts.ts'
@@ -19,6 +20,8 @@ type ShellOptions = Pick<Details, 'state' | 'next'> & {
   onTimeout?: string
   /** Return the output of a failed command instead of throwing. */
   nothrow?: boolean
+  /** Show a progress bar while the command writes these files. */
+  growth?: Growth
 }
 type Template = (pieces: TemplateStringsArray, ...words: Word[]) => Promise<ProcessOutput>
 
@@ -74,8 +77,8 @@ export const withShell = (
     const { text, uploads } = render(script)
     const files = new Map<string, Buffer>()
     for (const [name, upload] of uploads) files.set(name, Buffer.from(await upload.read()))
-    const { timeout = COMMAND_TIMEOUT } = options
-    const { code, stdout, stderr } = await connection.run({ text, files, timeout, changes })
+    const { timeout = COMMAND_TIMEOUT, growth } = options
+    const { code, stdout, stderr } = await connection.run({ text, files, timeout, changes, growth })
     if (changes) clear()
     const output = new ProcessOutput(code, null, stdout, stderr, stdout + stderr)
     if (code !== 0 && !options.nothrow) throw commandFailed(spec.name, text, output, { ...options, timeout })

@@ -4,6 +4,7 @@ import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import type { Emit } from '../output/events.ts'
 import { linesOf } from '../util/text.ts'
 import { batch } from './batch.ts'
+import { type Growth, withProgress } from './growth.ts'
 import type { Result } from './protocol.ts'
 import { type ConnectOptions, connect, type Session } from './session.ts'
 import { keyWouldBeLogged, type SudoLogs } from './sudo.ts'
@@ -12,7 +13,13 @@ import { keyWouldBeLogged, type SudoLogs } from './sudo.ts'
 export type Clock = { offsetMs: number; uncertaintyMs: number }
 
 /** A script, the files that it needs in $SESSION, and its timeout in seconds. */
-export type Request = { text: string; files: Map<string, Buffer>; timeout: number; changes: boolean }
+export type Request = {
+  text: string
+  files: Map<string, Buffer>
+  timeout: number
+  changes: boolean
+  growth?: Growth
+}
 
 /** The connection to one machine: ssh, or a simulation in unit tests. */
 export type Connection = Pick<Session, 'name' | 'lock' | 'unlock' | 'note' | 'close'> & {
@@ -85,6 +92,8 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
     const onOutput = (lines: string) => {
       for (const line of linesOf(lines)) emit({ event: 'output', host: name, line })
     }
+    const run: Session['run'] = script =>
+      session().run({ ...script, text: `${LOAD}set -eu\n${script.text}\n` })
     if (!unreachable) session().put('functions', functions)
 
     return {
@@ -92,16 +101,13 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
       unreachable,
       sudoLogs: unreachable ? undefined : session().sudoLogs,
       query: async queries => query(session(), queries),
-      run: async ({ text, files, timeout, changes }) => {
+      run: async ({ text, files, timeout, changes, growth }) => {
         if (session().sudoLogs.input && [...files.values()].some(bytes => bytes.includes('PRIVATE KEY-----')))
           throw keyWouldBeLogged({ name, ssh })
         for (const [file, bytes] of files) session().put(file, bytes)
+        const runWithProgress = withProgress({ name, run }, emit, growth)
         // A command that reads can print keys or a snapshot, so its output is not shown.
-        return session().run({
-          text: `${LOAD}set -eu\n${text}\n`,
-          deadline: timeout,
-          ...(changes && { onOutput }),
-        })
+        return runWithProgress({ text, deadline: timeout, ...(changes && { onOutput }) })
       },
       testLogin: async () => {
         // A persistent master connection would prove nothing.

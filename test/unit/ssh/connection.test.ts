@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { connectCluster } from '../../../lib/core/connect.ts'
 import { factCache } from '../../../lib/core/facts.ts'
 import { upload } from '../../../lib/core/script.ts'
+import type { Event } from '../../../lib/output/events.ts'
 import { sudoLogProblem } from '../../../lib/preflight/sudo-log.ts'
 import { sshConnector } from '../../../lib/ssh/connection.ts'
 import { loaded } from '../inventory/helper.ts'
@@ -25,6 +27,39 @@ test('a host answers queries, gets uploads, and stops a script at the first fail
   await connections.get(host.machine)!.close()
   assert.ok(Math.abs(offsetMs) <= uncertaintyMs + 200, `${offsetMs} ± ${uncertaintyMs}`)
   assert.deepEqual([exitCode, stdout, stderr], [3, 'ok\n', 'one two'])
+})
+
+test('growing files emit progress, and change neither this answer nor the next', { skip }, async t => {
+  const { folder } = localSsh(t)
+  const seen = new Set<string>()
+  const emit = (event: Event) => {
+    if (event.event === 'output') seen.add(event.line)
+    if (event.event !== 'progress') return
+    seen.add(`${event.what} ${event.bytes / 1e6}`)
+    writeFileSync(`${folder}/${event.what} seen`, '')
+  }
+  const { cluster, connections } = await connectCluster(
+    demo,
+    sshConnector(demo, {}, emit),
+    factCache(),
+    () => true,
+  )
+  const host = cluster.members[0]!
+  t.after(connections.get(host.machine)!.close)
+  const growth = { total: 50e6, files: { save: `${folder}/a b.*`, restore: `${folder}/db` } }
+  const { exitCode, stdout, stderr } = await host.change({ growth, nothrow: true })`
+    cd ${folder}
+    touch 'a b.small'
+    truncate -s 20MB 'a b.part'
+    until [ -e 'save seen' ]; do sleep 0.05; done
+    mv 'a b.part' db
+    until [ -e 'restore seen' ]; do sleep 0.05; done
+    echo full
+    exit 3`
+  assert.deepEqual([exitCode, stdout, stderr], [3, 'full\n', ''])
+  assert.deepEqual([...seen].slice(0, 3), ['save 20', 'save 50', 'restore 20'])
+  assert.doesNotMatch([...seen].join(), /sizes|restore 50/)
+  assert.equal((await host.$`sleep 1.2`).stdout, '')
 })
 
 test('a failed login makes the host unreachable, and its reads throw', async t => {

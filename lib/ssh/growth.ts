@@ -1,0 +1,48 @@
+import type { Emit } from '../output/events.ts'
+import { progressMeter } from '../output/meter.ts'
+import { commandLine } from '../util/quote.ts'
+import type { Session } from './session.ts'
+
+/** Files that each grow to about `total` bytes while a script runs. `files` has a shell pattern for each bar's label. */
+export type Growth = { total: number | undefined; files: Record<string, string> }
+
+/** Bytes. Smaller files are not watched. */
+const SMALLEST = 10e6
+/** A line of growth.sh. */
+const SIZES = /@sizes ([\d ]+)\n?/g
+
+/** Like `progressMeter`, for the size of a file. The size is 0 before the file exists, and again after its rename. */
+const fileMeter = (emit: Emit, host: string, what: string, total: number) => {
+  let update = progressMeter(emit, host, what, total)
+  let hasAppeared = false
+  return (size: number) => {
+    hasAppeared ||= size > 0
+    if (hasAppeared) update(size || total)
+    // The wait for the file must not lower the rate.
+    else update = progressMeter(emit, host, what, total)
+  }
+}
+
+/** Returns a `run` that also emits `progress` events. etcd's tools print no progress, so the host reports file sizes. */
+export const withProgress = (
+  { name, run }: Pick<Session, 'name' | 'run'>,
+  emit: Emit,
+  growth?: Growth,
+): Session['run'] => {
+  if (!growth?.total || growth.total < SMALLEST) return run
+  const { total, files } = growth
+  return async script => {
+    const meters = Object.keys(files).map(what => fileMeter(emit, name, what, total))
+    const result = await run({
+      ...script,
+      text: `watch_sizes ${commandLine(Object.values(files))}\n${script.text}`,
+      onOutput: lines => {
+        for (const [, sizes] of lines.matchAll(SIZES))
+          for (const [at, size] of sizes!.split(' ').entries()) meters[at]?.(Number(size))
+        script.onOutput?.(lines.replace(SIZES, ''))
+      },
+    })
+    if (result.code === 0) for (const update of meters) update(total)
+    return { ...result, stdout: result.stdout.replace(SIZES, '') }
+  }
+}
