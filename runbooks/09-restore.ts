@@ -191,7 +191,11 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
       const { etcdutl } = await installedEtcd(member)
       const flags = await restoreFlags(run, member, newCluster)
       const copy = snapshotCopy(member, newCluster)
-      await member.change({ ...SLOW, ...onFailure })`
+      const growth = {
+        total: (await member.file(copy))?.size,
+        files: { restore: `${staging(member)}/data/member/snap/db` },
+      }
+      await member.change({ ...SLOW, ...onFailure, growth })`
         clear_staged_data ${staging(member)} ${stagedPaths(member)}
         unset ETCDCTL_API
         ${etcdutl} snapshot status ${copy} -w json > ${staging(member)}/status

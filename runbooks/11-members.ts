@@ -223,8 +223,13 @@ async function addLearner({ members, change }: Run, host: Host, peer: Host) {
   await change(`Add ${name} as a learner`, [peer], add, { required })
 }
 
-async function startLearner({ change }: Run, host: Host) {
-  const start = () => host.change({ timeout })`
+async function startLearner({ cluster, change }: Run, host: Host) {
+  // The leader sends either its database, which arrives in a temporary file, or its log.
+  const growth = {
+    total: leader(await inspect(cluster))?.status?.size,
+    files: { 'catch up': `${dataDirectory(cluster, host)}/member/snap/*` },
+  }
+  const start = () => host.change({ timeout, growth })`
     start_unit etcd.service
     wait_ready etcd.service`
   await change(`Start ${host.name}`, [host], start, { timeout, required })

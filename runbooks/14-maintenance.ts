@@ -102,13 +102,14 @@ async function defragment(run: Run, host: Host) {
   const { cluster } = run
   await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host))))
   const member = await inspectMember(host)
-  const { size, compacted } = member.status!
+  const { size, used, compacted } = member.status!
+  const growth = { total: used, files: { defragment: `${dataDirectory(cluster, host)}/member/snap/db.tmp*` } }
 
   await withoutClients(cluster, member, async () => {
     await transferLeadership(member)
 
     const startedAt = Date.now()
-    await member.change({ ...SLOW, next: 'zx runbooks/status.ts' })`
+    await member.change({ ...SLOW, growth, next: 'zx runbooks/status.ts' })`
       etcdctl --command-timeout=15m defrag
       ${untilHealthy(member)}`
     const busyMs = Date.now() - startedAt

@@ -24,10 +24,15 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
     candidates.find(({ isActive }) => isActive) ??
     hosts[0]!
   const marker = manual ? `${backupDirectory(member.cluster)}/.manual` : []
+  const working = `${backupDirectory(member.cluster)}/.working`
+  const growth = {
+    total: membersOf(state, [member])[0]?.status?.size,
+    files: { save: `${working}/*.part`, 'test restore': `${working}/restored/member/snap/db` },
+  }
   await run.change(
     `Save and test-restore a snapshot on ${member.name}`,
     [member],
-    () => member.change({ timeout })`run_backup ${backupService} ${marker}`,
+    () => member.change({ timeout, growth })`run_backup ${backupService} ${marker}`,
     { timeout, required: manual },
   )
   return member

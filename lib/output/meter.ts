@@ -7,7 +7,7 @@ const WINDOW = 20
 
 /**
  * Returns a function to call with the bytes done so far, as often as you like. It emits `progress` events: none for
- * short work, then two per second at most, and one at `total`. `what` is a short noun, such as `upload`.
+ * short work, then two per second at most, and one at `total`. `what` is a short label, such as `upload`.
  */
 export const progressMeter = (emit: Emit, host: string, what: string, total: number) => {
   let samples = [{ at: Date.now(), bytes: 0 }]

@@ -51,7 +51,11 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
       next: `fix the cause, then run the same command again. If the database is corrupt, leave it out first:
   mv -T ${data}/member ${data}/member.corrupt   # on ${host.name}`,
     }
-    await host.change({ ...SLOW, ...onFailure })`
+    const growth = {
+      total: (await host.file(`${data}/member/snap/db`))?.size,
+      files: { copy: `${staging(host)}/survivor.db` },
+    }
+    await host.change({ ...SLOW, ...onFailure, growth })`
       replay_wal ${UNIT} ${cluster.etcd.metricsPort}
       stop_member ${UNIT} ${data} 15
       save_survivor ${data} ${staging(host)} ${etcdutl}`
