@@ -4,6 +4,7 @@ import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import type { File, Unit } from '../ssh/batch.ts'
 import type { Clock, Connection } from '../ssh/connection.ts'
 import type { Growth } from '../ssh/growth.ts'
+import type { Streams } from '../ssh/session.ts'
 import type { SudoLogs } from '../ssh/sudo.ts'
 import { linesOf, names } from '../util/text.ts'
 import type { FactCache } from './facts.ts'
@@ -22,7 +23,7 @@ type ShellOptions = Pick<Details, 'state' | 'next'> & {
   nothrow?: boolean
   /** Show a progress bar while the command writes these files. */
   growth?: Growth
-}
+} & Streams
 type Template = (pieces: TemplateStringsArray, ...words: Word[]) => Promise<ProcessOutput>
 
 /** Like zx's `$`, but on a host, as root, in `sh -eu`. It can call the functions of the `.sh` files in lib. */
@@ -77,8 +78,8 @@ export const withShell = (
     const { text, uploads } = render(script)
     const files = new Map<string, Buffer>()
     for (const [name, upload] of uploads) files.set(name, Buffer.from(await upload.read()))
-    const { timeout = COMMAND_TIMEOUT, growth } = options
-    const { code, stdout, stderr } = await connection.run({ text, files, timeout, changes, growth })
+    const { timeout = COMMAND_TIMEOUT } = options
+    const { code, stdout, stderr } = await connection.run({ ...options, text, files, timeout, changes })
     if (changes) clear()
     const output = new ProcessOutput(code, null, stdout, stderr, stdout + stderr)
     if (code !== 0 && !options.nothrow) throw commandFailed(spec.name, text, output, { ...options, timeout })

@@ -53,6 +53,7 @@ const PACKAGES = [
       'install',
       'base64',
       'od',
+      'mkfifo',
     ],
   },
   { name: 'util-linux', tools: ['flock', 'findmnt', 'mountpoint', 'unshare'] },

@@ -6,14 +6,14 @@ import { linesOf } from '../util/text.ts'
 import { batch } from './batch.ts'
 import { type Growth, withProgress } from './growth.ts'
 import type { Result } from './protocol.ts'
-import { type ConnectOptions, connect, type Session } from './session.ts'
+import { type ConnectOptions, connect, type Session, type Streams } from './session.ts'
 import { keyWouldBeLogged, type SudoLogs } from './sudo.ts'
 
 /** How far a host's clock is ahead of this machine's clock, and the possible error. */
 export type Clock = { offsetMs: number; uncertaintyMs: number }
 
 /** A script, the files that it needs in $SESSION, and its timeout in seconds. */
-export type Request = {
+export type Request = Streams & {
   text: string
   files: Map<string, Buffer>
   timeout: number
@@ -94,6 +94,16 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
     }
     const run: Session['run'] = script =>
       session().run({ ...script, text: `${LOAD}set -eu\n${script.text}\n` })
+    const refuseLoggedKey = (bytes: Buffer) => {
+      if (session().sudoLogs.input && bytes.includes('PRIVATE KEY-----'))
+        throw keyWouldBeLogged({ name, ssh })
+    }
+    function* withoutLoggedKeys(contents: Iterable<Buffer>) {
+      for (const bytes of contents) {
+        refuseLoggedKey(bytes)
+        yield bytes
+      }
+    }
     if (!unreachable) session().put('functions', functions)
 
     return {
@@ -101,13 +111,18 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
       unreachable,
       sudoLogs: unreachable ? undefined : session().sudoLogs,
       query: async queries => query(session(), queries),
-      run: async ({ text, files, timeout, changes, growth }) => {
-        if (session().sudoLogs.input && [...files.values()].some(bytes => bytes.includes('PRIVATE KEY-----')))
-          throw keyWouldBeLogged({ name, ssh })
+      run: async ({ text, files, timeout, changes, growth, stdin, stdout }) => {
+        files.forEach(refuseLoggedKey)
         for (const [file, bytes] of files) session().put(file, bytes)
         const runWithProgress = withProgress({ name, run }, emit, growth)
-        // A command that reads can print keys or a snapshot, so its output is not shown.
-        return runWithProgress({ text, deadline: timeout, ...(changes && { onOutput }) })
+        // A command that reads can print keys, so its output is not shown.
+        return runWithProgress({
+          text,
+          deadline: timeout,
+          stdin: stdin && withoutLoggedKeys(stdin),
+          stdout,
+          ...(changes && { onOutput }),
+        })
       },
       testLogin: async () => {
         // A persistent master connection would prove nothing.

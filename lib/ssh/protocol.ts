@@ -13,11 +13,11 @@ export type Result = {
 /** A control line: `ready`, `password`, `root` or `no-sudo`. */
 export type Signal = { signal: string; words: string[] }
 
-export type Incoming = Result | Signal | { output: string }
+export type Incoming = Result | Signal | { output: string } | { bytes: Buffer }
 
 /**
  * Parses the output of session.sh in chunks of any size. Control lines start with the nonce. Login banners are
- * dropped.
+ * dropped. After the control line `binary`, the standard output of a script is passed on as `bytes`, and is not kept.
  */
 export const resultReader = (nonce: string) => {
   const decoder = new StringDecoder()
@@ -28,28 +28,48 @@ export const resultReader = (nonce: string) => {
   let shown = 0
   /** The incomplete last line. */
   let part = ''
+  const endOfOutput = Buffer.from(`\n@${nonce} stderr\n`)
+  /** Set during binary output: the last bytes, if `endOfOutput` can start in them. */
+  let held: Buffer | undefined
+
+  /** Reads up to the end of the binary output, and returns the rest. */
+  const readBinary = (bytes: Buffer, found: Incoming[]): Buffer | undefined => {
+    const end = bytes.indexOf(endOfOutput)
+    const newline = end < 0 ? bytes.indexOf('\n', -endOfOutput.length) : end
+    const length = newline < 0 ? bytes.length : newline
+    found.push({ bytes: bytes.subarray(0, length) })
+    held = end < 0 ? bytes.subarray(length) : undefined
+    return end < 0 ? undefined : bytes.subarray(end)
+  }
+
+  /** Reads up to the end of the line, and returns the rest. */
+  const readLine = (bytes: Buffer, found: Incoming[]): Buffer | undefined => {
+    const end = bytes.indexOf('\n')
+    part += end < 0 ? decoder.write(bytes) : decoder.end(bytes.subarray(0, end))
+    if (end < 0) return undefined
+    // A control line always follows a newline of its own.
+    if (lines.length && part.startsWith(`@${nonce} `)) {
+      const [signal = '', ...words] = part.split(' ').slice(1)
+      texts.push(lines.join('\n'))
+      if (/^\d/.test(signal)) {
+        const [stdout = '', stderr = ''] = texts
+        const [from = 0, to = 0] = words.map(Number)
+        found.push({ code: Number(signal), stdout, stderr, remoteMs: 10 * Math.round(100 * (to - from)) })
+      } else if (signal === 'binary') held = Buffer.alloc(0)
+      else if (signal !== 'stderr') found.push({ signal, words })
+      if (signal !== 'stderr') texts = []
+      isReady ||= signal === 'ready'
+      lines = []
+      shown = 0
+    } else lines.push(part)
+    part = ''
+    return bytes.subarray(end + 1)
+  }
 
   return (chunk: Buffer): Incoming[] => {
     const found: Incoming[] = []
-    const [rest = '', ...begun] = decoder.write(chunk).split('\n')
-    part += rest
-    for (const next of begun) {
-      // A control line always follows a newline of its own.
-      if (lines.length && part.startsWith(`@${nonce} `)) {
-        const [signal = '', ...words] = part.split(' ').slice(1)
-        texts.push(lines.join('\n'))
-        if (/^\d/.test(signal)) {
-          const [stdout = '', stderr = ''] = texts
-          const [from = 0, to = 0] = words.map(Number)
-          found.push({ code: Number(signal), stdout, stderr, remoteMs: 10 * Math.round(100 * (to - from)) })
-        } else if (signal !== 'stderr') found.push({ signal, words })
-        if (signal !== 'stderr') texts = []
-        isReady ||= signal === 'ready'
-        lines = []
-        shown = 0
-      } else lines.push(part)
-      part = next
-    }
+    let rest: Buffer | undefined = held?.length ? Buffer.concat([held, chunk]) : chunk
+    while (rest) rest = held ? readBinary(rest, found) : readLine(rest, found)
     const output = isReady && !texts.length && lines.slice(shown).join('\n')
     shown = lines.length
     return output ? [...found, { output }] : found

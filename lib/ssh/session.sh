@@ -6,6 +6,7 @@
 #   put NAME LENGTH            store the bytes that follow in the session's directory
 #   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
 #                              "@NONCE RC BEGAN ENDED" (seconds of /proc/uptime)
+#   pipe DEADLINE LENGTH       like run, then pass chunks to the script's stdin: each has a line LENGTH, and 0 ends them
 #   lock RECORD                lock the machine until this shell exits; the record describes the holder
 #   unlock                     release the lock
 #   note RECORD                replace the holder's record
@@ -74,10 +75,16 @@ read_frame() {
 }
 
 # A truncated frame never runs. The timeout allows for 20 kB/s, and frees the lock if the controller hangs in a frame.
+read_body() { # LENGTH COMMAND...: the command reads exactly LENGTH bytes
+  seconds=$((STALL + $1 / 20000))
+  shift
+  timeout "$seconds" "$@" && IFS= read -r rest && [ "$rest" = . ]
+}
+
 take() { # NAME LENGTH
   [ ! -L "$SESSION/$1" ] || rm "$SESSION/$1"
   fits_in_memory "$2" || link_to_disk "$1" || return
-  timeout $((STALL + $2 / 20000)) head -c "$2" >"$SESSION/$1" && IFS= read -r rest && [ "$rest" = . ]
+  read_body "$2" head -c "$2" >"$SESSION/$1"
 }
 
 # systemd needs free space in /run, so an upload may take only half of it. Small files, such as keys, never go to a disk.
@@ -103,13 +110,26 @@ hold() { # RECORD
 
 perform() { # DEADLINE
   read -r began _ </proc/uptime
-  timeout -k 5 "$1" sh "$SESSION/run" </dev/null 2>"$SESSION/err"
+  timeout -k 5 "$1" sh "$SESSION/run" 2>"$SESSION/err"
   code=$?
   read -r ended _ </proc/uptime
   printf '\n@%s stderr\n' "$NONCE"
   [ ! -s "$SESSION/err" ] || tail -c 65536 "$SESSION/err"
   printf '\n@%s %s %s %s\n' "$NONCE" "$code" "$began" "$ended"
   exit 0
+}
+
+perform_with_input() { # DEADLINE
+  [ -p "$SESSION/stdin" ] || mkfifo "$SESSION/stdin" || return
+  # If the script ends early, cat discards the chunks that are already on their way.
+  { (perform "$1") && exec cat >/dev/null; } <"$SESSION/stdin" &
+  job=$!
+  exec 7>"$SESSION/stdin"
+  while read_frame && [ "$frame" != 0 ]; do
+    # head would copy only 8 kB at a time.
+    read_body "$frame" dd bs=64K count="$frame" iflag=count_bytes,fullblock status=none >&7 || return
+  done
+  exec 7>&-
 }
 
 ended() { # waits for the running script, and exits if it was killed before it could answer
@@ -125,6 +145,7 @@ alive() {
 
 leave() {
   trap '' HUP
+  exec 7>&- # a script may still wait for input
   [ -z "$job" ] || [ -z "$record" ] || hold "gone $record"
   ended
   [ -z "$watcher" ] || kill "$watcher"
@@ -141,8 +162,12 @@ serve() {
       put) take "$2" "$3" || exit 1 ;;
       run)
         take run "$3" || exit 1
-        perform "$2" &
+        perform "$2" </dev/null &
         job=$!
+        ;;
+      pipe)
+        take run "$3" || exit 1
+        perform_with_input "$2" || exit 1
         ;;
       lock)
         watched # first, so that the watchdog does not inherit the lock

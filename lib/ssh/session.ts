@@ -12,8 +12,19 @@ import { loginError, noRoot, sessionError, sudoRefused, wasDropped } from './log
 import { type Result, resultReader, type Signal } from './protocol.ts'
 import { becomeRoot, type SudoLogs } from './sudo.ts'
 
+/** Binary input and output of any size. If one of them throws, the command throws that error. */
+export type Streams = {
+  /**
+   * Each chunk is sent before the next is read, so chunks may share a buffer. A lost connection also ends the input, so
+   * the script must check that the input is complete.
+   */
+  stdin?: Iterable<Buffer>
+  /** Receives the output as it arrives. The result then has no output. */
+  stdout?: (bytes: Buffer) => void
+}
+
 /** A script for a machine. */
-type Script = {
+type Script = Streams & {
   text: string
   /** Seconds. The host enforces it. */
   deadline: number
@@ -56,10 +67,22 @@ export const connect = (name: string, target: SshTarget, options: ConnectOptions
 
 type OpenRequest = {
   settle: (answer: Result) => void
-  fail: (error: Error) => void
+  fail: (error: unknown) => void
   /** Seconds until the host itself ends it. */
   deadline: number
-} & Pick<Script, 'onOutput'>
+} & Pick<Script, 'onOutput' | 'stdout'>
+
+/** The final line proves that the body is complete. */
+const frame = (words: string[], body: Buffer) => [`${[...words, body.length].join(' ')}\n`, body, '.\n']
+
+const passOn = (bytes: Buffer, request?: OpenRequest) => {
+  try {
+    request?.stdout?.(bytes)
+  } catch (error) {
+    request!.stdout = undefined
+    request!.fail(error)
+  }
+}
 
 const open = async (name: string, target: SshTarget, { sudoPassword, signal }: ConnectOptions) => {
   const started = performance.now()
@@ -74,9 +97,12 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
   let isReady = false
   let lost: Problem | undefined
 
-  const send = (...parts: (string | Buffer)[]) => {
+  const write = (parts: (string | Buffer)[]) => {
     if (child.stdin.writable) for (const part of parts) child.stdin.write(part)
   }
+  /** Keeps other frames out of the input of a script. */
+  const inTurn = limiter(1)
+  const send = (...parts: (string | Buffer)[]) => void inTurn(async () => write(parts))
   const begin = () => send(`NONCE=${nonce}\nBEAT=${HEARTBEAT.limit / 5}\nSTALL=${HEARTBEAT.limit}\n`, program)
 
   const kill = () => {
@@ -107,6 +133,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
     for (const item of read(chunk))
       if ('signal' in item) onSignal(item)
       else if ('output' in item) waiting[0]?.onOutput?.(item.output)
+      else if ('bytes' in item) passOn(item.bytes, waiting[0])
       else {
         waiting.shift()?.settle(item)
         watch()
@@ -178,37 +205,53 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
 
   /** `remoteMs` is what scripts took on their host, by its own clock. */
   const counts = { roundTrips: 0, connectMs: performance.now() - started, remoteMs: 0 }
+  const sendInput = async (chunks: Iterable<Buffer>, request: OpenRequest) => {
+    try {
+      for (const chunk of chunks) {
+        if (!child.stdin.writable || !waiting.includes(request)) break
+        if (chunk.length) write(frame([], chunk))
+        await new Promise(flushed => child.stdin.write('', flushed))
+      }
+    } catch (error) {
+      request.fail(error)
+    }
+    write(['0\n'])
+  }
   const request = async (
     frames: (string | Buffer)[],
-    deadline: number,
-    onOutput?: Script['onOutput'],
+    { stdin, ...options }: Omit<Script, 'text'>,
   ): Promise<Result> => {
     if (lost) throw lost
     counts.roundTrips++
-    const answer = new Promise<Result>((settle, fail) => waiting.push({ settle, fail, deadline, onOutput }))
+    const answer = new Promise<Result>((settle, fail) => {
+      const opened = { settle, fail, ...options }
+      waiting.push(opened)
+      send(...frames)
+      if (stdin) void inTurn(() => sendInput(stdin, opened))
+    })
     if (waiting.length === 1) watch()
-    send(...frames)
     const settled = await answer
     counts.remoteMs += settled.remoteMs ?? 0
     return settled
   }
-  /** The final line proves that the body is complete. */
-  const frame = (head: string, body: Buffer) => [`${head} ${body.length}\n`, body, '.\n']
 
   return {
     name,
     counts,
     sudoLogs: await loggedIn,
     /** Uploads `$SESSION/<name>` for all later scripts. */
-    put: (name: string, bytes: Buffer): void => send(...frame(`put ${name}`, bytes)),
-    run: ({ text, deadline, onOutput }: Script): Promise<Result> =>
-      request(frame(`run ${Math.ceil(deadline)}`, Buffer.from(text)), deadline, onOutput),
+    put: (name: string, bytes: Buffer): void => send(...frame(['put', name], bytes)),
+    run: ({ text, ...options }: Script): Promise<Result> => {
+      const words = [options.stdin ? 'pipe' : 'run', String(Math.ceil(options.deadline))]
+      const script = options.stdout ? `printf '\\n@${nonce} binary\\n'\n${text}` : text
+      return request(frame(words, Buffer.from(script)), options)
+    },
     /**
      * Locks the machine until this session ends, or returns the record of the holder. The record starts with `gone` if
      * only the last command of a killed run holds the lock.
      */
     lock: async (record: string): Promise<string | undefined> => {
-      const { code, stdout } = await request([`lock ${record}\n`], LOGIN_TIMEOUT)
+      const { code, stdout } = await request([`lock ${record}\n`], { deadline: LOGIN_TIMEOUT })
       return code === 0 ? undefined : stdout
     },
     unlock: (): void => send('unlock\n'),
@@ -216,7 +259,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
     note: (record: string): void => send(`note ${record}\n`),
     close: async (): Promise<void> => {
       send('exit 0\n')
-      child.stdin.end()
+      void inTurn(async () => child.stdin.end())
       const timer = setTimeout(kill, 2000)
       await closed
       clearTimeout(timer)

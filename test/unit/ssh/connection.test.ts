@@ -80,6 +80,9 @@ for (const [logs, sudo, level, exit] of [
     const host = cluster.members[0]!
     t.after(connections.get(host.machine)!.close)
     assert.equal(sudoLogProblem(host)?.level, level)
-    const result = await host.$`: ${upload('-----BEGIN PRIVATE KEY-----')}`.catch(error => error)
-    assert.equal(result.exit ?? result.exitCode, exit)
+    const key = Buffer.from('-----BEGIN PRIVATE KEY-----')
+    for (const send of [() => host.$`: ${upload(key)}`, () => host.$({ stdin: [key] })`cat`]) {
+      const result = await send().catch(error => error)
+      assert.equal(result.exit ?? result.exitCode, exit)
+    }
   })

@@ -67,6 +67,30 @@ test('byte by byte, the output shown live is the beginning of the answer, in who
   )
 })
 
+test('binary output is passed on unchanged, in any chunking', () => {
+  const content = fc.array(
+    fc.oneof(
+      fc.uint8Array(),
+      text.map(one => Buffer.from(one)),
+    ),
+  )
+  fc.assert(
+    fc.property(piece, content, fc.array(fc.nat(), { maxLength: 30 }), (other, parts, cuts) => {
+      const own = { ...other, stdout: '' }
+      const [before, after] = [`${wire(other)}\n@${NONCE} binary\n`, wire(own) + wire(other)]
+      const found = feed(Buffer.concat([Buffer.from(before), ...parts, Buffer.from(after)]), cuts)
+      assert.deepEqual(
+        Buffer.concat(found.flatMap(item => ('bytes' in item ? [item.bytes] : []))),
+        Buffer.concat(parts),
+      )
+      assert.deepEqual(
+        answersOf(found),
+        [other, own, other].map(piece => ({ ...piece, ...atOnce })),
+      )
+    }),
+  )
+})
+
 test('a login banner is dropped', () => {
   const read = resultReader(NONCE)
   assert.deepEqual(read(Buffer.from('Welcome!\nLast login: never\n')), [])

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -35,6 +36,41 @@ test('a session runs scripts with uploads, counts round trips, and cleans up', a
   await session.close()
   const folder = first.stderr.trim()
   assert.ok(!readdirSync(run).includes(folder.split('/').at(-1) ?? ''), folder)
+})
+
+test('binary input and output arrive whole, while other frames wait', asRoot, async t => {
+  localSsh(t)
+  const session = await connect('etcd1', target)
+  t.after(session.close)
+  const stdin = [300_001, 0, 1, 900_000].map(length => randomBytes(length))
+  const received: Buffer[] = []
+  const results = await Promise.all([
+    session.run({ text: 'cat', deadline: 20, stdin, stdout: bytes => received.push(bytes) }),
+    session.run({ text: 'wc -c', deadline: 20, stdin }),
+  ])
+  assert.ok(Buffer.concat(received).equals(Buffer.concat(stdin)))
+  assert.deepEqual(
+    results.map(({ stdout }) => stdout),
+    ['', '1200002\n'],
+  )
+})
+
+test('a failure on either side ends a transfer, and the session continues', asRoot, async t => {
+  localSsh(t)
+  const { run, close } = await connect('etcd1', target)
+  t.after(close)
+  function* endless(read = () => Buffer.alloc(1e6)) {
+    for (;;) yield read()
+  }
+  const broken = () => assert.fail('local disk')
+  assert.match(
+    (await run({ text: 'cat >/dev/full', deadline: 20, stdin: endless() })).stderr,
+    /No space left/,
+  )
+  assert.equal((await run({ text: 'sleep 60', deadline: 1, stdin: endless() })).code, 124)
+  await assert.rejects(run({ text: 'cat', deadline: 20, stdin: endless(broken) }), /local disk/)
+  await assert.rejects(run({ text: 'seq 99999', deadline: 20, stdout: broken }), /local disk/)
+  assert.equal((await run({ text: 'echo on', deadline: 20 })).stdout, 'on\n')
 })
 
 test('a lost connection is exit 3, and reports that the command may still run', asRoot, async t => {
