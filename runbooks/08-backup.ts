@@ -1,12 +1,13 @@
 import { dirname } from 'node:path'
 import { missingCopyProgram } from '../lib/backup/copy.ts'
-import { CHUNK_TIMEOUT, fetchBackup } from '../lib/backup/fetch.ts'
+import { fetchBackup } from '../lib/backup/fetch.ts'
 import { backupsOn, newestBackupOf } from '../lib/backup/manifest.ts'
 import { takeBackup } from '../lib/backup/save.ts'
 import { invalidSchedule } from '../lib/backup/schedule.ts'
 import { renderProgram, renderService, renderTimer } from '../lib/backup/service.ts'
 import { inspect, type Member, membersOf } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { dataTimeout } from '../lib/core/data-timeout.ts'
 import { onAll } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
@@ -28,7 +29,7 @@ takes only its own copies with it. The snapshots are in <backup.directory>/<clus
 snapshot holds every key of the cluster.
 
 Each snapshot is verified: its checksum must match, and it is test-restored into a scratch directory. Then it gets its name
-and a manifest with its cluster, revision, size and SHA-256. Only then are old snapshots removed. One snapshot stays for
+and a manifest with its cluster, revision, size and checksum. Only then are old snapshots removed. One snapshot stays for
 each of the last 24 hours (backup.keepHourly), and one for each of 7 more days (backup.keepDaily). If the disk is too full,
 nothing is saved or removed. Set backup.copy to a command that copies each good snapshot to another place.
 
@@ -96,8 +97,8 @@ async function backUpAndFetch(run: Run) {
   const fetch = async () => {
     const backup = (await backupsOn(member)).find(backup => !earlier.includes(backup.file))
     if (!backup) throw failed('There is no new snapshot to fetch', { next: 'run the same command again' })
-    path = await fetchBackup(member, backup, run.emit)
+    path = (await fetchBackup(member, backup, run.emit)).path
   }
-  await run.changeLocally('Fetch the snapshot to this machine', fetch, { timeout: CHUNK_TIMEOUT })
+  await run.changeLocally('Fetch the snapshot to this machine', fetch, dataTimeout(run.cluster))
   if (path) await run.report(notice(`the snapshot is at ${path}`))
 }

@@ -38,6 +38,7 @@ import {
   stagedPath,
   stagedPaths,
   staging,
+  suspectCopy,
   uploadSnapshot,
 } from '../lib/restore/staging.ts'
 import { installedEtcd, versionMismatch } from '../lib/restore/version.ts'
@@ -191,6 +192,13 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
       const { etcdutl } = await installedEtcd(member)
       const flags = await restoreFlags(run, member, newCluster)
       const copy = snapshotCopy(member, newCluster)
+      const status = `${staging(member)}/status`
+      // `snapshot status` reads the whole file again.
+      const recordRevision =
+        snapshot?.manifest?.sha256 === newCluster.sha256
+          ? writeJson(status, { revision: snapshot.manifest.revision })
+          : sh`${etcdutl} snapshot status ${copy} -w json > ${status}`
+      const checkCopy = suspectCopy(member, newCluster, 'run the same command again to send a new copy')
       const growth = {
         total: (await member.file(copy))?.size,
         files: { restore: `${staging(member)}/data/member/snap/db` },
@@ -198,11 +206,11 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
       await member.change({ ...SLOW, ...onFailure, growth })`
         clear_staged_data ${staging(member)} ${stagedPaths(member)}
         unset ETCDCTL_API
-        ${etcdutl} snapshot status ${copy} -w json > ${staging(member)}/status
         ${etcdutl} snapshot restore ${copy} ${flags}
+        ${recordRevision}
         chown -R etcd:etcd ${stagedPaths(member)}
         seal_staged_data ${staging(member)} ${stagedPaths(member)}
-        ${writeJson(`${staging(member)}/prepared`, newCluster)}`
+        ${writeJson(`${staging(member)}/prepared`, newCluster)}`.catch(checkCopy)
     },
     SLOW,
   )

@@ -10,12 +10,6 @@ run_backup() { # UNIT [MARKER]: starts the backup service and waits for it. Prin
   }
 }
 
-print_chunk() { # FILE BYTES INDEX: prints one chunk in base64
-  # The pipe would hide a missing file.
-  [ -e "$1" ] || die "$1 no longer exists"
-  dd if="$1" bs="$2" skip="$3" count=1 iflag=fullblock status=none | base64 -w 0
-}
-
 analyze_calendar() { # SCHEDULE: prints the next two times, or the error. systemd before 242 prints only the first time
   command -v systemd-analyze >/dev/null || return 0
   TZ=UTC systemd-analyze calendar --iterations=2 "$1" 2>/dev/null || TZ=UTC systemd-analyze calendar "$1" 2>&1 || :

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import {
   closeSync,
   fsyncSync,
@@ -10,16 +9,15 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
+import { dataTimeout } from '../core/data-timeout.ts'
 import type { Host } from '../core/host.ts'
 import { failed } from '../errors/problem.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 import type { Emit } from '../output/events.ts'
+import { progressMeter } from '../output/meter.ts'
 import { replaceFile } from '../system/local-files.ts'
 import type { Manifest } from './manifest.ts'
-import { CHUNK } from './snapshot.ts'
-
-/** Seconds to transfer one chunk over a slow line. */
-export const CHUNK_TIMEOUT = 600
+import { type Snapshot, snapshotHash } from './snapshot.ts'
 
 const requireSpace = (directory: string, { file, size, member }: Manifest): void => {
   const { bavail, bsize } = statfsSync(directory)
@@ -32,7 +30,7 @@ const requireSpace = (directory: string, { file, size, member }: Manifest): void
 }
 
 /**
- * Copies a snapshot in chunks to `backup.fetchTo` on this machine, and returns its path. The file gets its name only after
+ * Copies a snapshot to `backup.fetchTo` on this machine, and verifies it on the way. The file gets its name only after
  * it matches the manifest. The manifest is written last.
  * @throws Problem exit 1 if the disk is too full, or if the copy differs
  */
@@ -41,7 +39,7 @@ export const fetchBackup = async (
   manifest: Manifest,
   emit: Emit,
   from = `${backupDirectory(host.cluster)}/${manifest.file}`,
-): Promise<string> => {
+): Promise<Snapshot> => {
   const directory = host.cluster.backup.fetchTo
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   requireSpace(directory, manifest)
@@ -49,22 +47,21 @@ export const fetchBackup = async (
   const part = `${path}.part`
   rmSync(part, { force: true })
   const handle = openSync(part, 'wx', 0o600)
-  const hash = createHash('sha256')
-  let size = 0
+  const { size, sha256 } = manifest
+  const hash = snapshotHash(size)
+  const showProgress = progressMeter(emit, host.name, 'fetch', size)
+  let received = 0
+  const stdout = (bytes: Buffer) => {
+    hash.update(bytes)
+    writeFileSync(handle, bytes)
+    received += bytes.length
+    showProgress(received)
+  }
   try {
-    for (let index = 0; index * CHUNK < manifest.size; index++) {
-      const percent = Math.floor((100 * size) / manifest.size)
-      if (index) emit({ event: 'output', host: host.name, line: `${percent} % of ${manifest.size} bytes` })
-      const { stdout } = await host.$({ timeout: CHUNK_TIMEOUT })`print_chunk ${from} ${CHUNK} ${index}`
-      const chunk = Buffer.from(stdout, 'base64')
-      hash.update(chunk)
-      writeFileSync(handle, chunk)
-      size += chunk.length
-    }
-    const sha256 = hash.digest('hex')
-    if (size !== manifest.size || sha256 !== manifest.sha256)
+    await host.$({ ...dataTimeout(host.cluster), stdout })`cat ${from}`
+    if (hash.digest() !== sha256)
       throw failed(`The copy of ${manifest.file} is damaged`, {
-        because: `${size} of ${manifest.size} bytes arrived, with sha256 ${sha256} instead of ${manifest.sha256}`,
+        because: received === size ? 'its checksum does not match' : `${received} of ${size} bytes arrived`,
         state: `the copy was deleted. The snapshot stays on ${manifest.member}`,
         next: `run the same command again. If it fails again, check the disk of ${host.name}`,
       })
@@ -75,5 +72,5 @@ export const fetchBackup = async (
     rmSync(part, { force: true })
   }
   replaceFile(path.replace(/db$/, 'json'), `${JSON.stringify(manifest)}\n`, 0o600)
-  return path
+  return { path, size, sha256, modified: new Date(manifest.at), manifest }
 }

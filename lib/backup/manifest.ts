@@ -22,8 +22,9 @@ const FIELDS = {
   revision: INTEGER,
   /** The CRC-32 that `snapshot status` prints. */
   hash: /^"[0-9a-f]{1,8}"$/,
-  /** Bytes and SHA-256 of the whole file. */
+  /** Bytes of the whole file. */
   size: INTEGER,
+  /** The checksum in the last 32 bytes of the file. It covers all bytes before it. */
   sha256: /^"[0-9a-f]{64}"$/,
   /** The snapshot was test-restored. */
   restored: /^(true|false)$/,

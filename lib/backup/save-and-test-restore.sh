@@ -73,12 +73,10 @@ corrupt() { # REASON
   die 5 "the new snapshot is corrupt and was deleted: $1. Earlier backups are unchanged"
 }
 
-# `snapshot status` does not detect a flipped bit. The SHA-256 in the last 32 bytes and a restore do.
+# `snapshot status` does not detect a flipped bit. A restore does: it checks the SHA-256 in the last 32 bytes.
 test_restore() { # FILE
   size=$(wc -c <"$1")
   [ $((size % 512)) = 32 ] || corrupt "$size bytes is not a valid size"
-  trailer=$(tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n')
-  [ "$(head -c -32 "$1" | sha256sum | cut -c1-64)" = "$trailer" ] || corrupt 'its checksum does not match'
   with_timeout "$RESTORER" snapshot restore "$1" --data-dir "$WORK/restored" >"$WORK/output" 2>&1 || {
     print_error
     corrupt 'it could not be restored'
@@ -99,7 +97,7 @@ count_keys() { # REVISION: 0 is the current one
 }
 
 manifest() { # FILE
-  sum=$(sha256sum "$1" | cut -c1-64)
+  sum=$(tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n')
   printf '{"format":1,"file":"%s","at":"%s","cluster":"%s","clusterId":"%x","member":"%s",' \
     "$name.db" "$at" "$CLUSTER" "$(field cluster_id "$status")" "$MEMBER"
   # The revision may be compacted already. A backup without a count is still good.

@@ -11,7 +11,7 @@ import { type Manifest, parseManifest } from './manifest.ts'
 export type Snapshot = { path: string; size: number; sha256: string; modified: Date; manifest?: Manifest }
 
 /** Bytes that are read or transferred at a time. */
-export const CHUNK = 8 * 1024 * 1024
+const CHUNK = 8 * 1024 * 1024
 /** A snapshot is the database followed by its SHA-256 (etcd docs, "Disaster recovery"). */
 const TRAILER = 32
 /** The first bytes of compressed files (RFC 1952 section 2.3.1, RFC 8878 section 3.1.1, the .xz format 2.1.1.1). */
@@ -42,13 +42,46 @@ const open = (path: string): number => {
   }
 }
 
-/** Checks the length and the trailer, and returns the SHA-256 of the whole file. */
-const verify = (path: string, handle: number, size: number): string => {
-  const buffer = Buffer.alloc(CHUNK)
-  const read = (at: number, length: number) => buffer.subarray(0, readSync(handle, buffer, 0, length, at))
+/** Reads a file from its start. Each chunk overwrites the previous chunk. `onProgress` gets the bytes that are done. */
+export function* chunksOf(path: string, onProgress: (bytes: number) => void = () => {}): Generator<Buffer> {
+  const buffer = Buffer.allocUnsafe(CHUNK)
+  const handle = openSync(path, 'r')
+  try {
+    for (let done = 0; ; ) {
+      const length = readSync(handle, buffer)
+      if (!length) return
+      yield buffer.subarray(0, length)
+      done += length
+      onProgress(done)
+    }
+  } finally {
+    closeSync(handle)
+  }
+}
 
+/** Hashes a snapshot of `size` bytes, chunk by chunk. `digest` returns its checksum in hex, or undefined if it is damaged. */
+export const snapshotHash = (size: number) => {
+  const hash = createHash('sha256')
+  const trailer = Buffer.alloc(TRAILER)
+  const end = size - TRAILER
+  let at = 0
+  return {
+    update: (chunk: Buffer): void => {
+      const database = chunk.subarray(0, Math.max(0, end - at))
+      hash.update(database)
+      chunk.copy(trailer, Math.max(0, at - end), database.length)
+      at += chunk.length
+    },
+    digest: () => (at === size && hash.digest().equals(trailer) ? trailer.toString('hex') : undefined),
+  }
+}
+
+/** Checks the length and the checksum, and returns the checksum. */
+const verify = (path: string, handle: number, size: number): string => {
+  const start = Buffer.alloc(6)
+  readSync(handle, start)
   for (const [program, magic] of Object.entries(COMPRESSORS))
-    if (read(0, 6).toString('hex').startsWith(magic))
+    if (start.toString('hex').startsWith(magic))
       throw invalid(path, `it is compressed with ${program}. Unpack it first: ${program} -d ${path}`)
   if (!size) throw invalid(path, 'it is empty')
   if (size % 512 === 0)
@@ -60,13 +93,11 @@ const verify = (path: string, handle: number, size: number): string => {
   if (size % 512 !== TRAILER || size < 4096)
     throw invalid(path, `it is truncated, or it is another kind of file: ${size} bytes is not a valid size`)
 
-  const hash = createHash('sha256')
-  const end = size - TRAILER
-  for (let at = 0; at < end; at += CHUNK) hash.update(read(at, Math.min(CHUNK, end - at)))
-  const trailer = read(end, TRAILER)
-  if (!hash.copy().digest().equals(trailer))
-    throw invalid(path, 'its checksum does not match: it was changed after it was saved')
-  return hash.update(trailer).digest('hex')
+  const hash = snapshotHash(size)
+  for (const chunk of chunksOf(path)) hash.update(chunk)
+  const sha256 = hash.digest()
+  if (!sha256) throw invalid(path, 'its checksum does not match: it was changed after it was saved')
+  return sha256
 }
 
 const readManifest = (path: string, sha256: string): Manifest | undefined => {
@@ -74,7 +105,7 @@ const readManifest = (path: string, sha256: string): Manifest | undefined => {
   if (file === path || !existsSync(file)) return undefined
   const manifest = parseManifest(readFileSync(file, 'utf8'))
   if (manifest && manifest.sha256 !== sha256)
-    throw invalid(path, `its sha256 is ${sha256}, but ${basename(file)} expects ${manifest.sha256}`)
+    throw invalid(path, `its checksum is ${sha256}, but ${basename(file)} expects ${manifest.sha256}`)
   return manifest
 }
 

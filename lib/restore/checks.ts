@@ -80,7 +80,7 @@ export const cannotCopy = (run: Run, members: Host[], { sha256 }: NewCluster, sn
   if (members.length)
     return failed(`The snapshot is missing on ${names(members)}`, {
       state: 'nothing was changed',
-      next: `name the file with sha256 ${sha256}:\n  zx runbooks/${restoreCommand(run, ['--snapshot', 'FILE'])}`,
+      next: `name the snapshot whose last 32 bytes are ${sha256}:\n  zx runbooks/${restoreCommand(run, ['--snapshot', 'FILE'])}`,
     })
 }
 

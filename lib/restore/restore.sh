@@ -6,27 +6,30 @@ available_bytes() { # DIRECTORY: on a new machine it may not exist yet
   df --output=avail -B1 "$1" | tail -n 1
 }
 
-receive_chunk() { # STAGING SHA256 OFFSET UPLOAD
-  (umask 077 && mkdir -p "$1")
-  [ "$3" != 0 ] || : >"$1/$2.part"
-  [ "$(wc -c <"$1/$2.part")" = "$3" ] || die "$1/$2.part should have $3 bytes by now"
-  cat "$SESSION/$4" >>"$1/$2.part"
+trailer_of() { # SNAPSHOT: prints the SHA-256 in its last 32 bytes
+  tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n'
 }
 
-complete_copy() { # STAGING SHA256
-  [ "$(sha256_of "$1/$2.part")" = "$2" ] || die 'the copy of the snapshot is damaged'
+# The trailer shows that the copy is complete. etcdutl checks all other bytes against it, before any member stops.
+receive_snapshot() { # STAGING SHA256: reads the snapshot from standard input
+  (umask 077 && mkdir -p "$1")
+  cat >"$1/$2.part"
+  [ "$(trailer_of "$1/$2.part")" = "$2" ] || die 'the copy of the snapshot is damaged'
   switch_in "$1/$2.part" "$1/$2.db"
+}
+
+discard_if_damaged() { # STAGING SHA256: fails if the copy was damaged. The next run then starts without it
+  copy=$1/$2.db
+  [ "$(trailer_of "$copy") $(head -c -32 "$copy" | sha256sum)" != "$2 $2  -" ] || return 0
+  rm -f "$1/chosen" "$copy"
+  die 'the checksum of the snapshot does not match on this host. Check the disk'
 }
 
 pin_backup() { # FILE STAGING SHA256: a hard link keeps the backup when the timer removes FILE
   [ ! -e "$2/$3.db" ] || return 0
   [ -e "$1" ] || die "$1 no longer exists. Newer backups have replaced it"
   (umask 077 && mkdir -p "$2")
-  [ "$(sha256_of "$1")" = "$3" ] || die "$1 has changed since it was saved. Check the disk"
-  ln "$1" "$2/$3.db" 2>/dev/null || { # on another disk
-    cp "$1" "$2/$3.part"
-    complete_copy "$2" "$3"
-  }
+  ln "$1" "$2/$3.db" 2>/dev/null || receive_snapshot "$2" "$3" <"$1" # on another disk
   sync "$2"
 }
 
@@ -142,7 +145,7 @@ save_survivor() { # DATA STAGING ETCDUTL: a snapshot is the database file follow
   env printf "$checksum" >>"$copy" # the shell's own printf may not know \x
   content=$("$3" snapshot status "$copy" -w json) || die 'the database cannot be read'
   sync "$copy"
-  printf '{"sha256":"%s","size":%s,"status":%s}\n' "$(sha256_of "$copy")" "$(wc -c <"$copy")" "$content" >"$2/survivor.new"
+  printf '{"sha256":"%s","size":%s,"status":%s}\n' "$(trailer_of "$copy")" "$(wc -c <"$copy")" "$content" >"$2/survivor.new"
   switch_in "$2/survivor.new" "$2/survivor"
 }
 

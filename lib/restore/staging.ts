@@ -1,12 +1,10 @@
-import { closeSync, openSync, readSync } from 'node:fs'
-import { CHUNK_TIMEOUT } from '../backup/fetch.ts'
-import { CHUNK, type Snapshot } from '../backup/snapshot.ts'
+import { chunksOf, type Snapshot } from '../backup/snapshot.ts'
 import type { Host } from '../core/host.ts'
-import { upload } from '../core/script.ts'
 import { dataDirectory, restoreStaging } from '../inventory/paths.ts'
 import { isNewCluster } from '../members/marker.ts'
 import { dataPaths } from '../members/replace-data.ts'
 import type { Emit } from '../output/events.ts'
+import { progressMeter } from '../output/meter.ts'
 import { attempt } from '../util/functions.ts'
 
 /** Seconds to hash, copy or restore 8 GiB, the largest database that etcd recommends. */
@@ -42,25 +40,27 @@ export const preparedOn = async (host: Host) => {
     : undefined
 }
 
-/** Sends a snapshot in chunks, to limit memory on both sides. @throws Problem exit 1 if the copy's sha256 differs */
+/** Sends a snapshot to the staging directory. @throws Problem exit 1 if the copy is incomplete */
 export const uploadSnapshot = async (
   host: Host,
   { path, size, sha256 }: Snapshot,
   emit: Emit,
 ): Promise<void> => {
-  const buffer = Buffer.alloc(Math.min(CHUNK, size))
-  const handle = openSync(path, 'r')
-  try {
-    for (let offset = 0; offset < size; offset += CHUNK) {
-      const percent = Math.floor((100 * offset) / size)
-      if (offset) emit({ event: 'output', host: host.name, line: `${percent} % of ${size} bytes` })
-      const chunk = upload(buffer.subarray(0, readSync(handle, buffer)))
-      await host.change({
-        timeout: CHUNK_TIMEOUT,
-      })`receive_chunk ${staging(host)} ${sha256} ${offset} ${chunk}`
-    }
-  } finally {
-    closeSync(handle)
-  }
-  await host.change({ timeout: LONG })`complete_copy ${staging(host)} ${sha256}`
+  const stdin = chunksOf(path, progressMeter(emit, host.name, 'upload', size))
+  await host.change({ ...SLOW, stdin })`receive_snapshot ${staging(host)} ${sha256}`
 }
+
+/**
+ * Handles the error of a command that has read the member's copy. It hashes the copy, and deletes a damaged copy.
+ * @throws Problem exit 1 with the advice `next` if the copy was damaged, or else the same error
+ */
+export const suspectCopy =
+  (host: Host, { sha256 }: { sha256: string }, next: string) =>
+  async (error: unknown): Promise<never> => {
+    await host.change({
+      ...SLOW,
+      state: 'no data was replaced',
+      next,
+    })`discard_if_damaged ${staging(host)} ${sha256}`
+    throw error
+  }

@@ -22,7 +22,7 @@ import {
 } from '../../lib/restore/catalog.ts'
 import { includedMembers, restoreCommand, snapshotPath, wantsLatest } from '../../lib/restore/options.ts'
 import { lastRestore } from '../../lib/restore/progress.ts'
-import { SLOW, snapshotCopy, staging } from '../../lib/restore/staging.ts'
+import { SLOW, snapshotCopy, staging, suspectCopy } from '../../lib/restore/staging.ts'
 import { restoreQuestion } from './preview.ts'
 
 /** With `member`, the snapshot comes from that member, and `path` exists only after it is fetched. */
@@ -51,7 +51,8 @@ export async function fetchPinned({ cluster, options, emit }: Run, member: Host,
   await member.change(SLOW)`
     pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
     ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
-  snapshotAt(await fetchBackup(member, manifest, emit, snapshotCopy(member, manifest)))
+  const checkCopy = suspectCopy(member, manifest, `choose another backup:\n  ${RESTORE} list`)
+  await fetchBackup(member, manifest, emit, snapshotCopy(member, manifest)).catch(checkCopy)
 }
 
 /** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */

@@ -72,12 +72,12 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
   const backup = await newerBackup(run, member, manifest.revision)
   if (backup) return useBackup(run, backup, manifest)
 
-  let path: string | undefined
+  let fetched: Source | undefined
   const fetch = async () => {
-    path = await fetchBackup(member, manifest, run.emit, `${staging(member)}/survivor.db`)
+    fetched = await fetchBackup(member, manifest, run.emit, `${staging(member)}/survivor.db`)
   }
   await change(`Fetch the data of ${member.name}, revision ${manifest.revision}`, [member], fetch, SLOW)
-  return path ? { ...snapshotAt(path), member } : undefined
+  return fetched && { ...fetched, member }
 }
 
 /** The database does not contain the cluster ID, but etcd logs it at each start. */

@@ -60,7 +60,7 @@ async function compare(run: Run, snapshot: Snapshot) {
   const time = utcMinute(manifest?.at ?? modified)
   const description = manifest
     ? `${manifest.file}, saved ${time}, ${describeContent(saved)}, hash ${manifest.hash}`
-    : `${path}, written ${time}, ${describeContent(saved)}, sha256 ${sha256}`
+    : `${path}, written ${time}, ${describeContent(saved)}, checksum ${sha256}`
   return { saved, time, description, now: await currentContent(run.cluster) }
 }
 

@@ -93,6 +93,18 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   [ "$(pids)" = "$before" ]
 }
 
+# bats test_tags=thorough
+@test "E4: a damaged copy on a member is detected before any member stops, and is sent again" {
+  before=$(pids)
+  # The unconfirmed restore has left its copies.
+  on etcd2 sh -c 'cd /var/lib/etcd/*restore && rm prepared && printf X | dd of="$(ls ./*.db)" bs=1 seek=9000 conv=notrunc'
+  run -1 restore --snapshot "$SNAPSHOT"
+  [[ $output == *'checksum of the snapshot does not match'*'to send a new copy'* ]]
+  [ "$(pids)" = "$before" ]
+  run -10 restore --snapshot "$SNAPSHOT" --dry-run
+  [[ $output == *'Copy the snapshot to the members'* ]]
+}
+
 @test "E4: a restore recovers the keys on every member, with a new cluster ID and a higher revision" {
   was=$(cluster_id)
   seen=$(revision)

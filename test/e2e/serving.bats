@@ -176,7 +176,7 @@ renewed() { [ "$(workers | wc -l)" = 1 ] && ! grep -qxf <(workers) <<<"$1"; }
   snapshot=$(grep -oE '/[^ ]+\.db$' <<<"$output")
   manifest=$(cat "${snapshot%.db}.json")
   etcdctls etcd1 put /afterwards yes
-  [ "$(field sha256)" = "$(sha256sum "$snapshot" | cut -d ' ' -f 1)" ]
+  [ "$(field sha256)" = "$(head -c -32 "$snapshot" | sha256sum | cut -d ' ' -f 1)" ]
   [ "$(field cluster)" = "$LAB" ]
   [ "$(stat -c '%a %s' "$snapshot")" = "600 $(field size)" ]
   cluster=$(etcdctls etcd1 member list -w json | grep -oE '"cluster_id":[0-9]+')

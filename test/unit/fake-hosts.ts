@@ -21,8 +21,9 @@ export const fakeConnection = ({ name }: HostSpec, answerer: Answerer): Connecti
     name,
     unreachable: answerer instanceof Problem ? answerer : undefined,
     query: async queries => new Map(queries.map(query => [query, answer(query)])),
-    run: async ({ text }) => {
+    run: async ({ text, stdout: onBytes }) => {
       const stdout = answer(`output ${text}`) as string | undefined
+      if (stdout) onBytes?.(Buffer.from(stdout, 'latin1'))
       return { code: stdout === undefined ? 1 : 0, stdout: stdout ?? '', stderr: '' }
     },
     testLogin: async () => undefined,

@@ -5,33 +5,30 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fetchBackup } from '../../../lib/backup/fetch.ts'
 import { type Manifest, parseManifest } from '../../../lib/backup/manifest.ts'
-import { CHUNK } from '../../../lib/backup/snapshot.ts'
 import { cluster } from '../cluster-spec.ts'
 import { fakeCluster } from '../fake-hosts.ts'
-import { call, sandbox } from '../sandbox.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
-import { manifestAt } from './fixture.ts'
+import { manifestAt, withChecksum } from './fixture.ts'
 
 const root = temporaryFolder()
 
-const bytes = randomBytes(2 * CHUNK + 544)
+const bytes = withChecksum(randomBytes(4096))
 const manifest = manifestAt('06:25', {}, bytes)
 const FILE = manifest.file
 
 /** Fetches from a host that has this content. */
-const fetch = async (fetchTo: string, of: Manifest, content: Buffer, asked: number[] = []) => {
+const fetch = async (fetchTo: string, of: Manifest, content: Buffer, asked: string[] = []) => {
   const spec = cluster()
   spec.backup.fetchTo = fetchTo
   const { members } = await fakeCluster(spec, () => script => {
-    const index = Number(script.split(' ').at(-1))
-    asked.push(index)
-    return content.subarray(index * CHUNK, (index + 1) * CHUNK).toString('base64')
+    asked.push(script)
+    return content.toString('latin1')
   })
-  return fetchBackup(members[0]!, of, () => {})
+  return (await fetchBackup(members[0]!, of, () => {})).path
 }
 const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 
-test('a snapshot of several chunks arrives whole, with its manifest, for its owner alone', async () => {
+test('a snapshot arrives whole, with its manifest, for its owner alone', async () => {
   const directory = join(root, 'good', 'demo')
   const path = await fetch(directory, manifest, bytes)
   assert.ok(readFileSync(path).equals(bytes))
@@ -43,9 +40,11 @@ test('a snapshot of several chunks arrives whole, with its manifest, for its own
 
 test('a truncated or changed copy leaves nothing behind', async () => {
   const flipped = Buffer.from(bytes)
-  flipped[CHUNK + 7]! ^= 1
+  flipped[7]! ^= 1
   for (const [name, sent] of [
-    ['cut', bytes.subarray(0, CHUNK)],
+    ['cut', bytes.subarray(0, -1)],
+    ['another', withChecksum(randomBytes(4096))],
+    ['longer', Buffer.concat([bytes, bytes])],
     ['flipped', flipped],
   ] as const) {
     const directory = join(root, name)
@@ -64,14 +63,7 @@ test('the partial copy of a killed run is replaced', async () => {
 
 test('a snapshot that does not fit is refused before anything is sent', async () => {
   const big = { ...manifest, size: Number.MAX_SAFE_INTEGER }
-  const sent: number[] = []
+  const sent: string[] = []
   await assert.rejects(fetch(join(root, 'full'), big, bytes, sent), /has no room/)
   assert.deepEqual(sent, [])
-})
-
-test('print_chunk reports a missing file', async t => {
-  const { run, at } = sandbox(t)
-  const { code, stderr } = await run([call(['print_chunk', at('gone.db'), '8', '0'])])
-  assert.equal(code, 1)
-  assert.match(stderr, /gone\.db no longer exists/)
 })

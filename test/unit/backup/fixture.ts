@@ -8,11 +8,15 @@ import { sha256 } from '../../../lib/system/files.ts'
 import { cluster, member } from '../cluster-spec.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
+/** The bytes of a snapshot of this database. */
+export const withChecksum = (database: Buffer | string): Buffer =>
+  Buffer.concat([Buffer.from(database), Buffer.from(sha256(database), 'hex')])
+
 /** The manifest of a snapshot with this content, saved at a time such as `06:30`. */
 export const manifestAt = (
   time: string,
   rest: Partial<Manifest> = {},
-  content: Buffer = Buffer.from('keys'),
+  content: Buffer = withChecksum('keys'),
 ): Manifest => ({
   format: 1,
   file: `demo-etcd1-20261121T${time.replace(':', '')}00Z.db`,
@@ -24,7 +28,7 @@ export const manifestAt = (
   revision: 1_000_000_401,
   hash: 'bc50e397',
   size: content.length,
-  sha256: sha256(content),
+  sha256: content.subarray(-32).toString('hex'),
   restored: true,
   ...rest,
 })
@@ -33,8 +37,7 @@ const root = temporaryFolder()
 
 /** Writes a valid snapshot with its manifest. Each minute after 10:00 gives different content. */
 export const snapshotOf = (minute: number, more: Partial<Manifest> = {}, directory = root) => {
-  const database = Buffer.alloc(4096, `minute ${minute}`)
-  const bytes = Buffer.concat([database, Buffer.from(sha256(database), 'hex')])
+  const bytes = withChecksum(Buffer.alloc(4096, `minute ${minute}`))
   const time = `10:${String(minute).padStart(2, '0')}`
   const manifest = manifestAt(time, { clusterId: '1a', revision: 5, ...more }, bytes)
   const path = join(directory, manifest.file)
@@ -71,6 +74,7 @@ case "$*" in
     [ ! -e "$here/flips" ] || printf x | dd of="$last" bs=1 seek=99 conv=notrunc 2>/dev/null
     [ ! -e "$here/cuts" ] || head -c 4096 "$last" >"$last.cut" && [ ! -e "$here/cuts" ] || mv "$last.cut" "$last" ;;
   *"snapshot restore"*)
+    cmp -s -n 4096 "$3" /dev/zero || { echo 'Error: expected sha256 [1], got [2]' >&2; exit 1; }
     [ ! -e "$here/unrestorable" ] || { mkdir -p "$last/member"; echo 'Error: invalid freelist page' >&2; exit 1; }
     mkdir -p "$last/member" ;;
   *"snapshot status"*) echo '{"hash":3159417751,"revision":4,"totalKey":9,"totalSize":24576}' ;;

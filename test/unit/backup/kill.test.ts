@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { moments } from '../kill.ts'
 import { host } from './fixture.ts'
 
-const CHANGING = ['mkdir', 'rm', 'mv', 'sync', 'sha256sum', 'sort', 'timeout']
+const CHANGING = ['mkdir', 'rm', 'mv', 'sync', 'od', 'sort', 'timeout']
 const OLD = ['20200101T000000Z', '20200102T000000Z']
 
 /** Programs that kill the backup before the call whose number is in the file `kill`. */

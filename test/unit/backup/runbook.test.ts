@@ -9,7 +9,7 @@ import backup from '../../../runbooks/08-backup.ts'
 import { cluster } from '../cluster-spec.ts'
 import { killedRuns } from '../kill.ts'
 import { simulate } from '../simulation.ts'
-import { manifestAt } from './fixture.ts'
+import { manifestAt, withChecksum } from './fixture.ts'
 
 const demo = cluster()
 const SCHEDULED = 'etcd2: run_backup etcd-backup.service'
@@ -25,7 +25,7 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
     output: (_, script, { name }) => {
       if (script === listManifests(demo)) return backups[name]?.map(one => JSON.stringify(one)).join('\n')
       if (script.endsWith('echo missing')) return String(execSync(script))
-      if (script.startsWith('print_chunk')) return btoa('keys')
+      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
     },
   })
   for (const { name } of demo.members) w.write(name, binary(demo, 'etcd'), '', '0755')

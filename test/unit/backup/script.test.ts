@@ -55,10 +55,7 @@ for (const shell of SHELLS)
     assert.ok(has(manifest.file))
     const { file, at, sha256, ...rest } = manifest
     assert.equal(file, `demo-etcd1-${at.replace(/[-:]/g, '')}.db`)
-    assert.equal(
-      sha256,
-      spawnSync('sha256sum', [join(directory, file)], { encoding: 'utf8' }).stdout.slice(0, 64),
-    )
+    assert.equal(sha256, readFileSync(join(directory, file)).subarray(-32).toString('hex'))
     assert.deepEqual(rest, {
       format: 1,
       cluster: 'demo',
@@ -77,7 +74,7 @@ for (const shell of SHELLS)
   })
 
 const refusals: [string, string, number, RegExp][] = [
-  ['a flipped byte', 'flips', 5, /its checksum does not match/],
+  ['a flipped byte', 'flips', 5, /expected sha256.*\n.*is corrupt and was deleted/],
   ['a snapshot cut short', 'cuts', 5, /4096 bytes is not a valid size/],
   ['one that cannot be restored', 'unrestorable', 5, /invalid freelist page[\s\S]*could not be restored/],
   ['a member that is down', 'down', 3, /deadline exceeded\n[\s\S]*does not answer at 127\.0\.0\.1:2379/],

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import type { Manifest } from '../../../lib/backup/manifest.ts'
-import { requireSameCluster, snapshotAt } from '../../../lib/backup/snapshot.ts'
+import { requireSameCluster, snapshotAt, snapshotHash } from '../../../lib/backup/snapshot.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { cluster } from '../cluster-spec.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
@@ -46,6 +46,14 @@ test('any flipped bit and any truncation is detected', () => {
     refuses(() => read(valid.subarray(0, at)))
   }
   fc.assert(fc.property(fc.nat(valid.length - 1), fc.nat(7), isDetected), { numRuns: 50 })
+})
+
+test('a chunk may end anywhere, also inside the checksum', () => {
+  for (const length of [1, 7, 4096, valid.length - 1]) {
+    const hash = snapshotHash(valid.length)
+    for (let at = 0; at < valid.length; at += length) hash.update(valid.subarray(at, at + length))
+    assert.equal(hash.digest(), manifest.sha256)
+  }
 })
 
 test('the error names what is wrong with a snapshot', () => {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { sh } from '../../../lib/core/script.ts'
 import { sha256 } from '../../../lib/system/files.ts'
+import { withChecksum } from '../backup/fixture.ts'
 import { call, sandbox } from '../sandbox.ts'
 
 const UNIT = 'etcd.service'
@@ -82,17 +84,31 @@ test('nothing is renamed while the unit runs, if the new name exists, or if the 
   assert.equal(read('work/data/keys'), 'old')
 })
 
-test('a copy gets its name only when it is complete, and a second try starts at byte 0', async t => {
-  const { run, at, read } = sandbox(t)
-  const sum = sha256('abc')
-  const staging = at('work/restore')
-  const chunk = (offset: number, text: string) => call(['receive_chunk', staging, sum, String(offset)], text)
-  const complete = call(['complete_copy', staging, sum])
-  assert.equal((await run([chunk(0, 'a'), complete])).code, 1)
-  assert.equal((await run([chunk(5, 'c')])).code, 1)
-  assert.equal(existsSync(`${staging}/${sum}.db`), false)
-  assert.equal((await run([chunk(0, 'ab'), chunk(2, 'c'), complete])).code, 0)
-  assert.equal(read(`work/restore/${sum}.db`), 'abc')
+test('a copy gets its name only when it is complete', async t => {
+  const { run, at } = sandbox(t)
+  const sum = sha256('keys')
+  for (const [bytes, name] of [
+    [withChecksum('keys').subarray(0, -1), `${sum}.part`],
+    [withChecksum('more'), `${sum}.part`],
+    [withChecksum('keys'), `${sum}.db`],
+  ] as const) {
+    writeFileSync(at('sent'), bytes)
+    const { code } = await run([sh`receive_snapshot ${at('work')} ${sum} <${at('sent')}`])
+    assert.deepEqual([code === 0, readdirSync(at('work'))], [name.endsWith('.db'), [name]])
+  }
+})
+
+test('a copy with a flipped bit is discarded, and is no longer the chosen backup', async t => {
+  const { run, at, write } = sandbox(t)
+  const sum = sha256('keys')
+  for (const flipped of [undefined, 1, 20]) {
+    const bytes = withChecksum('keys')
+    if (flipped) bytes[flipped]! ^= 1
+    writeFileSync(at(`work/${sum}.db`), bytes)
+    write('work/chosen', '{}')
+    const { code } = await run([call(['discard_if_damaged', at('work'), sum])])
+    assert.deepEqual([code, readdirSync(at('work')).length], flipped ? [1, 0] : [0, 2])
+  }
 })
 
 test('a pinned backup stays when the timer removes it, and a missing backup is reported', async t => {
