@@ -9,7 +9,7 @@
 #
 # Exit codes: 0 saved and verified; 1 unexpected error; 2 bad usage, or not set up; 3 the member sent no snapshot;
 # 4 too little free space; 5 the snapshot was corrupt; 6 saved and verified, but backup.copy failed;
-# 75 another backup is running
+# 7 a step timed out; 75 another backup is running
 set -eu
 umask 077
 LC_ALL=C
@@ -40,7 +40,14 @@ field() { # NAME JSON: prints the first scalar with this name, if there is one
 
 # etcdctl must not read the caller's ETCDCTL_* variables, and its own timeouts do not cover every operation.
 with_timeout() { # COMMAND...
-  env -i PATH="$PATH" timeout -k 5 "$STEP_TIMEOUT" "$@"
+  env -i PATH="$PATH" timeout -k 5 "$STEP_TIMEOUT" "$@" && return
+  # The signal also ends the program from a subshell. So no caller reports a slow snapshot as corrupt.
+  [ $? != 124 ] || kill -ALRM $$
+  return 1
+}
+
+timed_out() { # CODE WHAT
+  die "$1" "$2 did not finish within $STEP_TIMEOUT s. Raise etcd.dataTimeoutSeconds in the inventory, then run 08-backup"
 }
 
 local_etcdctl() { # SECONDS WORDS...
@@ -188,6 +195,8 @@ trap 'write_metrics || :; rm -rf "$WORK" .manual' EXIT
 trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
+exec 8>&2
+trap 'timed_out 7 "nothing was saved, because a step" 2>&8' ALRM
 mkdir "$WORK"
 
 detect_scheme
@@ -204,7 +213,7 @@ part=$WORK/$name.db.part
 
 local_etcdctl "$STEP_TIMEOUT" snapshot save "$part" >"$WORK/output" 2>&1 || {
   print_error
-  die 3 "the member sent no snapshot within $STEP_TIMEOUT s, so nothing was saved"
+  die 3 "the member sent no snapshot, so nothing was saved"
 }
 test_restore "$part"
 manifest "$part" >"$WORK/manifest"
@@ -223,5 +232,7 @@ printf 'saved %s/%s.db: revision %s, %s bytes, test-restored; %s kept\n' \
 # It can hold a password, so it is not passed as an argument: ps shows arguments to every user.
 # shellcheck disable=SC2016 # expands in the inner shell
 SNAPSHOT=$DIRECTORY/$name.db MANIFEST=$DIRECTORY/$name.json COPY=$COPY \
-  timeout -k 5 "$STEP_TIMEOUT" sh -c 'eval "$COPY"' </dev/null >&2 9>&- ||
+  timeout -k 5 "$STEP_TIMEOUT" sh -c 'eval "$COPY"' </dev/null >&2 8>&- 9>&- || {
+  [ $? != 124 ] || timed_out 6 "the snapshot is good and stays in $DIRECTORY, but backup.copy"
   die 6 "the snapshot is good and stays in $DIRECTORY, but backup.copy failed"
+}

@@ -1,13 +1,11 @@
 import { inspect, membersOf } from '../cluster/state.ts'
+import { dataTimeout } from '../core/data-timeout.ts'
 import type { Host } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
 import { reportDiagnosis } from '../diagnosis/members.ts'
 import { readQuorum } from '../diagnosis/quorum.ts'
 import { backupDirectory, backupService } from '../inventory/paths.ts'
-import { STEP_TIMEOUT } from './service.ts'
-
-/** Seconds to save, test-restore and copy a snapshot. */
-const timeout = 3 * STEP_TIMEOUT + 60
+import { backupTimeout } from './service.ts'
 
 /**
  * The step that runs the backup service once, on one of these hosts. It prefers a healthy follower, to keep load off the leader.
@@ -23,6 +21,7 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
     healthy[0] ??
     candidates.find(({ isActive }) => isActive) ??
     hosts[0]!
+  const timeout = backupTimeout(run.cluster)
   const marker = manual ? `${backupDirectory(member.cluster)}/.manual` : []
   const working = `${backupDirectory(member.cluster)}/.working`
   const growth = {
@@ -32,7 +31,7 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
   await run.change(
     `Save and test-restore a snapshot on ${member.name}`,
     [member],
-    () => member.change({ timeout, growth })`run_backup ${backupService} ${marker}`,
+    () => member.change({ ...dataTimeout(run.cluster), timeout, growth })`run_backup ${backupService} ${marker}`,
     { timeout, required: manual },
   )
   return member

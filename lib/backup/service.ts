@@ -15,8 +15,8 @@ const { backupDirectory, backupScript, backupService, binary } = paths
 
 const program = readFileSync(new URL('./save-and-test-restore.sh', import.meta.url), 'utf8')
 
-/** Seconds for each of saving, test-restoring and copying. etcd recommends databases of at most 8 GiB. */
-export const STEP_TIMEOUT = 1800
+/** Seconds for a whole backup: save, hash, test restore, status and copy. */
+export const backupTimeout = ({ etcd }: ClusterSpec): number => 5 * etcd.dataTimeoutSeconds + 60
 
 /** The program that takes one backup, with the settings of a member. */
 export const renderProgram = (cluster: ClusterSpec, member: HostSpec): string => {
@@ -36,7 +36,7 @@ export const renderProgram = (cluster: ClusterSpec, member: HostSpec): string =>
     KEEP_DAILY: backup.keepDaily,
     COPY: backup.copy ?? '',
     TEXTFILES: cluster.monitoring.textfiles,
-    STEP_TIMEOUT,
+    STEP_TIMEOUT: etcd.dataTimeoutSeconds,
   }
   const lines = Object.entries(settings).map(([variable, value]) => `${variable}=${quote(String(value))}`)
   const [shell, ...body] = program.split('\n')
@@ -94,7 +94,7 @@ ExecStart=${backupScript(cluster)}
 # Exit code 75 means that another backup is already running.
 SuccessExitStatus=75
 # A last resort. Each step of the program has its own timeout.
-TimeoutStartSec=3h
+TimeoutStartSec=${backupTimeout(cluster)}
 Nice=19
 IOSchedulingClass=idle
 LimitCORE=0

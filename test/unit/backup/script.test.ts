@@ -209,3 +209,12 @@ test('etcd 3.4 restores with etcdctl, because it has no etcdutl', () => {
   const of = cluster({ version: '3.4.37' })
   assert.match(renderProgram(of, of.members[0]!), /^RESTORER=\S+\/3\.4\.37\/etcdctl$/m)
 })
+
+for (const step of ['save', 'restore'])
+  test(`a timeout of snapshot ${step} names the setting, and is not reported as corruption`, () => {
+    const { run, tool, files } = host()
+    tool('timeout', `case "$*" in *'snapshot ${step}'*) exit 124 ;; esac; shift 3; exec "$@"`)
+    const { status, stderr } = run()
+    assert.deepEqual([status, files()], [7, []])
+    assert.match(stderr, /^.* within 1800 s\. Raise etcd\.dataTimeoutSeconds .*\n$/)
+  })
