@@ -12,9 +12,11 @@ import {
   isStopped,
   type Member,
   membersOf,
+  serving,
 } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion, wouldEndUpgrade } from '../lib/cluster/versions.ts'
+import { dataTimeout } from '../lib/core/data-timeout.ts'
 import { type Cluster, type Host, hostsWhere } from '../lib/core/host.ts'
 import { RESTART_TIMEOUT } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
@@ -202,24 +204,35 @@ async function createDiscoveryToken({ cluster, members, change }: Run) {
 
 /** Members start at the same time, because no member is ready without quorum. */
 async function startMembers(run: Run) {
-  const timeout = RESTART_TIMEOUT
-  const onFailure = {
+  const { cluster, change } = run
+  const stopped = await membersToStart(run)
+  const hasData = stopped.every(member => !member.isBootstrapping)
+  const options = {
+    ...(hasData ? dataTimeout(cluster) : { timeout: RESTART_TIMEOUT }),
     state: 'started members keep running, and systemd retries the other members',
     next: `if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:
 zx runbooks/status.ts`,
+  }
+
+  // Without quorum, the fastest member would time out while it waits for the slowest member.
+  if (hasData && stopped.length > 1 && !serving(await inspect(cluster)).length) {
+    const load = (member: Host) => member.change(options)`
+      start_or_restart etcd.service ${startupFiles}
+      until_answering etcd.service ${cluster.etcd.metricsPort}`
+    await change('Load the databases', stopped, load, options)
   }
 
   const start = async (member: Member) => {
     // Each member gets a copy of the token, so the bootstrap can resume without the first member.
     const token = member.isBootstrapping && !member.hasWal && bootstrapToken(member.cluster)
     if (token && token !== tokenOn(member))
-      await member.change`mark_bootstrap ${bootstrapMarker(run.cluster, member)} ${token}`
+      await member.change`mark_bootstrap ${bootstrapMarker(cluster, member)} ${token}`
 
-    await member.change({ timeout, ...onFailure })`
+    await member.change(options)`
       start_or_restart etcd.service ${startupFiles}
       ${untilHealthy(member)}`
   }
-  await run.change('Start etcd', await membersToStart(run), start, { timeout })
+  await change('Start etcd', await inspectMembers(stopped), start, options)
 }
 
 /** Without the marker files, an empty member can no longer start. So they stay until every member runs. */

@@ -33,7 +33,7 @@ import { includedMembers, validateOptions } from '../lib/restore/options.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from '../lib/restore/progress.ts'
 import {
   QUICK,
-  SLOW,
+  slow,
   snapshotCopy,
   stagedPath,
   stagedPaths,
@@ -181,7 +181,7 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
     'Copy the snapshot to the members',
     withoutCopy,
     member => uploadSnapshot(member, snapshot!, run.emit),
-    SLOW,
+    slow(run.cluster),
   )
 
   const onFailure = { state: 'no member was stopped', next: `choose another backup:\n  ${RESTORE} list` }
@@ -203,7 +203,7 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
         total: (await member.file(copy))?.size,
         files: { restore: `${staging(member)}/data/member/snap/db` },
       }
-      await member.change({ ...SLOW, ...onFailure, growth })`
+      await member.change({ ...slow(run.cluster), ...onFailure, growth })`
         clear_staged_data ${staging(member)} ${stagedPaths(member)}
         unset ETCDCTL_API
         ${etcdutl} snapshot restore ${copy} ${flags}
@@ -212,7 +212,7 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
         seal_staged_data ${staging(member)} ${stagedPaths(member)}
         ${writeJson(`${staging(member)}/prepared`, newCluster)}`.catch(checkCopy)
     },
-    SLOW,
+    slow(run.cluster),
   )
 }
 
@@ -298,13 +298,13 @@ ${resumeOrGiveUp(marker)}`,
     await change(
       `Start ${member.name} with the restored data`,
       [member],
-      () => member.change({ ...QUICK, ...onFailure })`
+      () => member.change({ ...slow(cluster), ...onFailure })`
         start_or_restart ${UNIT} ${startupFiles}
         until_answering ${UNIT} ${cluster.etcd.metricsPort}`,
-      QUICK,
+      slow(cluster),
     )
   await verify('Wait until the members are healthy', members, async member => {
-    await member.change({ ...QUICK, ...onFailure })`${untilHealthy(await inspectMember(member))}`
+    await member.change({ ...slow(cluster), ...onFailure })`${untilHealthy(await inspectMember(member))}`
   })
 }
 

@@ -7,6 +7,7 @@ import { tooFullToJoin } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, leader, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
+import { dataTimeout } from '../lib/core/data-timeout.ts'
 import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
@@ -15,7 +16,7 @@ import { nothingToJoin } from '../lib/diagnosis/recovery.ts'
 import { firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
 import { dataDirectory } from '../lib/inventory/paths.ts'
 import { drainForRemoval } from '../lib/load-balancer/drain.ts'
-import { etcdService, untilHealthy } from '../lib/members/etcd-service.ts'
+import { etcdService, untilHealthy, untilReady } from '../lib/members/etcd-service.ts'
 import { type Marker, markerOf, timestampOf, writeMarker } from '../lib/members/marker.ts'
 import {
   disableMember,
@@ -60,10 +61,8 @@ import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 
-/** Seconds to stop or start etcd. */
+/** Seconds to stop etcd. */
 const timeout = 120
-/** Seconds to copy 8 GiB from the leader. */
-const CATCH_UP = 1800
 /** No step of a join can be skipped. */
 const required = true
 
@@ -229,10 +228,10 @@ async function startLearner({ cluster, change }: Run, host: Host) {
     total: leader(await inspect(cluster))?.status?.size,
     files: { 'catch up': `${dataDirectory(cluster, host)}/member/snap/*` },
   }
-  const start = () => host.change({ timeout, growth })`
+  const start = () => host.change({ ...dataTimeout(cluster), growth })`
     start_unit etcd.service
-    wait_ready etcd.service`
-  await change(`Start ${host.name}`, [host], start, { timeout, required })
+    ${untilReady(host)}`
+  await change(`Start ${host.name}`, [host], start, { ...dataTimeout(cluster), required })
 }
 
 /** etcd refuses the promotion until the learner has caught up with the leader. */
@@ -242,10 +241,13 @@ async function promoteLearner({ cluster, change }: Run, host: Host, peer: Host) 
     const { id, voters } = await promotionOf(host)
     // Quorum may depend on the new vote, so a reboot must start this member from now on.
     await host.change`enable_unit etcd.service`
-    await peer.change({ timeout: CATCH_UP })`
+    await peer.change(dataTimeout(cluster))`
       retry_unless 'can only promote a learner member$' etcdctl_at_leader ${voters} member promote ${id}`
   }
-  await change(`Promote ${host.name} when it has all keys`, [peer], promote, { timeout: CATCH_UP, required })
+  await change(`Promote ${host.name} when it has all keys`, [peer], promote, {
+    ...dataTimeout(cluster),
+    required,
+  })
 }
 
 async function finishJoin({ cluster, change }: Run, host: Host) {

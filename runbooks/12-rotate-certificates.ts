@@ -2,8 +2,8 @@ import type { X509Certificate } from 'node:crypto'
 import { join, relative } from 'node:path'
 import { inspect, inspectMembers, quorum } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { dataTimeout } from '../lib/core/data-timeout.ts'
 import { type Cluster, type Host, hostsWhere, onAll } from '../lib/core/host.ts'
-import { RESTART_TIMEOUT } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { notice, refused, usage } from '../lib/errors/problem.ts'
@@ -162,7 +162,7 @@ async function hasExpiredCa(host: Host) {
 
 /** Members with an expired CA refuse a restarted peer. So a majority restarts at the same time, then the rest. */
 async function recoverFromExpiredCa(run: Run, renewBefore?: Date) {
-  const { hosts, members, agree, change, ensure } = run
+  const { cluster, hosts, members, agree, change, ensure } = run
   await ensure(
     'Replace the certificates of the expired CA',
     await hostsWhere(hosts, hasExpiredCa),
@@ -179,15 +179,14 @@ async function recoverFromExpiredCa(run: Run, renewBefore?: Date) {
   const majority = order.slice(0, quorum(members.length))
   await agree(`The cluster is down for some seconds. Restart ${names(majority)} at the same time?`)
 
-  const timeout = RESTART_TIMEOUT
   for (const group of [majority, order.slice(majority.length)])
     await change(
       `Restart ${names(group)}`,
       await hostsWhere(group, hasNewerCas),
-      member => member.change({ timeout })`
+      member => member.change(dataTimeout(cluster))`
         restart_unit ${UNIT}
-        wait_ready ${UNIT}`,
-      { timeout, required: true },
+        wait_ready ${UNIT} ${cluster.etcd.metricsPort}`,
+      { ...dataTimeout(cluster), required: true },
     )
 }
 

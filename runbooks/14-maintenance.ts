@@ -2,6 +2,7 @@ import { isFragmented } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, type Member } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { corruptAlarm, isFull, notServing } from '../lib/cluster/writes.ts'
+import { commandTimeoutFlag, dataTimeout } from '../lib/core/data-timeout.ts'
 import { type Host, hostsWhere, onAll } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
@@ -16,8 +17,6 @@ import { notConnected, quorumWouldBeLost } from '../lib/members/restart-checks.t
 import { attempt } from '../lib/util/functions.ts'
 import { ago, bytes, names } from '../lib/util/text.ts'
 
-/** For commands that rewrite a whole database: one minute more than etcdctl's own timeout. */
-const SLOW = { timeout: 16 * 60 }
 /** The result of a member's last defragmentation. It stays until the next reboot. */
 const RECORD = '/run/etcd-runbooks/defragmented'
 
@@ -77,12 +76,15 @@ It changes nothing while a member is down, joining or catching up.`,
       await change(
         `Compact all revisions before ${revision}`,
         oneMember,
-        member => member.change(SLOW)`etcdctl --command-timeout=15m compact ${revision} --physical`,
-        SLOW,
+        member =>
+          member.change(
+            dataTimeout(cluster),
+          )`etcdctl ${commandTimeoutFlag(cluster)} compact ${revision} --physical`,
+        dataTimeout(cluster),
       )
 
     for (const member of fragmented)
-      await change(`Defragment ${member.name}`, [member], () => defragment(run, member), SLOW)
+      await change(`Defragment ${member.name}`, [member], () => defragment(run, member), dataTimeout(cluster))
 
     if (isOverQuota) {
       await check('Check that the database fits the quota again', stillFull(run))
@@ -108,9 +110,10 @@ async function defragment(run: Run, host: Host) {
   await withoutClients(cluster, member, async () => {
     await transferLeadership(member)
 
+    const state = `${member.name} may still defragment. It answers no requests until it has finished`
     const startedAt = Date.now()
-    await member.change({ ...SLOW, growth, next: 'zx runbooks/status.ts' })`
-      etcdctl --command-timeout=15m defrag
+    await member.change({ ...dataTimeout(cluster), growth, state, next: 'zx runbooks/status.ts' })`
+      etcdctl ${commandTimeoutFlag(cluster)} defrag
       ${untilHealthy(member)}`
     const busyMs = Date.now() - startedAt
 

@@ -24,6 +24,7 @@ import { quotaTooSmall } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { flagsIn, STYLES } from '../lib/config/styles.ts'
+import { commandTimeoutFlag, dataTimeout } from '../lib/core/data-timeout.ts'
 import type { Resource } from '../lib/core/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
 import type { Service } from '../lib/core/rolling-restart.ts'
@@ -50,9 +51,6 @@ import { replaceFile, textOf, writeOnce } from '../lib/system/local-files.ts'
 import { bytes, linesOf, names } from '../lib/util/text.ts'
 import install from './01-install.ts'
 import pki from './05-pki.ts'
-
-/** Seconds. Enough for 8 GiB, the largest database that etcd recommends. */
-const SNAPSHOT_TIMEOUT = 600
 
 export default runbook(
   import.meta,
@@ -133,16 +131,15 @@ async function saveSnapshot({ cluster, change }: Run) {
   if (saved.length || members.some(isAdopted)) return
 
   const follower = members.find(({ status }) => status?.isLeader === false) ?? members[0]!
-  const timeout = SNAPSHOT_TIMEOUT + 60
   const save = async (member: Member) => {
     recordBootstrap(cluster)
-    await member.change({ timeout })`
+    await member.change(dataTimeout(cluster))`
       make_directory ${directory} 700 root root
       require_snapshot_space ${directory} ${member.status?.size ?? 0}
-      ${member.etcdctl} --command-timeout=${SNAPSHOT_TIMEOUT}s snapshot save ${path}`
+      ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`
   }
   const notes = [{ host: follower.name, what: `file ${path}`, how: 'create' }]
-  await change('Save a snapshot', [follower], save, { timeout, notes, required: true })
+  await change('Save a snapshot', [follower], save, { ...dataTimeout(cluster), notes, required: true })
 }
 
 async function adoptMembers(run: Run) {

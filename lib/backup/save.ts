@@ -31,7 +31,8 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
   await run.change(
     `Save and test-restore a snapshot on ${member.name}`,
     [member],
-    () => member.change({ ...dataTimeout(run.cluster), timeout, growth })`run_backup ${backupService} ${marker}`,
+    () =>
+      member.change({ ...dataTimeout(run.cluster), timeout, growth })`run_backup ${backupService} ${marker}`,
     { timeout, required: manual },
   )
   return member

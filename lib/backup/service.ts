@@ -15,8 +15,8 @@ const { backupDirectory, backupScript, backupService, binary } = paths
 
 const program = readFileSync(new URL('./save-and-test-restore.sh', import.meta.url), 'utf8')
 
-/** Seconds for a whole backup: save, hash, test restore, status and copy. */
-export const backupTimeout = ({ etcd }: ClusterSpec): number => 5 * etcd.dataTimeoutSeconds + 60
+/** Seconds for a whole backup: save, test restore, status and copy. */
+export const backupTimeout = ({ etcd }: ClusterSpec): number => 4 * etcd.dataTimeoutSeconds + 60
 
 /** The program that takes one backup, with the settings of a member. */
 export const renderProgram = (cluster: ClusterSpec, member: HostSpec): string => {

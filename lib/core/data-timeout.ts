@@ -6,3 +6,7 @@ export const dataTimeout = ({ etcd }: Pick<ClusterSpec, 'etcd'>) => ({
   onTimeout: `to allow more time, set this under \`etcd:\` in the inventory and run the same command again:
 dataTimeoutSeconds: ${2 * etcd.dataTimeoutSeconds}`,
 })
+
+/** The etcdctl flag for a command with `dataTimeout`. It expires later, so the error names the setting. */
+export const commandTimeoutFlag = ({ etcd }: Pick<ClusterSpec, 'etcd'>): string =>
+  `--command-timeout=${etcd.dataTimeoutSeconds + 60}s`

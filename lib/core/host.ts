@@ -110,6 +110,12 @@ export const withShell = (
 /** Whether timeout(1) ended the command. */
 export const timedOut = ({ exitCode }: ProcessOutput): boolean => exitCode === 124 || exitCode === 137
 
+/** Why a command was ended after `timeout` seconds, or by `check_startup` in loading.sh. Otherwise undefined. */
+export const whyTimedOut = (output: ProcessOutput, timeout?: number): string | undefined => {
+  if (timedOut(output)) return `it did not finish within ${timeout} s`
+  if (output.exitCode === 110) return 'etcd is not loading data. It may be unable to connect to a majority'
+}
+
 /** The last lines of a command's error output, or else of its normal output. Empty and repeated lines are left out. */
 export const lastLines = ({ stdout, stderr }: ProcessOutput, count = 10): string =>
   [...new Set(linesOf(stderr.trim() || stdout.trim()).reverse())].slice(0, count).reverse().join('\n')
@@ -122,9 +128,7 @@ const commandFailed = (host: string, text: string, output: ProcessOutput, option
     // A long script would push the cause off the screen.
     command: text.length <= 160 ? lines.join('\n') : [...programs].join(', '),
     output: lastLines(output) || undefined,
-    because: timedOut(output)
-      ? `it did not finish within ${options.timeout} s`
-      : `it exited with code ${output.exitCode}`,
+    because: whyTimedOut(output, options.timeout) ?? `it exited with code ${output.exitCode}`,
     state: options.state ?? 'earlier steps are done, later steps did not start',
     next:
       (timedOut(output) && options.onTimeout) ||

@@ -7,8 +7,8 @@ import type { Connection } from '../ssh/connection.ts'
 /** `root@ops-1` */
 export const operator = (): string => `${userInfo().username}@${hostname()}`
 
-/** Seconds to wait for the last command of a killed run. A large restore takes minutes. */
-const ORPHAN_TIMEOUT = 300
+/** Seconds to wait for another run, and for the last command of a killed run. */
+type Timeouts = { run: number; orphan: number }
 
 /** Seconds for another run to release the locks that it took at the same moment. */
 const RACE_TIMEOUT = 2
@@ -23,12 +23,12 @@ const withAge = (holder: string): string =>
  * Locks every machine until its session ends (flock(1) in ssh/session.sh). Other operators see `record`.
  * A run that waits for a machine keeps only the locks that sort before it. So one of two runs wins, even if they reach
  * different machines.
- * @throws Problem exit 4 if another run still holds a lock after `waitSeconds`
+ * @throws Problem exit 4 if another run still holds a lock after the timeout
  */
 export const takeLocks = async (
   machines: Map<string, Pick<Connection, 'name' | 'lock' | 'unlock'>>,
   record: string,
-  waitSeconds: number,
+  timeouts: Timeouts,
   onWait: (message: string) => void,
 ): Promise<void> => {
   const startedAt = Date.now()
@@ -52,7 +52,7 @@ export const takeLocks = async (
     const reason = killed
       ? `${name} is still running a command of a killed run: ${withAge(killed).replace(' is ', ' was ')}`
       : withAge(holder)
-    const limit = Math.max(waitSeconds, killed ? ORPHAN_TIMEOUT : 0, locked ? RACE_TIMEOUT : 0)
+    const limit = Math.max(timeouts.run, killed ? timeouts.orphan : 0, locked ? RACE_TIMEOUT : 0)
     if (Date.now() >= startedAt + limit * 1000) {
       for (const { unlock } of sorted.slice(0, locked)) unlock()
       const advice = `Wait with --wait ${killed ? '30m' : '5m'}, or try later.`
@@ -66,7 +66,7 @@ export const takeLocks = async (
 }
 
 /** The locks of one run. `activity` is, for example, `04-cluster on demo`. */
-export const clusterLock = (activity: string, waitSeconds: number, onWait: (message: string) => void) => {
+export const clusterLock = (activity: string, timeouts: Timeouts, onWait: (message: string) => void) => {
   const holder = `${operator()} is running ${activity} since ${new Date().toISOString()}`
   const held = new Set<Connection>()
   let conflict: Problem | undefined
@@ -76,7 +76,7 @@ export const clusterLock = (activity: string, waitSeconds: number, onWait: (mess
       const missing = new Map([...machines].filter(([, one]) => !one.unreachable && !held.has(one)))
       if (conflict) return
       try {
-        await takeLocks(missing, holder, waitSeconds, onWait)
+        await takeLocks(missing, holder, timeouts, onWait)
         for (const connection of missing.values()) held.add(connection)
       } catch (error) {
         if (!(error instanceof Problem) || error.exit !== EXIT.locked) throw error

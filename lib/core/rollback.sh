@@ -8,6 +8,7 @@ keep_old() { # UNIT PATH...: copies from a killed run stay, because they are the
   shift
   [ -e "$kept/.paths" ] || rm -rf "$kept"
   mkdir -p "$kept"
+  rm -f "$kept/.restarted"
   for path; do
     shift
     ! grep -qsxF "$path" "$kept/.paths" || continue
@@ -26,8 +27,22 @@ keep_also() { # UNIT PATH...: adds files to an unverified change, if there is on
   [ ! -e "$KEPT/$1/.paths" ] || keep_old "$@"
 }
 
+mark_restarted() { # UNIT
+  [ ! -e "$KEPT/$1/.paths" ] || : >"$KEPT/$1/.restarted"
+}
+
+was_restarted() { # UNIT: whether it runs with the files of its unverified change, and has not failed
+  [ -e "$KEPT/$1/.restarted" ] || return 1
+  while IFS= read -r path; do
+    [ -z "$(find "$path" -newercm "$KEPT/$1/.restarted" 2>/dev/null)" ] || return 1
+  done <"$KEPT/$1/.paths"
+  read_unit_state "$1"
+  ! has_failed
+}
+
 roll_back() { # UNIT
   [ -e "$KEPT/$1/.paths" ] || return 0
+  rm -f "$KEPT/$1/.restarted"
   while IFS= read -r path; do
     if [ -e "$KEPT/$1$path" ] || [ -L "$KEPT/$1$path" ]; then
       cp -aT "$KEPT/$1$path" "$path.old"

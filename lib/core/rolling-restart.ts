@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
 import { failed, firstFailure, Problem, type Problems } from '../errors/problem.ts'
+import { byHand } from '../ssh/arguments.ts'
 import { names } from '../util/text.ts'
+import { dataTimeout } from './data-timeout.ts'
 import {
   type Drift,
   describe,
@@ -12,14 +14,16 @@ import {
   stillDiffers,
   writeAll,
 } from './ensure.ts'
-import { type Host, hostsWhere, lastLines, timedOut } from './host.ts'
+import { type Host, hostsWhere, lastLines, timedOut, whyTimedOut } from './host.ts'
 import { type Script, sh } from './script.ts'
 import type { Steps } from './steps.ts'
 
-/** Seconds for the restart of one host. */
+/** Seconds for the restart of one host, without the time that etcd needs for its data. */
 export const RESTART_TIMEOUT = 120
 /** Seconds to wait for hosts that went down during the run. systemd restarts them. */
 const RECOVERY_TIMEOUT = 60
+
+const UNVERIFIED = 'restart: its last change is not verified'
 
 /** How a service restarts on one host at a time. Each function reads the hosts when it is called. */
 export type Service = {
@@ -43,6 +47,8 @@ export type Service = {
   drain?: (host: Host) => Promise<unknown>
   /** A script that restarts the service and waits until it is healthy. It runs again after a rollback. */
   restart: (host: Host) => Script | Promise<Script>
+  /** The work of a service that is still starting: `loading its database`. A timeout then causes no rollback. */
+  startupTask?: (host: Host) => Promise<string | undefined>
   /** Why other hosts cannot rely on the restarted host. Use `waitFor` to give it time. */
   unavailable?: (host: Host) => Problems
   /** For a change that can lock out ssh: the host rolls back after `seconds`, unless `cancel` runs first. */
@@ -69,7 +75,7 @@ export const rolling = async (
   const { unit } = service
   const verified: Resource = async host =>
     (await hasUnverifiedChange(host, unit))
-      ? { resource: `unit ${unit}`, how: 'restart: its last change is not verified', restarts: true }
+      ? { resource: `unit ${unit}`, how: UNVERIFIED, restarts: true }
       : undefined
   /** A service that crashes during the run may start again with its old files, so it still needs its restart. */
   const seenRunning = new Set<Host>()
@@ -158,7 +164,7 @@ const previewRestarts = async ({ emit, progress }: Steps, service: Service, orde
 /** Changes one host and verifies it, or rolls it back and throws. So an unverified change is never on two hosts. */
 const restartOrRollBack = async (
   { host, changes }: Drift,
-  { unit, files, unavailable, rollbackTimer }: Service,
+  { unit, files, startupTask, unavailable, rollbackTimer }: Service,
   restart: Script,
   timeout: number,
   unchanged: Host[],
@@ -173,11 +179,23 @@ const restartOrRollBack = async (
     ${rollbackTimer?.cancel ?? []}
     forget_old ${unit}`
 
+  const others = unchanged.length ? `; ${names(unchanged)} unchanged` : ''
+
+  // `keep_old` starts a new change. Without it, `restart_unit` does not repeat the restart of an earlier run.
+  const isResumed = changes.every(({ how }) => how === UNVERIFIED)
   // This is one script, so it continues if the connection breaks.
   const changed = await run(sh`
-    keep_old ${unit} ${files}
+    ${isResumed ? [] : sh`keep_old ${unit} ${files}`}
     ${scriptOf(changes)}
     ${restart}`)
+  const task = timedOut(changed) && (await startupTask?.(host))
+  if (task)
+    throw failed(`${host.name} is still ${task} after ${timeout} s`, {
+      host: host.name,
+      state: `${host.name} keeps starting with the change, which is not verified yet${others}`,
+      next: dataTimeout(host.cluster).onTimeout,
+    })
+
   const problem = changed.ok ? await firstFailure(unavailable?.(host)) : undefined
   if (changed.ok && !problem) {
     const committed = await run(commit)
@@ -196,15 +214,17 @@ const restartOrRollBack = async (
     ${restart}
     ${commit}`)
   const health = rolledBack.ok ? 'and healthy' : `but not healthy: ${lastLines(rolledBack, 1)}`
-  const correct = 'correct the value in the inventory, then run the same command again'
-  throw failed(`${host.name} did not accept the change`, {
+  const late = whyTimedOut(changed, timeout)
+  throw failed(`${host.name} ${late ? 'was not healthy in time' : 'did not accept the change'}`, {
     host: host.name,
     command: `restart ${unit}`,
     output: problem
       ? [problem.message, problem.details.output].filter(Boolean).join('\n')
       : lastLines(changed),
-    because: timedOut(changed) ? `it did not finish within ${timeout} s` : problem?.details.because,
-    state: `${host.name} is rolled back ${health}${unchanged.length ? `; ${names(unchanged)} unchanged` : ''}`,
-    next: timedOut(changed) ? `bring back what it waited for, or ${correct}` : correct,
+    because: late ?? problem?.details.because,
+    state: `${host.name} is rolled back ${health}${others}`,
+    next: late
+      ? `find what it waited for, then run the same command again:\n${byHand(host, `journalctl -u ${unit} -n 50 --no-pager`)}`
+      : 'correct the value in the inventory, then run the same command again',
   })
 }

@@ -97,7 +97,8 @@ export const openRun = async (
 ) => {
   const { options, emit } = terminal
   const facts = factCache()
-  const lock = clusterLock(`${runbook.name} on ${spec.name}`, options.wait, message =>
+  const timeouts = { run: options.wait, orphan: spec.etcd.dataTimeoutSeconds }
+  const lock = clusterLock(`${runbook.name} on ${spec.name}`, timeouts, message =>
     emit({ event: 'note', message }),
   )
   const steps = createSteps(terminal, progress, facts, lock.require)

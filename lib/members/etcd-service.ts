@@ -9,7 +9,7 @@ import {
 } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { type Host, hostsWhere, lastLines } from '../core/host.ts'
-import type { Service } from '../core/rolling-restart.ts'
+import { RESTART_TIMEOUT, type Service } from '../core/rolling-restart.ts'
 import type { Run } from '../core/run.ts'
 import { type Script, sh } from '../core/script.ts'
 import { waitFor } from '../core/wait.ts'
@@ -31,6 +31,7 @@ export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problem
     verb: 'Restart',
     unit: UNIT,
     files: startupFiles,
+    timeout: cluster.etcd.dataTimeoutSeconds,
     isRunning: async host => (await inspectMember(host)).isActive,
     order: async hosts => leaderLast(await inspectMembers(hosts)),
     diagnose: async () => {
@@ -49,6 +50,7 @@ export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problem
     restart: async host => sh`
       restart_unit ${UNIT}
       ${untilHealthy(await inspectMember(host))}`,
+    startupTask: host => host.output(sh`startup_task ${UNIT} ${cluster.etcd.metricsPort}`),
     unavailable: host => cluster.members.length > 1 && notRejoined(host),
   }
 }
@@ -103,6 +105,10 @@ export const hasNewPeerAddress = (member: Member): boolean => {
 export const updatePeerUrl = (member: Member): Script =>
   sh`update_peer_url ${listEntry(member)?.id ?? ''} ${peerEndpoint(member)} ${member.etcdctl}`
 
+/** A script that waits until etcd has joined with quorum. Give it `dataTimeout`: it fails earlier if etcd crashes or is stuck. */
+export const untilReady = ({ cluster }: Host): Script =>
+  sh`wait_ready ${UNIT} ${cluster.etcd.metricsPort} ${RESTART_TIMEOUT}`
+
 /** A script that waits until etcd has joined with quorum, and has answered a linearizable read on its own port. */
 export const untilHealthy = (member: Member): Script => {
   // `endpoint health` also fails during an alarm, and a restart with a larger quota may be the cure.
@@ -111,7 +117,7 @@ export const untilHealthy = (member: Member): Script => {
     : sh`endpoint health`
   // A member with a new address connects to its peers, so it joins before it updates its peer URL.
   return sh`
-    wait_ready ${UNIT}
+    ${member.isBootstrapping ? sh`wait_ready ${UNIT}` : untilReady(member)}
     ${hasNewPeerAddress(member) ? updatePeerUrl(member) : []}
     until_ok ${`${member.name} is healthy`} ${member.etcdctl} ${read}`
 }

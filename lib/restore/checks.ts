@@ -2,7 +2,8 @@ import type { Snapshot } from '../backup/snapshot.ts'
 import { otherEtcdData } from '../cluster/other-etcd.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../cluster/state.ts'
 import { isFull } from '../cluster/writes.ts'
-import { type Host, onAll, reachable } from '../core/host.ts'
+import { commandTimeoutFlag, dataTimeout } from '../core/data-timeout.ts'
+import { type Host, onAll, reachable, timedOut } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
 import { sh } from '../core/script.ts'
 import { waitFor } from '../core/wait.ts'
@@ -114,15 +115,21 @@ export const differentKeys = async (run: Run, { newCluster, again }: RestoreMark
   const revision = (await isFull(state))
     ? 0
     : Math.max(...state.members.map(({ status }) => status?.revision ?? 0))
+  const { timeout, onTimeout } = dataTimeout(state)
   const compare = async () => {
     const answers = await onAll(
       membersIn(run, newCluster),
       host =>
         host.$({
+          timeout,
           nothrow: true,
-          timeout: 90,
-        })`etcdctl endpoint hashkv -w json --rev ${revision} --command-timeout=60s`,
+        })`etcdctl endpoint hashkv -w json --rev ${revision} ${commandTimeoutFlag(state)}`,
     )
+    if (answers.some(timedOut))
+      throw failed(`The hash of the restored keys did not finish within ${timeout} s`, {
+        state: 'the members serve the restored data, but the restore is not finished',
+        next: onTimeout,
+      })
     if (!sameHashes(answers.map(({ stdout }) => stdout)))
       return failed('The restored members do not report the same keys', {
         output: answers.join('').trim(),

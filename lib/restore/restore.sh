@@ -121,15 +121,19 @@ replay_wal() { # UNIT METRICS_PORT: runs etcd until it has applied all committed
     active | activating) ;;
     *) start_unit "$1" ;;
   esac
-  port=$2
-  awaiting "$1 has applied its write-ahead log"
-  for _ in $(seq 100); do
+  unit=$1 port=$2 tries=0 applied=''
+  watch_startup "$unit" "$port"
+  awaiting "$unit has applied its write-ahead log"
+  while [ "$tries" -lt 100 ]; do
     # shellcheck disable=SC2046 # two numbers
     set -- $(metrics "$port" 's/^etcd_server_proposals_\(applied\|committed\)_total //p')
     if [ "${1:-0}" != 0 ] && [ "$1" = "${2-}" ]; then
       trap - TERM
       return 0
     fi
+    # A copy of a database that is still loading would lack the last writes. So only tries without progress count.
+    if [ "${1-}" = "$applied" ] && [ -z "$(startup_task "$unit" "$port")" ]; then tries=$((tries + 1)); fi
+    applied=${1-}
     pause 0.2
   done
   trap - TERM

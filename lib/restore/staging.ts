@@ -1,5 +1,6 @@
 import { chunksOf, type Snapshot } from '../backup/snapshot.ts'
-import type { Host } from '../core/host.ts'
+import { dataTimeout } from '../core/data-timeout.ts'
+import type { Cluster, Host } from '../core/host.ts'
 import { dataDirectory, restoreStaging } from '../inventory/paths.ts'
 import { isNewCluster } from '../members/marker.ts'
 import { dataPaths } from '../members/replace-data.ts'
@@ -7,12 +8,10 @@ import type { Emit } from '../output/events.ts'
 import { progressMeter } from '../output/meter.ts'
 import { attempt } from '../util/functions.ts'
 
-/** Seconds to hash, copy or restore 8 GiB, the largest database that etcd recommends. */
-const LONG = 1800
-
 /** Options for the steps of a restore. Each step depends on the step before, so --confirm cannot skip any. */
 export const QUICK = { required: true, timeout: 120 }
-export const SLOW = { required: true, timeout: LONG }
+/** Like `QUICK`, for steps that take longer with more data. */
+export const slow = (cluster: Cluster) => ({ required: true, ...dataTimeout(cluster) })
 
 /** The directory in which a member prepares a restore. It is next to the data directory, so a rename moves the data in. */
 export const staging = (host: Host): string => restoreStaging(host.cluster, host)
@@ -47,7 +46,7 @@ export const uploadSnapshot = async (
   emit: Emit,
 ): Promise<void> => {
   const stdin = chunksOf(path, progressMeter(emit, host.name, 'upload', size))
-  await host.change({ ...SLOW, stdin })`receive_snapshot ${staging(host)} ${sha256}`
+  await host.change({ ...dataTimeout(host.cluster), stdin })`receive_snapshot ${staging(host)} ${sha256}`
 }
 
 /**
@@ -58,7 +57,7 @@ export const suspectCopy =
   (host: Host, { sha256 }: { sha256: string }, next: string) =>
   async (error: unknown): Promise<never> => {
     await host.change({
-      ...SLOW,
+      ...dataTimeout(host.cluster),
       state: 'no data was replaced',
       next,
     })`discard_if_damaged ${staging(host)} ${sha256}`

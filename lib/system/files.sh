@@ -164,9 +164,11 @@ start_or_restart() { # UNIT FILE...: starts the unit, or restarts it if it is st
   fi
 }
 
-restart_unit() { # UNIT
+restart_unit() { # UNIT: only once for each unverified change, because a start can take minutes
+  ! was_restarted "$1" || return 0
   systemctl reset-failed "$1" 2>/dev/null || :
   systemctl restart --no-block "$1"
+  mark_restarted "$1"
 }
 
 remove_file() { # PATH: only files these runbooks made; data directories are never removed

@@ -5,6 +5,7 @@
 pause() { # SECONDS: the echo fails once the connection is gone, which ends the script and frees the lock
   echo
   [ -z "${ready_unit-}" ] || is_still_up || unit_failed "$ready_unit"
+  [ -z "${startup_unit-}" ] || check_startup
   # Without the trap, a timeout would print only "Terminated".
   (trap '' TERM && exec sleep "$1")
 }
@@ -54,7 +55,8 @@ is_still_up() { # whether the unit of the last wait_ready has run since then
   ! has_failed "$ready_restarts"
 }
 
-wait_ready() { # UNIT: until it is active; etcd reports READY=1 once it has joined with quorum
+wait_ready() { # UNIT [METRICS_PORT [IDLE_SECONDS]]: until it is active; etcd reports READY=1 once it has joined with quorum
+  [ $# = 1 ] || watch_startup "$@"
   ready_unit=''
   awaiting "$1 is ready"
   while read_unit_state "$1"; do
@@ -70,6 +72,7 @@ wait_ready() { # UNIT: until it is active; etcd reports READY=1 once it has join
 }
 
 until_answering() { # UNIT METRICS_PORT: until etcd answers its peers, or has failed; it opens this port last
+  watch_startup "$@"
   awaiting "$1 answers its peers"
   until listening "$2" || { read_unit_state "$1" && has_failed; }; do pause 0.1; done
   trap - TERM

@@ -22,7 +22,7 @@ import {
 } from '../../lib/restore/catalog.ts'
 import { includedMembers, restoreCommand, snapshotPath, wantsLatest } from '../../lib/restore/options.ts'
 import { lastRestore } from '../../lib/restore/progress.ts'
-import { SLOW, snapshotCopy, staging, suspectCopy } from '../../lib/restore/staging.ts'
+import { slow, snapshotCopy, staging, suspectCopy } from '../../lib/restore/staging.ts'
 import { restoreQuestion } from './preview.ts'
 
 /** With `member`, the snapshot comes from that member, and `path` exists only after it is fetched. */
@@ -42,13 +42,18 @@ export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot
   await run.agreeByName(await restoreQuestion(run, snapshot))
-  await change('Fetch the backup to this machine', [member], () => fetchPinned(run, member, manifest), SLOW)
+  await change(
+    'Fetch the backup to this machine',
+    [member],
+    () => fetchPinned(run, member, manifest),
+    slow(run.cluster),
+  )
   return snapshot
 }
 
 /** Protects a member's backup from the timer's cleanup, fetches it, and verifies it. */
 export async function fetchPinned({ cluster, options, emit }: Run, member: Host, manifest: Manifest) {
-  await member.change(SLOW)`
+  await member.change(slow(cluster))`
     pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
     ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
   const checkCopy = suspectCopy(member, manifest, `choose another backup:\n  ${RESTORE} list`)

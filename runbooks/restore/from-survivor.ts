@@ -18,7 +18,7 @@ import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
 import { timestampOf } from '../../lib/members/marker.ts'
 import { localBackups, memberBackups, pickLatest, RESTORE } from '../../lib/restore/catalog.ts'
 import { leftOut } from '../../lib/restore/options.ts'
-import { SLOW, staging } from '../../lib/restore/staging.ts'
+import { slow, staging } from '../../lib/restore/staging.ts'
 import { installedEtcd, oldestVersionOn } from '../../lib/restore/version.ts'
 import { attempt } from '../../lib/util/functions.ts'
 import { names } from '../../lib/util/text.ts'
@@ -55,12 +55,12 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
       total: (await host.file(`${data}/member/snap/db`))?.size,
       files: { copy: `${staging(host)}/survivor.db` },
     }
-    await host.change({ ...SLOW, ...onFailure, growth })`
+    await host.change({ ...slow(cluster), ...onFailure, growth })`
       replay_wal ${UNIT} ${cluster.etcd.metricsPort}
       stop_member ${UNIT} ${data} 15
       save_survivor ${data} ${staging(host)} ${etcdutl}`
   }
-  await change('Stop the survivors and copy their databases', unsaved, save, SLOW)
+  await change('Stop the survivors and copy their databases', unsaved, save, slow(cluster))
   if (run.options.dryRun && unsaved.length) return
 
   const version = await oldestVersionOn(survivors)
@@ -76,7 +76,12 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
   const fetch = async () => {
     fetched = await fetchBackup(member, manifest, run.emit, `${staging(member)}/survivor.db`)
   }
-  await change(`Fetch the data of ${member.name}, revision ${manifest.revision}`, [member], fetch, SLOW)
+  await change(
+    `Fetch the data of ${member.name}, revision ${manifest.revision}`,
+    [member],
+    fetch,
+    slow(cluster),
+  )
   return fetched && { ...fetched, member }
 }
 
@@ -107,7 +112,7 @@ async function useBackup(run: Run, { member, manifest }: AnyBackup, survivor: Ma
     ),
   )
   const fetch = (host: Host) => fetchPinned(run, host, manifest)
-  await run.change('Fetch the newer backup to this machine', member ? [member] : [], fetch, SLOW)
+  await run.change('Fetch the newer backup to this machine', member ? [member] : [], fetch, slow(run.cluster))
   return run.options.dryRun ? undefined : snapshotAt(join(run.cluster.backup.fetchTo, file))
 }
 

@@ -27,10 +27,14 @@ export async function giveUp(run: Run): Promise<void> {
   const empty = reachable(members).filter(member => !member.hasData)
   const state = 'the restore is given up and the previous data is back. Another snapshot can be restored'
   const next = 'zx runbooks/status.ts'
-  if (withData.length >= quorum(members.length))
+  if (withData.length >= quorum(members.length)) {
+    const options = { timeout: run.cluster.etcd.dataTimeoutSeconds, state, next }
+    const load = (host: Host) => host.change(options)`until_answering ${UNIT} ${run.cluster.etcd.metricsPort}`
+    await run.verify('Wait for the members to load the previous data', withData, load)
     await run.verify('Wait for the members to serve the previous data', withData, async host => {
-      await host.change({ ...QUICK, state, next })`${untilHealthy(await inspectMember(host))}`
+      await host.change(options)`${untilHealthy(await inspectMember(host))}`
     })
+  }
   if (empty.length)
     await run.report(
       warning(`There is no previous data on ${names(empty)}, so etcd stays stopped there`, { next }),

@@ -41,6 +41,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     },
     refuse: () => 'it took too long',
     wait_ready: m => (m.runs ? undefined : 'etcd.service does not stay up: nonsense'),
+    until_answering: () => {},
     until_ok: async () => {
       // The other members may still be starting.
       for (let turn = 0; turn < 9 && !hasQuorum(); turn++) await new Promise(setImmediate)

@@ -21,7 +21,7 @@ export type Machine = {
   size: number
 }
 
-/** Shell functions by name. A function fails by returning its error message. */
+/** Shell functions by name. A function fails by returning its error message, or the exit code of a timeout. */
 export type ShellFunctions = Record<
   string,
   (m: Machine, words: string[], host: HostSpec, input: string, ...more: string[]) => unknown

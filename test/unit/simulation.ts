@@ -105,6 +105,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
       log.push(`${host.name}: ${[name, ...words].join(' ')}`)
       if (!functions[name]) throw new Error(`the simulation has no command ${name}`)
       const failure = await functions[name](of(host), words, host, uploads[0] ?? '', ...uploads.slice(1))
+      if (failure === 124 || failure === 110) return { code: failure, stdout: '', stderr: '' }
       if (typeof failure === 'string') return { code: 1, stdout: '', stderr: failure }
     }
     return { code: 0, stdout: '', stderr: '' }

@@ -104,3 +104,19 @@ test('files that are added to a change are rolled back too, and are kept only du
   await run([keep(config), put(config, 'new config\n'), also, put(program, 'bad program\n'), ...back])
   assert.deepEqual([read('work/config'), read('work/program')], ['old config\n', 'new program\n'])
 })
+
+for (const [event, between, state, restarts] of [
+  ['nothing', [], 'start', 1],
+  ['a crash', [], 'auto-restart', 2],
+  ['another change', [keep()], 'start', 2],
+  ['a rollback', [back[0]!], 'start', 2],
+  ['an edit by hand', [call(['edit'])], 'start', 2],
+] as const)
+  test(`restarts for one unverified change, with ${event} between two runs: ${restarts}`, async t => {
+    const { run, at, read, stub } = sandbox(t, KEPT)
+    stub('systemctl', `echo "$1" >>${at('calls')}; echo SubState=${state} NRestarts=0`)
+    stub('edit', `sleep 0.05; : >${at('work/a')}`)
+    const restart = call(['restart_unit', UNIT])
+    await run([keep(at('work/a')), restart, ...between, restart])
+    assert.equal(read('calls')!.match(/^restart$/gm)!.length, restarts)
+  })

@@ -117,3 +117,28 @@ test('no member restarts while another member has different data', async () => {
   await assert.rejects(w.run(CHAIN, PLAINTEXT, withConfig('snapshot-count: 9')), /the data of etcd3 differs/)
   assert.doesNotMatch(w.log.join(), /restart_unit/)
 })
+
+for (const [code, task, message, next, rollsBack] of [
+  [124, 'loading', 'etcd2 is still loading after 1800 s', /\ndataTimeoutSeconds: 3600$/, false],
+  [124, '', 'etcd2 was not healthy in time', /journalctl/, true],
+  [110, '', 'etcd2 was not healthy in time', /journalctl/, true],
+] as const)
+  test(`a timeout is not a refused value, and the next run resumes: ${message} (${code})`, async () => {
+    const exits: number[] = []
+    const w = await started(before, {
+      functions: { wait_ready: () => exits.pop() },
+      output: (_, script) => (script.startsWith('startup_task') ? task : undefined),
+    })
+    exits.push(code)
+    const problem = await w.run(cluster, [], after).catch(error => error)
+    assert.equal(problem.message, message)
+    assert.match(problem.details.next, next)
+    assert.equal(w.log.splice(0).join().includes('roll_back'), rollsBack)
+    await w.run(cluster, [], after)
+    assert.equal(w.log.join().includes('etcd2: keep_old'), rollsBack)
+  })
+
+test('a new dataTimeoutSeconds changes no member', async () => {
+  const w = await started(before)
+  assert.equal(await w.run(cluster, [], { ...before, etcd: { ...before.etcd, dataTimeoutSeconds: 9 } }), 0)
+})

@@ -24,7 +24,6 @@ export const rename = (m: Machine, from: string, to: string) => {
 
 /** The simulated shell functions of a restore that need only their own machine. A returned string is a failure. */
 export const dataFunctions: More['functions'] = {
-  until_answering: () => {},
   receive_snapshot: (m, [staging, sum]) => void m.files.set(`${staging}/${sum}.db`, entry()),
   discard_if_damaged: () => {},
   clear_staged_data: (m, [staging]) => {
