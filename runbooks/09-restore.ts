@@ -1,5 +1,6 @@
 import type { Snapshot } from '../lib/backup/snapshot.ts'
-import { inspect, inspectMember, leader } from '../lib/cluster/state.ts'
+import { fullDatabase } from '../lib/cluster/quota.ts'
+import { inspect, inspectMember, inspectMembers, leader } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { isFull } from '../lib/cluster/writes.ts'
 import type { Host } from '../lib/core/host.ts'
@@ -7,7 +8,7 @@ import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
 import { reportDiagnosis } from '../lib/diagnosis/members.ts'
-import { type Problems, stopIf } from '../lib/errors/problem.ts'
+import { type Problems, stopIf, warning } from '../lib/errors/problem.ts'
 import { etcdDirectory, startupFiles, UNIT } from '../lib/inventory/paths.ts'
 import { untilHealthy } from '../lib/members/etcd-service.ts'
 import { type NewCluster, writeJson, writeMarker } from '../lib/members/marker.ts'
@@ -20,6 +21,7 @@ import {
 } from '../lib/members/replace-data.ts'
 import { dataDirectories, settingsFiles, tlsPhaseFor } from '../lib/members/settings.ts'
 import { smokeTest } from '../lib/members/smoke-test.ts'
+import { checkCapacity, hasLowerQuota, raisedQuota } from '../lib/restore/capacity.ts'
 import { RESTORE } from '../lib/restore/catalog.ts'
 import {
   cannotCopy,
@@ -73,6 +75,9 @@ does not start etcd.
 
 The snapshot must fit the etcd version that the members' units start. If etcd still refuses the restored data, --give-up
 brings the previous data back. Giving up is refused once the restored cluster may have acknowledged a write.
+
+The snapshot must use less than 90 % of the quota. If the inventory has a higher quota-backend-bytes than a member, the
+restore applies it. Each member needs free disk space for twice the snapshot.
 
 --without leaves out a machine that is off. 11-members adds it again later. If a majority of the members is lost for good, use
 --from-survivor. It also recovers from corrupt write-ahead logs, and from a majority that was set back in time. If a backup has
@@ -155,6 +160,8 @@ async function restore(run: Run) {
 async function resume(run: Run, marker: RestoreMarker) {
   const snapshot = await findSnapshot(run)
   await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
+  const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
+  if (snapshot) await checkCapacity(run, snapshot, unprepared)
   await prepareData(run, marker.newCluster, snapshot)
   await switchData(run, marker, () => cannotRestore(run))
 }
@@ -222,10 +229,13 @@ async function switchData(run: Run, marker: RestoreMarker, notReady: () => Probl
   const withOldData = await notYet('exchanged', members, marker.newCluster)
   const notStarted = await notYet('started', members, marker.newCluster)
   const unfinished = await notYet('finished', members, marker.newCluster)
+  const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
 
   await stopOldCluster(run, withOldData, marker, notReady)
   await exchangeData(run, withOldData, marker)
   showOldData(run, unfinished, marker)
+  if (withLowerQuota.length)
+    await run.ensure('Raise the quota', withLowerQuota, raisedQuota, { required: true })
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
   await run.change(
@@ -312,9 +322,14 @@ async function testNewCluster(run: Run, members: Host[], marker: RestoreMarker) 
   const { cluster, options, change, check } = run
   if (options.dryRun) return
 
-  // A snapshot contains the old alarms. NOSPACE is still true, and blocks writes until 14-maintenance runs.
-  // CORRUPT is no longer true, because all members start with the same data.
-  if (!(await isFull(await inspect(cluster)))) {
+  // A snapshot contains the old alarms. CORRUPT is no longer true, because all members start with the same data.
+  // NOSPACE is still true only if clients have filled the database, or if a resumed run had a lower quota.
+  const state = await inspect(cluster)
+  if (fullDatabase(state) && (await isFull(state)))
+    await run.report(
+      warning('Clients cannot write: the database is full', { next: 'zx runbooks/14-maintenance.ts' }),
+    )
+  else {
     await change(
       'Disarm the old alarms',
       members.slice(0, 1),

@@ -1,6 +1,8 @@
 import { newestBackupOf } from '../lib/backup/manifest.ts'
 import { takeBackup } from '../lib/backup/save.ts'
-import { quotaTooSmall } from '../lib/cluster/quota.ts'
+import { noRoomForBackup } from '../lib/backup/space.ts'
+import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
+import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from '../lib/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { isMixed, unfinishedUpgrade } from '../lib/cluster/versions.ts'
@@ -81,6 +83,7 @@ code 5, so it never upgrades or rolls back a running member.`,
     // Only a backup from the oldest version can be restored with that version.
     const oldest = serving(state).filter(member => member.status?.version === oldestVersion(state))
     const changesVersion = membersToChange(run, state).length > 0
+    if (changesVersion) await checkCapacity(run, state)
 
     await include(install, { minorUpgrade: true })
     await include(backup)
@@ -104,6 +107,18 @@ async function checkMembers({ options, check }: Run, state: ClusterState) {
   await check('Check that etcd supports this version change', unsupportedVersionChange(state, back))
   await check('Check that every member is healthy', unhealthyMembers(state))
   await check('Check that no member has v2 keys', state.members.map(v2Keys))
+}
+
+/** A member that falls behind during its restart receives a whole database. Mixed versions must be able to end. */
+async function checkCapacity({ check }: Run, state: ClusterState) {
+  if (isMixed(state)) return
+  const size = await largestDatabase(state)
+  await check(
+    'Check the quota and the disk space',
+    overQuota('The database is too full for a version change', size, inventoryQuota(state)),
+    state.members.map(member => tooLittleSpace(member, size, 'a version change')),
+    state.members.map(noRoomForBackup),
+  )
 }
 
 async function upgrade(run: Run) {

@@ -1,9 +1,10 @@
 import { outdatedClientFolders } from '../lib/clients/access.ts'
 import { strandedClients } from '../lib/clients/endpoints.ts'
+import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
 import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
 import { unlistedMembers } from '../lib/cluster/member-list.ts'
-import { tooFullToJoin } from '../lib/cluster/quota.ts'
+import { inventoryQuota, largestDatabase, overQuota } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, leader, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
@@ -114,8 +115,7 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     )
     await check('Check that the remaining members have quorum', noQuorumAfterRemoval(state))
     await check('Check that empty members have a cluster to join', nothingToJoin(state))
-    if ((await joiningMembers(run.members)).some(member => !joinProgress(member).joined))
-      await check('Check that the quota has room for a new member', tooFullToJoin(state))
+    await checkCapacity(run)
 
     const leaving = await Promise.all((await leavingHosts(state)).map(connect))
     const stillMembers = leaving.filter(host => !isRemoved(state, host))
@@ -152,6 +152,18 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     await run.report(outdatedClientFolders(cluster))
   },
 )
+
+/** A new member starts with the inventory's quota. Raising it therefore also helps while a member is lost. */
+async function checkCapacity({ cluster, members, check }: Run) {
+  const joining = (await joiningMembers(members)).filter(member => !joinProgress(member).joined)
+  if (!joining.length) return
+  const size = await largestDatabase(await inspect(cluster))
+  await check(
+    'Check the quota and the disks of new members',
+    overQuota('The database is too full to add a member', size, inventoryQuota(cluster)),
+    joining.map(member => tooLittleSpace(member, size, 'a new member')),
+  )
+}
 
 async function checkClients({ cluster, options, check }: Run, leaving: Host[]) {
   const isUpdated = options.own.has('clients-updated')

@@ -1,4 +1,5 @@
-import { isFragmented } from '../lib/cluster/quota.ts'
+import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
+import { fullDatabase, isFragmented, raiseQuota } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, type Member } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { corruptAlarm, isFull, notServing } from '../lib/cluster/writes.ts'
@@ -6,9 +7,8 @@ import { commandTimeoutFlag, dataTimeout } from '../lib/core/data-timeout.ts'
 import { type Host, hostsWhere, onAll } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
-import { sh } from '../lib/core/script.ts'
 import { waitFor } from '../lib/core/wait.ts'
-import { failed, refused, stopIf } from '../lib/errors/problem.ts'
+import { failed, stopIf } from '../lib/errors/problem.ts'
 import { dataDirectory } from '../lib/inventory/paths.ts'
 import { endDrains, withoutClients } from '../lib/load-balancer/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from '../lib/members/etcd-service.ts'
@@ -153,29 +153,18 @@ function neededForQuorum({ options }: Run, member: Member) {
 }
 
 /** etcd writes the new database next to the old database. */
-async function noSpaceForCopy(member: Member) {
-  const data = dataDirectory(member.cluster, member)
-  const needed = member.status?.used ?? 0
-  const free = Number(
-    (await member.output(sh`df --output=avail -B1 ${data} || read_failed df`))?.split('\n').at(-1),
-  )
-  if (free < needed)
-    return refused(
-      `${member.name} has ${bytes(free)} of free disk space, but a copy of its database needs ${bytes(needed)}`,
-      {
-        next: `free some space on this disk:\ndf -h ${data}   # on ${member.name}`,
-      },
-    )
+function noSpaceForCopy(member: Member) {
+  return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation')
 }
 
 async function stillFull({ cluster }: Run) {
-  const { members } = await inspect(cluster)
-  if (members.some(({ status }) => status && status.size >= 0.9 * status.quota))
+  const full = fullDatabase(await inspect(cluster))
+  if (full)
     return failed('The database is still full', {
-      because: 'it takes more than 90 % of the quota',
+      because: `it takes ${bytes(full.size)}, which is more than 90 % of its quota of ${bytes(full.quota)}`,
       state: 'clients can read and delete keys, but cannot write',
       next: `delete keys, then run the same command again.
-Or first raise quota-backend-bytes under etcd.config, and apply it:
+Or first ${raiseQuota(full.size)}, and apply it:
 zx runbooks/04-cluster.ts`,
     })
 }

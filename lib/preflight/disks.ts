@@ -1,9 +1,17 @@
 import { dirname } from 'node:path'
+import {
+  directoriesOf,
+  isData,
+  type Mount,
+  readMounts,
+  type Volume,
+  volumesOf,
+} from '../cluster/disk-space.ts'
 import { isMember, type Member } from '../cluster/state.ts'
 import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { notice, type Problem, type Problems, refused, warning } from '../errors/problem.ts'
-import { dataDirectory, etcdDirectory, isInDirectory, walDirectory } from '../inventory/paths.ts'
+import { dataDirectory, isInDirectory } from '../inventory/paths.ts'
 import { bytes, linesOf } from '../util/text.ts'
 
 const MB = 1_000_000
@@ -21,58 +29,12 @@ const MIN_FREE = {
   packages: 100 * MB,
 }
 
-type Directory = { path: string; content: keyof typeof MIN_FREE }
-type Mount = { mountPoint: string; type: string; options: string[] }
-/** `free` is in bytes. `inodes` is undefined if the file system has no fixed number of them. */
-type Volume = Directory & Mount & { free: number; inodes?: number }
-
 /** Checks the file systems that the runbooks write to. */
 export const diskProblems = (host: Host): Problems => [
   volumeProblems(host),
   isMember(host) && [linkedData(host), manualMounts(host)],
   mountedHostsFile(host),
 ]
-
-const directoriesOf = (host: Host): Directory[] => {
-  if (host.role === 'loadBalancer') return [{ content: 'packages', path: '/var/lib' }]
-  const { install, backup } = host.cluster
-  const wal = walDirectory(host.cluster, host)
-  return [
-    { content: 'data', path: dataDirectory(host.cluster, host) },
-    ...(wal ? [{ content: 'WAL' as const, path: wal }] : []),
-    { content: 'binaries', path: install.from === 'package' ? '/usr/bin' : install.directory },
-    { content: 'backups', path: backup.directory },
-    { content: 'settings', path: etcdDirectory },
-  ]
-}
-
-const isData = ({ content }: Directory) => content === 'data' || content === 'WAL'
-
-/** Both files have the format of fstab(5), with octal escapes. */
-const readMounts = async (host: Host, path: '/proc/mounts' | '/etc/fstab'): Promise<Mount[]> =>
-  linesOf(await host.text(path)).flatMap(line => {
-    const [device = '', escaped = '', type = '', options = ''] = line.trim().split(/\s+/)
-    if (device.startsWith('#') || !escaped.startsWith('/')) return []
-    const mountPoint = escaped.replace(/\\(\d{3})/g, (_, octal) => String.fromCharCode(Number(`0o${octal}`)))
-    return { mountPoint, type, options: options.split(',') }
-  })
-
-/** The file system of each directory that df(1) reports. A member's data directory comes first. */
-export const volumesOf = async (host: Host): Promise<Volume[]> => {
-  const directories = directoriesOf(host)
-  const [df, mounts] = await Promise.all([
-    host.output(sh`free_space ${directories.map(({ path }) => path)}`),
-    readMounts(host, '/proc/mounts'),
-  ])
-  const [, ...lines] = linesOf(df)
-  return directories.flatMap((directory, at) => {
-    const [, kilobytes, allInodes, freeInodes, target] = lines[at]?.match(/(\d+) +(\S+) +(\S+) +(.+)/) ?? []
-    // The last mount hides earlier mounts on the same point.
-    const mount = mounts.findLast(({ mountPoint }) => mountPoint === target)
-    const inodes = Number(allInodes) ? Number(freeInodes) : undefined
-    return mount ? { ...directory, ...mount, free: Number(kilobytes) * 1024, inodes } : []
-  })
-}
 
 const volumeProblems = async (host: Host) => {
   const [volumes, fstab, mounts] = await Promise.all([
@@ -168,9 +130,9 @@ const lowSpace = (host: Host, { path, content, mountPoint, free, inodes }: Volum
       because: `${mountPoint} can hold only a few more files`,
       next: `df -i ${mountPoint}   # on ${host.name}; remove small files there`,
     })
-  // Defragmentation and backups copy the whole database.
+  // A restore copies the whole database twice. 08-backup checks the room for backups.
   const reserve = 2 * (member?.status?.size ?? 0) + 64 * MB
-  if (['data', 'backups'].includes(content) && free < reserve)
+  if (content === 'data' && free < reserve)
     return warning(message, {
       because: `${mountPoint} needs ${bytes(reserve)}, for twice the database and the next WAL file`,
       next,

@@ -17,8 +17,6 @@ import { includedMembers, leftOut, restoreCommand, wantsLatest } from './options
 import { membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
 import { installedEtcd } from './version.ts'
 
-const MIB = 2 ** 20
-
 /** A restore needs every reachable member, everything that etcd needs to start, and data that can be renamed. */
 export const cannotRestore = async (run: Run) => {
   const skipped = reachable(run.cluster.members).find(({ name }) => leftOut(run.options).includes(name))
@@ -75,26 +73,12 @@ export const cannotResume = (run: Run, { stage, again, newCluster }: RestoreMark
     })
 }
 
-/** These members need the snapshot file, and disk space next to their old data. */
+/** These members need the snapshot file. */
 export const cannotCopy = (run: Run, members: Host[], { sha256 }: NewCluster, snapshot?: Snapshot) => {
-  if (snapshot?.sha256 === sha256) return firstFailure(members.map(host => notEnoughSpace(host, snapshot)))
-  if (members.length)
+  if (members.length && snapshot?.sha256 !== sha256)
     return failed(`The snapshot is missing on ${names(members)}`, {
       state: 'nothing was changed',
       next: `name the snapshot whose last 32 bytes are ${sha256}:\n  zx runbooks/${restoreCommand(run, ['--snapshot', 'FILE'])}`,
-    })
-}
-
-const notEnoughSpace = async (host: Host, { size }: Snapshot) => {
-  const { dataBase } = host.cluster.etcd
-  // The copy, the restored database, and two write-ahead log files of 64 MiB.
-  const needed = Math.ceil((2 * size) / MIB) + 128
-  const free = Math.floor(Number((await host.output(sh`available_bytes ${dataBase}`)) ?? 0) / MIB)
-  if (free < needed)
-    return failed(`${dataBase} on ${host.name} has ${free} MiB free, and ${needed} MiB are needed`, {
-      because: 'the old data stays next to the restored data',
-      state: 'nothing was changed',
-      next: 'free some disk space, then run the same command again',
     })
 }
 

@@ -1,11 +1,6 @@
 # shellcheck shell=sh
 # A staging directory holds only copies, so it may be deleted. A member's own data is only renamed.
 
-available_bytes() { # DIRECTORY: on a new machine it may not exist yet
-  [ -d "$1" ] || set -- /
-  df --output=avail -B1 "$1" | tail -n 1
-}
-
 trailer_of() { # SNAPSHOT: prints the SHA-256 in its last 32 bytes
   tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n'
 }

@@ -10,6 +10,7 @@ import { sh } from '../../lib/core/script.ts'
 import { failed, notice, refused, usage } from '../../lib/errors/problem.ts'
 import { backupDirectory } from '../../lib/inventory/paths.ts'
 import { writeJson } from '../../lib/members/marker.ts'
+import { checkCapacity } from '../../lib/restore/capacity.ts'
 import {
   type Backup,
   currentContent,
@@ -38,6 +39,7 @@ export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
     (snapshot ? wantsLatest(options) && doubtAboutLatest(cluster, snapshot.manifest!) : noSnapshot(run))
   await check('Choose the snapshot', problem)
   if (repeated || !snapshot) return
+  await checkCapacity(run, snapshot)
 
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot

@@ -16,6 +16,7 @@ import {
 import { failed, refused, stopIf, warning } from '../../lib/errors/problem.ts'
 import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
 import { timestampOf } from '../../lib/members/marker.ts'
+import { checkCapacity, expectedFrom } from '../../lib/restore/capacity.ts'
 import { localBackups, memberBackups, pickLatest, RESTORE } from '../../lib/restore/catalog.ts'
 import { leftOut } from '../../lib/restore/options.ts'
 import { slow, staging } from '../../lib/restore/staging.ts'
@@ -34,7 +35,10 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
 
   await checkQuorum()
   const found = await findSurvivors(run)
-  if (found.unsaved.length) await run.agreeByName(await question(run, found.survivors))
+  if (found.unsaved.length) {
+    await checkCapacity(run, await expectedFrom(found.survivors))
+    await run.agreeByName(await question(run, found.survivors))
+  }
   // A disk with newer data may have been mounted while the question was open.
   await checkQuorum()
   const { survivors, unsaved } = await findSurvivors(run)
@@ -70,6 +74,7 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
   }))
   const { member, manifest } = copies.sort((a, b) => b.manifest.revision - a.manifest.revision)[0]!
   const backup = await newerBackup(run, member, manifest.revision)
+  await checkCapacity(run, backup?.manifest ?? manifest)
   if (backup) return useBackup(run, backup, manifest)
 
   let fetched: Source | undefined

@@ -19,6 +19,8 @@ export type Machine = {
   version?: string
   /** The size of the database in bytes. */
   size: number
+  /** Free bytes on its only disk. The default is 1 TB. */
+  free?: number
 }
 
 /** Shell functions by name. A function fails by returning its error message, or the exit code of a timeout. */

@@ -80,6 +80,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     const self = cluster.members.find(member => member.machine === machine)
     const [, kind, about = ''] = /^(\w+) (.*)$/s.exec(question) ?? []
     if (kind === 'file') return m.files.get(about)
+    if (question === 'text /proc/mounts') return '/dev/sda / ext4 rw'
     if (kind === 'text') return m.files.get(about)?.text
     if (kind === 'unit')
       return {
@@ -92,6 +93,8 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     if (path) return m.files.has(path) ? btoa(m.files.get(path)!.text!) : undefined
     const own = more.output?.(m, about, self!)
     if (own !== undefined) return own
+    if (about.startsWith('free_space'))
+      return `Avail${`\n${Math.ceil((m.free ?? 1e12) / 1024)} 0 0 /`.repeat(5)}`
     if (about.startsWith('getent')) return m.files.has(`user ${about.split(' ')[3]}`) ? 'etcd' : undefined
     if (about.startsWith('ip -o route'))
       return `${about.split(' ').at(-1)} dev eth0 src ${machine.split(':')[0]} uid 0`

@@ -86,3 +86,12 @@ test('the alarm stays if the database is still full', async () => {
   await assert.rejects(w.run(maintenance), { exit: 1, message: 'The database is still full' })
   assert.equal(w.database.alarm, true)
 })
+
+test('nothing is compacted if a disk has no room for a copy of the database', async () => {
+  const w = await serving()
+  w.fill()
+  for (const m of w.machines.values()) m.free = 2e9
+  for (const words of [[], ['--dry-run']])
+    await assert.rejects(w.run(maintenance, words), { exit: 5, message: /2.0 GB free.* needs 2.1 GB/ })
+  assert.deepEqual(w.log, [])
+})

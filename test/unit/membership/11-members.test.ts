@@ -230,3 +230,11 @@ test('no member joins a cluster that is nearly full', async () => {
   await assert.rejects(w.join(), { exit: 5, message: /too full to add a member/ })
   assert.deepEqual(w.log, [])
 })
+
+test('no member joins on a disk that is too small', async () => {
+  const w = restorable()
+  lose(w, 1)
+  w.machines.get('etcd2')!.free = 100e6
+  await assert.rejects(w.join(), { exit: 5, message: /^etcd2 has 100 MB free on \/, but a new member needs/ })
+  assert.deepEqual(w.log, [])
+})

@@ -43,7 +43,6 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   const backups = new Map<string, Manifest[]>()
   const contents = new Map<string, Buffer>()
   const play = {
-    free: 1e12,
     keys: 3,
     writes: 0,
     /** Members whose etcd exits on restored data. */
@@ -222,7 +221,6 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
       if (script.startsWith('journalctl'))
         return script.includes('cluster-id') ? play.loggedClusterId : play.journal
-      if (script.startsWith('available_bytes')) return String(play.free)
       if (script.startsWith('ls ') && m.files.has(script.slice(3))) return script.slice(3)
       if (script.startsWith('saved_survivor')) return staged('survivor')
       if (script === listManifests(demo))

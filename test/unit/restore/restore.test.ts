@@ -49,10 +49,11 @@ test('all members get the keys of the snapshot in a new cluster, and keep their 
   assert.match(w.asked.join(), /^The snapshot is demo-etcd1.*etcd1, etcd2, etcd3 will be stopped/s)
 })
 
-test('a snapshot that is over its space quota is restored without a test write', async () => {
+test('the NOSPACE alarm in a snapshot is disarmed if the database fits now', async () => {
   const w = restorable()
   w.fill()
   await w.restore(RESTORE)
+  assert.equal(w.database.alarm, false)
   for (const left of w.left()) assert.doesNotMatch(left, /restoring|\.restore\/|paused/)
 })
 
@@ -245,16 +246,6 @@ test('a survivor’s data becomes a new cluster only if quorum is lost for good'
   assert.match(w.asked.join(), /^Members that still have data: etcd1\..*etcd2, etcd3 must stay off/s)
   assert.match(w.keysOf(w.cluster.members[0]!)!, /^restored/)
   await killedAnywhere(lost, words)
-})
-
-test('a lack of disk space is reported before anything is copied', async () => {
-  const w = restorable()
-  w.free = 10_000_000
-  await assert.rejects(
-    w.restore(RESTORE),
-    /\/var\/lib\/etcd on etcd1 has 9 MiB free, and 129 MiB are needed$/,
-  )
-  assert.deepEqual(w.log, [])
 })
 
 test('every shell function that a restore calls exists', async () => {

@@ -234,3 +234,16 @@ for (const [words, inventory] of [
     await w.run(returning, [...words], inventory)
     assert.equal(etcd3.version, inventory.etcd.version)
   })
+
+for (const [machine, message] of [
+  [{ size: 2e9 }, /too full for a version change: 2.0 GB of 2.1 GB/],
+  [{ free: 100e6 }, /a version change needs 138 MB/],
+  [{ free: 200e6 }, /for its next backup, but needs 296 MB/],
+] as const)
+  test(`nothing is installed on a member with ${JSON.stringify(machine)}`, async () => {
+    const w = await started()
+    Object.assign([...w.machines.values()][2]!, machine)
+    for (const words of [[], ['--dry-run']])
+      await assert.rejects(w.run(runbook, words, NEXT), { exit: 5, message })
+    assert.deepEqual(w.log, [])
+  })

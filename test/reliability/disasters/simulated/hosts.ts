@@ -136,7 +136,6 @@ export const simulateHosts = async (size: number) => {
     if (script.includes('"cluster-id"')) return raft.dataOf(node)?.cluster.toString()
     if (/^(journalctl|last_errors)/.test(script)) return node.journal
     if (script.startsWith('probe_ports')) return peerPorts(raft, node)
-    if (script.startsWith('available_bytes')) return String(1e12)
     if (script.startsWith('saved_survivor')) return survivor
     if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)
     if (script.startsWith(`ls -d ${paths.backupDirectory(spec)}`)) return own[0]?.file
