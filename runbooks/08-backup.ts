@@ -5,6 +5,7 @@ import { backupsOn, newestBackupOf } from '../lib/backup/manifest.ts'
 import { takeBackup } from '../lib/backup/save.ts'
 import { invalidSchedule } from '../lib/backup/schedule.ts'
 import { renderProgram, renderService, renderTimer } from '../lib/backup/service.ts'
+import { backupRoom, noRoomForBackup, retentionTooLong } from '../lib/backup/space.ts'
 import { inspect, type Member, membersOf } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
@@ -30,8 +31,11 @@ snapshot holds every key of the cluster.
 
 Each snapshot is verified: its checksum must match, and it is test-restored into a scratch directory. Then it gets its name
 and a manifest with its cluster, revision, size and checksum. Only then are old snapshots removed. One snapshot stays for
-each of the last 24 hours (backup.keepHourly), and one for each of 7 more days (backup.keepDaily). If the disk is too full,
-nothing is saved or removed. Set backup.copy to a command that copies each good snapshot to another place.
+each of the last 24 hours (backup.keepHourly), and one for each of 7 more days (backup.keepDaily). Set backup.copy to a
+command that copies each good snapshot to another place.
+
+If the disk is too small for all snapshots, this runbook and status warn. A new backup then first removes the oldest scheduled
+backups, but never the newest. On etcd's own disk, backups leave room for three times the database.
 
 The first backup is taken immediately, on a follower. --now takes another backup and fetches it to this machine.
 
@@ -58,13 +62,18 @@ A backup taken after an accident does not replace the good one. Each member keep
     await check('Check that no restore is running', unfinishedRestore(state, run.name))
     await check('Check that etcd is installed', membersOf(state, members).map(notInstalled))
     await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
+    // Only warnings, because a full disk must not block new settings or the backups of other members.
+    await run.report(
+      membersOf(state, members).map(noRoomForBackup),
+      retentionTooLong(membersOf(state, members)),
+    )
 
-    await ensure('Install the backup program', members, member => [
+    await ensure('Install the backup program', members, async member => [
       directory(backupDirectory(cluster), { mode: '0700' }),
       directory(cluster.install.directory),
       directory(dirname(backupScript(cluster))),
       // Only root may read the program, because backup.copy can hold a password.
-      file(backupScript(cluster), renderProgram(cluster, member), { mode: '0700' }),
+      file(backupScript(cluster), renderProgram(cluster, member, await backupRoom(member)), { mode: '0700' }),
     ])
     await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [
       serviceFile(`/etc/systemd/system/${backupService}`, renderService(cluster, member)),

@@ -6,7 +6,7 @@ run_backup() { # UNIT [MARKER]: starts the backup service and waits for it. Prin
   systemctl start "$1" 2>"$SESSION/out" || {
     journalctl -q "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")" -n 5 -o cat --no-pager >&2 ||
       cat "$SESSION/out" >&2
-    die "$1 failed. Earlier backups are unchanged"
+    die "$1 failed. The last good backup is unchanged"
   }
 }
 

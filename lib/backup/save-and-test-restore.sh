@@ -68,16 +68,52 @@ detect_scheme() {
   die 3 "the member on this host does not answer at $ENDPOINT, so nothing was saved. Check: systemctl status etcd"
 }
 
-# The snapshot and its test restore exist at the same time, and a restore preallocates 64 MiB for its log.
-check_space() {
-  needed=$((2 * $(field dbSize "$status") + 128 * 1048576))
-  free=$(df --output=avail -B1 . | tail -n 1)
-  [ "$((free))" -ge "$needed" ] ||
-    die 4 "$DIRECTORY has $((free / 1048576)) MiB free and $((needed / 1048576)) MiB are needed. Nothing was saved or removed. Free some space, or change backup.directory"
+# Writes lines of TIME NAME to $WORK/all, the newest first. Files with other names are ignored.
+list_backups() {
+  d='[0-9]'
+  timestamp="$d$d$d$d$d$d$d${d}T$d$d$d$d$d${d}Z"
+  # A kill can leave a snapshot without a manifest, or the reverse. Remove only this member's leftovers.
+  # shellcheck disable=SC2231 # a pattern
+  for file in "$CLUSTER-$MEMBER-"$timestamp.db "$CLUSTER-$MEMBER-"$timestamp.json; do
+    base=${file%.*}
+    if [ ! -e "$base.json" ] || [ ! -e "$base.db" ]; then rm -f "$file"; fi
+  done
+  # shellcheck disable=SC2231
+  for file in "$CLUSTER"-*-$timestamp.json; do
+    [ -e "${file%.json}.db" ] || continue
+    base=${file%.json}
+    printf '%s %s\n' "${base##*-}" "$base"
+  done | sort -r >"$WORK/all"
+}
+
+# Removes the oldest scheduled backups until there is room for a new backup, and for etcd if it uses the same disk.
+# Manual backups and the newest scheduled backup always stay. If the room cannot be reached, nothing is removed.
+make_room() {
+  list_backups
+  needed=$((ROOM_DATABASES * $(field dbSize "$status") + ROOM_SPARE))
+  available=$(($(df --output=avail -B1 . | tail -n 1)))
+  [ "$available" -lt "$needed" ] || return 0
+  while read -r _ base; do
+    grep -q '"manual":true' "$base.json" || echo "$base"
+  done <"$WORK/all" | sed 1d | tac >"$WORK/removable"
+  set --
+  while [ "$available" -lt "$needed" ] && read -r base; do
+    # A file with a second hard link frees no space.
+    [ "$(stat -c %h "$base.db")" = 1 ] || continue
+    available=$((available + $(stat -c %s "$base.db")))
+    set -- "$@" "$base"
+  done <"$WORK/removable"
+  [ "$available" -ge "$needed" ] ||
+    die 4 "$DIRECTORY has $((available / 1000000)) MB for this backup, but needs $((needed / 1000000)) MB. Nothing was saved or removed. Free some space, or change backup.directory"
+  for base; do
+    log "warning: removing $base.db early, because the disk is too small for all backups"
+    rm -f "$base.json"
+    rm -f "$base.db"
+  done
 }
 
 corrupt() { # REASON
-  die 5 "the new snapshot is corrupt and was deleted: $1. Earlier backups are unchanged"
+  die 5 "the new snapshot is corrupt and was deleted: $1. The last good backup is unchanged"
 }
 
 # `snapshot status` does not detect a flipped bit. A restore does: it checks the SHA-256 in the last 32 bytes.
@@ -114,25 +150,12 @@ manifest() { # FILE
     "$(field version "$status")" "$(field revision "$content")" "$(field hash "$content")" "$size" "$sum"
 }
 
-# Keeps one backup for each of the newest hours, then one for each day. Files with other names are ignored.
+# Keeps one backup for each of the newest hours, then one for each day.
 # A backup taken after an accident must not replace the good one of the same hour. So manual backups are counted
 # separately, and the newest KEEP_HOURLY others always stay: `systemctl start etcd-backup` looks like the timer.
 KEEP_MANUAL=10
 prune() {
-  d='[0-9]'
-  timestamp="$d$d$d$d$d$d$d${d}T$d$d$d$d$d${d}Z"
-  # A kill can leave a snapshot without a manifest, or the reverse. Remove only this member's leftovers.
-  # shellcheck disable=SC2231 # a pattern
-  for file in "$CLUSTER-$MEMBER-"$timestamp.db "$CLUSTER-$MEMBER-"$timestamp.json; do
-    base=${file%.*}
-    if [ ! -e "$base.json" ] || [ ! -e "$base.db" ]; then rm -f "$file"; fi
-  done
-  # shellcheck disable=SC2231
-  for file in "$CLUSTER"-*-$timestamp.json; do
-    [ -e "${file%.json}.db" ] || continue
-    base=${file%.json}
-    printf '%s %s\n' "${base##*-}" "$base"
-  done | sort -r >"$WORK/all"
+  list_backups
   kept=0 manual=0 hours=0 days=0 last_hour='' last_day=''
   while read -r stamp base; do
     hour=${stamp%?????} day=${stamp%T*}
@@ -202,7 +225,7 @@ mkdir "$WORK"
 detect_scheme
 [ -n "$(field leader "$status")" ] ||
   log 'warning: this member has no leader, so the snapshot may lack recent writes'
-check_space
+make_room
 
 until
   at=$(date -u +%Y-%m-%dT%H:%M:%SZ)

@@ -1,11 +1,12 @@
 import { inspect, membersOf } from '../cluster/state.ts'
 import { dataTimeout } from '../core/data-timeout.ts'
-import type { Host } from '../core/host.ts'
+import { type Host, hostsWhere } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
 import { reportDiagnosis } from '../diagnosis/members.ts'
 import { readQuorum } from '../diagnosis/quorum.ts'
 import { backupDirectory, backupService } from '../inventory/paths.ts'
 import { backupTimeout } from './service.ts'
+import { noRoomForBackup } from './space.ts'
 
 /**
  * The step that runs the backup service once, on one of these hosts. It prefers a healthy follower, to keep load off the leader.
@@ -15,7 +16,10 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
   await reportDiagnosis(run)
   const state = await inspect(run.cluster)
   const candidates = membersOf(state, hosts)
-  const healthy = (await readQuorum(state)).healthy.filter(member => candidates.includes(member))
+  const full = await hostsWhere(candidates, noRoomForBackup)
+  const healthy = (await readQuorum(state)).healthy.filter(
+    member => candidates.includes(member) && !full.includes(member),
+  )
   const member =
     healthy.find(({ status }) => !status?.isLeader) ??
     healthy[0] ??

@@ -10,6 +10,7 @@ import { HEADER } from '../system/files.ts'
 import { PRIVATE_USERS } from '../system/namespaces.ts'
 import { HARDENING, SERVICE_DEFAULTS } from '../system/systemd.ts'
 import { quote } from '../util/quote.ts'
+import { SHARED_DISK } from './space.ts'
 
 const { backupDirectory, backupScript, backupService, binary } = paths
 
@@ -19,7 +20,7 @@ const program = readFileSync(new URL('./save-and-test-restore.sh', import.meta.u
 export const backupTimeout = ({ etcd }: ClusterSpec): number => 4 * etcd.dataTimeoutSeconds + 60
 
 /** The program that takes one backup, with the settings of a member. */
-export const renderProgram = (cluster: ClusterSpec, member: HostSpec): string => {
+export const renderProgram = (cluster: ClusterSpec, member: HostSpec, room = SHARED_DISK): string => {
   const { backup, etcd, name } = cluster
   const { certificate, key } = paths.pair('client')
   const settings = {
@@ -34,6 +35,8 @@ export const renderProgram = (cluster: ClusterSpec, member: HostSpec): string =>
     RESTORER: snapshotTool(cluster),
     KEEP_HOURLY: backup.keepHourly,
     KEEP_DAILY: backup.keepDaily,
+    ROOM_DATABASES: room.databases,
+    ROOM_SPARE: room.spare,
     COPY: backup.copy ?? '',
     TEXTFILES: cluster.monitoring.textfiles,
     STEP_TIMEOUT: etcd.dataTimeoutSeconds,

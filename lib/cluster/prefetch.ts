@@ -71,7 +71,7 @@ const onMember = (cluster: Cluster) => {
       ...[paths.backupDirectory(cluster), paths.backupScript(cluster)],
       ...[paths.backupService, paths.backupTimer].map(unit => `/etc/systemd/system/${unit}`),
     ],
-    units: [paths.backupTimer],
+    units: [paths.backupTimer, paths.backupService],
   }
 }
 

@@ -1,5 +1,6 @@
 import { backupsOn } from '../backup/manifest.ts'
 import { schedulePeriod } from '../backup/schedule.ts'
+import { noRoomForBackup, retentionTooLong } from '../backup/space.ts'
 import { hexId, readAlarms } from '../cluster/etcdctl-json.ts'
 import { inspect, type Member } from '../cluster/state.ts'
 import { DEFAULT_QUOTA } from '../config/etcd-yaml.ts'
@@ -48,6 +49,7 @@ const readUpkeep = async (host: Member, now: Date) => {
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),
+    noRoomForBackup: noRoomForBackup(host),
     backupUnit: host.unit(paths.backupService),
   })
   const hasFailed = backupUnit.LoadState === 'loaded' && backupUnit.Result !== 'success'
@@ -79,6 +81,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     earlierBackups: onAll(reachable(state.members), backupsOn).then(all =>
       all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
     ),
+    retentionProblem: retentionTooLong(state.members),
     backupPeriod: schedulePeriod(state.members),
     virtualIpProblem: state.virtualAddress && notOneHolder(state),
   })

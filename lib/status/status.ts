@@ -11,6 +11,7 @@ import { type ClusterReading, readCluster } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import {
   alarms,
+  backupSpace,
   clusterSetBack,
   databaseSize,
   differentData,
@@ -49,6 +50,7 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
     ...unfinishedRotation(members),
     ...versions(cluster),
     ...unfinishedSetup(cluster),
+    ...backupSpace(cluster),
     ...each(members, failedBackup),
     ...missingBackup(cluster),
   ]

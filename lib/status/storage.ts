@@ -1,5 +1,5 @@
 import { listEntry } from '../cluster/member-list.ts'
-import { isFragmented } from '../cluster/quota.ts'
+import { isFragmented, raiseQuota } from '../cluster/quota.ts'
 import type { Host } from '../core/host.ts'
 import { setDataAside } from '../diagnosis/data.ts'
 import { type Findings, fail, showLog, warn } from '../diagnosis/finding.ts'
@@ -72,7 +72,7 @@ export function* databaseSize({ members, alarms }: ClusterReading): Findings {
     const { name, size, quota } = fullest
     const percent = (100 * size) / quota
     const message = `The database on ${name} fills ${Math.round(percent)} % of its quota (${bytes(size)} of ${bytes(quota)}). Writes stop at 100 %`
-    const next = `${MAINTENANCE}\nif that frees too little, raise quota-backend-bytes in etcd.config, and run:\nzx runbooks/04-cluster.ts`
+    const next = `${MAINTENANCE}\nif that frees too little, ${raiseQuota(size)}, and run:\nzx runbooks/04-cluster.ts`
     yield { ...(percent > 95 ? fail : warn)('quota', message, next), host: name }
   }
   const fragmented = names(databases.filter(isFragmented))
@@ -106,6 +106,14 @@ export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings
   if (diskUsed < 90) return
   const message = `The file system with etcd's data on ${name} is ${diskUsed} % full`
   yield (diskUsed < 97 ? warn : fail)('disk', message, byHand(host, `df -h ${host.cluster.etcd.dataBase}`))
+}
+
+/** A disk is too small for the retention. It is urgent if the next backup does not fit. */
+export function* backupSpace({ members, retentionProblem }: ClusterReading): Findings {
+  for (const { name, noRoomForBackup: problem } of members)
+    if (problem) yield { ...fail('backup-space', problem.message, problem.details.next), host: name }
+  if (retentionProblem)
+    yield warn('backup-retention', retentionProblem.message, retentionProblem.details.next)
 }
 
 /** The last run of a member's backup service failed. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { linkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { host, SHELLS } from './fixture.ts'
@@ -115,3 +115,21 @@ test('a manual backup replaces no scheduled backup, and no scheduled backup repl
   for (const time of later) runAt(time)
   assert.deepEqual(stamps(), [...manual, ...later.slice(1)].map(stampOf))
 })
+
+// Each backup has 2 bytes. Day 1 is manual, day 2 has a second hard link, and day 5 is the last good backup.
+for (const [missing, exit, days] of [
+  [0, 0, '12345'],
+  [1, 0, '1245'],
+  [4, 0, '125'],
+  [5, 4, '12345'],
+] as const)
+  test(`if ${missing} bytes are missing, a backup exits with ${exit} and keeps the days ${days}`, () => {
+    const { seed, tool, run, has, directory, place } = host()
+    const nameOf = (day: string) => `demo-etcd1-2020010${day}T000000Z`
+    for (const day of '12345') seed(`2020010${day}T000000Z`)
+    writeFileSync(join(directory, `${nameOf('1')}.json`), '{"manual":true}')
+    linkSync(join(directory, `${nameOf('2')}.db`), join(place, 'pinned'))
+    tool('df', `echo ${4 * 24_576 + 256e6 - missing}`)
+    assert.equal(run().status, exit)
+    assert.equal([...'12345'].filter(day => has(`${nameOf(day)}.db`)).join(''), days)
+  })

@@ -79,3 +79,22 @@ test('a dry run warns if the program of backup.copy is missing', async () => {
     )
   }
 })
+
+test('08 warns if the retention does not fit, and its advice ends the warning', async () => {
+  const w = running()
+  for (const machine of w.machines.values()) machine.free = 350e6
+  await w.run(backup, ['--dry-run'])
+  assert.match(
+    JSON.stringify(w.events.splice(0)),
+    /room for 5 backups of 10 MB, but should keep 31.*keepHourly: 3 and keepDaily: 2/,
+  )
+  await w.run(backup, [], { ...demo, backup: { ...demo.backup, keepHourly: 3, keepDaily: 2 } })
+  assert.doesNotMatch(JSON.stringify(w.events), /room for/)
+})
+
+test('a member without room does not take the backup', async () => {
+  const w = running()
+  w.machines.get(demo.members[1]!.machine)!.free = 200e6
+  await w.run(backup)
+  assert.deepEqual(w.saves(), ['etcd3: run_backup etcd-backup.service'])
+})

@@ -99,7 +99,7 @@ test('too little space is refused before anything is saved', () => {
   tool('df', 'echo Avail; echo 100000000')
   const result = run()
   assert.equal(result.status, 4)
-  assert.match(result.stderr, /has 95 MiB free and 128 MiB are needed.*Free some space/s)
+  assert.match(result.stderr, /has 100 MB for this backup, but needs 256 MB.*Free some space/s)
   assert.deepEqual(files(), [])
 })
 

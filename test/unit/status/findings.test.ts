@@ -178,6 +178,17 @@ onMember('one backup was missed', backups(manifestAt('07:01')))
 onMember('two backups were missed', backups(manifestAt('06:59')), /^warn old-backup/)
 onMember('the last backup failed', { ...backups(manifestAt('08:10')), units: FAILED_TIMER }, /backup-failed/)
 
+const backupDisk = (device: string, kilobytes: number) => ({
+  texts: { '/proc/mounts': `/dev/sda / ext4 rw\n${device} /backups ext4 rw` },
+  outputs: { free_space: `Avail\n9999999 0 0 /\n9999999 0 0 /\n${kilobytes} 0 0 /backups` },
+})
+const SAVING = { [paths.backupService]: { ActiveState: 'activating' } }
+
+onMember('backups fit their own disk', backupDisk('/dev/sdb', 200_000))
+onMember('few backups fit', backupDisk('/dev/sdb', 125_100), /^warn backup-retention.*room for 3 backups/)
+onMember('a backup would take the room of etcd', backupDisk('/dev/sda', 200_000), /^fail backup-space etcd2/)
+onMember('a running backup takes space', { ...backupDisk('/dev/sda', 200_000), units: SAVING })
+
 test('the newest test-restored backup is shown, and one member with a backup is enough', async () => {
   const untested = manifestAt('08:59', { restored: false })
   const etcd1 = backups(manifestAt('08:30'), manifestAt('08:50'), untested)
