@@ -185,3 +185,42 @@ end_alone() { on "$1" systemctl stop alone; }
   [ "$(ctl_alone etcd2 get --print-value-only /then)" = yes ]
   end_alone etcd2
 }
+
+@test "G10: on a small disk, a new backup replaces the oldest backup, and 08 and status warn in advance" {
+  on etcd1 sh -c 'yes | head -c 1000000 | /opt/etcd/bin/etcdctls put /large'
+  # The database keeps its size after a defragmentation.
+  ctl etcd3 defrag
+  size=$(ctl etcd3 endpoint status -w fields | awk '$1 == "\"DBSize\"" { print $3 }')
+  on etcd3 mount -t tmpfs -o size=$((128000000 + size * 9 / 2)) tmpfs /var/backups/etcd
+  run -0 runbook 08-backup
+  [[ $output == *'etcd3 has room for 2 backups of '*'should keep 31'*'keepDaily: 1'* ]]
+  # shellcheck disable=SC2016 # expands over there
+  on etcd3 sh -ec 'cd /var/backups/etcd/e2e-restore
+    for day in 1 2 3 4; do
+      systemctl reset-failed
+      systemctl start etcd-backup
+      for file in $(ls | tail -n 2); do mv "$file" "e2e-restore-etcd3-2020010${day}T000000Z.${file##*.}"; done
+    done
+    ls *20200103*.db *20200104*.db
+    ! ls *20200101*'
+
+  on etcd3 mount -o remount,size=100m /var/backups/etcd
+  run -1 runbook status
+  [[ $output == *'etcd3 has '*' for its next backup, but needs '* ]]
+  on etcd3 sh -c 'cat /var/backups/etcd/*/*20200104*.db && umount /var/backups/etcd' >"$BATS_FILE_TMPDIR/large.db"
+}
+
+@test "G10: a snapshot over the quota is refused, and the advice works while the cluster is down" {
+  each sh -c 'systemctl kill -s KILL etcd; systemctl stop etcd
+    sed -i "s/^quota-backend-bytes: .*/quota-backend-bytes: 1000000/" /etc/etcd/etcd.yaml'
+  setting 'config: { quota-backend-bytes: 1000000 }'
+  directories=$(data)
+  run -5 restore --snapshot "$BATS_FILE_TMPDIR/large.db" --foreign
+  [[ $output == *'The snapshot is too large for the quota: '*' MB of 1.0 MB'* ]]
+  [ "$(data)" = "$directories" ]
+
+  setting "config: { $(grep -om 1 'quota-backend-bytes: [0-9]*' <<<"$output") }"
+  restore --snapshot "$BATS_FILE_TMPDIR/large.db" --foreign
+  ctl etcd2 put /since yes
+  unchanged 04-cluster
+}

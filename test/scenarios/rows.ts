@@ -90,6 +90,12 @@ export const ROWS: Row[] = [
     where: 'status, 09-restore, 11-members',
     suite: 'disasters',
   },
+  ...rows('G', {
+    10: [
+      'With a large database, a slow start is not a failure, and quota and disk are checked first',
+      '04-cluster, 08-backup, 09-restore, 10-upgrade, 11-members, 14-maintenance',
+    ],
+  }),
 ]
 
 /** Ids at the beginning of a test's name: `A7` and `A12` of `A7 A12: 04 --plaintext starts …`. Pure. */
