@@ -5,26 +5,33 @@ import { asked } from '../asked.ts'
 import { takeDown } from '../reliability/lab.ts'
 import { commitTried, whenEnded } from '../tried.ts'
 import { closeMasters } from './control-masters.ts'
+import { ensureController } from './debian.ts'
 import { HELP, optionsOf, type PartName } from './options.ts'
 import { fresh } from './parts/fresh.ts'
+import { large } from './parts/large.ts'
 import { noop } from './parts/noop.ts'
 import { rolls } from './parts/rolls.ts'
 import { rtt } from './parts/rtt.ts'
 import { scale } from './parts/scale.ts'
 import { startup } from './parts/startup.ts'
 import { loadResults, saveResults } from './report.ts'
-import { merged, type Results } from './results.ts'
+import { merged, type PartResult, type Results } from './results.ts'
 import type { Part } from './rounds.ts'
 import { aimOf, TARGETS, verdict } from './targets.ts'
 
 // `npm run bench` compares the runbooks with Ansible and plain sh.
 
-const MEASURES: Record<PartName, Part> = { startup, noop, fresh, rolls, rtt, scale }
+const MEASURES: Record<PartName, Part> = { startup, noop, fresh, rolls, rtt, scale, large }
 
 const seconds = (started: number): number => Math.round((performance.now() - started) / 1000)
 
-const { quick, parts } = asked(HELP, () => optionsOf(wordsAfter(import.meta.url)))
+const say = (line: string) => console.log(`  ${line}`.trimEnd())
+const tell = (name: string, ms: number, details = '') =>
+  say(`${name.padEnd(34)} ${Math.round(ms).toString().padStart(7)} ms  ${details}`)
+
+const { quick, sizes, parts } = asked(HELP, () => optionsOf(wordsAfter(import.meta.url)))
 $.quiet = true
+await ensureController(['time'], say)
 const started = performance.now()
 const commit = await commitTried()
 let results: Results = loadResults()
@@ -43,16 +50,14 @@ whenEnded(() => {
 for (const part of parts) {
   const begun = performance.now()
   console.log(chalk.bold(part))
-  try {
-    const result = await MEASURES[part]({
-      quick,
-      tell: (name, ms) => console.log(`  ${name.padEnd(34)} ${Math.round(ms).toString().padStart(7)} ms`),
-      say: line => console.log(`  ${line}`),
-    })
+  const save = (result: PartResult) => {
     const cores = availableParallelism()
     const at = new Date().toISOString()
     results = merged(results, part, result, { at, commit, quick, cores, seconds: seconds(begun) })
     saveResults(results)
+  }
+  try {
+    save(await MEASURES[part]({ quick, sizes, save, tell, say }))
   } catch (error) {
     // Ctrl-C also stopped the measured command. The process exits after the labs are removed.
     if (ended) await new Promise(() => {})

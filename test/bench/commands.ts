@@ -39,3 +39,11 @@ export const floorProbe = ({ cluster, sshConfig }: BenchCluster): Command =>
 /** A login to each host. */
 export const bareSsh = (sshConfig: string, hosts: { name: string }[], most = 0): Command =>
   sh('true.sh', sshConfig, names(hosts), String(most))
+
+/** Saves and test-restores a snapshot on a member, and fetches it to `file`. */
+export const floorBackup = ({ sshConfig }: BenchCluster, member: string, file: string): Command =>
+  sh('backup.sh', sshConfig, member, file)
+
+/** Copies `file` to all members, and restores it there. No member stops. */
+export const floorRestore = ({ cluster, sshConfig }: BenchCluster, file: string): Command =>
+  sh('restore.sh', sshConfig, names(cluster.members), file)

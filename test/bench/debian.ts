@@ -8,7 +8,7 @@ import { existing } from '../lab/state.ts'
 import type { TestLab } from '../reliability/lab.ts'
 
 /** The controller's packages. Debian's ansible includes community.crypto. */
-const HERE = ['ansible', 'ansible-core', 'ansible-mitogen', 'openssl', 'time']
+export const ANSIBLE_PACKAGES = ['ansible', 'ansible-core', 'ansible-mitogen', 'openssl']
 
 /** What Ansible's modules need on a host; the runbooks need none of it. */
 const THERE = ['python3', 'python3-apt']
@@ -18,11 +18,11 @@ const FORMAT = '${db:Status-Status} ${Package}\n'
 const SUITE = 'bookworm'
 
 /** Installs from Debian what is missing here. */
-export const ensureController = async (say: (line: string) => void): Promise<void> => {
+export const ensureController = async (packages: string[], say: (line: string) => void): Promise<void> => {
   const { stdout } = await $({
     nothrow: true,
-  })`dpkg-query -W -f ${FORMAT} ${HERE}`
-  const missing = HERE.filter(name => !stdout.split('\n').includes(`installed ${name}`))
+  })`dpkg-query -W -f ${FORMAT} ${packages}`
+  const missing = packages.filter(name => !stdout.split('\n').includes(`installed ${name}`))
   if (!missing.length) return
   say(`Installing Debian packages: ${missing.join(' ')}`)
   const apt = ['-qq', '-o', 'DPkg::Lock::Timeout=300']

@@ -11,10 +11,11 @@ import { archiveName, release } from '../lab/releases.ts'
 import { existing } from '../lab/state.ts'
 import { type TestLab, withLab } from '../reliability/lab.ts'
 import { chain } from './commands.ts'
-import { ensureController, installPython } from './debian.ts'
+import { ANSIBLE_PACKAGES, ensureController, installPython } from './debian.ts'
 import { timed } from './measure.ts'
 
-const THREE_AND_ONE = ['--members', '3', '--lbs', '1']
+/** The flags for a lab of three members and a load balancer. */
+export const THREE_AND_ONE = ['--members', '3', '--lbs', '1']
 
 /** Provides three empty members and a load balancer during `use`. */
 export const withHosts = <T>(use: (lab: TestLab) => Promise<T>): Promise<T> =>
@@ -33,7 +34,7 @@ export const withAnsibleHosts = <T>(
   use: (lab: TestLab) => Promise<T>,
 ): Promise<T> =>
   withLab('bench-ansible', THREE_AND_ONE, async lab => {
-    await ensureController(say)
+    await ensureController(ANSIBLE_PACKAGES, say)
     await installPython(lab)
     return use(lab)
   })

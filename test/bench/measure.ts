@@ -11,8 +11,8 @@ import type { Sample } from './results.ts'
 /** A program that is measured, with its arguments. */
 export type Command = { words: string[]; env?: NodeJS.ProcessEnv; cwd?: string; input?: string }
 
-/** The complete output. */
-export type Timed = Sample & { said: string }
+/** With the complete output, and the start as Date.now(). */
+export type Timed = Sample & { said: string; startedAt: number }
 
 /** The timeout of a measured command, in ms. */
 const LIMIT = 600_000
@@ -22,6 +22,7 @@ export const timed = async ({ words, env, cwd, input }: Command): Promise<Timed>
   const directory = await mkdtemp(join(tmpdir(), 'bench-'))
   const file = join(directory, 'usage')
   try {
+    const startedAt = Date.now()
     const started = performance.now()
     // Unlike Node, time(1) includes the CPU time of children.
     const child = spawn('/usr/bin/time', ['-q', '-o', file, '-f', '%U %S %M', ...words], {
@@ -44,7 +45,13 @@ export const timed = async ({ words, env, cwd, input }: Command): Promise<Timed>
     if (code !== 0)
       throw new Error(`${words.join(' ').slice(0, 300)} ended with ${code}:\n${said.trim().slice(-2000)}`)
     const [user = 0, system = 0, peakKb = 0] = (await readFile(file, 'utf8')).trim().split(' ').map(Number)
-    return { ms, cpuMs: Math.round((user + system) * 1000), peakMb: Math.round(peakKb / 1024), said }
+    return {
+      ms,
+      cpuMs: Math.round((user + system) * 1000),
+      peakMb: Math.round(peakKb / 1024),
+      said,
+      startedAt,
+    }
   } finally {
     await rm(directory, { recursive: true, force: true })
   }
@@ -77,7 +84,8 @@ const family = (root: number): number[] => {
 const memoryOf = (pid: number): number =>
   Number(/^Pss:\s+(\d+)/m.exec(textOf(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0)
 
-const textOf = (file: string): string => {
+/** The text of a file in /proc. Empty if its process has exited. */
+export const textOf = (file: string): string => {
   try {
     return readFileSync(file, 'utf8')
   } catch {

@@ -1,20 +1,32 @@
-import { FLAG, LIST, parseOptions, select } from '../asked.ts'
+import { usage } from '../../lib/errors/problem.ts'
+import { FLAG, LIST, parseOptions, select, VALUE } from '../asked.ts'
 
 /** What is measured, in this order; a part has labs and rounds of its own. */
-export const PARTS = ['startup', 'noop', 'fresh', 'rolls', 'rtt', 'scale'] as const
+export const PARTS = ['startup', 'noop', 'fresh', 'rolls', 'rtt', 'scale', 'large'] as const
 export type PartName = (typeof PARTS)[number]
 
+const SIZES = { quick: '0.25', full: '0.25,1,2.5' }
+/** Leaves room below the quota of 8 GiB. */
+const MAX_GB = 7
+
 /** What `npm run bench -- --help` shows. */
-export const HELP = `npm run bench                       run all parts (about half an hour), and update docs/performance.md
-npm run bench -- --quick            use fewer rounds and hosts
+export const HELP = `npm run bench                       run all parts (about 45 minutes), and update docs/performance.md
+npm run bench -- --quick            use fewer rounds, hosts and sizes
 npm run bench -- --only noop        run one part (repeatable): ${PARTS.join(', ')}
+npm run bench -- --sizes 0.5,2      set the database sizes of the part large, in GB (default: ${SIZES.full})
 KEEP_LAB=1 npm run bench -- …       keep the labs for debugging
 
 Creates temporary labs, and installs Ansible and Mitogen from Debian on this machine. Use an idle machine.
+The part large needs about 16 GB of memory and 40 GB of disk space.
 A missed target does not fail the run.`
 
 /** Parses the command line. @throws Problem exit 2 */
 export const optionsOf = (args: readonly string[]) => {
-  const given = parseOptions('bench', args, { quick: FLAG, only: LIST })
-  return given === 'help' ? given : { quick: given.quick ?? false, parts: select(PARTS, given.only) }
+  const given = parseOptions('bench', args, { quick: FLAG, only: LIST, sizes: VALUE })
+  if (given === 'help') return given
+  const quick = given.quick ?? false
+  const sizes = (given.sizes ?? (quick ? SIZES.quick : SIZES.full)).split(',').map(Number)
+  if (!sizes.every((gb, at) => gb > (sizes[at - 1] ?? 0) && gb <= MAX_GB))
+    throw usage(`--sizes needs ascending numbers up to ${MAX_GB}, such as ${SIZES.full}`)
+  return { quick, sizes, parts: select(PARTS, given.only) }
 }

@@ -1,3 +1,4 @@
+import { WORK } from './large/figures.ts'
 import type { PartName } from './options.ts'
 import type { Results, Run } from './results.ts'
 import { bars, type Line, lines } from './svg.ts'
@@ -21,12 +22,28 @@ const linesOf = (runs: Run[], value: (run: Run) => number): Line[] =>
 
 const ticksOf = (runs: Run[]): number[] => [...new Set(runs.map(run => run.x ?? 0))]
 
+const RUNBOOKS = [WORK.roll, WORK.backup, WORK.replacement, WORK.defragmentation, WORK.restore]
+
 type Plot = { part: PartName; draw: (runs: Run[]) => string }
 
 /** The pictures of docs/performance.md, by the name of their file. */
 const PLOTS: Record<string, Plot> = {
   noop: { part: 'noop', draw: runs => barsOf('Nothing to do, four hosts', runs) },
   fresh: { part: 'fresh', draw: runs => barsOf('A new cluster, four hosts', runs) },
+  large: {
+    part: 'large',
+    draw: runs =>
+      lines(
+        'Time of a whole run, three members',
+        'database, GB',
+        'seconds',
+        ticksOf(runs),
+        linesOf(
+          runs.filter(({ name }) => RUNBOOKS.includes(name)),
+          run => seconds(run.median),
+        ),
+      ),
+  },
   rtt: {
     part: 'rtt',
     draw: runs =>

@@ -3,6 +3,7 @@ import { textOf } from '../bats.ts'
 import { ROOT } from '../lab/paths.ts'
 import { withMade } from '../made.ts'
 import { markdownTable } from '../markdown.ts'
+import { largeTable, sizingTable } from './large/figures.ts'
 import type { PartName } from './options.ts'
 import { plotsOf } from './plots.ts'
 import { NOTHING, type Results, type Run } from './results.ts'
@@ -18,10 +19,19 @@ const targets = ({ ratios }: Results): string => {
     if (value === undefined) return []
     const unit = target.unit ? ` ${target.unit}` : ''
     const met = verdict(target, value, [text => text, text => `**${text}**`])
-    return [[`\`${target.ratio}\``, `${value}${unit}`, aimOf(target), met, target.means]]
+    return [
+      [
+        `\`${target.ratio}\``,
+        `${value}${unit}`,
+        aimOf(target),
+        met,
+        target.gb ? `${target.gb} GB` : 'almost empty',
+        target.means,
+      ],
+    ]
   })
   return rows.length
-    ? markdownTable(['name', 'measured', 'target', 'result', 'meaning'], rows)
+    ? markdownTable(['name', 'measured', 'target', 'result', 'database', 'meaning'], rows)
     : 'Not measured yet.'
 }
 
@@ -33,11 +43,8 @@ const UNITS: Partial<Record<PartName, [heading: string, unit: string]>> = {
   scale: ['hosts', ''],
 }
 
-const times = (results: Results, part: PartName): string => {
-  const runs = results.runs.filter(run => run.part === part)
-  const [heading, unit] = UNITS[part] ?? []
-  const measured = results.measured[part]
-  if (!runs.length || !measured) return 'Not measured yet.'
+const timesTable = (runs: Run[]): string => {
+  const [heading, unit] = UNITS[runs[0]!.part] ?? []
   const rows = runs.map(run => [
     run.name,
     ...sizeOf(run, unit ?? ''),
@@ -47,8 +54,16 @@ const times = (results: Results, part: PartName): string => {
     String(run.samples.length),
   ])
   const columns = ['', ...(heading ? [heading] : []), 'median', 'min – max', 'controller CPU time', 'runs']
+  return markdownTable(columns, rows)
+}
+
+const times = (results: Results, part: PartName): string => {
+  const runs = results.runs.filter(run => run.part === part)
+  const measured = results.measured[part]
+  if (!runs.length || !measured) return 'Not measured yet.'
   const when = `Measured on ${measured.at.slice(0, 10)} at ${measured.commit} on ${measured.cores} cores${measured.quick ? ', in a quick run' : ''}.`
-  return `${markdownTable(columns, rows)}\n\n${when}`
+  if (part === 'large') return `${largeTable(runs)}\n\n${when}`
+  return `${timesTable(runs)}\n\n${when}${part === 'startup' ? '' : ' The database was almost empty.'}`
 }
 
 const pictures = (results: Results, part: PartName): string =>
@@ -77,6 +92,8 @@ const MADE: Record<string, (results: Results) => string> = {
   fresh: results => `${pictures(results, 'fresh')}${times(results, 'fresh')}`,
   differences,
   rolls: results => times(results, 'rolls'),
+  large: results => `${pictures(results, 'large')}${times(results, 'large')}`,
+  sizing: sizingTable,
   rtt: results => `${pictures(results, 'rtt')}${times(results, 'rtt')}`,
   scale: results => `${pictures(results, 'scale')}${times(results, 'scale')}`,
   startup: results => times(results, 'startup'),

@@ -11,7 +11,7 @@ export type Sample = {
   peakMb?: number
 }
 
-/** All samples of one tool. `x` is the round-trip time in ms, or the number of hosts. */
+/** All samples of one tool. `x` is the round-trip time in ms, the number of hosts, or the database size in GB. */
 export type Run = {
   part: PartName
   name: string
@@ -21,8 +21,21 @@ export type Run = {
   max: number
   cpuMs?: number
   peakMb?: number
+  /** The longest time that a writer waited for an acknowledged write. */
+  gapMs?: number
+  failedWrites?: number
   /** ms, in the order they were measured. */
   samples: number[]
+}
+
+/** What one member needs for a database of `gb` GB. Disk space and memory are in bytes. */
+export type Sizing = {
+  gb: number
+  data: number
+  extraDisk: number
+  memory: number
+  restoreMs: number
+  outageMs: number
 }
 
 /** When, where from and how thoroughly a part was measured (UTC, ISO 8601). */
@@ -43,10 +56,11 @@ export type Results = {
   measured: Partial<Record<PartName, Measured>>
   /** For each tool, how its new cluster differs from that of the runbooks. */
   differs: Record<string, string[]>
+  sizing?: Sizing[]
 }
 
 /** The result of a part. */
-export type PartResult = { runs: Run[]; ratios: Record<string, number>; differs?: Results['differs'] }
+export type PartResult = Pick<Results, 'runs' | 'ratios' | 'sizing'> & { differs?: Results['differs'] }
 
 /** Sums samples up. Pure. */
 export const runOf = (part: PartName, name: string, samples: Sample[], x?: number): Run => {
@@ -79,7 +93,7 @@ export const medianOf = (runs: readonly Run[], name: string): number => {
 export const merged = (
   before: Results,
   part: PartName,
-  { runs, ratios, differs }: PartResult,
+  { runs, ratios, differs, sizing }: PartResult,
   measured: Omit<Measured, 'ratios'>,
 ): Results => {
   const gone = before.measured[part]?.ratios ?? []
@@ -90,6 +104,7 @@ export const merged = (
     runs: PARTS.flatMap(each => (each === part ? runs : before.runs.filter(run => run.part === each))),
     measured: { ...before.measured, [part]: { ...measured, ratios: Object.keys(ratios) } },
     differs: differs ?? before.differs,
+    sizing: sizing ?? before.sizing,
   }
 }
 

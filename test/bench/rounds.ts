@@ -3,8 +3,12 @@ import type { PartResult } from './results.ts'
 /** The context of a part. A quick run has fewer rounds. */
 export type Bench = {
   quick: boolean
+  /** Database sizes in GB, ascending. */
+  sizes: number[]
+  /** Saves what a long part has measured so far. */
+  save: (result: PartResult) => void
   /** Prints a measurement. */
-  tell: (name: string, ms: number) => void
+  tell: (name: string, ms: number, details?: string) => void
   say: (line: string) => void
 }
 

@@ -7,6 +7,7 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 }
 .quiet { fill: #59636e }
 .rule { stroke: #d1d9e0 }
 .c0 { fill: #0969da; stroke: #0969da } .c1 { fill: #8c959f; stroke: #8c959f } .c2 { fill: #bc4c00; stroke: #bc4c00 }
+.c3 { fill: #2da44e; stroke: #2da44e } .c4 { fill: #a371f7; stroke: #a371f7 }
 .line { fill: none; stroke-width: 2 }
 @media (prefers-color-scheme: dark) {
   text { fill: #f0f6fc }
@@ -84,6 +85,9 @@ export const lines = (title: string, x: string, y: string, ticks: number[], all:
   const atX = (value: number) => Math.round(PLOT.left + ((PLOT.right - PLOT.left) * value) / mostX)
   const atY = (value: number) => Math.round(PLOT.bottom - ((PLOT.bottom - PLOT.top) * value) / mostY)
   const rules = Array.from({ length: Math.round(mostY / step) + 1 }, (_, at) => at * step)
+  // A character is about 7 units wide.
+  const legendX = (at: number) =>
+    all.slice(0, at).reduce((x, { name }) => x + 36 + 7 * name.length, PLOT.left + 90)
   return frame(title, HEIGHT, [
     ...rules.flatMap(value => [
       `<line x1="${PLOT.left}" x2="${PLOT.right}" y1="${atY(value)}" y2="${atY(value)}" class="rule"/>`,
@@ -95,8 +99,8 @@ export const lines = (title: string, x: string, y: string, ticks: number[], all:
     ...all.flatMap(({ name, points }, at) => [
       `<polyline class="line c${at}" style="fill: none" points="${points.map(point => `${atX(point[0])},${atY(point[1])}`).join(' ')}"/>`,
       ...points.map(point => `<circle cx="${atX(point[0])}" cy="${atY(point[1])}" r="3" class="c${at}"/>`),
-      `<rect x="${PLOT.left + 90 + at * 210}" y="${PLOT.top - 19}" width="12" height="12" class="c${at}"/>`,
-      label(PLOT.left + 108 + at * 210, PLOT.top - 8, name),
+      `<rect x="${legendX(at)}" y="${PLOT.top - 19}" width="12" height="12" class="c${at}"/>`,
+      label(legendX(at) + 18, PLOT.top - 8, name),
     ]),
   ])
 }

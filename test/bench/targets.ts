@@ -1,3 +1,5 @@
+import { TARGET_GB } from './large/figures.ts'
+
 /** A ratio and its target. */
 export type Target = {
   ratio: string
@@ -6,6 +8,8 @@ export type Target = {
   least?: number
   most?: number
   unit?: string
+  /** The database size. Without it, the database is almost empty. */
+  gb?: number
 }
 
 /** The targets, in display order. */
@@ -57,6 +61,38 @@ export const TARGETS: Target[] = [
     ratio: 'roll_vs_restarts',
     means: 'rolling restart: total time divided by the restart times',
     most: 2,
+  },
+  {
+    ratio: 'large_roll_gap_ms',
+    means: 'rolling restart, cold page cache: longest gap for a client',
+    most: 1000,
+    unit: 'ms',
+    gb: TARGET_GB,
+  },
+  {
+    ratio: 'large_restart_gap_ms',
+    means: 'plain restart of one member, cold page cache: longest gap for a client',
+    unit: 'ms',
+    gb: TARGET_GB,
+  },
+  {
+    ratio: 'backup_vs_floor',
+    means: 'backup, test restore and fetch: times slower than plain commands',
+    most: 1.3,
+    gb: TARGET_GB,
+  },
+  {
+    ratio: 'restore_vs_floor',
+    means: 'restore, up to the stop of the members: times slower than plain commands',
+    most: 1.3,
+    gb: TARGET_GB,
+  },
+  {
+    ratio: 'large_peak_mb',
+    means: 'peak RSS of the largest process on the controller',
+    most: 200,
+    unit: 'MB',
+    gb: TARGET_GB,
   },
   { ratio: 'noop_rtts', means: 'nothing to do: sequential round trips', most: 12 },
   { ratio: 'scale_vs_ssh', means: 'wall time for each additional host, relative to plain ssh', most: 1.5 },

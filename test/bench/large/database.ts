@@ -1,0 +1,139 @@
+import { randomBytes } from 'node:crypto'
+import { type ClientHttp2Session, connect } from 'node:http2'
+import { retry } from 'zx'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
+import { url } from '../../../lib/inventory/formats.ts'
+import { gateway, type Identity } from '../../reliability/load/gateway.ts'
+import { base64 } from '../../reliability/load/kv.ts'
+
+/** With the default of etcd 3.5, the raft log would keep all the data in memory, and each start would replay it. */
+export const SNAPSHOT_COUNT = 1000
+
+/** About the size of a Kubernetes pod. */
+const VALUE_BYTES = 3500
+const KEYS_PER_TRANSACTION = 125
+const KEYS_PER_DELETE = 10_000
+
+const keyOf = (index: number): string => `/fill/${String(index).padStart(8, '0')}`
+const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make)
+
+const varint = (n: number): number[] => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >> 7)])
+
+/** A length-delimited field (protobuf.dev, "Encoding"). */
+const field = (number: number, ...parts: Buffer[]): Buffer => {
+  const content = Buffer.concat(parts)
+  return Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(content.length)]), content])
+}
+
+/** Writes random values in one transaction. It uses gRPC, because the JSON gateway would slow down the fill. */
+const putAll = (session: ClientHttp2Session, keys: string[], valueBytes: number) =>
+  new Promise<void>((resolve, reject) => {
+    // TxnRequest.success, RequestOp.request_put, PutRequest.key and value (etcd's rpc.proto).
+    const message = Buffer.concat(
+      keys.map(key => field(2, field(2, field(1, Buffer.from(key)), field(2, randomBytes(valueBytes))))),
+    )
+    const prefix = Buffer.alloc(5)
+    prefix.writeUInt32BE(message.length, 1)
+    const headers: Record<string, unknown> = {}
+    session
+      .request({ ':method': 'POST', ':path': '/etcdserverpb.KV/Txn', 'content-type': 'application/grpc' })
+      .on('response', received => Object.assign(headers, received))
+      .on('trailers', received => Object.assign(headers, received))
+      .on('error', reject)
+      .on('close', () =>
+        headers['grpc-status'] === '0'
+          ? resolve()
+          : reject(new Error(`a transaction failed: ${headers['grpc-message']}`)),
+      )
+      .resume()
+      .end(Buffer.concat([prefix, message]))
+  })
+
+type Status = {
+  header: { member_id: string; revision: string }
+  leader: string
+  dbSize: string
+  dbSizeInUse: string
+}
+
+/** Fills and fragments the database of a cluster. All sizes are in bytes. */
+export const databaseOf = (cluster: ClusterSpec, identity: Identity) => {
+  const send = gateway(identity)
+  // The first attempt may use a connection from before a restart.
+  const call = (endpoint: string, path: string, body = {}) =>
+    retry(2, () => send(endpoint, path, body, { timeout: 300_000 }))
+  const members = () =>
+    Promise.all(
+      cluster.members.map(async host => {
+        const endpoint = url('https', host.address, cluster.etcd.clientPort)
+        const { header, leader, dbSize, dbSizeInUse } = (await call(
+          endpoint,
+          '/v3/maintenance/status',
+        )) as Status
+        const isLeader = header.member_id === leader
+        return {
+          host,
+          endpoint,
+          isLeader,
+          revision: header.revision,
+          size: Number(dbSize),
+          used: Number(dbSizeInUse),
+        }
+      }),
+    )
+  const leader = () =>
+    retry(30, 1000, async () => {
+      const member = (await members()).find(({ isLeader }) => isLeader)
+      if (!member) throw new Error('the cluster has no leader')
+      return member
+    })
+  let keys = 0
+
+  return {
+    follower: async () => (await members()).find(({ isLeader }) => !isLeader)!.host,
+
+    size: async () => Math.max(...(await members()).map(({ size }) => size)),
+
+    growTo: async (size: number) => {
+      const { ca, certificate: cert, key } = identity
+      // A session's error also fails its requests.
+      const session = connect((await leader()).endpoint, { ca, cert, key }).on('error', () => {})
+      const put = (keys: string[], valueBytes: number) =>
+        retry(5, 1000, () => putAll(session, keys, valueBytes))
+      try {
+        while ((await leader()).used < size)
+          await Promise.all(
+            times(12, () =>
+              put(
+                times(KEYS_PER_TRANSACTION, () => keyOf(keys++)),
+                VALUE_BYTES,
+              ),
+            ),
+          )
+        // Force a raft snapshot, so that no start replays the large transactions.
+        for (let written = 0; written <= SNAPSHOT_COUNT; written += 100)
+          await Promise.all(times(100, () => put(['/small'], 1)))
+      } finally {
+        session.destroy()
+      }
+    },
+
+    /** Deletes keys and compacts, until every member has about this much free space in its file. */
+    free: async (space: number) => {
+      const { endpoint, used } = await leader()
+      const count = Math.ceil((keys * space) / used)
+      for (let from = 0; from < count; from += KEYS_PER_DELETE) {
+        const to = Math.min(count, from + KEYS_PER_DELETE)
+        await call(endpoint, '/v3/kv/deleterange', { key: base64(keyOf(from)), range_end: base64(keyOf(to)) })
+      }
+      await call(endpoint, '/v3/kv/compaction', { revision: (await leader()).revision, physical: true })
+      await retry(240, 500, async () => {
+        const late = (await members()).find(({ size, used }) => size - used < 0.95 * space)
+        if (late)
+          throw new Error(`the compaction freed only ${late.size - late.used} bytes on ${late.host.name}`)
+      })
+    },
+  }
+}
+
+export type Database = ReturnType<typeof databaseOf>

@@ -1,0 +1,77 @@
+import { bytes } from '../../../lib/util/text.ts'
+import { markdownTable } from '../../markdown.ts'
+import { medianOf, type Results, type Run, type Sizing } from '../results.ts'
+import { slope } from '../statistics.ts'
+import { formatDuration } from '../svg.ts'
+
+/** The names of the runs. */
+export const WORK = {
+  restart: 'plain restart of one member',
+  roll: 'rolling restart',
+  plainBackup: 'plain backup',
+  backup: 'backup',
+  replacement: 'replacement',
+  defragmentation: 'defragmentation',
+  plainRestore: 'plain restore, up to the stop',
+  preparation: 'restore, up to the stop',
+  restore: 'restore',
+}
+
+/** The database size that the targets apply to. */
+export const TARGET_GB = 2.5
+/** The largest size that etcd suggests (etcd docs, "System limits"). */
+const LIMIT_GB = 8
+
+/** The figures that have targets. Empty unless TARGET_GB was measured. */
+export const largeRatios = (all: Run[]): Record<string, number> => {
+  const runs = all.filter(({ x }) => x === TARGET_GB)
+  if (!runs.length) return {}
+  const gapOf = (name: string) => runs.find(run => run.name === name)!.gapMs!
+  return {
+    large_roll_gap_ms: gapOf(WORK.roll),
+    large_restart_gap_ms: gapOf(WORK.restart),
+    backup_vs_floor: medianOf(runs, WORK.backup) / medianOf(runs, WORK.plainBackup),
+    restore_vs_floor: medianOf(runs, WORK.preparation) / medianOf(runs, WORK.plainRestore),
+    large_peak_mb: Math.max(...runs.map(({ peakMb = 0 }) => peakMb)),
+  }
+}
+
+/** One row for each run, grouped by the work. */
+export const largeTable = (runs: Run[]): string =>
+  markdownTable(
+    ['', 'database', 'time', 'longest gap', 'failed writes', 'controller peak RSS'],
+    Object.values(WORK)
+      .flatMap(name => runs.filter(run => run.name === name))
+      .map(({ name, x, median, gapMs, failedWrites, peakMb }) => [
+        name,
+        `${x} GB`,
+        formatDuration(median),
+        gapMs === undefined ? '' : formatDuration(gapMs),
+        String(failedWrites ?? ''),
+        peakMb === undefined ? '' : `${peakMb} MB`,
+      ]),
+  )
+
+/** One row for each size. Two or more sizes are extrapolated from the largest, with the slope of least squares. */
+export const sizingTable = ({ sizing = [] }: Results): string => {
+  const largest = sizing.at(-1)
+  if (!largest) return 'Not measured yet.'
+  const seconds = (ms: number) => `${Math.round(ms / 1000)} s`
+  const row = (label: string, value: (key: keyof Sizing) => number) => [
+    label,
+    bytes(value('data')),
+    bytes(value('extraDisk')),
+    bytes(value('memory')),
+    seconds(value('restoreMs')),
+    seconds(value('outageMs')),
+  ]
+  const extrapolated = (key: keyof Sizing) =>
+    largest[key] + (LIMIT_GB - largest.gb) * Math.max(0, slope(sizing.map(size => [size.gb, size[key]])))
+  const rows = sizing.map(size => row(`${size.gb} GB`, key => size[key]))
+  if (sizing.length > 1 && largest.gb < LIMIT_GB)
+    rows.push(row(`${LIMIT_GB} GB, **extrapolated**`, extrapolated))
+  return markdownTable(
+    ['database', 'data directory', 'extra disk space', 'memory', 'restore time', 'outage in a restore'],
+    rows,
+  )
+}

@@ -1,0 +1,66 @@
+import { retry } from 'zx'
+import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
+import { url } from '../../../lib/inventory/formats.ts'
+import type { Operation } from '../../reliability/checker/history.ts'
+import { writer } from '../../reliability/load/clients.ts'
+import { gateway, type Identity } from '../../reliability/load/gateway.ts'
+import { longestGap, type Window } from '../measure.ts'
+
+const WRITES_PER_SECOND = 20
+const TIMEOUT_MS = 2000
+
+/** The longest gap of any one writer, and the failed writes of all writers. Pure. */
+export const disruption = (histories: Operation[][], window: Window) => ({
+  gapMs: Math.round(Math.max(...histories.map(operations => longestGap(operations, window)))),
+  failedWrites: histories
+    .flat()
+    .filter(({ call, outcome }) => outcome !== 'ok' && call >= window.from && call < window.to).length,
+})
+
+/** Starts as many writers as there are members. Each has its own connection to the load balancer. */
+export const startWriters = ({ members, loadBalancers, haproxy }: ClusterSpec, identity: Identity) => {
+  const endpoint = url('https', loadBalancers[0]!.address, haproxy.port)
+  const histories = members.map((): Operation[] => [])
+  let isStopped = false
+  let number = 0
+  const shared = {
+    random: Math.random,
+    timeout: TIMEOUT_MS,
+    prefix: '/writers/',
+    stopped: () => isStopped,
+    next: () => ++number,
+  }
+  const running = histories.map(operations => {
+    const call = gateway(identity)
+    return writer(
+      { ...shared, operations },
+      (request, options) => call(endpoint, ...request, options),
+      WRITES_PER_SECOND,
+    )
+  })
+
+  const untilAllWrite = async (): Promise<number> => {
+    const since = performance.now()
+    const writes = (operations: Operation[]) =>
+      operations.some(({ call, outcome }) => outcome === 'ok' && call > since)
+    await retry(1200, 100, () => {
+      if (!histories.every(writes)) throw new Error('a writer got no answer for 2 minutes')
+    })
+    return performance.now()
+  }
+
+  return {
+    /** Runs `work`, and adds its `disruption`. A gap that outlasts the work counts in full. */
+    during: async <T>(work: () => Promise<T>) => {
+      const from = await untilAllWrite()
+      const result = await work()
+      return { ...result, ...disruption(histories, { from, to: await untilAllWrite() }) }
+    },
+    stop: async () => {
+      isStopped = true
+      await Promise.all(running)
+    },
+  }
+}
+
+export type Writers = ReturnType<typeof startWriters>
