@@ -65,7 +65,8 @@ its name. --yes does not answer that question.
 --snapshot latest takes the backup with the highest revision of the current cluster.
 
 Every member first restores the snapshot next to its data, while the old cluster keeps serving. Then all members stop, rename
-their old data, and start with the restored data. Clients get no answer for a few seconds. The old data is never deleted.
+their old data, and start with the restored data. The old data is never deleted. Clients get no answer for a few seconds, or
+longer with gigabytes of data: see “Sizing” in docs/performance.md.
 
 The new cluster has its own token, so a member with old data cannot join it. The revision is bumped and marked as compacted, so
 watches end and clients list again (etcd 3.4.27, 3.5.10 and newer). Users, roles and leases come from the snapshot.

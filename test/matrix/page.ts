@@ -53,7 +53,7 @@ export const matrixPage = (rows: Row[]): string => {
 
 Each row tests one etcd version on one Debian release, with three members and a load balancer. The columns are the tests in
 [test/matrix](../test/matrix). The 3.4 and 3.5 binaries are Debian's builds. To test another version, put its release archive
-into \`test/lab/mirror\`.
+into \`test/lab/mirror\`. All databases were almost empty.
 
 Debian testing has Rust's coreutils and sudo-rs, like Ubuntu since 25.10. There the runbooks log in as a user with sudo.
 
