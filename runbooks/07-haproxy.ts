@@ -16,6 +16,7 @@ import {
   keepalivedUnit,
   pair,
 } from '../lib/inventory/paths.ts'
+import { endDrains } from '../lib/load-balancer/drain.ts'
 import { backendsDown, haproxyService } from '../lib/load-balancer/haproxy.ts'
 import { checkCertificateHash, checksUseTls, haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
 import { keepalivedSettings } from '../lib/load-balancer/keepalived-config.ts'
@@ -47,7 +48,7 @@ leader, answers a linearizable read, and is not a learner. A cluster over its sp
 clients can free space.
 
 A new configuration is validated, then loaded by a reload. Open connections continue. If the reload fails, the change is
-rolled back. Statistics are available only on a socket and on loopback.
+rolled back. Statistics are available only on a socket and on loopback. A drained member gets clients again.
 
 With virtualAddress in the inventory, keepalived keeps that virtual IP on one healthy load balancer. If this host or its
 HAProxy fails, the virtual IP moves within about 3 s and clients reconnect. It does not move back. If you remove
@@ -104,6 +105,7 @@ async function setUpHaproxy(run: Run, hosts: Host[]) {
   await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', haproxyUnit)], { required: true })
   await rolling('Configure HAProxy', hosts, haproxySettings, haproxyService)
   await ensure('Start HAProxy', hosts, () => [unit(haproxyUnit), running(haproxyUnit)])
+  await endDrains(run)
   await check(
     'Check that HAProxy sees a majority of members',
     lasting(run, () => hosts.map(backendsDown)),

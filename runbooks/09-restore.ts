@@ -304,7 +304,7 @@ async function startNewCluster({ cluster, change, verify }: Run, members: Host[]
   journalctl -u etcd -n 50
 ${resumeOrGiveUp(marker)}`,
   }
-  // One at a time: etcd's initial corruption check waits 7 s for each peer that listens but does not answer yet.
+  // One at a time: etcd's optional initial corruption check waits 7 s for each peer that listens but does not answer.
   for (const member of members)
     await change(
       `Start ${member.name} with the restored data`,

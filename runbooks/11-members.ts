@@ -16,7 +16,7 @@ import { waitFor } from '../lib/core/wait.ts'
 import { nothingToJoin } from '../lib/diagnosis/recovery.ts'
 import { firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
 import { dataDirectory } from '../lib/inventory/paths.ts'
-import { drainForRemoval } from '../lib/load-balancer/drain.ts'
+import { drain } from '../lib/load-balancer/drain.ts'
 import { etcdService, untilHealthy, untilReady } from '../lib/members/etcd-service.ts'
 import { type Marker, markerOf, timestampOf, writeMarker } from '../lib/members/marker.ts'
 import {
@@ -290,7 +290,7 @@ async function removeMember({ cluster, check, change }: Run, entry: ListedMember
     const state = await inspect(cluster)
     await stopIf(cannotRemove(state))
     if (host && (await isEnabled(host, 'etcd.service'))) await host.change`disable_unit etcd.service`
-    await drainForRemoval(cluster, entry)
+    await drain(cluster, entry, { disconnect: true })
 
     // Only the leader can transfer leadership. If no remaining member is the leader, it may be this member.
     const [url] = entry.clientUrls

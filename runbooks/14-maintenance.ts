@@ -8,6 +8,7 @@ import { type Host, hostsWhere, onAll } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { waitFor } from '../lib/core/wait.ts'
+import { comparableHashes } from '../lib/diagnosis/hashes.ts'
 import { failed, stopIf } from '../lib/errors/problem.ts'
 import { dataDirectory } from '../lib/inventory/paths.ts'
 import { endDrains, withoutClients } from '../lib/load-balancer/drain.ts'
@@ -36,8 +37,11 @@ other members. The leader transfers leadership and goes last.
 A cluster that is over its space quota (alarm NOSPACE) refuses writes. Then this runbook compacts all old revisions,
 defragments, and disarms the alarm. If that frees too little space, it prints what to do.
 
+--compare also hashes all keys of each member, to find corrupt data. A hash can stall a member, so the same order applies.
+
 It changes nothing while a member is down, joining or catching up.`,
     wholeCluster: true,
+    options: { compare: 'compare the data of the members, one member at a time' },
     takes: ['allow-downtime'],
     examples: [
       'zx runbooks/14-maintenance.ts --dry-run  # show the order of the members',
@@ -95,6 +99,8 @@ It changes nothing while a member is down, joining or catching up.`,
       })
     }
 
+    if (options.own.has('compare')) await compareData(run)
+
     await showSizes(run)
   },
 )
@@ -107,7 +113,7 @@ async function defragment(run: Run, host: Host) {
   const { size, used, compacted } = member.status!
   const growth = { total: used, files: { defragment: `${dataDirectory(cluster, host)}/member/snap/db.tmp*` } }
 
-  await withoutClients(cluster, member, async () => {
+  await withoutClients(run, member, async () => {
     await transferLeadership(member)
 
     const state = `${member.name} may still defragment. It answers no requests until it has finished`
@@ -121,6 +127,55 @@ async function defragment(run: Run, host: Host) {
     const freedBytes = size - (await inspectMember(host)).status!.size
     await member.change`${writeJson(RECORD, { freedBytes, busyMs, compacted })}`
   })
+}
+
+/** Hashes the same revision on each member, while the other members serve its clients. */
+async function compareData(run: Run) {
+  const { cluster, options, agree, change, check } = run
+  const state = await inspect(cluster)
+  const members = leaderLast(state.members)
+  await stopIf(members.map(notServing))
+  const revision = Math.min(...members.map(({ status }) => status!.revision))
+  const slow = dataTimeout(cluster)
+  await agree(`Clients of load balancers reconnect. Hash the keys of ${names(members)}, one at a time?`)
+
+  const replies: string[] = []
+  const hash = async (host: Host) => {
+    await stopIf(
+      waitFor(cluster, async () =>
+        quorumWouldBeLost(await inspectMember(host), options.allowDowntime, `Not hashing ${host.name}`),
+      ),
+    )
+    await withoutClients(run, host, async () => {
+      await transferLeadership(host)
+      const reply = await host.$(
+        slow,
+      )`etcdctl ${commandTimeoutFlag(cluster)} endpoint hashkv -w json --rev ${revision}`
+      replies.push(reply.stdout)
+      await host.change(slow)`${untilHealthy(await inspectMember(host))}`
+    })
+  }
+  for (const member of members)
+    await change(`Hash the keys of ${member.name}`, [member], hash, { ...slow, required: true })
+  if (!options.dryRun)
+    await check('Check that all members have the same data', differentHashes(members, replies))
+}
+
+function differentHashes(members: Host[], replies: string[]) {
+  const hashes = comparableHashes(replies)
+  const state = 'all members still serve clients'
+  if (!hashes)
+    return failed('Cannot compare the hashes', {
+      because: 'etcd compacted its revisions between two hashes',
+      state,
+      next: 'run the same command again',
+    })
+  if (new Set(hashes).size > 1)
+    return failed('The members have different data', {
+      output: members.map(({ name }, at) => `${name}: hash ${hashes[at]}`).join('\n'),
+      state,
+      next: 'see "Compare the data of the members" in docs/restore.md',
+    })
 }
 
 /** `freedBytes` is negative if the database grew. `compacted` is a revision, and `age` is in seconds. */

@@ -19,7 +19,7 @@ role "unknown". The usual cause is a wrong certificate.
 
 Each finding is printed below the table, with the next command. ✗ is urgent, and ! can wait until the morning. The findings
 include the etcd items of the CIS Kubernetes Benchmark: file permissions, and ports that require no certificate.
-Databases of up to 100 MB are compared by their hashes, to find a member with corrupt data.
+Hashes are compared to find a member with corrupt data. Above 100 MB, these are the hashes of the last compaction.
 
 It changes nothing, takes no lock, and also works when members or hosts are down. The exit code is 0 if the cluster is
 healthy, 1 if it is degraded (any ✗), and 3 if no member answers. Without --cluster, it shows all clusters.

@@ -5,7 +5,7 @@ import type { Cluster, Host } from '../core/host.ts'
 import { hasUnverifiedChange } from '../core/rolling-restart.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
-import { backends } from '../load-balancer/haproxy.ts'
+import { readDrains } from '../load-balancer/drain.ts'
 import { etcdUser } from '../members/settings.ts'
 import { revokedOnMembers } from '../pki/revocation.ts'
 import { serialsOf } from '../pki/serial-record.ts'
@@ -25,7 +25,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
   await Promise.allSettled([
     ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host)]),
     ...members.flatMap(host => [etcdUser(host)(host), serialsOf(host), backupsOn(host)]),
-    ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), backends(host)]),
+    ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host)]),
     revokedOnMembers(cluster),
     missingCopyProgram(members),
     inspect(cluster).then(state =>

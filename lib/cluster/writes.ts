@@ -58,7 +58,7 @@ export const corruptAlarm = async (state: ClusterState, doing: string): Promise<
   const probes = await onAll(serving(state), probeCommit)
   if (!probes.some(({ alarms }) => alarms.includes('CORRUPT'))) return
   return refused(`${doing}: the cluster has a CORRUPT alarm.`, {
-    because: 'the members hold different data, and a member that stops may not start again',
+    because: 'the members hold different data, and a member that stops could receive corrupt data',
     state: 'etcd refuses all writes',
     next: STATUS,
   })

@@ -83,16 +83,6 @@ const tlsSection = (name: 'server' | 'peer', ca: string, more: unknown): Setting
   ...Object(more),
 })
 
-const GATE = 'InitialCorruptCheck'
-/** At startup, etcd compares its data with its peers. Since 3.6 this is a feature gate. */
-const corruptCheck = (version: string, user: Settings): Settings => {
-  if (!supports(version, 'featureGates')) return { 'experimental-initial-corrupt-check': true }
-  const own = String(user['feature-gates'] ?? '')
-  // 3.6 refuses to start with both the gate and the key it replaced.
-  if ('experimental-initial-corrupt-check' in user) return own ? { 'feature-gates': own } : {}
-  return { 'feature-gates': own.includes(GATE) ? own : [own, `${GATE}=true`].filter(Boolean).join() }
-}
-
 /** The default settings, by the comment above each section. Add a new key of etcd.yaml here. */
 const sections = ({ cluster, member, phase, joining }: SettingsInput) => {
   const { config: user, version, clientPort, peerPort, metricsPort } = cluster.etcd
@@ -141,11 +131,11 @@ const sections = ({ cluster, member, phase, joining }: SettingsInput) => {
       'auto-compaction-mode': 'periodic',
       'auto-compaction-retention': '1h',
     },
+    // No initial corruption check: it stalls the peers of a starting member (docs/decisions/023).
     'Safety.': {
       'strict-reconfig-check': true,
       ...(!supports(version, 'preVoteDefault') && { 'pre-vote': true }),
       ...(!supports(version, 'gatewayWithConfigFile') && { 'enable-grpc-gateway': true }),
-      ...corruptCheck(version, user),
     },
     'Logs go to the journal.': { logger: 'zap', 'log-outputs': ['stderr'] },
   }
@@ -155,8 +145,7 @@ const sections = ({ cluster, member, phase, joining }: SettingsInput) => {
 export const settingsOf = (input: SettingsInput) => {
   const user = { ...input.cluster.etcd.config }
   // `sections` merges these keys with their defaults.
-  for (const key of ['client-transport-security', 'peer-transport-security', 'feature-gates'])
-    delete user[key]
+  for (const key of ['client-transport-security', 'peer-transport-security']) delete user[key]
   const groups = Object.entries(sections(input)).map(([comment, values]) => {
     const merged: Settings = {}
     for (const [key, value] of Object.entries(values)) {

@@ -45,6 +45,8 @@ export type Service = {
   blocked?: (host: Host) => Problems
   /** Moves work to the other hosts. */
   drain?: (host: Host) => Promise<unknown>
+  /** Gives the host work again, also after a failure. */
+  undrain?: (host: Host) => Promise<unknown>
   /** A script that restarts the service and waits until it is healthy. It runs again after a rollback. */
   restart: (host: Host) => Script | Promise<Script>
   /** The work of a service that is still starting: `loading its database`. A timeout then causes no rollback. */
@@ -138,11 +140,17 @@ export const rolling = async (
         const action = `${service.verb} ${next.host.name}`
         const { notes, timeout } = describe(steps, [next], service.timeout ?? RESTART_TIMEOUT)
         await apply(action, { notes, timeout }, async () => {
-          await service.drain?.(next.host)
-          const restart = await service.restart(next.host)
-          await steps.mutate(action, [next.host], notes, () =>
-            restartOrRollBack(next, service, restart, timeout, order.slice(1)),
-          )
+          try {
+            await service.drain?.(next.host)
+            const restart = await service.restart(next.host)
+            await steps.mutate(action, [next.host], notes, () =>
+              restartOrRollBack(next, service, restart, timeout, order.slice(1)),
+            )
+          } catch (error) {
+            // A second error must not hide the first.
+            await service.undrain?.(next.host).catch(() => {})
+            throw error
+          }
         })
         restarted.add(next.host)
         written.clear()
@@ -164,7 +172,7 @@ const previewRestarts = async ({ emit, progress }: Steps, service: Service, orde
 /** Changes one host and verifies it, or rolls it back and throws. So an unverified change is never on two hosts. */
 const restartOrRollBack = async (
   { host, changes }: Drift,
-  { unit, files, startupTask, unavailable, rollbackTimer }: Service,
+  { unit, files, startupTask, unavailable, undrain, rollbackTimer }: Service,
   restart: Script,
   timeout: number,
   unchanged: Host[],
@@ -198,6 +206,8 @@ const restartOrRollBack = async (
 
   const problem = changed.ok ? await firstFailure(unavailable?.(host)) : undefined
   if (changed.ok && !problem) {
+    // Before the commit, so that the next run ends the drain of a killed run.
+    await undrain?.(host)
     const committed = await run(commit)
     if (committed.ok) return
     throw failed(`${host.name} did not keep the change`, {

@@ -1,29 +1,52 @@
 import type { ClusterState, Member } from '../cluster/state.ts'
 import { onAll } from '../core/host.ts'
 import { sh } from '../core/script.ts'
+import { UNIT } from '../inventory/paths.ts'
 
-/** Bytes. A hash reads the whole database, so a larger database is hashed only after an alarm. */
+/** Bytes. A new hash reads the whole database, and that can stall the member. */
 const MAX_HASHED = 100e6
 
-/** The one member whose keys differ, if all other members agree on the same revisions (etcd docs, "Data corruption"). */
+/** A number in the JSON of `endpoint hashkv`, or of a log line. */
+const field = (key: string) => (json?: string) => new RegExp(`"${key}":(-?\\d+)`).exec(json ?? '')?.[1]
+
+/** The hash in each JSON text. Undefined if a hash is missing, or if the texts differ in a key of `scope`. */
+export const comparableHashes = (
+  replies: (string | undefined)[],
+  scope = ['cluster_id', 'compact_revision'],
+) => {
+  const hashes = replies.map(field('hash'))
+  const isSameScope = scope.every(key => new Set(replies.map(field(key))).size === 1)
+  return isSameScope && hashes.every(hash => hash !== undefined) ? hashes : undefined
+}
+
+const newHashes = async (members: Member[]) => {
+  const revision = Math.min(...members.map(({ status }) => status!.revision))
+  const replies = await onAll(members, ({ output, etcdctl }) =>
+    output(sh`${etcdctl} endpoint hashkv -w json --rev ${revision}`),
+  )
+  return comparableHashes(replies)
+}
+
+const compactionHashes = async (members: Member[]) => {
+  const lines = await onAll(members, ({ output }) => output(sh`last_compaction_hash ${UNIT}`))
+  return comparableHashes(lines, ['revision', 'compact-revision'])
+}
+
+/**
+ * The one member whose keys differ, if all other members agree on the same revisions (etcd docs, "Data corruption").
+ * Without an alarm, large databases are compared as of their last compaction.
+ */
 export const divergedMember = async (
   { members }: ClusterState,
   hasAlarm = false,
 ): Promise<Member | undefined> => {
   const statuses = members.flatMap(({ status }) => status ?? [])
   // Versions of etcd can hash the same keys differently.
-  const isRoutine = statuses.every(
-    ({ size, version }) => size <= MAX_HASHED && version === statuses[0]!.version,
-  )
-  if (members.length < 3 || statuses.length < members.length || !(hasAlarm || isRoutine)) return
+  const isOneVersion = statuses.every(({ version }) => version === statuses[0]!.version)
+  if (members.length < 3 || statuses.length < members.length || !(hasAlarm || isOneVersion)) return
 
-  const revision = Math.min(...statuses.map(status => status.revision))
-  const replies = await onAll(members, ({ output, etcdctl }) =>
-    output(sh`${etcdctl} endpoint hashkv -w json --rev ${revision}`),
-  )
-  const values = (key: string) => replies.map(reply => new RegExp(`"${key}":(-?\\d+)`).exec(reply ?? '')?.[1])
-  const sums = values('hash')
-  const isComparable = ['cluster_id', 'compact_revision'].every(key => new Set(values(key)).size === 1)
-  if (!isComparable || sums.includes(undefined) || new Set(sums).size !== 2) return
-  return members.find((_, at) => sums.filter(sum => sum === sums[at]).length === 1)
+  const isSmall = statuses.every(({ size }) => size <= MAX_HASHED)
+  const hashes = await (hasAlarm || isSmall ? newHashes(members) : compactionHashes(members))
+  if (!hashes || new Set(hashes).size !== 2) return
+  return members.find((_, at) => hashes.filter(hash => hash === hashes[at]).length === 1)
 }

@@ -1,51 +1,78 @@
 import { gather } from '../core/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
+import { sh } from '../core/script.ts'
+import { waitFor } from '../core/wait.ts'
+import { failed } from '../errors/problem.ts'
 import { haproxySocket } from '../inventory/paths.ts'
 import { backends, hasHaproxy } from './haproxy.ts'
 
-/** A load balancer without a client for HAProxy's socket is left out. */
-const loadBalancersWhere = ({ loadBalancers }: Cluster, member: string, state: 'UP' | 'DRAIN') =>
-  hostsWhere(reachable(loadBalancers), async host => {
-    const { isManaged, tool, states } = await gather({
-      isManaged: hasHaproxy(host),
-      tool: host.output('socket_client'),
-      states: backends(host),
-    })
-    return isManaged && tool && states.get(member) === state
+/** Seconds. HAProxy needs two health checks, one second apart. */
+const RISE_TIMEOUT = 5
+
+type Named = { name: string }
+
+/** `states` is empty for an unmanaged HAProxy. A drain needs a client for HAProxy's socket. */
+export const readDrains = async (host: Host) => {
+  const { isManaged, client, states } = await gather({
+    isManaged: hasHaproxy(host),
+    client: host.output('socket_client'),
+    states: backends(host),
+  })
+  return { canDrain: Boolean(client), states: isManaged ? states : new Map<string, string>() }
+}
+
+const setState = (member: string, state: 'drain' | 'ready') =>
+  sh`haproxy_command ${haproxySocket} ${`set server etcd/${member} state ${state}`}`
+
+/**
+ * HAProxy sends new connections to other members, if it has any. Call it inside a step that changes hosts.
+ * `disconnect` also closes the open connections, with their requests.
+ */
+export const drain = (cluster: Cluster, { name }: Named, { disconnect = false } = {}) =>
+  onAll(reachable(cluster.loadBalancers), async host => {
+    const { canDrain, states } = await readDrains(host)
+    const hasOther = [...states].some(([other, state]) => other !== name && state === 'UP')
+    if (!canDrain || !hasOther || states.get(name) !== 'UP') return
+    await host.change`
+      ${setState(name, 'drain')}
+      ${disconnect ? sh`haproxy_command ${haproxySocket} ${`shutdown sessions server etcd/${name}`}` : []}`
   })
 
-const drain = (host: Host, member: string) => host.change`
-  haproxy_command ${haproxySocket} ${`set server etcd/${member} state drain`}
-  haproxy_command ${haproxySocket} ${`shutdown sessions server etcd/${member}`}`
+/**
+ * Ends a drain, and waits until HAProxy sends clients to the member.
+ * A timeout is only a warning, because HAProxy gets a new address or port later, from 07-haproxy.
+ */
+export const undrain = ({ cluster, report }: Run, { name }: Named) =>
+  onAll(reachable(cluster.loadBalancers), async host => {
+    const { canDrain, states } = await readDrains(host)
+    const state = states.get(name)
+    // HAProxy shows a drained member as DOWN while its health check fails.
+    if (canDrain && (state === 'DRAIN' || state === 'DOWN')) await host.change`${setState(name, 'ready')}`
+    if (state === 'DOWN') await report(waitFor(cluster, () => stillDown(host, name), RISE_TIMEOUT))
+  })
 
-const endDrain = (host: Host, member: string) =>
-  host.change`haproxy_command ${haproxySocket} ${`set server etcd/${member} state ready`}`
+const stillDown = async (host: Host, member: string) =>
+  (await backends(host)).get(member) === 'DOWN' &&
+  failed(`HAProxy on ${host.name} sends no clients to ${member} yet`, { next: 'zx runbooks/status.ts' })
 
-/** HAProxy sends the member's clients to other members while `work` runs. Call it inside a step that changes hosts. */
-export const withoutClients = async (
-  cluster: Cluster,
-  { name }: { name: string },
-  work: () => Promise<unknown>,
-) => {
-  const loadBalancers = await loadBalancersWhere(cluster, name, 'UP')
+/** HAProxy sends the member's clients to other members while `work` runs. */
+export const withoutClients = async (run: Run, member: Named, work: () => Promise<unknown>) => {
   try {
-    await onAll(loadBalancers, host => drain(host, name))
+    await drain(run.cluster, member, { disconnect: true })
     await work()
   } finally {
-    await onAll(loadBalancers, host => endDrain(host, name))
+    await undrain(run, member)
   }
 }
 
-/** Drains a member that is about to leave the cluster. 07-haproxy removes its server line later. */
-export const drainForRemoval = async (cluster: Cluster, { name }: { name: string }): Promise<void> => {
-  await onAll(await loadBalancersWhere(cluster, name, 'UP'), host => drain(host, name))
-}
-
 /** The steps that end the drains of a killed run. */
-export const endDrains = async ({ cluster, change }: Run): Promise<void> => {
+export const endDrains = async ({ cluster, loadBalancers, change }: Run): Promise<void> => {
   for (const { name } of cluster.members) {
-    const draining = await loadBalancersWhere(cluster, name, 'DRAIN')
-    await change(`Send clients to ${name} again`, draining, host => endDrain(host, name))
+    const draining = await hostsWhere(reachable(loadBalancers), async host => {
+      const { canDrain, states } = await readDrains(host)
+      return canDrain && states.get(name) === 'DRAIN'
+    })
+    await change(`Send clients to ${name} again`, draining, host => host.change`${setState(name, 'ready')}`)
   }
 }

@@ -17,6 +17,7 @@ import { reportDiagnosis } from '../diagnosis/members.ts'
 import { failed, firstFailure, type Problems, stopIf } from '../errors/problem.ts'
 import { startupFiles, UNIT } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
+import { drain, undrain } from '../load-balancer/drain.ts'
 import { names } from '../util/text.ts'
 import { cannotRestart, corruptPeer, notConnected } from './restart-checks.ts'
 
@@ -40,13 +41,16 @@ export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problem
     },
     confirm: (hosts, title) => agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`),
     blocked,
-    drain: host =>
-      transferLeadership(host).catch(async () => {
+    drain: async host => {
+      await drain(cluster, host)
+      await transferLeadership(host).catch(async () => {
         // The chosen successor may have crashed, so quorum must be checked again.
         const [problem] = await waitFor(cluster, () => blocked(host))
         if (problem) throw problem
         await transferLeadership(host)
-      }),
+      })
+    },
+    undrain: host => undrain(run, host),
     restart: async host => sh`
       restart_unit ${UNIT}
       ${untilHealthy(await inspectMember(host))}`,

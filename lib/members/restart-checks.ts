@@ -64,12 +64,12 @@ export const quorumWouldBeLost = async (
   })
 }
 
-/** A member compares its keys with its peers when it starts. Next to a corrupt peer, a good member stays down. */
+/** A corrupt leader sends its database to a member that must catch up. */
 export const corruptPeer = async (state: ClusterState): Promise<Problem | undefined> => {
   const member = await divergedMember(state)
   if (!member) return
   return refused(`Not restarting any member: the data of ${member.name} differs from the other members.`, {
-    because: 'a member that stops may not start again',
+    because: `${member.name} could become the leader, and copy its data to other members`,
     state: 'no member was restarted',
     next: STATUS,
   })

@@ -30,15 +30,15 @@ export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
     )
 }
 
-/** A member serves, but fails the health check of a working load balancer. */
+/** A member serves, but a working load balancer sends it no clients. */
 export function* backendDown({ name, isVoting }: MemberReading, { loadBalancers }: ClusterReading): Findings {
-  for (const { host, isConfigured, runsHaproxy, backends } of loadBalancers)
-    if (isVoting && isConfigured && runsHaproxy && backends.get(name) === 'DOWN')
-      yield fail(
-        'backend-down',
-        `${name} serves, but gets no clients from ${host.name}: the health check fails`,
-        showLog(host, 'haproxy'),
-      )
+  for (const { host, isConfigured, runsHaproxy, backends } of loadBalancers) {
+    const state = isVoting && isConfigured && runsHaproxy && backends.get(name)
+    const message = `${name} serves, but gets no clients from ${host.name}`
+    if (state === 'DOWN')
+      yield fail('backend-down', `${message}: the health check fails`, showLog(host, 'haproxy'))
+    if (state === 'DRAIN') yield warn('backend-drained', `${message}: it is drained`, SET_UP)
+  }
 }
 
 /** Exactly one load balancer must hold the virtual IP. */

@@ -24,11 +24,11 @@ etcdctls alarm disarm   # on any other member
 zx runbooks/11-members.ts   # brings ${member.name} back`
 }
 
-/** Corruption that etcd has not detected yet. A member compares its hash with its peers when it starts. */
+/** Corruption that etcd has not detected. */
 export function* differentData(cluster: ClusterReading): Findings {
   const member = cluster.diverged
   if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
-  const message = `The data of ${member.name} differs from the other members. Do not restart them: they may not start again`
+  const message = `The data of ${member.name} differs from the other members. Do not restart them: they could receive its data`
   const next = `${setDataAside(member, 'corrupt')}\nzx runbooks/11-members.ts   # brings ${member.name} back`
   yield { ...fail('different-data', message, next), host: member.name }
 }

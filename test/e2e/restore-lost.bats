@@ -8,8 +8,6 @@ load checks.bash
 
 setup_file() {
   lab_up e2e-lost --lbs 0
-  # Otherwise members that start together wait for each other's hashes.
-  setting 'config: { experimental-initial-corrupt-check: false }'
   runbook all --yes
   ctl etcd1 put /then yes
   runbook 08-backup --now

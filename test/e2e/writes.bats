@@ -80,7 +80,7 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
 }
 
 @test "a CORRUPT alarm stops restarts, and the advice of status clears it" {
-  check='experimental-corrupt-check-time: 5000000000, experimental-initial-corrupt-check: false'
+  check='experimental-corrupt-check-time: 5000000000'
   setting "config: { $check }"
   ctl etcd1 put /canary original-value
   runbook 04-cluster --yes

@@ -43,7 +43,6 @@ auto-compaction-retention: 1h
 strict-reconfig-check: true
 pre-vote: true
 enable-grpc-gateway: true
-experimental-initial-corrupt-check: true
 
 # Logs go to the journal.
 logger: zap
@@ -108,7 +107,6 @@ auto-compaction-retention: 8h
 
 # Safety.
 strict-reconfig-check: true
-feature-gates: InitialCorruptCheck=true
 
 # Logs go to the journal.
 logger: zap
@@ -142,36 +140,21 @@ test('a name is advertised but never bound, and no port is bound twice', () => {
   assert.equal(loop['listen-client-urls'], 'http://127.0.0.1:2379')
 })
 
-test('etcd.config overrides defaults in place, and merges into feature gates and TLS sections', () => {
+test('etcd.config overrides defaults in place, and merges into TLS sections', () => {
   const config = {
     'quota-backend-bytes': 8589934592,
     'auto-compaction-mode': 'revision',
     'auto-compaction-retention': '10000',
-    'feature-gates': 'CompactHashCheck=true',
     'peer-transport-security': { 'allowed-cn': ['etcd-peer'] },
   }
   const text = render(cluster({ version: '3.6.14', config }), 'tls')
   const parsed = parse(text)
   assert.equal(parsed['quota-backend-bytes'], 8589934592)
   assert.equal(parsed['auto-compaction-retention'], '10000')
-  assert.equal(parsed['feature-gates'], 'CompactHashCheck=true,InitialCorruptCheck=true')
   assert.deepEqual(parsed['peer-transport-security']['allowed-cn'], ['etcd-peer'])
   assert.equal(parsed['peer-transport-security']['client-cert-auth'], true)
   assert.doesNotMatch(text, /From the inventory/)
   assert.equal(parse(render(cluster({ config }), 'plain'))['peer-transport-security'], undefined)
-})
-
-test('etcd.config can replace the corruption check, with a feature gate or with the old key', () => {
-  const [GATES, OLD] = ['feature-gates', 'experimental-initial-corrupt-check']
-  const configs: Record<string, unknown>[] = [
-    { [GATES]: 'InitialCorruptCheck=false' },
-    { [OLD]: true },
-    { [GATES]: 'CompactHashCheck=true', [OLD]: false },
-  ]
-  for (const config of configs) {
-    const parsed = parse(render(cluster({ version: '3.6.14', config }), 'tls'))
-    for (const key of [GATES, OLD]) assert.equal(parsed[key], config[key])
-  }
 })
 
 test('every key written exists in the version it is written for', () => {

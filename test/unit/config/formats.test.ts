@@ -79,7 +79,6 @@ ETCD_AUTO_COMPACTION_RETENTION="1h"
 ETCD_STRICT_RECONFIG_CHECK="true"
 ETCD_PRE_VOTE="true"
 ETCD_ENABLE_GRPC_GATEWAY="true"
-ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK="true"
 
 # Logs go to the journal.
 ETCD_LOGGER="zap"
@@ -119,9 +118,9 @@ test('a 3.6 member with TLS has exactly these flags', () => {
     '--auto-compaction-mode=periodic',
     '--auto-compaction-retention=1h',
     '--strict-reconfig-check=true',
-    '--feature-gates=CompactHashCheck=true,InitialCorruptCheck=true',
     '--logger=zap',
     '--log-outputs=stderr',
+    '--feature-gates=CompactHashCheck=true',
     '"--host-whitelist=a b,50%%,$$x"',
   ])
 })

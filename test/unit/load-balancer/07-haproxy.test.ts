@@ -3,7 +3,6 @@ import { test } from 'node:test'
 import { sh } from '../../../lib/core/script.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { keepalivedConfig, sslDirectory } from '../../../lib/inventory/paths.ts'
-import { endDrains, withoutClients } from '../../../lib/load-balancer/drain.ts'
 import { issue } from '../../../lib/pki/issue.ts'
 import haproxy from '../../../runbooks/07-haproxy.ts'
 import { killedRuns } from '../kill.ts'
@@ -105,27 +104,11 @@ test('a curl without gopher cannot drain members', async t => {
   }
 })
 
-test('a drain ends after a failure, and the next run ends the drain of a killed run', async () => {
+test('a drained member gets clients again', async () => {
   const w = hosts({
     'lb1 output socket_client': 'socat',
     'lb1 output haproxy_backends': 'etcd1 UP\netcd2 DRAIN\netcd3 UP',
   })
   await w.run(haproxy)
-  w.log.length = 0
-  await w.run(endDrains)
-  const failing = w.run(({ cluster, members, change }) =>
-    change('Fail', members.slice(0, 1), member =>
-      withoutClients(cluster, member, () => Promise.reject(new Error('no'))),
-    ),
-  )
-  await assert.rejects(failing, /no/)
-  assert.deepEqual(
-    w.log.map(line => line.replace(/^lb1: .*sock /, '')),
-    [
-      'set server etcd/etcd2 state ready',
-      'set server etcd/etcd1 state drain',
-      'shutdown sessions server etcd/etcd1',
-      'set server etcd/etcd1 state ready',
-    ],
-  )
+  assert.deepEqual(w.log.join('\n').match(/set server.*/g), ['set server etcd/etcd2 state ready'])
 })

@@ -102,6 +102,14 @@ finds('CORRUPT, one hash differs', corrupt(hash(1), hash(2)), /by etcd3.* → sy
 const differs = (status = {}) => ({ etcd1: hash(1), etcd2: hash(1), etcd3: { ...hash(2), status } })
 finds('one hash differs without an alarm', differs(), /^fail different-data etcd3.* # on etcd3\n.*11-members/)
 finds('a large database is not hashed', differs({ dbSize: 2e8, dbSizeInUse: 2e8 }), /quota/)
+const compacted = (hash: number, revision = 9, previous = 5) => ({
+  status: { dbSize: 2e8, dbSizeInUse: 2e8 },
+  outputs: { last_compaction_hash: `"hash":${hash},"revision":${revision},"compact-revision":${previous}` },
+})
+const large = (etcd3: object) => ({ etcd1: compacted(1), etcd2: compacted(1), etcd3 })
+finds('the hash of a compaction differs', large(compacted(2)), /^fail different-data etcd3/, /quota/)
+finds('one member has compacted further', large(compacted(2, 12)), /quota/)
+finds('one member has missed a compaction', large(compacted(2, 9, 3)), /quota/)
 finds('hashes of two versions are not compared', differs({ version: '3.5.30' }), /^warn version/)
 onMember('slow fsyncs', { outputs: { 'slow fdatasync': '5' } }, /^warn slow-disk etcd2: 5 fsyncs/)
 finds('CORRUPT, no hash differs', corrupt(hash(1), hash(1)), NO_SUSPECT)
@@ -167,6 +175,11 @@ finds(
   { etcd3: DOWN, lb1: { outputs: { haproxy_backends: 'etcd1 UP\netcd2 DOWN\netcd3 DOWN' } } },
   /member-down etcd3/,
   /^fail backend-down etcd2/,
+)
+finds(
+  'a member is drained',
+  { lb1: { outputs: { haproxy_backends: 'etcd2 DRAIN' } } },
+  /^warn backend-drained etcd2.*07-haproxy/,
 )
 
 const backups = (...all: object[]) => ({
