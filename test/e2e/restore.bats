@@ -163,6 +163,26 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   unchanged all
 }
 
+@test 'G10: a member that still loads at the timeout is not rolled back, and not restarted again' {
+  on etcd2 sh -ec 'mkdir -p /run/systemd/system/etcd.service.d
+    cat >/run/systemd/system/etcd.service.d/loading.conf
+    systemctl daemon-reload
+    echo "max-snapshots: 6" >>/etc/etcd/etcd.yaml' <<'END'
+[Service]
+ExecStartPre=/bin/sh -c 'until [ -e /run/loaded ]; do sleep 0.2; done'
+END
+  setting 'dataTimeoutSeconds: 6'
+  run runbook 04-cluster --yes
+  alter
+  invocation=$(on etcd2 sh -c 'touch /run/loaded; systemctl show -p InvocationID etcd')
+  [ "$status" = 1 ]
+  [[ $output == *'etcd2 is still loading its database after 6 s'*'dataTimeoutSeconds: 12'* ]]
+  runbook 04-cluster --yes
+  [ "$(on etcd2 systemctl show -p InvocationID etcd)" = "$invocation" ]
+  on etcd2 sh -c 'rm /run/systemd/system/etcd.service.d/loading.conf && systemctl daemon-reload'
+  settled
+}
+
 # alone HOST DIRECTORY: starts an unmanaged etcd with plain http on other ports
 alone() {
   on "$1" systemd-run --quiet --unit alone /opt/etcd/bin/etcd --name alone --data-dir "$2" \
