@@ -163,3 +163,7 @@ export const isStopped = (member: Member): boolean => !member.isActive && !membe
 /** The member belongs to a cluster that has formed, so its data must not be lost. */
 export const isEstablished = (member: Member): boolean =>
   (member.hasData || member.isActive) && !member.isBootstrapping
+
+/** The work of an etcd that is still starting, such as `loading its database`. Undefined if etcd only waits, or is not starting. */
+export const startupTask = async ({ output, cluster }: Host): Promise<string | undefined> =>
+  (await output(sh`startup_task ${paths.UNIT} ${cluster.etcd.metricsPort}`)) || undefined

@@ -1,7 +1,7 @@
 import { queryEndpoint } from '../cluster/endpoint.ts'
 import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
 import { clientUrl, listEntry } from '../cluster/member-list.ts'
-import type { ClusterState, Member } from '../cluster/state.ts'
+import { type ClusterState, type Member, startupTask } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { gather } from '../core/facts.ts'
@@ -43,6 +43,8 @@ const diagnoseMember = async (host: Member) => {
     endpoint: queryEndpoint(host),
     hasAdminCertificate: host.text(paths.pair('client').certificate).then(Boolean),
     hasUnloadedCas: loadedCas(host).then(Boolean),
+    // A member that keeps crashing also loads for a moment.
+    task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
     lostWal: mustBeReplaced(host),
   })
   const { status, scheme, error } = endpoint
@@ -63,7 +65,7 @@ const diagnoseMember = async (host: Member) => {
     error,
     loggedError: scheme ? undefined : await readLastError(host),
     isStalled: (isVoting || host.status?.isLearner === false) && (await isStalled(host)),
-    needsRestart: host.hasUnverifiedChange || facts.hasUnloadedCas,
+    needsRestart: (host.hasUnverifiedChange && !facts.task) || facts.hasUnloadedCas,
     lostData:
       role === 'down' && !isRestoring(host.cluster) ? await lostData(host.cluster, [host]) : undefined,
   } as const

@@ -95,6 +95,12 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
   const { host, name, role } = member
   const loss = member.lostWal ?? member.lostData
   if (loss) return yield fail('member-down', loss.message, loss.details.next)
+  if (member.task)
+    return yield fail(
+      'member-down',
+      `${name} does not serve yet: etcd is ${member.task}`,
+      recovery ?? 'a restart would repeat that work. This command waits for it:\nzx runbooks/04-cluster.ts',
+    )
   if (role === 'down') yield whyDown(member, recovery)
 
   const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)

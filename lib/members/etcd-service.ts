@@ -6,6 +6,7 @@ import {
   inspectMembers,
   type Member,
   serving,
+  startupTask,
 } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { type Host, hostsWhere, lastLines } from '../core/host.ts'
@@ -54,7 +55,7 @@ export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problem
     restart: async host => sh`
       restart_unit ${UNIT}
       ${untilHealthy(await inspectMember(host))}`,
-    startupTask: host => host.output(sh`startup_task ${UNIT} ${cluster.etcd.metricsPort}`),
+    startupTask,
     unavailable: host => cluster.members.length > 1 && notRejoined(host),
   }
 }

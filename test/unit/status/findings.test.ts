@@ -50,6 +50,11 @@ onMember('crash loop', crashing(PANIC), /crashing: .*permission denied/)
 onMember('first crash', crashing(PANIC, '0'), /keeps crashing: failed to open database/)
 onMember('error of systemd', crashing(`${PANIC}\netcd.service: no dir`), /crashing: etcd.service: no dir/)
 onMember('starting, with an old error', service('activating', 'success', '0', PANIC), /not joined yet/)
+onMember(
+  'loading',
+  { ...service('activating', 'success', '0'), outputs: { startup_task: 'loading' } },
+  /does not serve yet: etcd is loading → a restart would/,
+)
 onMember('silent port', { error: 'dial tcp: i/o timeout' }, /member-down .*answer: dial tcp: i\/o timeout/)
 onMember('member list fails', { list: false }, /^fail unhealthy etcd2/)
 onMember('etcd 3.4 is unhealthy', { health: '[{"health":false}]' }, /^fail unhealthy etcd2/)
