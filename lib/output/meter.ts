@@ -14,8 +14,10 @@ export const progressMeter = (emit: Emit, host: string, what: string, total: num
   return (done: number): void => {
     const [at, bytes] = [Date.now(), Math.min(done, total)]
     const [first, last] = [samples[0]!, samples.at(-1)!]
-    const isDue = bytes < total ? at - last.at >= INTERVAL : last !== first && last.bytes < total
-    if (!isDue) return
+    const isComplete = bytes === total
+    if (isComplete && last.bytes === total) return
+    const fillsBar = isComplete && samples.length > 1
+    if (at - last.at < INTERVAL && !fillsBar) return
     samples = [...samples, { at, bytes }].slice(-WINDOW)
     const bytesPerSecond = Math.max(0, Math.round((1000 * (bytes - first.bytes)) / (at - first.at)))
     emit({ event: 'progress', host, what, bytes, total, bytesPerSecond })

@@ -42,7 +42,8 @@ export const withProgress = (
         script.onOutput?.(lines.replace(SIZES, ''))
       },
     })
-    if (result.code === 0) for (const update of meters) update(total)
+    // Fills the bars of the files that have appeared.
+    if (result.code === 0) for (const update of meters) update(0)
     return { ...result, stdout: result.stdout.replace(SIZES, '') }
   }
 }

@@ -9,6 +9,7 @@ for (const [title, ms, calls, count, last] of [
   ['short work emits no progress', 100, [500, 1000], 0, undefined],
   ['progress is emitted twice a second', 250, [100, 200, 300, 400, 500], 2, [400, 400]],
   ['the end is emitted once, and never exceeds the total', 400, [1, 2, 1100, 1200, 1300], 2, [1000, 833]],
+  ['long work is emitted even if its first report is the end', 1000, [1000, 1000], 1, [1000, 1000]],
   ['the rate of stalled work falls to 0', 500, stalled, 21, [500, 0]],
 ] as const)
   test(title, ({ mock }) => {
