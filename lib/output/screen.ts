@@ -83,7 +83,7 @@ const TICK = 120
 const REMIND = 30_000
 const MOST_HOSTS = 8
 /** Milliseconds without a `progress` event, after which a bar shows a rate of 0. */
-const STALLED = 5000
+const STALLED = 15_000
 
 /** Shows the running step, and the last line and the bar of each host: in place on a terminal, or now and then in a log. */
 export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layout) => {

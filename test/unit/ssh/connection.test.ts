@@ -52,13 +52,16 @@ test('growing files emit progress, and change neither this answer nor the next',
     touch 'a b.small'
     truncate -s 20MB 'a b.part'
     until [ -e 'save seen' ]; do sleep 0.05; done
-    mv 'a b.part' db
+    rm 'a b.part'
+    truncate -s 49999968 db
     until [ -e 'restore seen' ]; do sleep 0.05; done
     echo full
     exit 3`
   assert.deepEqual([exitCode, stdout, stderr], [3, 'full\n', ''])
-  assert.deepEqual([...seen].slice(0, 3), ['save 20', 'save 50', 'restore 20'])
-  assert.doesNotMatch([...seen].join(), /sizes|restore 50/)
+  assert.deepEqual(
+    [...seen].filter(line => line !== 'full'),
+    ['save 20', 'save 50', 'restore 50'],
+  )
   assert.equal((await host.$`sleep 1.2`).stdout, '')
 })
 
