@@ -8,6 +8,8 @@ export type Growth = { total: number | undefined; files: Record<string, string> 
 
 /** Bytes. Smaller files are not watched. */
 const SMALLEST = 10e6
+/** Bytes. A new member creates an empty database long before its data arrives. */
+const EMPTY = 1e6
 /** A file can stay a little below its total. For example, a restored database lacks the snapshot's checksum. */
 const COMPLETE = 0.99
 /** A line of growth.sh. */
@@ -18,7 +20,7 @@ const fileMeter = (emit: Emit, host: string, what: string, total: number) => {
   let update = progressMeter(emit, host, what, total)
   let hasAppeared = false
   return (size: number) => {
-    hasAppeared ||= size > 0
+    hasAppeared ||= size > EMPTY
     if (hasAppeared) update(size === 0 || size > COMPLETE * total ? total : size)
     // The wait for the file must not lower the rate.
     else update = progressMeter(emit, host, what, total)

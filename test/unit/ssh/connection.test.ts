@@ -50,6 +50,7 @@ test('growing files emit progress, and change neither this answer nor the next',
   const { exitCode, stdout, stderr } = await host.change({ growth, nothrow: true })`
     cd ${folder}
     touch 'a b.small'
+    truncate -s 20kB db
     truncate -s 20MB 'a b.part'
     until [ -e 'save seen' ]; do sleep 0.05; done
     rm 'a b.part'
