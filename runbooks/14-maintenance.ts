@@ -148,9 +148,8 @@ async function compareData(run: Run) {
     )
     await withoutClients(run, host, async () => {
       await transferLeadership(host)
-      const reply = await host.$(
-        slow,
-      )`etcdctl ${commandTimeoutFlag(cluster)} endpoint hashkv -w json --rev ${revision}`
+      const flag = commandTimeoutFlag(cluster)
+      const reply = await host.$(slow)`etcdctl endpoint hashkv -w json --rev ${revision} ${flag}`
       replies.push(reply.stdout)
       await host.change(slow)`${untilHealthy(await inspectMember(host))}`
     })
