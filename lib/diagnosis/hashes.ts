@@ -34,7 +34,7 @@ const compactionHashes = async (members: Member[]) => {
 
 /**
  * The one member whose keys differ, if all other members agree on the same revisions (etcd docs, "Data corruption").
- * Without an alarm, large databases are compared as of their last compaction.
+ * Large databases are compared as of their last compaction. After an alarm, a new hash is tried first.
  */
 export const divergedMember = async (
   { members }: ClusterState,
@@ -46,7 +46,8 @@ export const divergedMember = async (
   if (members.length < 3 || statuses.length < members.length || !(hasAlarm || isOneVersion)) return
 
   const isSmall = statuses.every(({ size }) => size <= MAX_HASHED)
-  const hashes = await (hasAlarm || isSmall ? newHashes(members) : compactionHashes(members))
+  let hashes = hasAlarm || isSmall ? await newHashes(members) : undefined
+  if (!isSmall) hashes ??= await compactionHashes(members)
   if (!hashes || new Set(hashes).size !== 2) return
   return members.find((_, at) => hashes.filter(hash => hash === hashes[at]).length === 1)
 }

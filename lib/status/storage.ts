@@ -18,7 +18,7 @@ const MAX_UNAPPLIED = 5000
 
 const repairCorruption = (member?: Host): string => {
   if (!member)
-    return 'etcdctls endpoint hashkv -w table   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
+    return 'etcdctls endpoint hashkv -w table --command-timeout=5m   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
   return `${setDataAside(member, 'corrupt')}
 etcdctls alarm disarm   # on any other member
 zx runbooks/11-members.ts   # brings ${member.name} back`

@@ -113,6 +113,12 @@ const compacted = (hash: number, revision = 9, previous = 5) => ({
 })
 const large = (etcd3: object) => ({ etcd1: compacted(1), etcd2: compacted(1), etcd3 })
 finds('the hash of a compaction differs', large(compacted(2)), /^fail different-data etcd3/, /quota/)
+finds(
+  'CORRUPT, a new hash of a large database times out',
+  large({ ...compacted(2), status: { ...compacted(2).status, errors: ['alarm:CORRUPT '] } }),
+  /alarm-corrupt .* by etcd3/,
+  /quota/,
+)
 finds('one member has compacted further', large(compacted(2, 12)), /quota/)
 finds('one member has missed a compaction', large(compacted(2, 9, 3)), /quota/)
 finds('hashes of two versions are not compared', differs({ version: '3.5.30' }), /^warn version/)
