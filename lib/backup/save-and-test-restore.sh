@@ -120,16 +120,21 @@ corrupt() { # REASON
 test_restore() { # FILE
   size=$(wc -c <"$1")
   [ $((size % 512)) = 32 ] || corrupt "$size bytes is not a valid size"
+  # Both programs read the whole file. At the same time, they share one pass over the disk.
+  with_timeout "$RESTORER" snapshot status "$1" -w json >"$WORK/content" 2>"$WORK/errors" &
   with_timeout "$RESTORER" snapshot restore "$1" --data-dir "$WORK/restored" >"$WORK/output" 2>&1 || {
+    wait
     print_error
     corrupt 'it could not be restored'
   }
   # A scratch copy of this run, never a member's data.
   rm -rf "$WORK/restored"
-  content=$(with_timeout "$RESTORER" snapshot status "$1" -w json 2>"$WORK/output") || {
+  wait $! || {
+    mv "$WORK/errors" "$WORK/output"
     print_error
     corrupt 'its content could not be read'
   }
+  content=$(cat "$WORK/content")
 }
 
 # The totalKey of `snapshot status` includes old revisions and deleted keys, so the member counts instead.

@@ -8,7 +8,8 @@ trailer_of() { # SNAPSHOT: prints the SHA-256 in its last 32 bytes
 # The trailer shows that the copy is complete. etcdutl checks all other bytes against it, before any member stops.
 receive_snapshot() { # STAGING SHA256: reads the snapshot from standard input
   (umask 077 && mkdir -p "$1")
-  cat >"$1/$2.part"
+  # With nocache, the disk writes while more data arrives. One large flush at the end would also stall etcd's fsyncs.
+  dd bs=1M iflag=fullblock oflag=nocache status=none >"$1/$2.part"
   [ "$(trailer_of "$1/$2.part")" = "$2" ] || die 'the copy of the snapshot is damaged'
   switch_in "$1/$2.part" "$1/$2.db"
 }
