@@ -21,9 +21,10 @@ export const ends = (slot: number, number: number) => ({
   secondPort: `erl${slot}q${number}`,
 })
 
-/** Members are .11, .12 …; load balancers .101, .102 … */
+/** Members are .11, .12 …; load balancers .101, .102 …; clients .221, .222 … */
 export const memberNumber = (n: number): number => 10 + n
 export const balancerNumber = (n: number): number => 100 + n
+export const clientNumber = (n: number): number => 220 + n
 
 /** The maximum number of hosts of each kind. */
 export const MOST_HOSTS = 89

@@ -10,10 +10,13 @@ import { chooseSlot, slotsOf } from './slot.ts'
 export type LabHost = {
   /** Its name in the inventory. */
   name: string
-  kind: 'member' | 'loadBalancer'
+  /** A client is not in the inventory. */
+  kind: 'member' | 'loadBalancer' | 'client'
   /** Last part of its addresses. */
   number: number
   image: Image
+  /** A file tree on top of the image. */
+  layer?: string
 }
 
 /** The saved state of a lab. */
@@ -103,6 +106,7 @@ export const withHosts = (before: LabHost[], { members, lbs, image }: Settings):
       number: balancerNumber(i + 1),
       image,
     })),
+    ...before.filter(({ kind }) => kind === 'client'),
   ]
   return wanted.map(host => before.find(({ name }) => name === host.name) ?? host)
 }

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { chalk } from 'zx'
-import { network } from './addresses.ts'
+import { clientNumber, network } from './addresses.ts'
 import { ensureDisk } from './disk.ts'
 import { furnish } from './furnish.ts'
 import { image } from './image.ts'
@@ -14,7 +14,7 @@ import { labPaths } from './paths.ts'
 import { answers } from './reach.ts'
 import { release } from './releases.ts'
 import { type Settings, settle } from './settings.ts'
-import { claim, type Lab, type LabHost, read } from './state.ts'
+import { claim, existing, hostOf, type Lab, type LabHost, read, write } from './state.ts'
 import { already, doing, seconds } from './tell.ts'
 import { writeIfOther } from './write.ts'
 
@@ -49,12 +49,30 @@ export const up = (name: string, given: Partial<Settings>): Promise<void> =>
     )
   })
 
+/** Adds hosts for a client program to a running lab. They stay until the lab is removed. */
+export const addClients = (
+  name: string,
+  hosts: string[],
+  disk: Pick<LabHost, 'image' | 'layer'>,
+): Promise<void> =>
+  withLock(labPaths(name).lock, async () => {
+    const lab = existing(name)
+    for (const host of hosts) {
+      if (lab.hosts.some(other => other.name === host)) continue
+      const number = clientNumber(lab.hosts.filter(({ kind }) => kind === 'client').length + 1)
+      lab.hosts.push({ name: host, kind: 'client', number, ...disk })
+    }
+    write(lab)
+    await ensureKeys(lab)
+    await Promise.all(hosts.map(host => start(lab, hostOf(lab, host))))
+  })
+
 /** Boots a host, and waits until ssh works. */
 export const start = async (lab: Lab, host: LabHost): Promise<void> => {
   await Promise.all([
     ensureEnds(lab, host),
     image(host.image)
-      .then(({ root }) => ensureDisk(lab, host.name, root))
+      .then(({ root }) => ensureDisk(lab, host.name, host.layer ? `${host.layer}:${root}` : root))
       .then(() => furnish(lab, host)),
   ])
   await plugIn(lab, host)

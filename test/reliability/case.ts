@@ -1,6 +1,9 @@
 /** The clients' totals during a case. A gap is a time without an acknowledged write. */
 export type Seen = { acknowledged: number; unknown: number; lost: number; longestGapMs: number }
 
+/** What a real client noticed. A pause is a time without a successful write, and an error is a failed request. */
+export type Impact = { demotions: number; longestPauseMs: number; errors: number }
+
 /** The result of a case. */
 export type Outcome = {
   ok: boolean

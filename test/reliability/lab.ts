@@ -50,7 +50,7 @@ const lab = (...words: string[]) =>
   program(`${ROOT}bin/zx`, [`${ROOT}test/lab/lab.ts`, ...words], { timeout: 600_000 })
 
 /** The lab of that name as it is now. */
-const labOf = (name: string): TestLab => {
+export const labOf = (name: string): TestLab => {
   const fault = (act: typeof powerOff) => async (host: string) => {
     const now = existing(name)
     await act(now, hostOf(now, host))
