@@ -202,10 +202,14 @@ clusters:
       #clients: [ 10.0.0.0/8, 192.0.2.7 ]
       # For ufw: addresses and networks that may use ssh, in addition to this machine. Default: all.
       #ssh: [ 10.9.0.0/16 ]
-    # Clients by name, each with its writable key prefixes or a map of `write`, `read` and `all`.
-    # 13-client-access issues their certificates, and revokes clients that you remove. Until it
-    # switches authentication on, every client certificate has full access.
-    #access: { team-a: /team-a/, reports: { read: [ /team-a/, /team-b/ ] }, kube-apiserver-etcd-client: { all: true } }
+    # Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key
+    # prefixes, or a map of `write`, `read` and `all`. 13-client-access writes their certificates
+    # and configuration, and revokes clients that you remove. Until it switches authentication on,
+    # every client certificate has full access.
+    #access: { pg-main: { patroni: /service/ }, production: { kubernetes: true }, billing: /billing/ }
+    # Whether 13-client-access switches authentication on for the clients under `access`. It never
+    # switches it off.
+    authentication: true
 
     # Prometheus metrics. See 15-monitoring.
     monitoring:

@@ -1,5 +1,5 @@
-import { outdatedClientFolders } from '../lib/clients/access.ts'
 import { strandedClients } from '../lib/clients/endpoints.ts'
+import { outdatedClientFolders } from '../lib/clients/folder.ts'
 import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
 import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'

@@ -216,9 +216,9 @@ function clientNames(clients: Client[]) {
 async function clientsOf(cluster: Cluster, cas: X509Certificate[]): Promise<Client[]> {
   if (!cas.length) return []
   const issued = validClientCertificates(cluster, cas).map(
-    ({ commonName = 'an unnamed client', path, notAfter }) => {
+    ({ commonName, organization = 'an unnamed client', path, notAfter }) => {
       const file = relative(cluster.inventory.directory, join(cluster.pki.directory, path))
-      return { name: commonName, reason: `has ${file}, valid until ${day(notAfter)}` }
+      return { name: commonName ?? organization, reason: `has ${file}, valid until ${day(notAfter)}` }
     },
   )
 
@@ -263,7 +263,6 @@ function howToUpdateClients(cluster: ClusterSpec): string {
   const caFile = relative(cluster.inventory.directory, caPaths(cluster, 'client').certificate)
   return `Give each client a new certificate and ${caFile}. To issue the certificates:
 zx runbooks/13-client-access.ts
-zx runbooks/16-kubernetes.ts
 Copy the files and restart each client, including kube-apiserver (docs/clients.md). Then:
 zx runbooks/12-rotate-certificates.ts --finish --clients-updated`
 }

@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import {
-  type Access,
+  type ClientFolder,
   clientFolders,
   clientNames,
   describeAccess,
@@ -10,10 +10,13 @@ import {
   permissionsFor,
   removedClients,
   revokedClients,
+  roleOf,
   serialsOfClients,
+  usesGateway,
 } from '../lib/clients/access.ts'
-import { ensureClientFolder, prepareClients, providedClientPair } from '../lib/clients/folder.ts'
+import { ensureClientFolder, prepareClients } from '../lib/clients/folder.ts'
 import { gatewayIsLockedOut, gatewayWouldBeLockedOut } from '../lib/clients/gateway.ts'
+import { addUser, isPasswordRejected, resetPassword } from '../lib/clients/passwords.ts'
 import {
   adminUsers,
   certificatesWithoutUser,
@@ -27,30 +30,35 @@ import { type Host, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { type Script, sh } from '../lib/core/script.ts'
-import { notice, refused, usage } from '../lib/errors/problem.ts'
-import type { ClusterSpec } from '../lib/inventory/cluster.ts'
+import { firstFailure, notice, refused, warning } from '../lib/errors/problem.ts'
+import type { Access, ClusterSpec } from '../lib/inventory/cluster.ts'
 import { revokedFile } from '../lib/inventory/paths.ts'
+import { compareVersions } from '../lib/inventory/releases.ts'
 import { etcdService } from '../lib/members/etcd-service.ts'
-import { day, inspectCertificate, nameOf } from '../lib/pki/certificate.ts'
+import { day, inspectCertificate } from '../lib/pki/certificate.ts'
 import { ADMIN_USER } from '../lib/pki/profiles.ts'
 import { REVOKED, revokedButInUse, revokedLocally, revokeSerials } from '../lib/pki/revocation.ts'
+import { casNotLoaded, trustsAnotherCa } from '../lib/pki/trusted-cas.ts'
 import { textOf } from '../lib/system/local-files.ts'
 import { listed, names } from '../lib/util/text.ts'
+
+/** The oldest external etcd that passes the preflight checks of this kubeadm. */
+const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
 
 export default runbook(
   import.meta,
   {
     title: 'Client access',
-    summary: 'Grant and revoke client permissions',
+    summary: 'Connect and revoke clients',
     about: `
-Limits each client under access in the inventory to its own key prefixes. A client gets a user without a password, a role,
-and a folder in pki/<cluster>/access. The folder has the certificate, the endpoints and an example. Give it to the client.
+Gives each client under access in the inventory a user, a role for its key prefixes, and a folder in pki/<cluster>/access.
+The folder has a certificate, a README and the configuration for Patroni, APISIX, Kubernetes or etcdctl: see docs/clients.md.
 
 Run this regularly. It renews a certificate when a third of its lifetime is left. The previous folder is kept as
 <name>.before-<time>.
 
 Permissions apply only when authentication is on. The runbook switches it on once every valid certificate in pki/<cluster>
-has a user. Until then it lists the certificates without a user. kube-apiserver needs all: true, because only root may compact.
+has a user. Until then it lists the certificates without a user. To leave it off, set authentication: false in the inventory.
 
 Authentication locks out clients of etcd's HTTP gateway, such as Patroni and APISIX. If their keys exist, this runbook
 refuses to switch it on, even with --yes. docs/clients.md shows how to prepare these clients, and how to end a lockout.
@@ -69,10 +77,7 @@ A change of permissions does not affect an open watch until its client reconnect
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     options: { 'clients-updated': 'confirm that Patroni and APISIX are prepared for authentication' },
     needs: ({ members }) => members,
-    prepare: async (cluster, options, prompts) => {
-      await prepareClients(cluster, clientNames(cluster), options, prompts)
-      for (const name of clientNames(cluster)) requireCommonName(cluster, name)
-    },
+    prepare: prepareClients,
   },
   async run => {
     const { cluster, hosts, members, check, agree, change, changeLocally, ensure, rolling } = run
@@ -105,12 +110,24 @@ A change of permissions does not affect an open watch until its client reconnect
     // Users and roles are replicated, so one member is enough.
     const [member] = serving(await inspect(cluster))
     await check('Check for clients of the HTTP gateway', member && gatewayLockout(run, member))
+    await check(
+      'Check that the hosts trust the client CA',
+      reachable(hosts).map(host =>
+        firstFailure(trustsAnotherCa(host), casNotLoaded(host, 'zx runbooks/all.ts')),
+      ),
+    )
     for (const folder of clientFolders(cluster)) await ensureClientFolder(run, folder)
     if (!member)
       throw refused(`No member of ${cluster.name} serves requests, so users and roles cannot be updated`, {
         state: 'revoked certificates stay revoked, and no permission was changed',
         next: 'find the cause, then run the same command again:\nzx runbooks/status.ts',
       })
+    const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
+    if (!run.options.own.has('clients-updated'))
+      await check(
+        'Check that no password is replaced',
+        withPassword.map(folder => hasAnotherPassword(member, folder)),
+      )
     await ensure('Update users and roles', [member], host => allUsers(host, pending))
 
     if (await shouldEnableAuth(member)) {
@@ -121,11 +138,19 @@ A change of permissions does not affect an open watch until its client reconnect
       // The question may have been open for hours, and --confirm can skip the users.
       if (!run.options.dryRun)
         await check('Check that no client is locked out', missingUsers(member), gatewayLockout(run, member))
-      await change('Switch authentication on', [member], () => member.change`etcdctl auth enable`)
+      // etcd cannot verify a password while authentication is off, so each password is set again.
+      await change(
+        'Switch authentication on',
+        [member],
+        () => member.change`
+          ${withPassword.map(resetPassword)}
+          etcdctl auth enable`,
+      )
     }
 
     await showClients(run, member)
     await showUnmanagedAccess(run, member)
+    await run.report(tooOldForKubeadm(cluster))
   },
 )
 
@@ -142,20 +167,23 @@ async function allUsers(member: Host, alsoRevoked: string[] = []): Promise<Resou
   ]
 }
 
-/** A user with one role: root, or a role with the user's name. */
 function user(name: string, access: Access): Resource {
   return async member => {
     const { users, roles } = await readUsersAndRoles(member)
-    const role = access.all ? 'root' : name
+    const role = roleOf(name, access)
     const granted = users.get(name) ?? []
     const commands: Script[] = []
-    if (!users.has(name)) commands.push(sh`etcdctl user add ${name} --no-password`)
+    const folder = usesGateway(access) && clientFolders(member.cluster).find(({ user }) => user === name)
+    if (!users.has(name)) commands.push(folder ? addUser(folder) : sh`etcdctl user add ${name} --no-password`)
     if (!access.all) commands.push(...updateRole(role, permissionsFor(access), roles.get(role)))
     if (!granted.includes(role)) commands.push(sh`etcdctl user grant-role ${name} ${role}`)
     for (const other of granted)
       if (other !== role && name !== ADMIN_USER) commands.push(sh`etcdctl user revoke-role ${name} ${other}`)
+    const isRejected = folder && users.has(name) && (await isPasswordRejected(member, folder))
+    if (isRejected) commands.push(resetPassword(folder))
     if (!commands.length) return
-    return { resource: `user ${name}`, how: `may ${describeAccess(access)}`, script: sh`${commands}` }
+    const how = `may ${describeAccess(access)}${isRejected ? ', with a new password' : ''}`
+    return { resource: `user ${name}`, how, script: sh`${commands}` }
   }
 }
 
@@ -183,20 +211,35 @@ function deletedUser(name: string): Resource {
 
 async function shouldEnableAuth(member: Host): Promise<boolean> {
   return (
+    member.cluster.authentication &&
     clientNames(member.cluster).length > 0 &&
     !(await isAuthEnabled(member)) &&
     !(await certificatesWithoutUser(member)).length
   )
 }
 
-function requireCommonName(cluster: ClusterSpec, client: string): void {
-  const file = providedClientPair(cluster, client)?.file
-  const commonName = file && nameOf(file.certificates[0]!.subject)
-  if (commonName && commonName !== client)
-    throw usage(`${file.shown} has the common name ${commonName}, not ${client}`, {
-      because: 'etcd uses the common name as the user name',
-      next: `reissue the certificate with the common name ${client}, or rename the client to ${commonName} under access`,
-    })
+async function hasAnotherPassword(member: Host, folder: ClientFolder) {
+  const { users } = await readUsersAndRoles(member)
+  if (!users.has(folder.user) || !(await isPasswordRejected(member, folder))) return
+  return refused(`The user ${folder.user} does not have the password in its folder`, {
+    because: 'replacing the password would lock out a client that uses the current password',
+    state: 'no user was changed, and the folder does not work yet',
+    next: `write the current password into ${folder.path}/password, and run this again. Or replace the password:
+zx runbooks/13-client-access.ts --clients-updated`,
+  })
+}
+
+function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec) {
+  return (
+    Object.values(access).some(({ kubernetes }) => kubernetes) &&
+    compareVersions(version, KUBEADM.oldestEtcd) < 0 &&
+    warning(
+      `kubeadm may refuse etcd ${version}. kubeadm ${KUBEADM.version} needs ${KUBEADM.oldestEtcd} or newer`,
+      {
+        next: 'if you use kubeadm, upgrade etcd first: see docs/runbooks/10-upgrade.md',
+      },
+    )
+  )
 }
 
 function accessIsMissing(clients: string[]) {
@@ -245,16 +288,25 @@ async function showClients({ cluster, table, report }: Run, member: Host) {
   table({
     columns: ['client', 'may', 'expires', 'folder'],
     optional: ['expires'],
-    rows: clientFolders(cluster).map(({ user, path, certificate }) => {
+    rows: clientFolders(cluster).map(({ user, access, path, certificate }) => {
       const expiry = inspectCertificate(textOf(certificate) ?? '')?.notAfter
       return [
         user,
-        describeAccess(cluster.access![user]!),
+        describeAccess(access),
         expiry ? day(expiry) : '–',
         relative(cluster.inventory.directory, path),
       ]
     }),
   })
+  await report(notice('The README.md in each folder shows how to connect the client.'))
+  if (!cluster.authentication)
+    return report(
+      isEnabled
+        ? warning('Authentication is on, but the inventory has authentication: false', {
+            next: 'remove that line and run this again. Until then, the configuration files have no password',
+          })
+        : notice('Authentication stays off (authentication: false). Every client has full access.'),
+    )
 
   const withoutUser = isEnabled ? [] : await certificatesWithoutUser(member)
   if (!withoutUser[0]) return

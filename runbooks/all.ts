@@ -1,5 +1,5 @@
-import { outdatedClientFolders } from '../lib/clients/access.ts'
-import { endpointsOf } from '../lib/clients/folder.ts'
+import { endpointsOf } from '../lib/clients/configuration.ts'
+import { outdatedClientFolders } from '../lib/clients/folder.ts'
 import { prefetch } from '../lib/cluster/prefetch.ts'
 import { inspect, isEstablished } from '../lib/cluster/state.ts'
 import { refusesWrites } from '../lib/cluster/writes.ts'

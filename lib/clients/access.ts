@@ -1,28 +1,40 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
-import { join } from 'node:path'
-import { notice, type Problem } from '../errors/problem.ts'
-import type { ClusterSpec } from '../inventory/cluster.ts'
+import { dirname, join } from 'node:path'
+import type { Access, ClusterSpec } from '../inventory/cluster.ts'
+import { PROGRAMS } from '../inventory/schema/inventory.ts'
 import { REVOKED, serialsIn } from '../pki/revocation.ts'
-import { sync, textOf } from '../system/local-files.ts'
-import { quote } from '../util/quote.ts'
+import { sync } from '../system/local-files.ts'
 import { listed } from '../util/text.ts'
-import { type ClientFolder, endpointsOf } from './folder.ts'
 
 // The clients that the inventory lists under `access`.
 
-/** The key prefixes that a client may read and write. */
-export type Access = NonNullable<ClusterSpec['access']>[string]
+/** A client, and its files as absolute paths on the operator's machine. */
+export type ClientFolder = {
+  user: string
+  access: Access
+  program?: (typeof PROGRAMS)[number]
+  path: string
+  ca: string
+  certificate: string
+  key: string
+}
 
 /** The last arguments of `etcdctl role grant-permission`. */
 export type Permission = { type: string; range: string[] }
 
 export const clientNames = ({ access = {} }: ClusterSpec): string[] => Object.keys(access)
 
-/** One permission for each prefix. A prefix ends with `/`, so its range ends with the next character, `0`. */
+/** Whether the client uses etcd's HTTP gateway. It then needs a password, and a certificate without a common name. */
+export const usesGateway = ({ patroni, apisix }: Access): boolean => Boolean(patroni ?? apisix)
+
+/** A user has one role: root, or a role with the user's name. */
+export const roleOf = (user: string, { all }: Access): string => (all ? 'root' : user)
+
+/** One permission for each prefix. Its range ends with the next character: `/a/` to `/a0`. */
 export const permissionsFor = ({ read, write }: Access): Permission[] =>
   [...new Set([...read, ...write])].map(prefix => ({
     type: write.includes(prefix) ? 'readwrite' : 'read',
-    range: [prefix, prefix.replace(/\/$/, '0')],
+    range: [prefix, prefix.replace(/.$/, last => String.fromCharCode(last.charCodeAt(0) + 1))],
   }))
 
 /** Completes the sentence "The client may …". */
@@ -41,58 +53,14 @@ export const clientFolders = (cluster: ClusterSpec): ClientFolder[] =>
     const path = join(accessDirectory(cluster), user)
     return {
       user,
+      access,
+      program: PROGRAMS.find(program => access[program]),
       path,
       ca: join(path, 'ca.crt'),
       certificate: join(path, `${user}.crt`),
       key: join(path, `${user}.key`),
-      extraFiles: {
-        [join(path, 'etcdctl.env')]: environmentFile(cluster, user),
-        [join(path, 'README.md')]: readme(cluster, user, access),
-      },
     }
   })
-
-const environmentFile = (cluster: ClusterSpec, user: string): string => {
-  const { members, loadBalancers } = endpointsOf(cluster)
-  return `export ETCDCTL_ENDPOINTS=${(loadBalancers.length ? loadBalancers : members).join(',')}
-# bash and zsh find this folder. Other shells must be in it when they read this file.
-etcd_folder=$(CDPATH= cd "$(dirname "\${BASH_SOURCE:-\${ZSH_VERSION:+$0}}")" && pwd)
-export ETCDCTL_CACERT="$etcd_folder/ca.crt"
-export ETCDCTL_CERT="$etcd_folder/${user}.crt"
-export ETCDCTL_KEY="$etcd_folder/${user}.key"
-`
-}
-
-/** A notice about client folders that were written before the members or load balancers changed. */
-export const outdatedClientFolders = (cluster: ClusterSpec): Problem | undefined => {
-  const outdated = clientNames(cluster).filter(user => {
-    const text = textOf(join(accessDirectory(cluster), user, 'etcdctl.env'))
-    return text && text !== environmentFile(cluster, user)
-  })
-  if (!outdated.length) return
-  return notice(
-    `The endpoints for ${listed(outdated)} are out of date. Update the client folders:\nzx runbooks/13-client-access.ts`,
-  )
-}
-
-const readme = (cluster: ClusterSpec, user: string, access: Access): string => {
-  const [prefix = '/'] = [...access.write, ...access.read]
-  const commands = [
-    '. ./etcdctl.env',
-    ...(access.write.length ? [`etcdctl put ${quote(`${prefix}hello`)} world`] : []),
-    `etcdctl get --prefix --limit 10 ${quote(prefix)}`,
-  ]
-  return `# ${user} in the etcd cluster ${cluster.name}
-
-${user} may ${describeAccess(access)}. To test this, run these commands in this folder:
-
-${commands.map(line => `    ${line}\n`).join('')}
-Other programs need the endpoints from etcdctl.env, and the files ca.crt, ${user}.crt and ${user}.key.
-There is no password. Keep ${user}.key secret.
-
-Set a request timeout and gRPC keepalive (10 s or more) in your client. Otherwise it can hang when a machine loses power.
-`
-}
 
 /** Leaves out unfinished folders, whose names start with a dot. */
 const foldersIn = (directory: string): string[] =>
@@ -102,6 +70,12 @@ const foldersIn = (directory: string): string[] =>
 
 /** A replaced folder also counts, because its certificate is still valid. */
 const ownerOf = (folder: string): string => folder.replace(/\.before-\w+$/, '')
+
+/** The path of the client's newest replaced folder, if any. */
+export const previousFolder = ({ user, path }: ClientFolder): string | undefined => {
+  const replaced = foldersIn(dirname(path)).filter(name => name !== user && ownerOf(name) === user)
+  return replaced.length ? join(dirname(path), replaced.sort().at(-1)!) : undefined
+}
 
 const unlistedOwners = (cluster: ClusterSpec, directory: string): string[] =>
   [...new Set(foldersIn(directory).map(ownerOf))].filter(name => !clientNames(cluster).includes(name))

@@ -1,5 +1,13 @@
 # shellcheck shell=sh
-# Reads users, roles and keys. The last line of the output is `complete` on success.
+# Users, roles and keys. The last line of a list is `complete` on success.
+
+add_user() { # NAME PASSWORD_UPLOAD
+  etcdctl user add "$1" --interactive=false <"$SESSION/$2"
+}
+
+login_error() { # NAME PASSWORD_UPLOAD: prints etcdctl's error, if any
+  { etcdctl --user="$1" get x <"$SESSION/$2" >/dev/null; } 2>&1 || :
+}
 
 users_and_roles() { # prints `user NAME JSON` and `role NAME JSON`, or etcdctl's error
   for kind in user role; do

@@ -6,7 +6,7 @@ import { type Problem, refused, warning } from '../errors/problem.ts'
 import { bracket } from '../inventory/formats.ts'
 import { addressesOf, connectedTo } from '../system/network.ts'
 import { listed } from '../util/text.ts'
-import { apiserverFolder } from './folder.ts'
+import { clientFolders } from './access.ts'
 
 // kube-apiserver reads its endpoints only at startup. Like other gRPC clients, it stays connected to each of them.
 
@@ -43,7 +43,9 @@ export const strandedClients = async (
   const safe = await readAll(staying, connectedTo)
   const affected = await readAll([...leaving, ...moving], clientsOf)
   const stranded = affected.filter(address => !safe.includes(address))
-  const hasApiserver = existsSync(apiserverFolder(cluster).certificate)
+  const hasApiserver = clientFolders(cluster).some(
+    ({ program, path }) => program === 'kubernetes' && existsSync(path),
+  )
   // A kube-apiserver that is restarting has no connection that shows its endpoints.
   const isApiserverUnseen =
     hasApiserver && !(await readAll([...staying, ...cluster.loadBalancers], clientsOf)).length
@@ -51,8 +53,8 @@ export const strandedClients = async (
     `point each client at ${listed(cluster.members.map(({ address }) => address))}, and restart the client.`,
     ...(hasApiserver
       ? [
-          'With kubeadm, also update the ConfigMap kubeadm-config. To print the flags:',
-          'zx runbooks/16-kubernetes.ts',
+          'With kubeadm, also update the ConfigMap kubeadm-config. To write the new flags:',
+          'zx runbooks/13-client-access.ts',
         ]
       : []),
   ].join('\n')

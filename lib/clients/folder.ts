@@ -1,11 +1,11 @@
+import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import type { Run } from '../core/run.ts'
-import { failed, usage } from '../errors/problem.ts'
+import { failed, notice, type Problem, usage } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { url } from '../inventory/formats.ts'
 import { caExists, caPaths, isProvided, loadCa } from '../pki/ca.ts'
-import { certificatesIn } from '../pki/certificate.ts'
+import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
 import { issuedPair, providedPair } from '../pki/host-certificates.ts'
 import {
   isLocked,
@@ -16,57 +16,41 @@ import {
   revealKey,
 } from '../pki/keys.ts'
 import { prepareCertificates } from '../pki/prepare.ts'
-import { APISERVER_NEED, APISERVER_USER, clientSpec, needOfClient } from '../pki/profiles.ts'
+import { clientSpec, gatewayClientSpec, needOfClient } from '../pki/profiles.ts'
 import { clientPair, type Pair } from '../pki/provided.ts'
 import { revokedLocally } from '../pki/revocation.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { backupPath, isPrivate, sync, textOf, writeOnce } from '../system/local-files.ts'
 import { attempt } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
-
-/** The files that a client needs to connect, as absolute paths on the operator's machine. */
-export type ClientFolder = {
-  /** The common name of the certificate. */
-  user: string
-  path: string
-  ca: string
-  certificate: string
-  key: string
-  /** Texts by path. */
-  extraFiles?: Record<string, string>
-}
-
-/** pki/<cluster>/kubernetes */
-export const apiserverFolder = ({ pki }: ClusterSpec): ClientFolder => {
-  const path = join(pki.directory, 'kubernetes')
-  return {
-    user: APISERVER_USER,
-    path,
-    ca: join(path, 'etcd-ca.crt'),
-    certificate: join(path, 'apiserver-etcd-client.crt'),
-    key: join(path, 'apiserver-etcd-client.key'),
-  }
-}
-
-/** The client URLs of a cluster. A virtual IP replaces the addresses of the load balancers. */
-export const endpointsOf = ({ members, loadBalancers, virtualAddress, etcd, haproxy }: ClusterSpec) => {
-  const frontends = virtualAddress && loadBalancers.length ? [virtualAddress] : loadBalancers
-  return {
-    members: members.map(({ address }) => url('https', address, etcd.clientPort)),
-    loadBalancers: frontends.map(({ address }) => url('https', address, haproxy.port)),
-  }
-}
+import { listed } from '../util/text.ts'
+import { type ClientFolder, clientFolders, usesGateway } from './access.ts'
+import { configurationFiles } from './configuration.ts'
+import { passwordOf } from './passwords.ts'
 
 /** A client's certificate and key in `pki.from`. Undefined if the runbooks issue client certificates. */
-export const providedClientPair = (cluster: ClusterSpec, user: string): Pair | undefined =>
-  isProvided(cluster, 'client')
-    ? clientPair(cluster, user === APISERVER_USER ? APISERVER_NEED : needOfClient(user))
-    : undefined
+const providedClientPair = (cluster: ClusterSpec, { user, access }: ClientFolder): Pair | undefined => {
+  if (!isProvided(cluster, 'client')) return
+  const pair = clientPair(cluster, needOfClient(user))
+  const { shown, certificates } = pair.file
+  const facts = inspectCertificate(certificates.join(''))
+  if (!facts || !cluster.authentication) return pair
+  if (usesGateway(access) && facts.commonName)
+    throw usage(`${shown} has a common name`, {
+      because: `${user} uses etcd’s HTTP gateway, which rejects a common name when authentication is on`,
+      next: `reissue the certificate with the subject /O=${user}`,
+    })
+  if (!usesGateway(access) && facts.commonName !== user)
+    throw usage(`${shown} has the common name ${facts.commonName ?? '(none)'}, not ${user}`, {
+      because: 'etcd uses the common name as the user name',
+      next: `reissue the certificate with the common name ${user}, or rename the client and its files`,
+    })
+  return pair
+}
 
-/** Checks that these users can get a certificate, and unlocks the CA's key. @throws Problem exit 2 */
+/** Checks that the clients can get a certificate, and unlocks the CA's key. @throws Problem exit 2 */
 export const prepareClients = async (
   cluster: ClusterSpec,
-  users: string[],
   options: PassphraseOptions,
   prompts: PassphrasePrompt,
 ) => {
@@ -76,7 +60,7 @@ export const prepareClients = async (
       because: 'a client needs a certificate from the CA that the members trust',
       next: 'copy this directory from the machine that set up the cluster. If the cluster has no CA yet:\nzx runbooks/05-pki.ts',
     })
-  const pairs = users.flatMap(user => providedClientPair(cluster, user) ?? [])
+  const pairs = clientFolders(cluster).flatMap(folder => providedClientPair(cluster, folder) ?? [])
   const revoked = revokedLocally(cluster)
   for (const { file, key } of pairs) {
     if (key && isLocked(key.text))
@@ -91,13 +75,40 @@ export const prepareClients = async (
   if (ca) loadCa(ca, new Date())
 }
 
+/** All files except the certificate and its key, by name. A missing password is generated. */
+const textsOf = (cluster: ClusterSpec, folder: ClientFolder): Record<string, string> => {
+  const password = usesGateway(folder.access)
+    ? String(passwordOf(folder)?.reveal() ?? randomBytes(24).toString('hex'))
+    : undefined
+  return {
+    [basename(folder.ca)]: wantedCas(cluster, 'client'),
+    ...(password && { password: `${password}\n` }),
+    ...configurationFiles(cluster, folder, password),
+  }
+}
+
+const outdatedFile = ({ path }: ClientFolder, texts: Record<string, string>): string | undefined =>
+  Object.keys(texts).find(name => textOf(join(path, name)) !== texts[name])
+
+/** A notice about client folders that were written before the inventory or the CA changed. */
+export const outdatedClientFolders = (cluster: ClusterSpec): Problem | undefined => {
+  const outdated = clientFolders(cluster)
+    .filter(folder => existsSync(folder.path) && outdatedFile(folder, textsOf(cluster, folder)))
+    .map(({ user }) => user)
+  if (!outdated.length) return
+  return notice(
+    `The folders of ${listed(outdated)} are out of date. Update them:\nzx runbooks/13-client-access.ts`,
+  )
+}
+
 /** A step that creates, renews or repairs a client's folder. There is no step if the folder is up to date. */
 export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder: ClientFolder) => {
-  const given = providedClientPair(cluster, folder.user)
+  const given = providedClientPair(cluster, folder)
+  const specOf = usesGateway(folder.access) ? gatewayClientSpec : clientSpec
   const source = given
     ? providedPair(given)
-    : issuedPair(cluster, 'client', clientSpec(cluster, folder.user), { revoked: revokedLocally(cluster) })
-  const texts = { [folder.ca]: wantedCas(cluster, 'client'), ...folder.extraFiles }
+    : issuedPair(cluster, 'client', specOf(cluster, folder.user), { revoked: revokedLocally(cluster) })
+  const texts = textsOf(cluster, folder)
   const write = (how: string, keep?: KeyPair) => {
     const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
     const work = async () => {
@@ -108,7 +119,7 @@ export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder
         [folder.key]: revealKey(key),
       })
     }
-    return changeLocally(`Write the certificate files of ${folder.user}`, work, {
+    return changeLocally(`Write the folder of ${folder.user}`, work, {
       notes: [{ host: 'here', what, how }],
     })
   }
@@ -118,9 +129,10 @@ export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder
   const current = attempt(() => readPair(folder))
   if (!current) return write('the private key is missing or does not match')
 
-  const outdated = Object.keys(texts).find(path => textOf(path) !== texts[path])
-  if (outdated) return write(`${basename(outdated)} is out of date`, current)
-  if (!isPrivate(folder.path) || !isPrivate(folder.key)) return write('other users can read the key', current)
+  const outdated = outdatedFile(folder, texts)
+  if (outdated) return write(`${outdated} is out of date`, current)
+  const paths = [folder.path, folder.key, ...Object.keys(texts).map(name => join(folder.path, name))]
+  if (!paths.every(isPrivate)) return write('other users can read its files', current)
 }
 
 const readPair = (folder: ClientFolder): KeyPair | undefined => {

@@ -60,5 +60,8 @@ export const certificatesWithoutUser = async (member: Host) => {
   const [admins, { users }] = await Promise.all([adminUsers(member), readUsersAndRoles(member)])
   const known = [...admins, ...clientNames(cluster), ...users.keys()]
   const cas = certificatesIn(wantedCas(cluster, 'client'))
-  return validClientCertificates(cluster, cas).filter(({ commonName = '' }) => !known.includes(commonName))
+  return validClientCertificates(cluster, cas).filter(
+    // Each folder in access gets a user, also if its certificate has no common name.
+    ({ commonName = '', path }) => !path.startsWith('access/') && !known.includes(commonName),
+  )
 }

@@ -47,6 +47,18 @@ const virtualAddressSpec = ({ address, ...input }: NonNullable<ClusterInput['vir
   ...input,
 })
 
+/** A client's program, and the key prefixes that it may read and write. */
+export type Access = NonNullable<ClusterInput['access']>[string]
+
+const withProgramPermissions = (access: Access): Access => {
+  const { patroni, apisix, kubernetes, read, write } = access
+  // kube-apiserver compacts the history, which only root may do.
+  if (kubernetes) return { ...access, all: true }
+  // At startup, APISIX reads its prefix without the last slash (apisix/core/config_etcd.lua).
+  if (apisix) return { ...access, write: [apisix, ...write], read: [apisix.slice(0, -1), ...read] }
+  return patroni ? { ...access, write: [patroni, ...write] } : access
+}
+
 const RELEASES_URL = 'https://github.com/etcd-io/etcd/releases/download'
 const FALLBACK = { fallbackUrl: 'https://storage.googleapis.com/etcd' }
 
@@ -56,7 +68,7 @@ export const clusterOf = (
   { ssh, ...input }: ClusterInput,
   file: ClusterSpec['inventory'],
 ): ClusterSpec => {
-  const { virtualAddress, etcd, install, pki, backup, domain } = input
+  const { virtualAddress, etcd, install, pki, backup, domain, access } = input
   return {
     ...input,
     name,
@@ -67,6 +79,9 @@ export const clusterOf = (
     install: { url: RELEASES_URL, ...(install.from === 'release' && FALLBACK), ...install },
     pki: { ...pki, directory: join(pki.directory, name) },
     backup: { ...backup, fetchTo: join(backup.fetchTo, name) },
+    access:
+      access &&
+      Object.fromEntries(Object.entries(access).map(([user, one]) => [user, withProgramPermissions(one)])),
     warnings: [],
     inventory: file,
   }

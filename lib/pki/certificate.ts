@@ -15,7 +15,7 @@ export type San = `DNS:${string}` | `IP:${string}`
 
 /** The content of a certificate, without its key, serial number, dates and issuer. */
 export type CertificateSpec = {
-  commonName: string
+  commonName?: string
   organization?: string
   /** Sorted, without duplicates. */
   sans: San[]

@@ -8,8 +8,6 @@ import { keyIdentifier } from './keys.ts'
 /** With authentication on, the common name is the etcd user (etcd docs, "Role-based access control"). */
 export const ADMIN_USER = 'root'
 export const HAPROXY_USER = 'haproxy-check'
-/** The name that kubeadm uses. */
-export const APISERVER_USER = 'kube-apiserver-etcd-client'
 
 const BOTH: Purpose[] = ['serverAuth', 'clientAuth']
 
@@ -76,6 +74,13 @@ export const peerSpec = (cluster: ClusterSpec, member: HostSpec, sources: string
 /** A client certificate for an etcd user. It works from any address. */
 export const clientSpec = (cluster: ClusterSpec, user: string): CertificateSpec =>
   leaf(cluster, user, ['clientAuth'], [])
+
+/** With authentication on, the HTTP gateway rejects a common name (etcd's embed/serve.go). So the organization names the client. */
+export const gatewayClientSpec = (cluster: ClusterSpec, user: string): CertificateSpec => ({
+  ...clientSpec(cluster, user),
+  commonName: undefined,
+  organization: user,
+})
 
 export type Use = 'server' | 'peer' | 'admin' | 'check' | 'client'
 
@@ -166,13 +171,6 @@ const check = clientNeed(
   'the client certificate of HAProxy’s health checks',
   'load balancers present it to members. Use a common name that is not an etcd user, such as haproxy-check',
   ...['haproxy-check', 'haproxy', 'check', 'healthcheck'],
-)
-/** For 16-kubernetes. */
-export const APISERVER_NEED = clientNeed(
-  'client',
-  'kube-apiserver’s client certificate',
-  'kube-apiserver presents it to the members',
-  ...['kube-apiserver-etcd-client', 'apiserver-etcd-client', 'kube-apiserver'],
 )
 /** For 13-client-access. */
 export const needOfClient = (name: string): Need =>

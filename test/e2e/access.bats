@@ -37,7 +37,10 @@ as() {
 watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
 
 @test "F10: authentication stays off while a client has no user, and the error shows how to add it" {
-  runbook 16-kubernetes
+  local pki=$ROOT/test/lab/pki/$LAB
+  mkdir "$pki/by-hand"
+  openssl req -new -newkey rsa:2048 -nodes -keyout "$pki/by-hand/tls.key" -subj /CN=kube-apiserver-etcd-client |
+    openssl x509 -req -CA "$pki/client-ca.crt" -CAkey "$pki/client-ca.key" -set_serial 1 -out "$pki/by-hand/tls.crt"
   run -0 clients 'team-a: /team-a/, team-b: /team-b/'
   [[ $output == *'kube-apiserver-etcd-client: { all: true }'* ]]
   hand_over team-a

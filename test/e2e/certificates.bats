@@ -135,9 +135,11 @@ health_of() {
 }
 
 @test "C5: an external certificate for kube-apiserver is used" {
-  run -0 runbook 16-kubernetes
-  cmp "$ROOT/test/lab/pki/$LAB/kubernetes/etcd-ca.crt" "$CFSSL/ca.pem"
-  [ "$(openssl x509 -noout -serial -in "$ROOT/test/lab/pki/$LAB/kubernetes/apiserver-etcd-client.crt")" = \
+  local name=kube-apiserver-etcd-client
+  kubernetes_client $name
+  run -0 runbook 13-client-access
+  cmp "$ROOT/test/lab/pki/$LAB/access/$name/ca.crt" "$CFSSL/ca.pem"
+  [ "$(openssl x509 -noout -serial -in "$ROOT/test/lab/pki/$LAB/access/$name/$name.crt")" = \
     "$(openssl x509 -noout -serial -in "$CFSSL/kube-apiserver-etcd-client.pem")" ]
   rm -r "$ROOT/test/lab/pki/$LAB"
 }

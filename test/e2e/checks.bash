@@ -40,6 +40,11 @@ alter() {
   sed "${1-}" "$original" >"$INVENTORY"
 }
 
+# kubernetes_client NAME: adds this client to the current inventory, and leaves authentication off.
+kubernetes_client() {
+  sed -i "/^    members:\$/i\\    access: { $1: { kubernetes: true } }\n    authentication: false" "$INVENTORY"
+}
+
 # setting LINE: the lab's inventory with one more line under `etcd:`.
 setting() { alter "/^    etcd:\$/a\\      $1"; }
 

@@ -10,7 +10,8 @@ load cluster.bash
 setup_file() {
   lab_up e2e-clients --lbs 0
   runbook all --yes
-  runbook 16-kubernetes
+  kubernetes_client production
+  runbook 13-client-access
   on etcd1 cat /opt/etcd/bin/etcdctl >"$BATS_FILE_TMPDIR/etcdctl"
   chmod 755 "$BATS_FILE_TMPDIR/etcdctl"
 }
@@ -18,7 +19,7 @@ teardown_file() { lab_down; }
 
 setup() {
   export PKI=$ROOT/test/lab/pki/$LAB
-  APISERVER=$PKI/kubernetes/apiserver-etcd-client WATCHER=''
+  APISERVER=$PKI/access/production/production WATCHER=''
   cd "$BATS_FILE_TMPDIR" || return
 }
 teardown() { [ -z "$WATCHER" ] || kill "$WATCHER"; }
@@ -44,11 +45,10 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
   run -0 runbook 12-rotate-certificates --ca client --yes
   [[ $output == *'restart each client'* ]]
   run -5 runbook 12-rotate-certificates --finish --yes
-  [[ $output == *kube-apiserver-etcd-client*'--finish --clients-updated'* ]]
+  [[ $output == *production*'--finish --clients-updated'* ]]
   gateway old maintenance/status '{}'
   runbook 13-client-access --yes
-  run -0 runbook 16-kubernetes
-  [[ $output == *'RESTART AFTER COPYING'*kubeadm-config* ]]
+  [[ $(<"$PKI/access/production/README.md") == *kubeadm-config*'Restart kube-apiserver'* ]]
   runbook 12-rotate-certificates --finish --clients-updated --yes
   runbook 12-rotate-certificates --yes
   for member in $MEMBERS; do
@@ -60,7 +60,7 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
 @test "authentication stays off while Patroni has keys, and the documented password login works" {
   for key in /service/pg/{initialize,config,leader} /apisix/routes/1; do etcdctls etcd1 put "$key" x; done
   request="{\"key\":\"$(printf /service/pg/leader | base64)\"}"
-  alter '/^    members:$/i\    access: { kube-apiserver-etcd-client: { all: true } }'
+  alter '/authentication: false/d'
   run -5 runbook 13-client-access --yes
   [[ $output == *'APISIX (/apisix/)'*'Patroni (/service/pg/)'* ]]
   gateway "$APISERVER" kv/range "$request"
@@ -84,10 +84,10 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
   restart_watcher "$last"
   alter '/^      etcd3:/d'
   run -5 runbook 11-members --yes --confirm-cluster "$LAB"
-  [[ $output == *'Clients on '*"etcd3 ($last)"*16-kubernetes* ]]
+  [[ $output == *'Clients on '*"etcd3 ($last)"*13-client-access* ]]
   eventually 30 watcher_receives refused
-  run -0 runbook 16-kubernetes
-  restart_watcher "$(sed -n 's/^ *--etcd-servers=//p' <<<"$output")"
+  run -0 runbook 13-client-access
+  restart_watcher "$(sed -n 's/^ *--etcd-servers=//p' "$PKI/access/production/kube-apiserver.flags")"
   run -0 runbook 11-members --yes --confirm-cluster "$LAB"
   [[ $output == *kubeadm-config* ]]
   [ "$(etcdctls etcd1 member list | wc -l)" = 2 ]

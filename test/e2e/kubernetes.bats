@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Uses the files and flags from 16 with etcdctl, directly and through the load balancer.
+# Uses the client folders of 13 as Kubernetes, Patroni and APISIX do. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
 load lab.bash
@@ -12,16 +12,30 @@ teardown_file() {
   lab_down
 }
 
-# printed HEADING: prints that section of the last run's output
-printed() {
-  jq -r --arg heading "$1" 'select(.event == "table" and .columns[0] == $heading) | .rows[] | @tsv' \
-    "$BATS_FILE_TMPDIR/printed"
+setup() { ACCESS=$ROOT/test/lab/pki/$LAB/access; }
+
+# flag NAME [FILE]: its value among kube-apiserver's flags
+flag() { sed -n "s/^ *--$1=//p" "$ACCESS/production/${2-kube-apiserver.flags}"; }
+
+# value FILE KEY: its value in a YAML file
+value() { sed -n "s/^ *$2: //p" "$ACCESS/$1"; }
+
+# follow_readme CLIENT: copies the folder to lb1, tests the access and installs the files
+follow_readme() {
+  tar -C "$ACCESS" -c "$1" | on lb1 sh -ec "tar -C /root -x --no-same-owner; cd /root/$1; PATH=/root:\$PATH
+    $(grep -E '^    (\.|etcdctl|install) ' "$ACCESS/$1/README.md")"
 }
 
-# flag NAME: its value among kube-apiserver's flags
-flag() { printed "${2-KUBE-APISERVER}" | sed -n "s/^--$1=//p"; }
-
-serial() { openssl x509 -noout -serial -in "$(printed 'OTHER CLIENTS' | sed -n 's/^--cert=//p')"; }
+# gateway_range FILE KEY END: logs in at the HTTP gateway with the settings of this file, and reads a range
+gateway_range() {
+  local url token
+  url=https://$(address etcd2):2379/v3
+  local curl=(curl -sS --cacert "$(value "$1" '\(cacert\|ssl_trusted_certificate\)')" --cert "$(value "$1" cert)" --key "$(value "$1" key)")
+  token=$(on lb1 "${curl[@]}" "$url/auth/authenticate" -d @- \
+    <<<"{\"name\":\"$(value "$1" 'user\(name\)\?')\",\"password\":\"$(value "$1" password)\"}" | jq -r .token)
+  on lb1 "${curl[@]}" "$url/kv/range" -H "Authorization: $token" \
+    -d "{\"key\":\"$(printf %s "$2" | base64)\",\"range_end\":\"$(printf %s "$3" | base64)\"}"
+}
 
 # apiserver ENDPOINTS WORDS…: etcdctl on a node that has only what was copied to it, at the paths of the flags
 apiserver() {
@@ -31,10 +45,10 @@ apiserver() {
 
 # works ENDPOINTS KEY: sends the kinds of requests that kube-apiserver sends
 works() {
-  local created=$'mod("'$2$'") = "0"\n\nput '$2$' one\n\nget '$2$'\n\n' lease
-  apiserver "$1" watch "$2" >"$BATS_TEST_TMPDIR/watched" 3>&- &
+  local created=$'mod("'$2$'") = "0"\n\nput '$2$' one\n\nget '$2$'\n\n' lease revision
+  revision=$(apiserver "$1" get "$2" -w json | jq .header.revision)
+  apiserver "$1" watch "$2" --rev=$((revision + 1)) >"$BATS_TEST_TMPDIR/watched" 3>&- &
   local watcher=$!
-  sleep 2
   # A create is a transaction that succeeds only once.
   [[ $(apiserver "$1" txn <<<"$created") == SUCCESS* ]]
   [[ $(apiserver "$1" txn <<<"$created") == FAILURE*one* ]]
@@ -56,73 +70,97 @@ compacts() {
   [[ $output == *compacted* ]]
 }
 
-@test "C5: without a client CA, 16 is refused before any host is contacted" {
+@test "C5: without a client CA, 13 is refused before any host is contacted" {
   sed 's,keys/,/none/,' "$INVENTORY" >"$BATS_TEST_TMPDIR/hosts.yaml"
-  INVENTORY=$BATS_TEST_TMPDIR/hosts.yaml run -2 runbook 16-kubernetes
+  INVENTORY=$BATS_TEST_TMPDIR/hosts.yaml run -2 runbook 13-client-access
   [[ $output == *'has no client CA'*'05-pki.ts'* ]]
 }
 
 @test "C5: the certificate is stored privately next to the inventory, and a rerun changes nothing" {
-  run -10 runbook 16-kubernetes --dry-run
-  [ ! -e "$ROOT/test/lab/pki/$LAB/kubernetes" ]
-  runbook 16-kubernetes --json >"$BATS_FILE_TMPDIR/printed"
-  [ "$(cd "$ROOT/test/lab/pki/$LAB/kubernetes" && stat -c '%a %n' . *)" = "700 .
-600 apiserver-etcd-client.crt
-600 apiserver-etcd-client.key
-600 etcd-ca.crt" ]
-  before=$(serial)
-  unchanged 16-kubernetes
-  [ "$(serial)" = "$before" ]
+  alter '/^    members:$/i\
+    authentication: false\
+    access:\
+      pg-main:    { patroni: /service/ }\
+      gateway:    { apisix: /apisix/ }\
+      production: { kubernetes: true }\
+      billing:    /billing/'
+  run -10 runbook 13-client-access --dry-run
+  [ ! -e "$ACCESS" ]
+  runbook 13-client-access
+  [ "$(find "$ACCESS" -printf '%y%m\n' | sort -u | xargs)" = 'd700 f600' ]
+  before=$(cat "$ACCESS"/*/*)
+  unchanged 13-client-access
+  [ "$(cat "$ACCESS"/*/*)" = "$before" ]
 }
 
 @test "C5: all formats have the same endpoints and files" {
   servers=https://$(address etcd1):2379,https://$(address etcd2):2379,https://$(address etcd3):2379
   [ "$(flag etcd-servers)" = "$servers" ]
   [ "$(flag etcd-prefix)" = /registry ]
-  [ "$(flag etcd-servers 'KUBE-APISERVER BY LOAD BALANCER')" = "https://$(address lb1):2379" ]
-  [[ $(printed 'OLDER PACKAGES') == *"KUBE_ETCD_SERVERS=\"--etcd-servers=$servers\""* ]]
-  [[ $(printed KUBEADM) == *"  external:
+  [ "$(flag etcd-servers README.md)" = "https://$(address lb1):2379" ]
+  [[ $(<"$ACCESS/production/apiserver.env") == *"KUBE_ETCD_SERVERS=\"--etcd-servers=$servers\""* ]]
+  [[ $(<"$ACCESS/production/kubeadm.yaml") == *"  external:
     endpoints:
       - https://$(address etcd1):2379"*"caFile: $(flag etcd-cafile)"*"keyFile: $(flag etcd-keyfile)"* ]]
 }
 
-@test "C5: requests like those of kube-apiserver work with the printed files and endpoints" {
+@test "C5: requests like those of kube-apiserver work with the folder's files and endpoints" {
   on etcd1 cat /opt/etcd/bin/etcdctl | on lb1 sh -c 'cat >/root/etcdctl && chmod 755 /root/etcdctl'
-  while IFS=$'\t' read -r here there mode; do
-    on lb1 sh -c "install -D -m $mode /dev/stdin $there" <"$ROOT/test/lab/$here"
-  done < <(printed 'FILE HERE')
+  follow_readme production
   works "$(flag etcd-servers)" /registry/pods/direct
   compacts "$(flag etcd-servers)" /registry/pods/direct
 }
 
 @test "C5: the same requests work through HAProxy" {
-  balanced=$(flag etcd-servers 'KUBE-APISERVER BY LOAD BALANCER')
+  balanced=$(flag etcd-servers README.md)
   works "$balanced" /registry/pods/balanced
   compacts "$balanced" /registry/pods/balanced
 }
 
-@test "C5: with the printed inventory lines, requests and compaction work under authentication" {
-  alter "/^    members:\$/i\\    $(printed INVENTORY | tail -n 1)"
-  runbook 13-client-access --yes
+@test "C5: requests and compaction work under authentication" {
+  sed -i '/authentication: false/d' "$INVENTORY"
+  runbook 13-client-access --yes --clients-updated
   works "$(flag etcd-servers)" /registry/pods/authenticated
   compacts "$(flag etcd-servers)" /registry/pods/authenticated
   run ! etcdctls etcd1 --cert=/etc/etcd/ssl/server/tls.crt --key=/etc/etcd/ssl/server/tls.key get /registry
   [[ $output == *'permission denied'* ]]
 }
 
-@test "E2: the options for other clients work as they are printed" {
-  mapfile -t options < <(printed 'OTHER CLIENTS')
-  for option in "${options[@]:1}"; do
-    on lb1 sh -c "install -D -m 600 /dev/stdin ${option#*=}" <"${option#*=}"
-  done
-  on lb1 sh -c "/root/etcdctl ${options[*]} put /consumer yes"
-  [ "$(etcdctls etcd2 get /consumer --print-value-only)" = yes ]
+@test "E2: the settings for other clients work as they are written" {
+  follow_readme billing
+  [ "$(etcdctls etcd2 get /billing/hello --print-value-only)" = world ]
+}
+
+@test "G3: the settings for Patroni and APISIX log in at the HTTP gateway, and reach only their own keys" {
+  on lb1 useradd postgres
+  follow_readme pg-main
+  follow_readme gateway
+  [[ $(gateway_range pg-main/patroni.yml /service/ /service0) == *'"revision"'* ]]
+  [[ $(gateway_range gateway/config.yaml /apisix /apisiy) == *'"revision"'* ]]
+  [[ $(gateway_range gateway/config.yaml /service/ /service0) == *'permission denied'* ]]
+  run -1 grep -rFf "$ACCESS/pg-main/password" "$ROOT/test/lab/.runs"
 }
 
 # bats test_tags=thorough
-@test "C5: an unreachable host is reported, and the settings are still printed" {
+@test "G3: a password is replaced only after confirmation, also for a user that had none" {
+  unchanged 13-client-access
+  rm "$ACCESS/pg-main/password"
+  sed -i 's,billing: .*,billing: { apisix: /billing/ },' "$INVENTORY"
+  run -5 runbook 13-client-access --yes
+  [[ $output == *'does not have the password in its folder'*'--clients-updated'* ]]
+  runbook 13-client-access --clients-updated
+  follow_readme pg-main
+  follow_readme billing
+}
+
+# bats test_tags=thorough
+@test "C5: a folder is written while a host is unreachable, and it lists that host" {
   fault kill etcd3
-  run -0 runbook 16-kubernetes
-  [[ $output == *"etcd3 can't be reached"*"https://$(address etcd3):2379"* ]]
+  eventually 30 etcdctls etcd1 put /ready yes
+  rm "$ACCESS/production/kube-apiserver.flags"
+  run -3 runbook 13-client-access
+  [[ $output == *etcd3*--limit* ]]
+  runbook 13-client-access --limit etcd1,etcd2
+  [[ $(flag etcd-servers) == *"https://$(address etcd3):2379" ]]
   fault start etcd3
 }

@@ -41,7 +41,8 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
   for file in tls.crt tls.key; do on etcd1 cat "/etc/etcd/ssl/client/$file" >"$OLD/$file"; done
   on etcd1 cat /etc/etcd/ssl/client-ca.crt >"$OLD/ca.crt"
   # An issued client certificate keeps the old CA in use.
-  runbook 16-kubernetes
+  kubernetes_client kube-apiserver-etcd-client
+  runbook 13-client-access
   start_writing
   begin 12-rotate-certificates --ca --yes
   eventually 60 happened "$CHANGED"

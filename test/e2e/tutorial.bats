@@ -68,9 +68,11 @@ setup() {
 }
 
 @test 'C5: nothing is issued for Kubernetes while the cluster uses plain http' {
-  run -5 runbook 16-kubernetes
-  [[ $output == *'still uses plain HTTP'*'06-tls.ts'* ]]
-  [ ! -e "$ROOT/test/lab/pki/$LAB/kubernetes" ]
+  kubernetes_client production
+  run -5 runbook 13-client-access
+  sed -i -E '/^    (access|authentication):/d' "$INVENTORY"
+  [[ $output == *'does not verify client certificates'*'all.ts'* ]]
+  [ ! -e "$ROOT/test/lab/pki/$LAB/access" ]
 }
 
 @test '06 --dry-run predicts every restart, in order, and touches nothing' {

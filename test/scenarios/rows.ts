@@ -50,7 +50,7 @@ export const ROWS: Row[] = [
     2: ['Settings are in an environment file', '02-unit'],
     3: ['HAProxy balances clients over healthy members, with end-to-end TLS', '07-haproxy'],
     4: ['A firewall limits access, and never locks the operator out', '00-preflight'],
-    5: ['etcdctl works with the certificate and endpoints for kube-apiserver', '16-kubernetes'],
+    5: ['etcdctl works with the certificate and endpoints for kube-apiserver', '13-client-access'],
     6: ['A table shows all members', 'status'],
     7: ['A wildcard certificate works, and the CA is in the system trust store', '05-pki'],
     8: ['Releases that corrupt data are refused, and known bugs cause a warning', '00-preflight'],
@@ -63,7 +63,7 @@ export const ROWS: Row[] = [
   }),
   ...rows('E', {
     1: ['Clusters have one, three, five or seven members, on dedicated or shared hosts', 'inventory'],
-    2: ['Client settings are printed, ready to paste', '16-kubernetes'],
+    2: ['Client settings are written, ready to paste', '13-client-access'],
     3: ['Backups are scheduled, verified, pruned and copied off the host', '08-backup'],
     4: ['A snapshot is restored after the operator types the cluster name', '09-restore'],
     5: ['Snapshots move to and from another etcd', 'docs, 09-restore'],
@@ -91,6 +91,10 @@ export const ROWS: Row[] = [
     suite: 'disasters',
   },
   ...rows('G', {
+    3: [
+      'A client’s folder has the configuration for Patroni, APISIX, kubeadm, k0s, kubespray or etcdctl',
+      '13-client-access',
+    ],
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',
       '04-cluster, 08-backup, 09-restore, 10-upgrade, 11-members, 14-maintenance',

@@ -23,6 +23,7 @@ export const cluster = (
   members = [member('etcd1', '10.0.0.11'), member('etcd2', '10.0.0.12'), member('etcd3', '10.0.0.13')],
 ): ClusterSpec => ({
   name: 'demo',
+  authentication: true,
   members,
   loadBalancers: [],
   etcd: {

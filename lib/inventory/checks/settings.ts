@@ -2,6 +2,7 @@ import { dirname } from 'node:path'
 import { configProblems } from '../etcd-keys.ts'
 import { isInDirectory, logDirectory, logFiles, logOutputs } from '../paths.ts'
 import { checkVersion, minor, releaseOf, supports } from '../releases.ts'
+import { PROGRAMS } from '../schema/inventory.ts'
 import type { Check } from './reporter.ts'
 
 const version: Check = ({ etcd }, { error, keyError, warn }) => {
@@ -118,5 +119,22 @@ const cas: Check = ({ pki }, { error }) => {
     )
 }
 
+const clients: Check = ({ access = {} }, { keyError, warn }) => {
+  for (const [name, client] of Object.entries(access)) {
+    const [first, second] = PROGRAMS.filter(program => client[program])
+    if (second)
+      keyError(
+        `access.${name} has both ${first} and ${second}. List one client for each program`,
+        `access.${name}`,
+      )
+  }
+  const [first, second] = Object.keys(access).filter(name => access[name]!.kubernetes)
+  if (second)
+    warn(
+      `access: ${first} and ${second} both use /registry. Two Kubernetes clusters would overwrite each other's objects`,
+      'access',
+    )
+}
+
 /** Finds settings that conflict with each other, or with the etcd version. */
-export const SETTINGS_CHECKS = [version, discovery, directories, logs, install, cas]
+export const SETTINGS_CHECKS = [version, discovery, directories, logs, install, cas, clients]

@@ -94,14 +94,26 @@ const firewall = section({
   },
 })
 
+/** The keys of a client that name its program. */
+export const PROGRAMS = ['patroni', 'apisix', 'kubernetes'] as const
+
 const prefixes = list(text('a key prefix such as /team-a/', prefixRule))
 const access = section({
   write: { about: 'Key prefixes that the client may read and write.', type: prefixes, default: [] },
   read: { about: 'Key prefixes that the client may only read.', type: prefixes, default: [] },
-  all: {
-    about: 'Whether the client has the root role. A kube-apiserver needs it to compact.',
+  all: { about: 'Whether the client has the root role.', type: boolean, default: false },
+  patroni: {
+    about: 'Namespace of a Patroni client. It gets a password, patroni.yml and variables for autobase.',
+    type: text('a namespace with both slashes, such as /service/', /^\/([\w.-]+\/)*$/),
+  },
+  apisix: {
+    about: 'Key prefix of an APISIX client. It gets a password and config.yaml.',
+    type: text('a key prefix with both slashes, such as /apisix/', /^\/([\w.-]+\/)+$/),
+  },
+  kubernetes: {
+    about:
+      'Whether the client is kube-apiserver. It gets the root role, and files for kubeadm, k0s and kubespray.',
     type: boolean,
-    default: false,
   },
 })
 
@@ -156,13 +168,19 @@ const cluster = section({
   },
   access: {
     about:
-      'Clients by name, each with its writable key prefixes or a map of `write`, `read` and `all`. 13-client-access issues their certificates, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
+      'Clients by name, each with its program (`patroni`, `apisix`, `kubernetes`), its writable key prefixes, or a map of `write`, `read` and `all`. 13-client-access writes their certificates and configuration, and revokes clients that you remove. Until it switches authentication on, every client certificate has full access.',
     type: mapOf('client', userRule, shorthand('write', access)),
     example: {
-      'team-a': '/team-a/',
-      reports: { read: ['/team-a/', '/team-b/'] },
-      'kube-apiserver-etcd-client': { all: true },
+      'pg-main': { patroni: '/service/' },
+      production: { kubernetes: true },
+      billing: '/billing/',
     },
+  },
+  authentication: {
+    about:
+      'Whether 13-client-access switches authentication on for the clients under `access`. It never switches it off.',
+    type: boolean,
+    default: true,
   },
   monitoring: { about: 'Prometheus metrics. See 15-monitoring.', type: monitoring, default: {} },
   adminGroup: {

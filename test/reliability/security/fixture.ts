@@ -54,7 +54,10 @@ export const inventoryIn = (
   return path
 }
 
-const opensKeys = (book: string) => ['all', '05-pki', '16-kubernetes'].includes(book)
+const CLIENTS =
+  '    access: { production: { kubernetes: true }, pg: { patroni: /service/ } }\n    authentication: false\n'
+
+const opensKeys = (book: string) => ['all', '05-pki', '13-client-access'].includes(book)
 
 /** Creates CAs with encrypted keys, and an inventory that uses them. */
 export const fixtureFor = async (lab: TestLab, sudoPassword: string): Promise<Fixture> => {
@@ -65,7 +68,7 @@ export const fixtureFor = async (lab: TestLab, sudoPassword: string): Promise<Fi
   for (const kind of kinds) await authority(`${folder}/ca`, kind, passphrase)
   const given = kinds.map(kind => `${kind}Ca: { certificate: ca/${kind}-ca.pem, key: ca/${kind}-ca.key }`)
   const said: string[] = []
-  const inventory = inventoryIn(folder, lab, `    pki: { ${given.join(', ')} }\n`)
+  const inventory = inventoryIn(folder, lab, `    pki: { ${given.join(', ')} }\n${CLIENTS}`)
   return {
     lab,
     folder,

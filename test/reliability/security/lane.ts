@@ -17,7 +17,7 @@ const runs = async (fixture: Fixture): Promise<void> => {
   expectExit(await run('all', ['--yes']), 0)
   expectNothing(await run('06-tls', ['--yes']))
   expectExit(await run('08-backup', ['--now']), 0)
-  expectExit(await run('16-kubernetes'), 0)
+  expectExit(await run('13-client-access', ['--verbose']), 0)
   const other = randomSecret('wrong')
   expectExit(await run('00-preflight', [], { sudoPassword: `${fixture.sudoPassword}${other}` }), 3)
   expectExit(await run('09-restore', ['--snapshot', 'latest', '--confirm-cluster', fixture.lab.name]), 0)

@@ -28,13 +28,14 @@ const text = (path: string): string => {
 /** The given secrets, and all private keys that runs have created. */
 const needlesOf = (fixture: Fixture): Needle[] => {
   const { lab, folder, passphrase, sudoPassword, authorityKeys } = fixture
-  const given = { passphrase, 'sudo password': sudoPassword }
+  const password = readFileSync(`${folder}/pki/${lab.name}/access/pg/password`, 'utf8').trim()
+  const given = { passphrase, 'client password': password, 'sudo password': sudoPassword }
   const keys = [
     ...hosts(fixture).flatMap(host =>
       HOST_KEYS.map(path => [`${host}:${path}`, text(`${diskOf(lab.name, host).root}/${path}`)] as const),
     ),
     ...readdirSync(folder, { recursive: true, encoding: 'utf8' })
-      .filter(name => /apiserver.*\.key$/.test(name))
+      .filter(name => /access\/.*\.key$/.test(name))
       .map(name => [name, text(`${folder}/${name}`)] as const),
   ].filter(([, pem]) => pem)
   return [

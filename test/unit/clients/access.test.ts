@@ -3,97 +3,17 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { outdatedClientFolders } from '../../../lib/clients/access.ts'
+import { outdatedClientFolders } from '../../../lib/clients/folder.ts'
 import { compare } from '../../../lib/core/ensure.ts'
-import { pair, revokedFile, startedLink, UNIT } from '../../../lib/inventory/paths.ts'
-import { memberSettings } from '../../../lib/members/settings.ts'
-import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
+import { pair, revokedFile, startedLink } from '../../../lib/inventory/paths.ts'
 import { inspectCertificate } from '../../../lib/pki/certificate.ts'
-import { decodeCrl } from '../../../lib/pki/crl.ts'
-import { issue } from '../../../lib/pki/issue.ts'
 import { revokeSerials } from '../../../lib/pki/revocation.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import access from '../../../runbooks/13-client-access.ts'
 import { cluster } from '../cluster-spec.ts'
 import { asked } from '../fake-members.ts'
 import { killed } from '../kill.ts'
-import { spec } from '../pki/fixtures.ts'
-import { emptyCluster } from '../pki/running-cluster.ts'
-
-const base64 = (text: string) => Buffer.from(text).toString('base64')
-
-/** A simulated TLS cluster with users and roles. */
-const site = async () => {
-  const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
-  const scan = { keys: [] as string[], end: 'complete' }
-  const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
-    'user add': name => etcd.users.set(name, []),
-    'user delete': name => etcd.users.delete(name),
-    'user grant-role': (name, role) => etcd.users.get(name)!.push(role!),
-    'user revoke-role': (name, role) =>
-      etcd.users.set(
-        name,
-        etcd.users.get(name)!.filter(one => one !== role),
-      ),
-    'role add': name => etcd.roles.set(name, []),
-    'role delete': name => etcd.roles.delete(name),
-    'role grant-permission': (name, type, from, to) => {
-      const others = etcd.roles.get(name)!.filter(([, key, end]) => key !== from || end !== to)
-      etcd.roles.set(name, [...others, [type!, from!, to!]])
-    },
-    'role revoke-permission': (name, from) =>
-      etcd.roles.set(
-        name,
-        etcd.roles.get(name)!.filter(([, key]) => key !== from),
-      ),
-    'auth enable': () => {
-      etcd.on = true
-    },
-  }
-  const { w, demo } = emptyCluster({
-    functions: {
-      close_connections: () => {},
-      etcdctl: (_, [kind, verb, name, ...more]) => void commands[`${kind} ${verb}`]!(name!, ...more),
-    },
-    output: (_, script) => {
-      if (script.includes(' get x')) return etcd.on ? 'Error: etcdserver: permission denied' : ''
-      if (script.startsWith('gateway_keys')) return [...scan.keys, scan.end].join('\n')
-      if (!script.startsWith('users_and_roles')) return undefined
-      const types = ['read', 'write', 'readwrite']
-      return [
-        ...[...etcd.users].map(([name, roles]) => `user ${name} ${JSON.stringify({ roles })}`),
-        ...[...etcd.roles].map(([name, all]) => {
-          const perm = all.map(([type, key, end]) => ({
-            permType: types.indexOf(type!) || undefined,
-            key: base64(key!),
-            range_end: base64(end!),
-          }))
-          return `role ${name} ${JSON.stringify({ perm })}`
-        }),
-        'complete',
-      ].join('\n')
-    },
-  })
-  demo.access = TEAMS
-  const { directory } = demo.pki
-  const ca = await ensureCa(demo, 'client', new Date())
-  const issueFor = async (commonName: string) =>
-    (await issue(spec({ commonName }), ca, new Date())).certificate
-  await w.run(({ members, ensure }) =>
-    ensure('Configure', members, host => memberSettings(host, { phase: 'tls' })),
-  )
-  await w.run(({ members, change }) => change('Start', members, host => host.change`start_unit ${UNIT}`))
-  const revoked = () =>
-    [...w.machines.values()].map(({ files }) =>
-      decodeCrl(Buffer.from(files.get(revokedFile)!.text!, 'latin1')),
-    )
-  return { w, demo, etcd, directory, issueFor, revoked, scan }
-}
-
-const TEAMS = {
-  'team-a': { write: ['/team-a/'], read: [], all: false },
-  reports: { write: [], read: ['/team-a/', '/team-b/'], all: false },
-}
+import { site, TEAMS } from './site.ts'
 
 test('each client gets a user, a role and a folder, and a rerun changes nothing', async () => {
   const { w, etcd, directory } = await site()

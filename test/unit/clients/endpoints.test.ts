@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { strandedClients } from '../../../lib/clients/endpoints.ts'
-import { apiserverFolder } from '../../../lib/clients/folder.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
+import { CLIENTS } from './programs.ts'
 
 const CLIENT = '10.0.0.99:4711'
 
@@ -20,10 +20,8 @@ const change = async (
       return script.startsWith('connected') ? connections[name] : undefined
     },
   })
-  if (apiserver) {
-    mkdirSync(apiserverFolder(demo).path, { recursive: true })
-    writeFileSync(apiserverFolder(demo).certificate, '')
-  }
+  demo.access = CLIENTS
+  if (apiserver) mkdirSync(`${demo.pki.directory}/access/production`, { recursive: true })
   for (const machine of w.machines.values()) machine.runs = true
   await w.run(({ cluster, check }) => {
     if (moves) Object.assign(cluster.members[2]!, { address: '10.0.0.14', peerAddress: '10.0.0.14' })

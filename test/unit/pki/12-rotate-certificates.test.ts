@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
+import { clientFolders } from '../../../lib/clients/access.ts'
+import { ensureClientFolder } from '../../../lib/clients/folder.ts'
 import { clientCaFile, pair, peerCaFile, startedLink } from '../../../lib/inventory/paths.ts'
 import { certificatesIn } from '../../../lib/pki/certificate.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import rotate from '../../../runbooks/12-rotate-certificates.ts'
-import kubernetes from '../../../runbooks/16-kubernetes.ts'
+import { CLIENTS } from '../clients/programs.ts'
 import { killed } from '../kill.ts'
 import type { simulate } from '../simulation.ts'
 import { DAY } from './fixtures.ts'
@@ -66,8 +68,8 @@ test('the old client CA stays until the operator confirms that the clients were 
   const { w } = await runningCluster({
     output: (_, script) => (script.startsWith('connected') ? '10.0.0.99:1\n[::ffff:10.0.0.98]:2' : undefined),
   })
-  await w.run(kubernetes)
-  const clients = 'kube-apiserver-etcd-client, 10.0.0.99 and 10.0.0.98'
+  await w.run(run => ensureClientFolder(run, clientFolders({ ...run.cluster, access: CLIENTS })[0]!))
+  const clients = 'pg-main, 10.0.0.99 and 10.0.0.98'
   const refusal = { exit: 5, message: `Removing the old client CA may cut off ${clients}` }
   await assert.rejects(w.run(rotate, ['--ca', '--finish']), refusal)
   assert.equal(w.log.length, 0)

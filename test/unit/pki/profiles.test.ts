@@ -52,8 +52,8 @@ test('a client certificate names its user, is for clients only and bound to no a
 
 test('no server or peer certificate can match a user, for any member name', () => {
   for (const name of ['root', 'haproxy-check', 'kube-apiserver', 'x'.repeat(63)]) {
-    assert.match(serverSpec(demo, host(name, '10.0.0.1')).commonName, / server$/)
-    assert.match(peerSpec({ ...demo, name }, host(name, '10.0.0.1'), []).commonName, / etcd peer$/)
+    assert.match(serverSpec(demo, host(name, '10.0.0.1')).commonName!, / server$/)
+    assert.match(peerSpec({ ...demo, name }, host(name, '10.0.0.1'), []).commonName!, / etcd peer$/)
   }
 })
 
@@ -66,6 +66,6 @@ test('CA names differ by kind and key, and no common name exceeds 64 characters'
     caSpec(long, 'peer', one!).commonName,
   ]
   assert.equal(new Set(names).size, 3)
-  for (const name of names) assert.equal(name.length, 64)
+  for (const name of names) assert.equal(name!.length, 64)
   assert.equal(caSpec(demo, 'peer', one!).days, 3650)
 })
