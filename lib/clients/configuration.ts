@@ -40,9 +40,10 @@ const installCommands = (user: string, { ca, cert, key }: TlsPaths, owner: strin
     install -D -m 600 -o ${owner} ${user}.key ${key}
 `
 
-/** Sources: Patroni's docs/yaml_configuration.rst, and autobase's roles/patroni/templates/patroni.yml.j2. */
+/** Sources: Patroni's docs/yaml_configuration.rst, and autobase's templates patroni.yml.j2 and confd.toml.j2. */
 const patroni = ({ members, etcd }: ClusterSpec, { user, access, password }: Client): Setup => {
-  const tls = pathsIn('/etc/patroni/etcd', user)
+  const directory = '/etc/patroni/etcd'
+  const tls = pathsIn(directory, user)
   const hosts = members.map(({ address }) => ({ host: bracket(address), port: etcd.clientPort }))
   const connection = {
     protocol: 'https',
@@ -63,12 +64,15 @@ const patroni = ({ members, etcd }: ClusterSpec, { user, access, password }: Cli
         dcs_exists: true,
         etcd_tls_enable: true,
         ...Object.fromEntries(variables.map(([name, value]) => [`patroni_etcd_${name}`, value])),
+        confd_etcd_tls_dir: directory,
+        confd_etcd_client_cert: `${user}.crt`,
+        confd_etcd_client_key: `${user}.key`,
       }),
     },
     instructions: `## Connect Patroni
-Run these commands as root on each PostgreSQL node:
+Run these commands as root on each PostgreSQL node. The user postgres must exist.
 ${installCommands(user, tls, 'postgres')}
-Then use patroni.yml, or autobase.yml for autobase.`,
+Then use patroni.yml, or autobase.yml for autobase. Separate autobase balancers also need the three files, owned by root.`,
   }
 }
 
@@ -99,11 +103,31 @@ Then use config.yaml.`,
   }
 }
 
-/** Sources: Kubernetes' "PKI certificates and requirements", k0s's docs/configuration.md, kubespray's kubeadm-config template. */
+/** Source: kubespray's kubeadm-config template. /etc/kubernetes/pki must not exist, because kubespray creates it as a link. */
+const kubespray = (user: string, endpoints: string[]): string => {
+  const directory = '/etc/ssl/etcd/ssl'
+  const comment = `Run these commands as root on each control plane node:${installCommands(user, pathsIn(directory, user), 'root')}\
+Never list the members in kubespray's inventory: reset.yml would delete their data.
+Put one or three control plane nodes in its group etcd instead. Then always run the playbooks with:
+    -e @kubespray.yml --skip-tags etcd`
+  return yaml(comment, {
+    etcd_deployment_type: 'host',
+    etcd_access_addresses: endpoints.join(','),
+    etcd_cert_dir: directory,
+    kube_etcd_cacert_file: 'ca.crt',
+    kube_etcd_cert_file: `${user}.crt`,
+    kube_etcd_key_file: `${user}.key`,
+  })
+}
+
+/** Sources: Kubernetes' "PKI certificates and requirements", and k0s's type ExternalCluster. */
 const kubernetes = (cluster: ClusterSpec, { user }: Client): Setup => {
   const pki = '/etc/kubernetes/pki'
-  const names = { ca: 'etcd/ca.crt', cert: 'apiserver-etcd-client.crt', key: 'apiserver-etcd-client.key' }
-  const tls = { ca: `${pki}/${names.ca}`, cert: `${pki}/${names.cert}`, key: `${pki}/${names.key}` }
+  const tls = {
+    ca: `${pki}/etcd/ca.crt`,
+    cert: `${pki}/apiserver-etcd-client.crt`,
+    key: `${pki}/apiserver-etcd-client.key`,
+  }
   const { members: endpoints, loadBalancers } = endpointsOf(cluster)
   const servers = `--etcd-servers=${endpoints}`
   const flags = [
@@ -145,26 +169,18 @@ KUBE_API_ARGS="${flags.join(' ')}"
           spec: { storage: { type: 'etcd', etcd: { externalCluster } } },
         },
       ),
-      'kubespray.yml': yaml('Run the playbooks with: -e @kubespray.yml --skip-tags etcd', {
-        etcd_deployment_type: 'host',
-        etcd_access_addresses: endpoints.join(','),
-        etcd_cert_dir: pki,
-        kube_etcd_cacert_file: names.ca,
-        kube_etcd_cert_file: names.cert,
-        kube_etcd_key_file: names.key,
-      }),
+      'kubespray.yml': kubespray(user, endpoints),
     },
     instructions: `## Connect Kubernetes
-Run these commands as root on each control plane node:
+With kubespray, follow kubespray.yml. Otherwise, run these commands as root on each control plane node:
 ${installCommands(user, tls, 'root')}
-Then use the file for your installation:
+Then use the file for your installation. An existing cluster must keep its key prefix, and its data must be in this etcd.
 
 - kubeadm: kubeadm.yaml. In an existing cluster, edit the static pod and the ConfigMap kubeadm-config in kube-system.
 - Static pod: kube-apiserver.flags, under command in /etc/kubernetes/manifests/kube-apiserver.yaml.
 - systemd unit: kube-apiserver.flags, in ExecStart. Then run systemctl daemon-reload.
 - Older packages: apiserver.env, in /etc/kubernetes/apiserver.
 - k0s: k0s.yaml, in /etc/k0s/k0s.yaml or under spec.k0s.config in k0sctl.yaml.
-- kubespray: kubespray.yml.
 ${loadBalancers.length ? throughLoadBalancers : ''}
 Restart kube-apiserver on one node at a time, because it reads the CA only at startup. For a static pod:
 

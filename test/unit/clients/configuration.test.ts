@@ -57,7 +57,7 @@ test('load balancers are listed with their own port, or as the virtual IP', () =
   assert.equal(balanced({ virtualAddress, loadBalancers: [] }), undefined)
 })
 
-test('kubeadm, k0s and kubespray get the same endpoints and files', () => {
+test('kubeadm, k0s and kubespray get the endpoints, and the paths where the files are installed', () => {
   assert.deepEqual(yamlOf('production', 'kubeadm.yaml'), {
     apiVersion: 'kubeadm.k8s.io/v1beta4',
     kind: 'ClusterConfiguration',
@@ -76,7 +76,7 @@ test('kubeadm, k0s and kubespray get the same endpoints and files', () => {
     ['cacert', 'cert', 'key'].map(
       name => `${kubespray.etcd_cert_dir}/${kubespray[`kube_etcd_${name}_file`]}`,
     ),
-    [caFile, certFile, keyFile],
+    filesOf('production')['kubespray.yml']!.match(/(?<=install .* )\S+$/gm),
   )
 })
 
@@ -90,6 +90,7 @@ test('Patroni and autobase get the same settings', () => {
   )
   assert.deepEqual(autobase.patroni_etcd_hosts[1], { host: '[fd00::12]', port: 4001 })
   assert.deepEqual([etcd3.username, etcd3.password], ['pg-main', password])
+  assert.equal(`${autobase.confd_etcd_tls_dir}/${autobase.confd_etcd_client_key}`, etcd3.key)
   for (const key of ['cacert', 'cert', 'key', 'username', 'password'])
     assert.equal(autobase[`patroni_etcd_${key}`], etcd3[key])
 })
