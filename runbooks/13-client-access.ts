@@ -16,7 +16,12 @@ import {
 } from '../lib/clients/access.ts'
 import { ensureClientFolder, prepareClients } from '../lib/clients/folder.ts'
 import { gatewayIsLockedOut, gatewayWouldBeLockedOut } from '../lib/clients/gateway.ts'
-import { addUser, isPasswordRejected, resetPassword } from '../lib/clients/passwords.ts'
+import {
+  addUser,
+  isPasswordRejected,
+  passwordWouldBeLogged,
+  resetPassword,
+} from '../lib/clients/passwords.ts'
 import {
   adminUsers,
   certificatesWithoutUser,
@@ -123,6 +128,7 @@ A change of permissions does not affect an open watch until its client reconnect
         next: 'find the cause, then run the same command again:\nzx runbooks/status.ts',
       })
     const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
+    if (withPassword.length) await check('Check that sudo logs no password', passwordWouldBeLogged(member))
     if (!run.options.own.has('clients-updated'))
       await check(
         'Check that no password is replaced',

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Host } from '../core/host.ts'
 import { type Script, sh, upload } from '../core/script.ts'
 import { failed, refused } from '../errors/problem.ts'
+import { disableSudoLog } from '../ssh/sudo.ts'
 import { textOf } from '../system/local-files.ts'
 import { Secret } from '../util/secret.ts'
 import { type ClientFolder, previousFolder, roleOf } from './access.ts'
@@ -21,6 +22,14 @@ export const passwordOf = (folder: ClientFolder): Secret | undefined => {
     next: 'correct the file, then run the same command again',
   })
 }
+
+/** Check this before a password is sent to a member. */
+export const passwordWouldBeLogged = (member: Host) =>
+  member.sudoLogs?.input &&
+  refused(`sudo on ${member.name} would write client passwords to its I/O log`, {
+    state: 'no password was sent, and no user was changed',
+    next: disableSudoLog(member),
+  })
 
 /** Reads the file when the command runs, because a dry run writes no folder. */
 const uploadPassword = (folder: ClientFolder): Script =>

@@ -36,6 +36,7 @@ export type More = {
   /** Answers any query, such as `unit haproxy.service`. Undefined leaves it to the simulation. */
   query?: (host: HostSpec, query: string) => unknown
   testLogin?: (host: HostSpec) => ReturnType<Connection['testLogin']>
+  sudoLogs?: Connection['sudoLogs']
   functions?: ShellFunctions
   /** The output of a script. Undefined leaves it to the simulation. */
   output?: (m: Machine, script: string, host: HostSpec) => string | undefined
@@ -120,6 +121,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     const connection = fakeConnection(host, query => more.query?.(host, query) ?? answer(host.machine, query))
     return {
       ...connection,
+      sudoLogs: more.sudoLogs,
       testLogin: async () => more.testLogin?.(host),
       run: request => (request.changes ? perform(host, request) : connection.run(request)),
       query: queries => {

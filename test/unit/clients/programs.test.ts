@@ -88,3 +88,9 @@ test('an etcd that is too old for kubeadm causes a warning, if Kubernetes is a c
     [true, false, false],
   )
 })
+
+test('no password is sent to a member whose sudo logs its input', async () => {
+  const { w, demo, passwords } = await site({ sudoLogs: { input: true, output: false } })
+  await assert.rejects(w.run(access, [], { ...demo, access: PATRONI }), { exit: 5, message: /I\/O log/ })
+  assert.equal(passwords.size, 0)
+})

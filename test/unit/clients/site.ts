@@ -7,11 +7,12 @@ import { decodeCrl } from '../../../lib/pki/crl.ts'
 import { issue } from '../../../lib/pki/issue.ts'
 import { spec } from '../pki/fixtures.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
+import type { More } from '../simulation.ts'
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
 /** A simulated TLS cluster with users and roles. */
-export const site = async () => {
+export const site = async (more: More = {}) => {
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
   const passwords = new Map<string, string>()
   const scan = { keys: [] as string[], end: 'complete' }
@@ -40,6 +41,7 @@ export const site = async () => {
     },
   }
   const { w, demo } = emptyCluster({
+    ...more,
     functions: {
       add_user: (_, [name], _host, password) => {
         etcd.users.set(name!, [])
