@@ -82,6 +82,7 @@ export async function showComparison(run: Run, snapshot: Snapshot, newRevision?:
   await report(
     warning(
       `etcd ${version} cannot bump the revision. After the restore, restart every client that uses watches`,
+      { next: 'In Kubernetes, restart kube-apiserver first, then the controllers and kubelets.' },
     ),
   )
 }

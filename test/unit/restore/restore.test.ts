@@ -155,6 +155,7 @@ test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate
   assert.match(command, / --wal-dir=\/wal\/etcd1\.wal\/wal\.restore/)
   assert.match(command, / --initial-advertise-peer-urls=https:\/\/10\.0\.0\.11:2380/)
   assert.doesNotMatch(command, /bump/)
+  assert.match(JSON.stringify(w.events), /restart kube-apiserver first/)
   assert.match(
     w.log.join('\n'),
     /etcd1: exchange_data \/wal\/etcd1\.wal\/wal\.restore \/wal\/etcd1\.wal\/wal /,
