@@ -289,7 +289,13 @@ async function raisedAlarm(state: ClusterState) {
 function remainingWork(state: ClusterState) {
   const mixed = unfinishedUpgrade(state)
   const down = state.members.filter(member => !member.status)
+  const otherPatch = serving(state).filter(member => member.status!.version !== state.etcd.version)
   return [
+    !onOtherVersion(state).length &&
+      otherPatch.length > 0 &&
+      warning(`etcd ${state.etcd.version} does not run on ${names(otherPatch)} yet`, {
+        next: 'This runbook changes only the minor version. To apply a patch release:\nzx runbooks/all.ts',
+      }),
     mixed && notice(`${mixed.what}. The cluster can run like this for days. ${mixed.next}`),
     mixed && passwordsAtRisk(state),
     down.length > 0 &&

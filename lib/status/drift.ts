@@ -67,7 +67,7 @@ export function* versions({ state, members }: ClusterReading): Findings {
   const running = members.flatMap(({ name, status }) => (status ? `${name} runs ${status.version}` : []))
   const next = instead
     ? `set etcd.version to ${instead}, or plan the change:\nzx runbooks/10-upgrade.ts --dry-run`
-    : 'zx runbooks/01-install.ts --dry-run'
+    : 'zx runbooks/all.ts --dry-run'
   if (upgrade) yield warn('version', `An upgrade is half done: ${upgrade.what}`, upgrade.next)
   else yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, next)
 }

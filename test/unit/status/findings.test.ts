@@ -157,7 +157,7 @@ onMember(
   { status: { clusterId: '8' } },
   /^fail .* 2 different clusters: .*etcd2 to 8.*\nsystemctl stop .* # on etcd2\n.*11-members/,
 )
-onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*01-install.ts --dry-run$/)
+onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*all.ts --dry-run$/)
 finds('other minor', onAllMembers(runs('3.6.14')), /etcd.version to 3.6.14.*\n.*10-upgrade.ts --dry-run/)
 onMember('half an upgrade', runs('3.6.14'), /half done.* → .*3.6.14.*3.5.33.*--back/s)
 onMember(

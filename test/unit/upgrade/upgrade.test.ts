@@ -247,3 +247,11 @@ for (const [machine, message] of [
       await assert.rejects(w.run(runbook, words, NEXT), { exit: 5, message })
     assert.deepEqual(w.log, [])
   })
+
+test('another patch release restarts no member, and the run names all.ts', async () => {
+  const w = await started()
+  for (const machine of w.machines.values()) machine.version = '3.5.30'
+  await w.run(runbook, [], cluster())
+  assert.equal(w.ran('restart_unit'), '')
+  assert.match(JSON.stringify(w.events), /3.5.33 does not run on etcd1, etcd2, etcd3 yet[^"]*all.ts/)
+})
