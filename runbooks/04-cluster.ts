@@ -1,3 +1,4 @@
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { bootstrapToken, isDiscoveryDone, tokenOn, withTimestamp } from '../lib/cluster/bootstrap-token.ts'
 import { conflictingSettings } from '../lib/cluster/conflicting-settings.ts'
 import { differentMembers } from '../lib/cluster/identity.ts'
@@ -112,6 +113,7 @@ settings need no restart.`,
     await rolling('Update the settings of running members', running, settings, etcd)
 
     await smokeTest(run)
+    await handOutFolders(run)
   },
 )
 

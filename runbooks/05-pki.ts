@@ -1,4 +1,5 @@
 import { relative } from 'node:path'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../lib/clients/users.ts'
 import { inspect, inspectMember, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
@@ -102,6 +103,7 @@ With pki.trustStore, the client CA is also added to the system trust store of ea
 
     if (withOldCa.length) await removeOldCas(run, withOldCa)
     await showCertificates(run)
+    await handOutFolders(run)
   },
 )
 

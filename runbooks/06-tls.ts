@@ -1,3 +1,5 @@
+import { clientFolders, usesGateway } from '../lib/clients/access.ts'
+import { folderNames, updateFolders } from '../lib/clients/hand-out.ts'
 import { quotaTooSmall } from '../lib/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
@@ -8,7 +10,7 @@ import type { Service } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
-import { firstFailure, type Problems, refused } from '../lib/errors/problem.ts'
+import { firstFailure, type Problems, refused, warning } from '../lib/errors/problem.ts'
 import { unguardedMetricsPort } from '../lib/firewall/firewall.ts'
 import { pair } from '../lib/inventory/paths.ts'
 import { haproxyService, hasHaproxy } from '../lib/load-balancer/haproxy.ts'
@@ -37,6 +39,9 @@ and the leader last:
 
 All members finish a phase before the next phase starts, so they can always connect to each other. After each restart, the
 member must answer a linearizable read and be connected to all its peers. If the run is killed, the same command resumes.
+
+Before phase 3, the run writes a folder for each client under access in the inventory. Then it asks whether all clients use
+https. Answer no if you need time, and run it again later.
 
 On a cluster that already uses TLS, nothing restarts. The runbook also installs etcdctls on every member: etcdctl with all
 endpoints and the admin certificate.`,
@@ -76,6 +81,7 @@ endpoints and the admin certificate.`,
     await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, required)
 
     const stillHttp = await membersBefore(cluster, 'tls')
+    if (stillHttp.length) await handOutFirstFolders(run)
     const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')
     await rolling('Stop serving plain http', stillHttp, settingsFor('tls'), lastRestart)
 
@@ -83,6 +89,22 @@ endpoints and the admin certificate.`,
     await smokeTest(run)
   },
 )
+
+/** Clients need their certificates while the members still serve http. 13-client-access works only afterwards. */
+async function handOutFirstFolders(run: Run) {
+  const folders = clientFolders(run.cluster)
+  if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
+  const steps = [
+    'Switch each client to https, as its README.md shows, and restart the client.',
+    folders.some(({ access }) => usesGateway(access)) &&
+      'Do not add a password before 13-client-access has switched authentication on.',
+    folders.some(({ program }) => program === 'patroni') &&
+      'Pause Patroni before its restart, and resume it afterwards:\npatronictl pause --wait\npatronictl resume --wait',
+  ]
+  await run.report(
+    warning(`Hand out ${folderNames(run.cluster, folders)} now`, { next: steps.filter(Boolean).join('\n') }),
+  )
+}
 
 /** The members that have not reached this phase. In a dry run, a new member has no phase yet. */
 async function membersBefore(cluster: Cluster, phase: TlsPhase) {

@@ -1,3 +1,4 @@
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { type ClusterState, inspect, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../lib/core/host.ts'
@@ -66,8 +67,10 @@ virtualAddress, this runbook stops keepalived.`,
     const { cluster, check, report, verify } = run
     const hosts = reachable(run.loadBalancers)
     const virtualIp = cluster.virtualAddress?.address
-    if (!cluster.loadBalancers.length)
-      return report(notice('the inventory has no loadBalancers, so clients connect to the members'))
+    if (!cluster.loadBalancers.length) {
+      await report(notice('the inventory has no loadBalancers, so clients connect to the members'))
+      return handOutFolders(run)
+    }
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
 
     const state = await inspect(cluster)
@@ -97,6 +100,7 @@ virtualAddress, this runbook stops keepalived.`,
         await host.change`until_vrrp_settles ${virtualIp}`
         await stopIf(waitFor(cluster, () => notOneHolder(cluster)))
       })
+    await handOutFolders(run)
   },
 )
 

@@ -1,4 +1,5 @@
 import type { Snapshot } from '../lib/backup/snapshot.ts'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { fullDatabase } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, leader } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
@@ -125,7 +126,9 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       const interrupted = await interruptedRestore(cluster)
       if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
       await check('Check that the members can be restored', cannotRestore(run))
-      return !interrupted ? restore(run) : resume(run, await cancelGiveUp(run, interrupted))
+      if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
+      else await restore(run)
+      return handOutFolders(run)
     }
     await giveUp(run)
   },

@@ -1,6 +1,7 @@
 import { newestBackupOf } from '../lib/backup/manifest.ts'
 import { takeBackup } from '../lib/backup/save.ts'
 import { noRoomForBackup } from '../lib/backup/space.ts'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from '../lib/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from '../lib/cluster/state.ts'
@@ -98,6 +99,7 @@ code 5, so it never upgrades or rolls back a running member.`,
 
     // The new health check of HAProxy may work only with the new version.
     if (!options.own.has('canary')) await include(haproxy)
+    await handOutFolders(run)
   },
 )
 

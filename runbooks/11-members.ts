@@ -1,5 +1,5 @@
 import { strandedClients } from '../lib/clients/endpoints.ts'
-import { outdatedClientFolders } from '../lib/clients/folder.ts'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
 import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
@@ -149,7 +149,7 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     await include(tls)
     await include(haproxy)
     await include(backup)
-    await run.report(outdatedClientFolders(cluster))
+    await handOutFolders(run)
   },
 )
 

@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
 import { join, relative } from 'node:path'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { inspect, inspectMembers, quorum } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
@@ -49,7 +50,8 @@ The old peer CA is removed in the same run, with a second rolling restart. So is
 Otherwise the run lists the issued client certificates and the connected clients. You can take weeks to update them. Then
 --finish removes the old client CA.
 
-Restart each client after you copy its new files: kube-apiserver reads its CA file only at startup. While clients may need
+The run updates the client folders, and prints what each program needs.
+Copying the files is not always enough: kube-apiserver reads its CA file only at startup. While clients may need
 the old CA, --finish is refused without --clients-updated, even with --yes. docs/clients.md has the steps.
 
 This runbook also replaces expired certificates and CAs. After a CA has expired, a member cannot rejoin alone. So a majority
@@ -126,6 +128,7 @@ If the run is killed, the same command resumes.`,
     if (unused.length && !options.dryRun) await include(pki)
 
     await include(haproxy)
+    await handOutFolders(run)
     await showClientsOfOldCa(run)
     if (!options.dryRun) for (const kind of CA_KINDS) finishRotation(cluster, kind)
   },
@@ -261,8 +264,7 @@ async function showClientsOfOldCa({ cluster, report, table }: Run) {
 
 function howToUpdateClients(cluster: ClusterSpec): string {
   const caFile = relative(cluster.inventory.directory, caPaths(cluster, 'client').certificate)
-  return `Give each client a new certificate and ${caFile}. To issue the certificates:
-zx runbooks/13-client-access.ts
-Copy the files and restart each client, including kube-apiserver (docs/clients.md). Then:
+  return `Give each client its updated folder, or a new certificate and ${caFile}.
+Restart each client that reads its CA file only at startup, such as kube-apiserver (docs/clients.md). Then:
 zx runbooks/12-rotate-certificates.ts --finish --clients-updated`
 }

@@ -16,6 +16,7 @@ import {
 } from '../lib/clients/access.ts'
 import { ensureClientFolder, prepareClients } from '../lib/clients/folder.ts'
 import { gatewayIsLockedOut, gatewayWouldBeLockedOut } from '../lib/clients/gateway.ts'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import {
   addUser,
   isPasswordRejected,
@@ -157,6 +158,7 @@ A change of permissions does not affect an open watch until its client reconnect
     await showClients(run, member)
     await showUnmanagedAccess(run, member)
     await run.report(tooOldForKubeadm(cluster))
+    await handOutFolders(run)
   },
 )
 

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { schedulePeriod } from '../lib/backup/schedule.ts'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { quorum } from '../lib/cluster/state.ts'
 import { hostsWhere } from '../lib/core/host.ts'
 import { runbook } from '../lib/core/runbook.ts'
@@ -87,6 +88,7 @@ node_exporter.`,
         ['its dashboard.json', 'Grafana: Dashboards, New, Import'],
       ],
     }))
+    await handOutFolders(run)
   },
 )
 

@@ -1,5 +1,5 @@
 import { endpointsOf } from '../lib/clients/configuration.ts'
-import { outdatedClientFolders } from '../lib/clients/folder.ts'
+import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { prefetch } from '../lib/cluster/prefetch.ts'
 import { inspect, isEstablished } from '../lib/cluster/state.ts'
 import { refusesWrites } from '../lib/cluster/writes.ts'
@@ -29,7 +29,9 @@ Sets up a cluster with TLS, load balancers and backups. It runs 00, 01, 02, 03, 
 and 08, with one ssh connection for each machine. 05 runs before 04, so the first start already uses TLS.
 
 Run it again after each change of the inventory. It changes only what differs. It asks before it restarts members, and
-before it migrates a running cluster to TLS. It exits with code 1 if the cluster does not accept writes at the end.`,
+before it migrates a running cluster to TLS. It exits with code 1 if the cluster does not accept writes at the end.
+
+It also updates existing client folders, and names the folders to hand out again: see docs/clients.md.`,
     examples: [
       'zx runbooks/all.ts --dry-run            # show what would change',
       'zx runbooks/all.ts                      # apply it',
@@ -43,7 +45,9 @@ before it migrates a running cluster to TLS. It exits with code 1 if the cluster
     includes: [preflight, install, unit, datadir, pki, startCluster, tls, haproxy, backup],
     next: ['zx runbooks/status.ts', 'sudo -i etcdctl member list   # on a member', 'docs/onboarding.md'],
   },
-  async ({ cluster, options, include, check, report, summary }) => {
+  async run => {
+    const { cluster, options, include, check, report, summary } = run
+
     await prefetch(cluster)
     const isNew = !(await inspect(cluster)).members.some(isEstablished)
 
@@ -63,8 +67,9 @@ before it migrates a running cluster to TLS. It exits with code 1 if the cluster
     await include(backup)
 
     await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
-    await report(isNew && !options.dryRun && firstSteps(cluster), outdatedClientFolders(cluster))
+    await report(isNew && !options.dryRun && firstSteps(cluster))
     await summary(() => memberTable(cluster))
+    await handOutFolders(run)
   },
 )
 

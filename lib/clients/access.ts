@@ -71,11 +71,12 @@ const foldersIn = (directory: string): string[] =>
 /** A replaced folder also counts, because its certificate is still valid. */
 const ownerOf = (folder: string): string => folder.replace(/\.before-\w+$/, '')
 
-/** The path of the client's newest replaced folder, if any. */
-export const previousFolder = ({ user, path }: ClientFolder): string | undefined => {
-  const replaced = foldersIn(dirname(path)).filter(name => name !== user && ownerOf(name) === user)
-  return replaced.length ? join(dirname(path), replaced.sort().at(-1)!) : undefined
-}
+/** The paths of the client's replaced folders, the oldest first. */
+export const previousFolders = ({ user, path }: ClientFolder): string[] =>
+  foldersIn(dirname(path))
+    .filter(name => name !== user && ownerOf(name) === user)
+    .sort()
+    .map(name => join(dirname(path), name))
 
 const unlistedOwners = (cluster: ClusterSpec, directory: string): string[] =>
   [...new Set(foldersIn(directory).map(ownerOf))].filter(name => !clientNames(cluster).includes(name))

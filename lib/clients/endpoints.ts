@@ -49,25 +49,16 @@ export const strandedClients = async (
   // A kube-apiserver that is restarting has no connection that shows its endpoints.
   const isApiserverUnseen =
     hasApiserver && !(await readAll([...staying, ...cluster.loadBalancers], clientsOf)).length
-  const update = [
-    `point each client at ${listed(cluster.members.map(({ address }) => address))}, and restart the client.`,
-    ...(hasApiserver
-      ? [
-          'With kubeadm, also update the ConfigMap kubeadm-config. To write the new flags:',
-          'zx runbooks/13-client-access.ts',
-        ]
-      : []),
-  ].join('\n')
 
   if (!clientsUpdated && (stranded.length || isApiserverUnseen)) {
     const clients = stranded.length ? `Clients on ${listed(stranded)}` : 'kube-apiserver'
+    const wanted = cluster.members.map(({ address }) => `${bracket(address)}:${cluster.etcd.clientPort}`)
     return refused(`${clients} may have no endpoint left without ${listed(endpoints)}`, {
       because: `${stranded.length ? 'these clients are not' : 'kube-apiserver has a certificate, but no client is'} connected to a member that stays. Many clients read their endpoints only at startup`,
       state: 'this run has not removed or moved a member',
-      next: `${update}\nThen run this again. If the clients already have these addresses, or are no longer used:\nzx runbooks/11-members.ts --clients-updated`,
+      next: `add ${listed(wanted)} to the endpoints of each client, and restart the client.\nThen run this again. If the clients already have these addresses, or are no longer used:\nzx runbooks/11-members.ts --clients-updated`,
     })
   }
-  const clients = [...(hasApiserver ? ['kube-apiserver'] : []), ...affected]
-  if (!clients.length) return
-  return warning(`Remove ${listed(endpoints)} from the endpoints of ${listed(clients)}`, { next: update })
+  if (!affected.length) return
+  return warning(`Remove ${listed(endpoints)} from the endpoints of ${listed(affected)} after this run`)
 }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import type { Run } from '../core/run.ts'
-import { failed, notice, type Problem, usage } from '../errors/problem.ts'
+import { failed, usage } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { caExists, caPaths, isProvided, loadCa } from '../pki/ca.ts'
 import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
@@ -23,8 +23,7 @@ import { wantedCas } from '../pki/trusted-cas.ts'
 import { backupPath, isPrivate, sync, textOf, writeOnce } from '../system/local-files.ts'
 import { attempt } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
-import { listed } from '../util/text.ts'
-import { type ClientFolder, clientFolders, usesGateway } from './access.ts'
+import { type ClientFolder, clientFolders, previousFolders, usesGateway } from './access.ts'
 import { configurationFiles } from './configuration.ts'
 import { passwordOf } from './passwords.ts'
 
@@ -90,19 +89,22 @@ const textsOf = (cluster: ClusterSpec, folder: ClientFolder): Record<string, str
 const outdatedFile = ({ path }: ClientFolder, texts: Record<string, string>): string | undefined =>
   Object.keys(texts).find(name => textOf(join(path, name)) !== texts[name])
 
-/** A notice about client folders that were written before the inventory or the CA changed. */
-export const outdatedClientFolders = (cluster: ClusterSpec): Problem | undefined => {
-  const outdated = clientFolders(cluster)
-    .filter(folder => existsSync(folder.path) && outdatedFile(folder, textsOf(cluster, folder)))
-    .map(({ user }) => user)
-  if (!outdated.length) return
-  return notice(
-    `The folders of ${listed(outdated)} are out of date. Update them:\nzx runbooks/13-client-access.ts`,
-  )
-}
+/** Unlike `folderChange`, this ignores the certificate, so it needs no CA key. */
+export const hasOutdatedFile = (cluster: ClusterSpec, folder: ClientFolder): boolean =>
+  attempt(() => outdatedFile(folder, textsOf(cluster, folder))) !== undefined
 
 /** A step that creates, renews or repairs a client's folder. There is no step if the folder is up to date. */
 export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder: ClientFolder) => {
+  const change = folderChange(cluster, folder)
+  if (!change) return
+  const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
+  await changeLocally(`Write the folder of ${folder.user}`, change.work, {
+    notes: [{ host: 'here', what, how: change.how }],
+  })
+}
+
+/** Why a folder must be written, and the function that writes it. Undefined if the folder is up to date. */
+export const folderChange = (cluster: ClusterSpec, folder: ClientFolder) => {
   const given = providedClientPair(cluster, folder)
   const specOf = usesGateway(folder.access) ? gatewayClientSpec : clientSpec
   const source = given
@@ -110,7 +112,6 @@ export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder
     : issuedPair(cluster, 'client', specOf(cluster, folder.user), { revoked: revokedLocally(cluster) })
   const texts = textsOf(cluster, folder)
   const write = (how: string, keep?: KeyPair) => {
-    const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
     const work = async () => {
       const { certificate, key } = keep ?? (await source.make())
       replaceFolder(folder.path, {
@@ -119,9 +120,7 @@ export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder
         [folder.key]: revealKey(key),
       })
     }
-    return changeLocally(`Write the folder of ${folder.user}`, work, {
-      notes: [{ host: 'here', what, how }],
-    })
+    return { how, work }
   }
 
   const reason = source.why(textOf(folder.certificate))
@@ -141,6 +140,18 @@ const readPair = (folder: ClientFolder): KeyPair | undefined => {
   return certificatesIn(certificate)[0]?.checkPrivateKey(key) ? { certificate, key } : undefined
 }
 
+/** A replaced folder has this marker file until a run has reported the change. So a killed run loses no report. */
+const UNREPORTED = '.unreported'
+
+/** The paths of the replaced folders with that marker file. The client probably has the first. */
+export const unreportedVersions = (folder: ClientFolder): string[] =>
+  previousFolders(folder).filter(path => existsSync(join(path, UNREPORTED)))
+
+/** Removes the marker files. */
+export const markReported = (folder: ClientFolder): void => {
+  for (const path of unreportedVersions(folder)) rmSync(join(path, UNREPORTED))
+}
+
 /** Swaps whole folders, so a certificate is never next to the wrong key. After a kill, the next run creates a missing folder. */
 const replaceFolder = (folder: string, files: Record<string, string | Buffer>): void => {
   const parent = dirname(folder)
@@ -154,6 +165,7 @@ const replaceFolder = (folder: string, files: Record<string, string | Buffer>): 
       writeOnce(join(staged, basename(path)), content, 0o600)
     if (existsSync(folder)) {
       chmodSync(folder, 0o700)
+      writeOnce(join(folder, UNREPORTED), '', 0o600)
       renameSync(folder, backupPath(folder))
     }
     renameSync(staged, folder)

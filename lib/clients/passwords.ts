@@ -6,14 +6,14 @@ import { failed, refused } from '../errors/problem.ts'
 import { disableSudoLog } from '../ssh/sudo.ts'
 import { textOf } from '../system/local-files.ts'
 import { Secret } from '../util/secret.ts'
-import { type ClientFolder, previousFolder, roleOf } from './access.ts'
+import { type ClientFolder, previousFolders, roleOf } from './access.ts'
 
 // Clients of the HTTP gateway log in with a password. The file `password` in their folder is its only source.
 
 /** Undefined if the client has no password yet. @throws Problem exit 5 if the password has whitespace */
 export const passwordOf = (folder: ClientFolder): Secret | undefined => {
   // A killed run can leave only the previous folder.
-  const file = join((!existsSync(folder.path) && previousFolder(folder)) || folder.path, 'password')
+  const file = join((!existsSync(folder.path) && previousFolders(folder).at(-1)) || folder.path, 'password')
   const password = textOf(file)?.trim()
   if (!password) return
   if (!/\s/.test(password)) return new Secret(password)

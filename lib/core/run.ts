@@ -50,6 +50,8 @@ export type Runbook<Variables = never> = Definition & {
 export type Run = Steps['forRunbooks'] & {
   /** The runbook that the operator started: `all`, `04-cluster`. */
   name: string
+  /** Whether this script runs as a part of another runbook. */
+  isIncluded: boolean
   options: Options
   cluster: Cluster
   /** The hosts that --limit names, or all hosts. */
@@ -126,6 +128,7 @@ export const openRun = async (
   const run: Run = {
     ...steps.forRunbooks,
     name: runbook.name,
+    isIncluded: false,
     options,
     cluster,
     ...limitedTo(chosen),
@@ -133,7 +136,8 @@ export const openRun = async (
     rolling: (...words) => rolling(steps, ...words),
     include: (included, variables, limit) =>
       progress.inRunbook(included, async () => {
-        await included.script(limit ? { ...run, ...limitedTo(limit) } : run, variables).catch(error => {
+        const part = { ...run, ...(limit && limitedTo(limit)), isIncluded: included !== runbook }
+        await included.script(part, variables).catch(error => {
           if (options.dryRun) progress.startSection()
           if (!steps.excuse(error)) throw error
         })

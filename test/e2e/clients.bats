@@ -43,13 +43,13 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
   cp "$APISERVER.crt" old.crt
   cp "$APISERVER.key" old.key
   run -0 runbook 12-rotate-certificates --ca client --yes
-  [[ $output == *'restart each client'* ]]
+  [[ $output == *'Hand out '*'/production again'*'Restart kube-apiserver'*'--finish --clients-updated'* ]]
   run -5 runbook 12-rotate-certificates --finish --yes
   [[ $output == *production*'--finish --clients-updated'* ]]
   gateway old maintenance/status '{}'
-  runbook 13-client-access --yes
-  [[ $(<"$PKI/access/production/README.md") == *kubeadm-config*'Restart kube-apiserver'* ]]
-  runbook 12-rotate-certificates --finish --clients-updated --yes
+  unchanged 13-client-access
+  run -0 runbook 12-rotate-certificates --finish --clients-updated --yes
+  [[ $output == *'Hand out '*'/production again'* ]]
   runbook 12-rotate-certificates --yes
   for member in $MEMBERS; do
     ./etcdctl --endpoints="$(endpoint "$member")" --cacert=old-ca.crt --cert="$APISERVER.crt" --key="$APISERVER.key" put /renewed yes
@@ -84,12 +84,12 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
   restart_watcher "$last"
   alter '/^      etcd3:/d'
   run -5 runbook 11-members --yes --confirm-cluster "$LAB"
-  [[ $output == *'Clients on '*"etcd3 ($last)"*13-client-access* ]]
+  [[ $output == *'Clients on '*"etcd3 ($last)"*"add $(address etcd1):2379 and $(address etcd2):2379 to"* ]]
   eventually 30 watcher_receives refused
-  run -0 runbook 13-client-access
-  restart_watcher "$(sed -n 's/^ *--etcd-servers=//p' "$PKI/access/production/kube-apiserver.flags")"
+  restart_watcher "$last,$(endpoint etcd1),$(endpoint etcd2)"
   run -0 runbook 11-members --yes --confirm-cluster "$LAB"
-  [[ $output == *kubeadm-config* ]]
+  [[ $output == *'Hand out '*'/production again'*kubeadm-config* ]]
+  grep -Fx -- "--etcd-servers=$(endpoint etcd1),$(endpoint etcd2)" "$PKI/access/production/kube-apiserver.flags"
   [ "$(etcdctls etcd1 member list | wc -l)" = 2 ]
   eventually 30 watcher_receives removed
 }

@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { outdatedClientFolders } from '../../../lib/clients/folder.ts'
 import { compare } from '../../../lib/core/ensure.ts'
 import { pair, revokedFile, startedLink } from '../../../lib/inventory/paths.ts'
 import { inspectCertificate } from '../../../lib/pki/certificate.ts'
@@ -209,13 +208,10 @@ test('the dry run of a removal shows as many changes as the real run makes', asy
   assert.equal(await w.run(access, ['--dry-run'], without), await w.run(access, [], without))
 })
 
-test('etcdctl.env works outside its folder, and is reported when its endpoints are out of date', async () => {
-  const { w, demo, directory } = await site()
+test('etcdctl.env works outside its folder', async () => {
+  const { w, directory } = await site()
   await w.run(access)
   const readFiles = 'cd / && cat "$ETCDCTL_CACERT" "$ETCDCTL_CERT" "$ETCDCTL_KEY"'
   execFileSync('bash', ['-c', `. access/team-a/etcdctl.env && ${readFiles}`], { cwd: directory })
   execFileSync('sh', ['-c', `cd access/team-a && . ./etcdctl.env && ${readFiles}`], { cwd: directory })
-  assert.equal(outdatedClientFolders(demo), undefined)
-  const smaller = { ...demo, members: demo.members.slice(1) }
-  assert.match(outdatedClientFolders(smaller)!.message, /team-a and reports.*13-client-access/s)
 })
