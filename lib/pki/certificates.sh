@@ -72,9 +72,15 @@ put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches
   done
 }
 
+# kube-apiserver has 60 connections to each member, and stalls if all of them need a TLS handshake at the same time.
+# So they are closed in up to 50 batches.
 close_connections() { # MARKER PORT: writes `restart` to the marker file if the kernel cannot close them
   connected "$2" >"$SESSION/before"
-  ss -K -Htn state established "( sport = :$2 )" >/dev/null 2>&1 || :
+  size=$(($(wc -l <"$SESSION/before") / 50 + 1))
+  sed 's/.*:/or dport = :/' "$SESSION/before" | xargs -r -L "$size" | while read -r _ batch; do
+    ss -K -Htn state established "( sport = :$2 and ( $batch ) )" >/dev/null 2>&1 || :
+    sleep 0.1
+  done
   result=closed
   ! connected "$2" | grep -qxFf "$SESSION/before" || result=restart
   mkdir -p "${1%/*}"

@@ -9,6 +9,7 @@ import { decodeCrl, encodeCrl } from '../../../lib/pki/crl.ts'
 import { issue } from '../../../lib/pki/issue.ts'
 import { revocationList, revokedButInUse, revokedLocally } from '../../../lib/pki/revocation.ts'
 import { fakeCluster } from '../fake-hosts.ts'
+import { call, sandbox } from '../sandbox.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 import { authority, cluster, memberWith, NOW, spec, uploadsOf } from './fixtures.ts'
 
@@ -42,5 +43,27 @@ test('each member’s CRL gets the local revocations, and those of all other mem
   for (const name of ['client', 'peer'] as const) {
     const host = await memberWith(demo, { [`text ${pair(name).certificate}`]: certificate })
     assert.match(String(await revokedButInUse(host)), /etcd1 still uses the certificate revoked\/any name/)
+  }
+})
+
+test('client connections are closed in at most 50 batches, with a pause after each', async t => {
+  for (const [connections, batches] of [
+    [0, 0],
+    [3, 3],
+    [999, 50],
+  ] as const) {
+    const box = sandbox(t)
+    const ports = Array.from({ length: connections }, (_, at) => `${40000 + at}`)
+    box.write('open', ports.map(port => `0 0 [fd00::1]:2379 [fd00::2]:${port}\n`).join(''))
+    box.stub(
+      'ss',
+      `cd ${box.directory}; if [ "$1" = -K ]; then printf %s "$*" >>log; : >open; else cat open; fi`,
+    )
+    box.stub('sleep', `echo >>${box.at('log')}`)
+    await box.run([call(['close_connections', box.at('marker'), '2379'])])
+    const log = box.read('log') ?? ''
+    assert.deepEqual(log.match(/(?<=dport = :)\d+/g) ?? [], ports)
+    assert.equal(log.split('\n').length - 1, batches)
+    assert.equal(box.read('marker'), 'closed\n')
   }
 })
