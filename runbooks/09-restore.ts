@@ -1,7 +1,7 @@
 import type { Snapshot } from '../lib/backup/snapshot.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { fullDatabase } from '../lib/cluster/quota.ts'
-import { inspect, inspectMember, inspectMembers, leader } from '../lib/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { isFull } from '../lib/cluster/writes.ts'
 import type { Host } from '../lib/core/host.ts'
@@ -227,7 +227,7 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
   )
 }
 
-/** Clients get no answer from the stop of the followers until a majority has started. */
+/** Clients get no answer from the stop of the members until a majority has started. */
 async function switchData(run: Run, marker: RestoreMarker, notReady: () => Problems) {
   const members = membersIn(run, marker.newCluster)
   const withOldData = await notYet('exchanged', members, marker.newCluster)
@@ -253,7 +253,7 @@ async function switchData(run: Run, marker: RestoreMarker, notReady: () => Probl
 }
 
 async function stopOldCluster(run: Run, members: Host[], marker: RestoreMarker, notReady: () => Problems) {
-  const { cluster, change } = run
+  const { change } = run
   const onFailure = {
     state: 'the old data is unchanged. Some members may be stopped',
     next: `zx runbooks/${marker.again}`,
@@ -265,17 +265,13 @@ async function stopOldCluster(run: Run, members: Host[], marker: RestoreMarker, 
       ...onFailure,
     })`${disableMember(member, { ...marker, stage: 'stopping' })}`
   }
-  // etcd waits 7 s for open watches. Kubernetes controllers lose their lease after 10 s, so etcd is killed after 1 s.
+  // etcd waits 7 s for open watches, and 7 s for a new leader.
+  // Kubernetes controllers lose their lease after 10 s, so etcd is killed after 1 s.
   const stop = (member: Host) => member.change({ ...QUICK, ...onFailure })`${stopMember(member, 1)}`
 
   await change('Disable etcd and pause the backups', members, disable, QUICK)
-
-  // A leader that still sees a follower tries for 7 s to transfer leadership. So it stops last.
-  const leaderName = leader(await inspect(cluster))?.name
-  const followers = members.filter(({ name }) => name !== leaderName)
-  const leaders = members.filter(({ name }) => name === leaderName)
-  await change('Stop the followers', followers, stop, QUICK)
-  await change('Stop the leader', leaders, stop, QUICK)
+  // At the same time: a member that runs without quorum accepts requests, and then fails them.
+  await change('Stop all members', members, stop, QUICK)
 }
 
 const resumeOrGiveUp = ({ again }: RestoreMarker) => `fix the cause and resume:
@@ -307,12 +303,13 @@ async function startNewCluster({ cluster, change, verify }: Run, members: Host[]
   journalctl -u etcd -n 50
 ${resumeOrGiveUp(marker)}`,
   }
-  // One at a time: etcd's optional initial corruption check waits 7 s for each peer that listens but does not answer.
-  for (const member of members)
+  // etcd's optional initial corruption check waits 7 s for each peer that listens but does not answer.
+  const checksPeers = /initial-?corrupt-?check\W+true/i.test(JSON.stringify(cluster.etcd.config))
+  for (const group of checksPeers ? members.map(member => [member]) : [members])
     await change(
-      `Start ${member.name} with the restored data`,
-      [member],
-      () => member.change({ ...slow(cluster), ...onFailure })`
+      'Start etcd with the restored data',
+      group,
+      member => member.change({ ...slow(cluster), ...onFailure })`
         start_or_restart ${UNIT} ${startupFiles}
         until_answering ${UNIT} ${cluster.etcd.metricsPort}`,
       slow(cluster),

@@ -61,7 +61,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   run -2 runbook 09-restore
   [[ $output == *'No snapshot was named'* ]]
   run -10 runbook 09-restore --snapshot "$SNAPSHOT" --dry-run
-  [[ $output == *'Stop the followers'*'Stop the leader'* ]]
+  [[ $output == *'Stop all members'* ]]
   [ "$(pids)" = "$processes" ]
   [ "$(data)" = "$directories" ]
 

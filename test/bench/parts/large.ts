@@ -125,7 +125,7 @@ const measureSize = async (
   await measure(WORK.plainRestore, floorRestore(setting, snapshot))
   await removeOnMembers('/var/backups/plain')
   const restore = await measure(WORK.restore, ours('09-restore', '--snapshot', snapshot, ...confirmed), 3)
-  const ms = untilStep(restore, 'Stop the followers')
+  const ms = untilStep(restore, 'Stop all members')
   bench.tell(WORK.preparation, ms)
   runs.push(runOf('large', WORK.preparation, [{ ms }], gb))
   await Promise.all([rm(fetched, { recursive: true }), removeOnMembers('/var/lib/etcd/*.before-*')])

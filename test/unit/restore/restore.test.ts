@@ -57,7 +57,7 @@ test('the NOSPACE alarm in a snapshot is disarmed if the database fits now', asy
   for (const left of w.left()) assert.doesNotMatch(left, /restoring|\.restore\/|paused/)
 })
 
-test('each step is done on every member before the next begins, and the leader is stopped last', async () => {
+test('each step is done on every member before the next begins', async () => {
   const w = restorable()
   await w.restore(RESTORE)
   const all = calls(w)
@@ -75,9 +75,23 @@ test('each step is done on every member before the next begins, and the leader i
         all.findIndex(call => call.endsWith(` ${name}`)),
       `${phases[at]}, ${name}`,
     )
-  const stops = all.filter(call => call.endsWith('stop_member'))
-  assert.deepEqual(stops, ['etcd2: stop_member', 'etcd3: stop_member', 'etcd1: stop_member'])
   assert.match(w.log.join(), /stop_member \S+ \S+ 1 /, 'open watches delay a stop by 1 s at most')
+})
+
+test('members stop and start at the same time, but start in turn with the initial corruption check', async () => {
+  for (const [config, startsTogether] of [
+    [{}, true],
+    [{ 'experimental-initial-corrupt-check': true }, false],
+    [{ 'feature-gates': 'InitialCorruptCheck=true' }, false],
+  ] as const) {
+    const w = restorable(3, ({ etcd }) => Object.assign(etcd, { config }))
+    await w.restore(RESTORE)
+    const isTogether = (verb: string) =>
+      w.events
+        .flatMap(event => (event.event === 'mutation' && event.step.startsWith(verb) ? [event.phase] : []))
+        .indexOf('end') === 3
+    assert.deepEqual([isTogether('Stop'), isTogether('Start')], [true, startsTogether])
+  }
 })
 
 test('a restore resumes after a kill at any command, also after a reboot', () =>
