@@ -2,6 +2,7 @@ import { newestBackupOf } from '../lib/backup/manifest.ts'
 import { takeBackup } from '../lib/backup/save.ts'
 import { noRoomForBackup } from '../lib/backup/space.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
+import { demotionRisk } from '../lib/clients/patroni.ts'
 import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from '../lib/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from '../lib/cluster/state.ts'
@@ -84,7 +85,10 @@ code 5, so it never upgrades or rolls back a running member.`,
     // Only a backup from the oldest version can be restored with that version.
     const oldest = serving(state).filter(member => member.status?.version === oldestVersion(state))
     const changesVersion = membersToChange(run, state).length > 0
-    if (changesVersion) await checkCapacity(run, state)
+    if (changesVersion) {
+      await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
+      await checkCapacity(run, state)
+    }
 
     await include(install, { minorUpgrade: true })
     await include(backup)

@@ -1,5 +1,6 @@
 import { strandedClients } from '../lib/clients/endpoints.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
+import { demotionRisk } from '../lib/clients/patroni.ts'
 import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
 import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
@@ -168,6 +169,9 @@ async function checkCapacity({ cluster, members, check }: Run) {
 async function checkClients({ cluster, options, check }: Run, leaving: Host[]) {
   const isUpdated = options.own.has('clients-updated')
   await check('Check that every client keeps an endpoint', strandedClients(cluster, leaving, isUpdated))
+  const state = await inspect(cluster)
+  if (unlistedMembers(state).some(entry => votes(state, entry)))
+    await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
 }
 
 /** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */

@@ -14,15 +14,17 @@ import {
   serialsOfClients,
   usesGateway,
 } from '../lib/clients/access.ts'
+import { connectedClients } from '../lib/clients/endpoints.ts'
 import { ensureClientFolder, prepareClients } from '../lib/clients/folder.ts'
-import { gatewayIsLockedOut, gatewayWouldBeLockedOut } from '../lib/clients/gateway.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
+import { describeClients, detectClients, remainingSteps, wouldBeLockedOut } from '../lib/clients/lockout.ts'
 import {
   addUser,
   isPasswordRejected,
   passwordWouldBeLogged,
   resetPassword,
 } from '../lib/clients/passwords.ts'
+import { outdatedPatroni } from '../lib/clients/patroni.ts'
 import {
   adminUsers,
   certificatesWithoutUser,
@@ -36,7 +38,7 @@ import { type Host, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { type Script, sh } from '../lib/core/script.ts'
-import { firstFailure, notice, refused, warning } from '../lib/errors/problem.ts'
+import { firstFailure, notice, refused, stopIf, warning } from '../lib/errors/problem.ts'
 import type { Access, ClusterSpec } from '../lib/inventory/cluster.ts'
 import { revokedFile } from '../lib/inventory/paths.ts'
 import { compareVersions } from '../lib/inventory/releases.ts'
@@ -66,8 +68,8 @@ Run this regularly. It renews a certificate when a third of its lifetime is left
 Permissions apply only when authentication is on. The runbook switches it on once every valid certificate in pki/<cluster>
 has a user. Until then it lists the certificates without a user. To leave it off, set authentication: false in the inventory.
 
-Authentication locks out clients of etcd's HTTP gateway, such as Patroni and APISIX. If their keys exist, this runbook
-refuses to switch it on, even with --yes. docs/clients.md shows how to prepare these clients, and how to end a lockout.
+Patroni, APISIX and Kubernetes are found by their keys. Authentication stays off until they are listed under access, and
+Patroni is paused, even with --yes. Each run prints your next step. docs/clients.md shows the whole order.
 
 To revoke a client, remove it from the inventory. Its folder moves to pki/<cluster>/revoked, members reject its
 certificates, and its user is deleted. All client connections are closed once, to end open watches. Other clients reconnect.
@@ -81,12 +83,12 @@ A change of permissions does not affect an open watch until its client reconnect
       'zx runbooks/13-client-access.ts            # apply it; renew certificates',
     ],
     takes: ['allow-downtime', 'pki-passphrase-fd'],
-    options: { 'clients-updated': 'confirm that Patroni and APISIX are prepared for authentication' },
+    options: { 'clients-updated': 'confirm that clients are prepared for authentication or a new password' },
     needs: ({ members }) => members,
     prepare: prepareClients,
   },
   async run => {
-    const { cluster, hosts, members, check, agree, change, changeLocally, ensure, rolling } = run
+    const { cluster, hosts, members, check, agree, changeLocally, ensure, rolling } = run
 
     const state = await inspect(cluster)
     await check('Check that no restore is running', unfinishedRestore(state, run.name))
@@ -115,7 +117,6 @@ A change of permissions does not affect an open watch until its client reconnect
 
     // Users and roles are replicated, so one member is enough.
     const [member] = serving(await inspect(cluster))
-    await check('Check for clients of the HTTP gateway', member && gatewayLockout(run, member))
     await check(
       'Check that the hosts trust the client CA',
       reachable(hosts).map(host =>
@@ -137,30 +138,50 @@ A change of permissions does not affect an open watch until its client reconnect
       )
     await ensure('Update users and roles', [member], host => allUsers(host, pending))
 
-    if (await shouldEnableAuth(member)) {
-      await agree(
-        `Only ${listed([...clientNames(cluster), 'the admin'])} keep access. Certificates that were issued elsewhere under other names stop working. ` +
-          'Clients of the HTTP gateway (Patroni, APISIX, curl) need a password, even with the admin certificate. Switch authentication on?',
-      )
-      // The question may have been open for hours, and --confirm can skip the users.
-      if (!run.options.dryRun)
-        await check('Check that no client is locked out', missingUsers(member), gatewayLockout(run, member))
-      // etcd cannot verify a password while authentication is off, so each password is set again.
-      await change(
-        'Switch authentication on',
-        [member],
-        () => member.change`
-          ${withPassword.map(resetPassword)}
-          etcdctl auth enable`,
-      )
-    }
+    const isSwitching = await shouldEnableAuth(member)
+    if (isSwitching) await enableAuth(run, member, withPassword)
 
     await showClients(run, member)
     await showUnmanagedAccess(run, member)
     await run.report(tooOldForKubeadm(cluster))
+    if (await isAuthEnabled(member)) {
+      const clients = await detectClients(member)
+      await run.report(
+        outdatedPatroni(await inspect(cluster), clients),
+        clients.map(client => remainingSteps(client, isSwitching)),
+      )
+    }
     await handOutFolders(run)
   },
 )
+
+async function enableAuth(run: Run, member: Host, withPassword: ClientFolder[]) {
+  const { cluster, options, check, agree, change, report } = run
+  const lockout = () => wouldBeLockedOut(member, options.own.has('clients-updated'))
+  const [clients, connected] = await Promise.all([detectClients(member), connectedClients(cluster)])
+  await report(outdatedPatroni(await inspect(cluster), clients))
+  // A check in a dry run would claim that the new users may fix the problem.
+  if (options.dryRun) await report(lockout())
+  else await check('Check that clients are ready for authentication', lockout())
+
+  const later = clients.filter(({ program }) => program !== 'kubernetes')
+  await report(
+    connected.length > 0 && notice(`Connected now: clients on ${listed(connected)}`),
+    later.length > 0 && notice(`After the switch, restart ${describeClients(later)} with a password`),
+  )
+  await agree(
+    `Only ${listed([...clientNames(cluster), 'the admin'])} keep access. Certificates that were issued elsewhere under other names stop working. ` +
+      'Clients of the HTTP gateway, such as curl, need a password. Switch authentication on?',
+  )
+  await change('Switch authentication on', [member], async () => {
+    // A question may have been open for hours, and --confirm can skip the users.
+    await stopIf(missingUsers(member), lockout())
+    // etcd cannot verify a password while authentication is off, so each password is set again.
+    await member.change`
+      ${withPassword.map(resetPassword)}
+      etcdctl auth enable`
+  })
+}
 
 /** Admins keep full access, even if the inventory lists or drops a client with the same name. */
 async function allUsers(member: Host, alsoRevoked: string[] = []): Promise<Resource[]> {
@@ -269,12 +290,6 @@ function cannotVerifyClients({ name, tlsPhase, settings, hasUnverifiedChange }: 
       next: 'zx runbooks/all.ts',
     })
   )
-}
-
-async function gatewayLockout({ options }: Run, member: Host) {
-  if (options.own.has('clients-updated')) return
-  if (await isAuthEnabled(member)) return gatewayIsLockedOut(member)
-  return (await shouldEnableAuth(member)) && gatewayWouldBeLockedOut(member)
 }
 
 async function missingUsers(member: Host) {

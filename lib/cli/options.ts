@@ -5,7 +5,7 @@ import { usage } from '../errors/problem.ts'
 const SAFETY = {
   'dry-run': 'show the changes, and change nothing',
   yes: 'do not ask before rolling restarts and migrations',
-  'allow-downtime': 'allow an outage on clusters of one or two members',
+  'allow-downtime': 'allow an outage, as with only one or two members',
   'confirm-cluster NAME': 'confirm a dangerous step; --yes is not enough',
   confirm: 'ask before each step: continue, skip or quit',
   adopt: 'replace unmanaged files; keep copies as *.before',

@@ -22,11 +22,18 @@ users_and_roles() { # prints `user NAME JSON` and `role NAME JSON`, or etcdctl's
   echo complete
 }
 
-# Skips /registry/: etcd loads the values even for --keys-only, and Kubernetes can have gigabytes of them.
-gateway_keys() { # prints keys that may belong to Patroni or APISIX
+# Reads only one key of /registry/: etcd loads the values even for --keys-only, and Kubernetes can have gigabytes of them.
+client_keys() { # prints keys that may belong to Patroni, APISIX or Kubernetes
   {
     etcdctl --command-timeout=10s get --keys-only / /registry/ &&
+      etcdctl --command-timeout=10s get --keys-only --limit 1 --prefix /registry/namespaces/ &&
       etcdctl --command-timeout=10s get --keys-only --from-key /registry0 &&
       echo complete || echo incomplete
-  } | grep -aE '/(initialize|config|leader)$|^/apisix/|/plugin_metadata/|^(in)?complete$'
+  } | grep -aE '/(initialize|config|leader)$|^/(apisix|registry)/|/plugin_metadata/|^(in)?complete$'
+}
+
+keys_below() { # PREFIX...
+  for prefix; do
+    etcdctl get --keys-only --prefix "$prefix" || return
+  done
 }

@@ -26,6 +26,10 @@ const clientsOf = async (host: Host): Promise<string[]> => {
   return (await connectedTo(host)).filter(client => !own.some(({ address }) => address === client))
 }
 
+/** The addresses of the clients that are connected to a member or a load balancer. */
+export const connectedClients = ({ members, loadBalancers }: Cluster): Promise<string[]> =>
+  readAll([...members, ...loadBalancers], clientsOf)
+
 /** Refuses to remove a client's last endpoint, and warns about any other endpoint. `leaving`: hosts of removed members. */
 export const strandedClients = async (
   cluster: Cluster,

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
-import { failed, firstFailure, Problem, type Problems } from '../errors/problem.ts'
+import { failed, firstFailure, Problem, type Problems, stopIf } from '../errors/problem.ts'
 import { byHand } from '../ssh/arguments.ts'
 import { names } from '../util/text.ts'
 import { dataTimeout } from './data-timeout.ts'
@@ -39,6 +39,8 @@ export type Service = {
   order: (hosts: Host[]) => Promise<Host[]>
   /** Runs once before the first restart. It may print warnings, or throw. */
   diagnose?: () => Promise<void>
+  /** What restarting these hosts would do to clients. It is checked once before the question, and shown in a dry run. */
+  harm?: (hosts: Host[]) => Problems
   /** Asks the operator before the first restart. `title` is the title of the step. */
   confirm?: (hosts: Host[], title: string) => Promise<void>
   /** Why this host must not restart now. */
@@ -134,6 +136,9 @@ export const rolling = async (
         next.host.cluster.facts.clear()
       } else if (!isConfirmed) {
         await service.diagnose?.()
+        const harm = service.harm?.(order)
+        await stopIf(harm)
+        await steps.forRunbooks.report(harm)
         await service.confirm?.(order, title)
         isConfirmed = true
       } else {
@@ -160,9 +165,10 @@ export const rolling = async (
   })
 }
 
-const previewRestarts = async ({ emit, progress }: Steps, service: Service, order: Host[]) => {
+const previewRestarts = async ({ emit, progress, forRunbooks }: Steps, service: Service, order: Host[]) => {
   if (!order.length) return
   emit({ event: 'note', message: `order: ${names(order)}; one at a time, each verified before the next` })
+  await forRunbooks.report(service.harm?.(order))
   // Earlier changes of the dry run may remove the obstacle.
   const blocked = !progress.totals.changed && (await firstFailure(order.map(host => service.blocked?.(host))))
   if (blocked)

@@ -11,6 +11,8 @@ const SINCE = {
   nonLearnerReadyz: ['3.5.19', '3.6.0'],
   /** `snapshot restore --bump-revision --mark-compacted`. */
   bumpRevision: ['3.4.27', '3.5.10', '3.6.0'],
+  /** With authentication on, renewing a lease needs a valid token. */
+  authenticatedKeepAlive: ['3.4.42', '3.5.28', '3.6.9'],
   preVoteDefault: ['3.5.0'],
   /** The HTTP gateway is on without `enable-grpc-gateway: true` in the configuration file. */
   gatewayWithConfigFile: ['3.5.0'],
@@ -64,9 +66,13 @@ const withSameMinor = (releases: readonly string[], version: string) =>
 /** The newest release of a minor version that these runbooks know. */
 export const newestOf = (minor: string): string => withSameMinor(NEWEST, minor) ?? minor
 
+/** Whether the version has a change. `firstReleases` has the first release of each minor version with it, oldest first. */
+export const isAtLeast = (version: string, firstReleases: string[]): boolean =>
+  compareVersions(version, withSameMinor(firstReleases, version) ?? firstReleases.at(-1)!) >= 0
+
 /** Whether this etcd version, such as `3.5.16`, has the feature. */
 export const supports = (version: string, what: keyof typeof SINCE): boolean =>
-  compareVersions(version, withSameMinor(SINCE[what], version) ?? SINCE[what].at(-1)!) >= 0
+  isAtLeast(version, SINCE[what])
 
 /** The error for an unsupported version, or the warning for a version with known bugs. */
 export const checkVersion = (version: string): { refuse?: string; warn?: string } => {

@@ -1,3 +1,4 @@
+import { demotionRisk } from '../clients/patroni.ts'
 import { hasPeerEndpoint, listEntry, peerEndpoint } from '../cluster/member-list.ts'
 import {
   type ClusterState,
@@ -40,6 +41,9 @@ export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problem
       await reportDiagnosis(run)
       await stopIf(corruptPeer(await inspect(cluster)))
     },
+    harm: async hosts =>
+      (await inspectMembers(hosts)).some(({ status }) => status) &&
+      demotionRisk(await inspect(cluster), options.allowDowntime),
     confirm: (hosts, title) => agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`),
     blocked,
     drain: async host => {

@@ -57,28 +57,6 @@ watcher_receives() { etcdctls etcd1 put /ping "$1" && grep -qx "$1" watched; }
   run ! gateway old maintenance/status '{}'
 }
 
-@test "authentication stays off while Patroni has keys, and the documented password login works" {
-  for key in /service/pg/{initialize,config,leader} /apisix/routes/1; do etcdctls etcd1 put "$key" x; done
-  request="{\"key\":\"$(printf /service/pg/leader | base64)\"}"
-  alter '/authentication: false/d'
-  run -5 runbook 13-client-access --yes
-  [[ $output == *'APISIX (/apisix/)'*'Patroni (/service/pg/)'* ]]
-  gateway "$APISERVER" kv/range "$request"
-
-  etcdctls etcd1 user add patroni --interactive=false <<<secret
-  grep -E '^ +etcdctls (role|user grant)' "$ROOT/docs/clients.md" | on etcd1 bash -le
-  grep -E '^ +(openssl|printf) ' "$ROOT/docs/clients.md" | sh -e
-  runbook 13-client-access --clients-updated --yes
-  token=$(gateway patroni auth/authenticate '{"name":"patroni","password":"secret"}' | sed 's/.*"token":"\([^"]*\)".*/\1/')
-  gateway patroni kv/range "$request" -H "Authorization: $token"
-
-  run ! gateway "$APISERVER" kv/range "$request"
-  run -0 runbook 13-client-access --yes
-  [[ $output == *'etcdctls auth disable'* ]]
-  etcdctls etcd1 auth disable
-  gateway "$APISERVER" kv/range "$request"
-}
-
 @test "the last member that a client knows leaves only after the client has other endpoints" {
   last=$(endpoint etcd3)
   restart_watcher "$last"

@@ -91,6 +91,10 @@ export const ROWS: Row[] = [
     suite: 'disasters',
   },
   ...rows('G', {
+    2: [
+      'Authentication is switched on under running clients, and PostgreSQL stays writable',
+      '13-client-access',
+    ],
     3: [
       'A client’s folder has the configuration for Patroni, APISIX, kubeadm, k0s, kubespray or etcdctl',
       '13-client-access',

@@ -152,40 +152,6 @@ test('old connections are closed once, by a restart if the kernel cannot close t
   assert.equal(await due(5, 6, 'restart'), undefined)
 })
 
-for (const [client, ...keys] of [
-  ['Patroni (/service/pg/)', '/service/pg/initialize', '/service/pg/leader'],
-  ['Patroni (/db/stopped/)', '/db/stopped/config', '/db/stopped/initialize'],
-  ['APISIX (/apisix/)', '/apisix/routes/1', '/apisix/routes/2'],
-  ['APISIX (/edge/)', '/edge/plugin_metadata/'],
-])
-  test(`authentication stays off until ${client} is prepared, even with --yes`, async () => {
-    const { w, etcd, scan } = await site()
-    scan.keys = [...keys, '/other/config', '/other/leader']
-    await assert.rejects(w.run(access, ['--yes']), {
-      exit: 5,
-      message: `Authentication would lock out ${client}`,
-    })
-    assert.deepEqual([etcd.on, etcd.users.size], [false, 0])
-    await w.run(access, ['--clients-updated'])
-    assert.equal(etcd.on, true)
-    assert.equal(await w.run(access), 0)
-    assert.match(JSON.stringify(w.events), /etcdctls auth disable/)
-  })
-
-test('authentication stays off when the keys cannot be listed', async () => {
-  const { w, etcd, scan } = await site()
-  scan.end = 'incomplete'
-  await assert.rejects(w.run(access), { exit: 5, message: /^Cannot list the keys/ })
-  assert.equal(etcd.on, false)
-})
-
-test('authentication stays off if Patroni starts while the question is open', async () => {
-  const { w, etcd, scan } = await site()
-  w.onAsked(() => scan.keys.push('/pg/initialize', '/pg/leader'))
-  await assert.rejects(w.run(access), { exit: 5, message: /lock out Patroni/ })
-  assert.equal(etcd.on, false)
-})
-
 test('a dry run counts folders, users and authentication, and changes nothing', async () => {
   const { w, etcd, directory } = await site()
   assert.equal(await w.run(access, ['--dry-run']), 2 + 3 + 1)

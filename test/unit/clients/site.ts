@@ -15,7 +15,7 @@ const base64 = (text: string) => Buffer.from(text).toString('base64')
 export const site = async (more: More = {}) => {
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
   const passwords = new Map<string, string>()
-  const scan = { keys: [] as string[], end: 'complete' }
+  const scan = { keys: {} as Record<string, unknown>, timesOut: false }
   const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
     'user add': name => etcd.users.set(name, []),
     'user delete': name => etcd.users.delete(name),
@@ -55,7 +55,16 @@ export const site = async (more: More = {}) => {
       if (login)
         return etcd.on && passwords.get(login) !== fileOf(login, 'password') ? 'authentication failed' : ''
       if (script.includes(' get x')) return etcd.on ? 'Error: etcdserver: permission denied' : ''
-      if (script.startsWith('gateway_keys')) return [...scan.keys, scan.end].join('\n')
+      if (script.startsWith('client_keys'))
+        return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')
+      if (script.startsWith('keys_below /service/')) return Object.keys(scan.keys).join('\n')
+      const [, prefix] = /^etcdctl get --prefix (\S+)/.exec(script) ?? []
+      if (prefix) {
+        const entries = Object.entries(scan.keys).filter(([key]) => key.startsWith(prefix))
+        return JSON.stringify({
+          kvs: entries.map(([key, value]) => ({ key: base64(key), value: base64(JSON.stringify(value)) })),
+        })
+      }
       if (!script.startsWith('users_and_roles')) return undefined
       const types = ['read', 'write', 'readwrite']
       return [
