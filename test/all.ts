@@ -9,6 +9,7 @@ import { unitFailures } from './failures.ts'
 import { image } from './lab/image.ts'
 import { ROOT } from './lab/paths.ts'
 import { release } from './lab/releases.ts'
+import { patroniDisk } from './reliability/clients/patroni-packages.ts'
 import { hashOf } from './reliability/random.ts'
 import { codeTried } from './tried.ts'
 import { HELP, partOf } from './words.ts'
@@ -87,8 +88,8 @@ const unit = () =>
     return fromJunit(ended.map(({ xml }) => xml).join(''), failed, output.join('\n'))
   })
 
-/** Builds the host image during the unit tests, unless it is cached. */
-const furnished = () => Promise.all([release(), image('bookworm')])
+/** Builds the host images during the unit tests, unless they are cached. */
+const furnished = () => Promise.all([release(), image('bookworm'), patroniDisk()])
 
 /** A sample of the reliability cases that need no lab. The seed depends on the code. */
 const reliability = () =>

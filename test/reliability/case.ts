@@ -4,6 +4,13 @@ export type Seen = { acknowledged: number; unknown: number; lost: number; longes
 /** What a real client noticed. A pause is a time without a successful write, and an error is a failed request. */
 export type Impact = { demotions: number; longestPauseMs: number; errors: number }
 
+/** An operation with real clients. `clients` has the programs that ran, by name. */
+export type Measured = {
+  etcd: string
+  databaseBytes: number
+  clients: Record<string, Impact & { version: string; wasPaused?: boolean }>
+}
+
 /** The result of a case. */
 export type Outcome = {
   ok: boolean
@@ -14,12 +21,14 @@ export type Outcome = {
   /** The runbook's message. */
   said?: string
   seen?: Seen
+  measured?: Measured
 }
 
 /** What a case returns when it passes. */
 export type Passed = Omit<Outcome, 'ok'>
 
 export const PARTS = {
+  clients: 'Patroni and Kubernetes',
   checker: 'The checker finds planted faults',
   boundaries: 'Kills at boundaries',
   inside: 'Kills inside remote commands',
@@ -42,8 +51,8 @@ export type Case<Context = void> = {
   id: string
   /** A sentence without a full stop. */
   title: string
-  /** @throws Error if the case fails */
-  run: (context: Context) => Promise<Passed | undefined>
+  /** @throws Error if the case fails, unless it has measurements to return */
+  run: (context: Context) => Promise<Passed | Outcome | undefined>
 }
 
 /** What was asked for on the command line. */

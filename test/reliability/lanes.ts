@@ -2,6 +2,7 @@ import { endToEndTests, runEndToEnd } from '../bats.ts'
 import { boundaryLanes } from './boundaries/lane.ts'
 import type { Lane } from './case.ts'
 import { madeUp, recorded } from './checker/lane.ts'
+import { realClients } from './clients/lane.ts'
 import { disasterLanes } from './disasters/lab/lane.ts'
 import { simulatedDisasters } from './disasters/simulated/lane.ts'
 import { inputLanes } from './inputs/lane.ts'
@@ -57,6 +58,7 @@ export const lanes: Lane[] = [
     flags: ['--members', '3', '--lbs', '2', '--etcd', '3.5.16', '--image', 'trixie'],
     inventory: withVirtualAddress,
   }),
+  realClients,
   operators,
   powerCuts,
   ...disasterLanes,

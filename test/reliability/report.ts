@@ -4,6 +4,7 @@ import { ROOT } from '../lab/paths.ts'
 import { withMade } from '../made.ts'
 import { markdownTable } from '../markdown.ts'
 import { type Options, PARTS, type PartName } from './case.ts'
+import { clientsTable } from './clients/table.ts'
 import { type CaseResult, isSummed, lastLine, merged, read, rowsOf, totalOf, written } from './results.ts'
 
 const escaped = (text: string): string =>
@@ -69,7 +70,8 @@ const allOf = (values: (string | number | undefined)[]): string =>
 const tablesOf = (cases: CaseResult[]): string => {
   const parts = (Object.keys(PARTS) as PartName[]).map(part => {
     const of = cases.filter(each => each.part === part)
-    return of.length ? `### ${PARTS[part]}\n\n${isSummed(part) ? summary(of) : each(of)}\n` : ''
+    const table = part === 'clients' ? clientsTable : isSummed(part) ? summary : each
+    return of.length ? `### ${PARTS[part]}\n\n${table(of)}\n` : ''
   })
   const days = cases.flatMap(({ tried }) => (tried ? [tried.at] : [])).sort()
   const { tried, ok, of } = totalOf(cases)

@@ -47,14 +47,14 @@ const oneLine = (text: string): string => {
 
 /** The fields of a case that are saved. */
 const forPage = ({ part, id, title, outcome, tried }: CaseResult): CaseResult => {
-  const { ok = false, seen, exit, said, note } = outcome ?? {}
+  const { ok = false, seen, measured, exit, said, note } = outcome ?? {}
   const words = said ?? note
   const told = isSummed(part) ? {} : { exit, said: words && oneLine(words) }
   return {
     part,
     id,
     title: isSummed(part) ? '' : title,
-    outcome: outcome && { ok, ...told, seen },
+    outcome: outcome && { ok, ...told, seen, measured },
     tried: tried && { ...tried, at: tried.at.slice(0, 10) },
   }
 }

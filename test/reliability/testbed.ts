@@ -57,7 +57,7 @@ export const withSettings = (inventory: string, lines: string[]): string => {
 }
 
 /** Creates a testbed from a lab with its original inventory. */
-const testbedOf = (lab: TestLab): Testbed => {
+export const testbedOf = (lab: TestLab): Testbed => {
   const original = readFileSync(lab.inventory, 'utf8')
   const now = existing(lab.name)
   const named = (kind: string) => now.hosts.filter(host => host.kind === kind).map(({ name }) => name)

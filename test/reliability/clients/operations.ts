@@ -1,0 +1,180 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { runToEnd, WAIT } from '../run.ts'
+import { eventually, putMegabytes, shell } from '../testbed.ts'
+import type { Program } from './client.ts'
+import type { Operator } from './operator.ts'
+import { oldPatroni, PROGRAMS } from './programs.ts'
+
+/** A row of the table. */
+export type Operation = {
+  id: string
+  /** Names the runbooks. A unit test checks that each runbook is in a title. */
+  title: string
+  /** Later operations build on it, so it also runs if only they are selected. */
+  isPrerequisite?: boolean
+  /** These programs may be demoted or stall. The table still shows it. */
+  mayDisturb?: Program[]
+  run: (operator: Operator) => Promise<unknown>
+}
+
+/** 14-maintenance defragments above 80 % of this quota, so a small quota saves time. */
+export const QUOTA_MEGABYTES = 160
+
+/** In the order of a cluster's life. It starts with etcd 3.4, and with authentication off. */
+export const OPERATIONS: Operation[] = [
+  {
+    id: 'read-only',
+    title: '`status`, `15-monitoring`, and `all` with nothing to change',
+    run: ({ measure, run }) =>
+      measure(async () => {
+        for (const book of ['status', '15-monitoring', 'all']) await run(book)
+      }),
+  },
+  {
+    id: 'minor',
+    title: '`10-upgrade`: the next minor version',
+    isPrerequisite: true,
+    run: ({ setVersion, apply }) => setVersion('3.5.16').then(() => apply('10-upgrade')),
+  },
+  {
+    id: 'authentication',
+    title: '`13-client-access`: switch authentication on',
+    isPrerequisite: true,
+    run: enableAuthentication,
+  },
+  { id: 'killed', title: '`04-cluster`: a rolling restart is killed, and resumes', run: killAndResume },
+  {
+    id: 'patch',
+    title: '`all`: a patch release',
+    isPrerequisite: true,
+    run: ({ setVersion, apply }) => setVersion().then(() => apply('all')),
+  },
+  {
+    id: 'roll',
+    title: '`04-cluster --allow-downtime`: a rolling restart, against the advice to pause Patroni',
+    mayDisturb: [oldPatroni],
+    run: ({ edit, apply }) => {
+      edit(/snapshot-count: \d+/, 'snapshot-count: 20002')
+      return apply('04-cluster', '--allow-downtime')
+    },
+  },
+  {
+    id: 'certificates',
+    title: '`12-rotate-certificates`: new certificates',
+    run: ({ apply }) => apply('12-rotate-certificates'),
+  },
+  {
+    id: 'CAs',
+    title: '`12-rotate-certificates`: new CAs, then `--finish`',
+    run: async ({ apply }) => {
+      await apply('12-rotate-certificates', '--ca')
+      await apply('12-rotate-certificates', '--finish', '--clients-updated')
+    },
+  },
+  {
+    id: 'revocation',
+    title: '`13-client-access`: revoke another client',
+    run: ({ edit, apply }) => {
+      edit(/^ +billing: .*\n/m, '')
+      return apply('13-client-access')
+    },
+  },
+  { id: 'maintenance', title: '`14-maintenance --compare`: defragment and hash', run: defragment },
+  { id: 'members', title: '`11-members`: add a member, then remove the leader', run: replaceLeader },
+  { id: 'reboot', title: '`systemctl reboot` on the leader', mayDisturb: [oldPatroni], run: rebootLeader },
+  {
+    id: 'backup',
+    title: '`08-backup --now`',
+    isPrerequisite: true,
+    run: ({ apply }) => apply('08-backup', '--now'),
+  },
+  {
+    id: 'restore',
+    title: '`09-restore`: that backup',
+    mayDisturb: PROGRAMS,
+    run: ({ apply, testbed }) =>
+      apply('09-restore', '--snapshot', 'latest', '--confirm-cluster', testbed.lab.name),
+  },
+  {
+    id: 'control',
+    title: 'Control: all members hang for 20 s, which must demote every client',
+    mayDisturb: PROGRAMS,
+    run: freezeMembers,
+  },
+]
+
+/** These need a cluster from another tool or without TLS. Its clients have no folder from 13-client-access. */
+export const NOT_RUN = ['`06-tls`: from http to TLS', '`17-adopt`']
+
+/** The steps of docs/clients.md. */
+async function enableAuthentication({ clients, edit, measure, whilePaused, run }: Operator) {
+  const patronis = clients.filter(({ maintenance }) => maintenance)
+  edit(/^ +authentication: false\n/m, '')
+  await measure(() =>
+    whilePaused(patronis, async () => {
+      await run('13-client-access', '--yes', '--clients-updated')
+      await Promise.all(patronis.map(({ update, maintenance }) => update().then(maintenance?.restart)))
+    }),
+  )
+}
+
+async function killAndResume({ testbed, edit, measure, run }: Operator) {
+  edit(/snapshot-count: \d+/, 'snapshot-count: 20001')
+  await measure(async () => {
+    const { exit } = await runToEnd('04-cluster', testbed.lab.inventory, ['--yes'], {
+      onEvent: (event, child) => {
+        if (event.event === 'mutation' && event.step.startsWith('Restart'))
+          setTimeout(() => child.kill('SIGKILL'), 500)
+      },
+    })
+    if (exit !== null) throw new Error(`04-cluster exited with code ${exit} before the kill`)
+    await run('04-cluster', '--yes', ...WAIT)
+  })
+}
+
+async function defragment({ testbed, clients, whilePaused, apply }: Operator) {
+  await putMegabytes(testbed, 0.8 * QUOTA_MEGABYTES)
+  // A third of the keys have this prefix.
+  const deleted = await shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls del --prefix /filler/1 -w json')
+  await shell(
+    testbed,
+    'etcd1',
+    `/opt/etcd/bin/etcdctls compact --physical ${JSON.parse(deleted).header.revision}`,
+  )
+  // Without the pause, no member may stop. An online defragmentation stalls kube-apiserver.
+  const outdated = clients.filter(({ name }) => name === oldPatroni.name)
+  await whilePaused(outdated, () => apply('14-maintenance', '--compare'))
+}
+
+async function replaceLeader({ testbed, edit, apply }: Operator) {
+  edit(/# etcd4:/, 'etcd4:')
+  await apply('11-members')
+  edit(new RegExp(`^ +${await testbed.leader()}: .*\n`, 'm'), '')
+  await apply('11-members', '--confirm-cluster', testbed.lab.name, '--clients-updated')
+}
+
+async function rebootLeader({ testbed, measure }: Operator) {
+  const leader = await testbed.leader()
+  await measure(async () => {
+    await shell(testbed, leader, 'touch /run/before-reboot; systemd-run --no-block systemctl reboot')
+    const isBack = 'test ! -e /run/before-reboot; systemctl is-active etcd'
+    await eventually(`${leader} has rebooted`, () => shell(testbed, leader, isBack), 120)
+  })
+}
+
+/** Proves that the measurements detect a demotion and a pause. */
+async function freezeMembers({ testbed, measure, measured }: Operator) {
+  const signal = (name: string) =>
+    Promise.all(
+      testbed.members.map(host =>
+        shell(testbed, host, `! systemctl is-active etcd || systemctl kill -s ${name} etcd`),
+      ),
+    )
+  await measure(async () => {
+    await signal('STOP')
+    await sleep(20_000)
+    await signal('CONT')
+  })
+  for (const [name, { demotions, longestPauseMs }] of Object.entries(measured.clients))
+    if (!demotions || longestPauseMs < 1000) throw new Error(`the outage of ${name} was not detected`)
+}
