@@ -5,6 +5,7 @@ bats_require_minimum_version 1.5.0
 load lab.bash
 load checks.bash
 load cluster.bash
+load patroni.bash
 
 setup_file() { cluster_up; }
 
@@ -163,4 +164,23 @@ compacts() {
   runbook 13-client-access --limit etcd1,etcd2
   [[ $(flag etcd-servers) == *"https://$(address etcd3):2379" ]]
   fault start etcd3
+}
+
+# member_of ADDRESS: a member that this client is connected to
+member_of() {
+  for member in $MEMBERS; do
+    if on "$member" ss -Htn state established dst "$1" | grep -q .; then echo "$member" && return; fi
+  done
+  return 1
+}
+
+# Only one member restarts, because a member with open watches needs seven seconds to stop.
+@test "G4: PostgreSQL under Patroni stays writable while its member restarts, with authentication on" {
+  patroni_up "$ACCESS/pg-main" sid
+  member=$(member_of "$(on pg1 patroni-node primary)")
+  before=$(pids)
+  sed -i '/^    etcd:$/a\      config: { snapshot-count: 20004 }' "$INVENTORY"
+  runbook 04-cluster --yes --limit "$member"
+  [ "$(pids)" != "$before" ]
+  not_demoted
 }

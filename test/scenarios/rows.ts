@@ -99,6 +99,10 @@ export const ROWS: Row[] = [
       'A client’s folder has the configuration for Patroni, APISIX, kubeadm, k0s, kubespray or etcdctl',
       '13-client-access',
     ],
+    4: [
+      'Patroni and Kubernetes keep working while runbooks run: see [the measurements](reliability.md#patroni-and-kubernetes)',
+      '04-cluster, 08-backup, 10-upgrade, 11-members, 12-rotate-certificates, 13-client-access, 14-maintenance',
+    ],
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',
       '04-cluster, 08-backup, 09-restore, 10-upgrade, 11-members, 14-maintenance',
