@@ -30,7 +30,9 @@ const startWriter = (api: Api, signal: AbortSignal) => {
     let lastWrite = Date.now()
     while (!isStopped && !signal.aborted) {
       const name = randomUUID()
-      const isWritten = await api.create(CONFIG_MAPS, { metadata: { name } }).catch(() => false)
+      const isWritten = await api
+        .create(CONFIG_MAPS, { metadata: { name } })
+        .catch(error => console.log(`    Kubernetes: ${error.message.trim()}`))
       result.longestPauseMs = Math.max(result.longestPauseMs, Date.now() - lastWrite)
       if (isWritten) {
         result.acknowledged.push(name)
