@@ -1,3 +1,5 @@
+import { clientsOf } from '../lib/clients/endpoints.ts'
+import { demotionRisk } from '../lib/clients/patroni.ts'
 import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
 import { fullDatabase, isFragmented, raiseQuota } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, type Member } from '../lib/cluster/state.ts'
@@ -7,19 +9,23 @@ import { commandTimeoutFlag, dataTimeout } from '../lib/core/data-timeout.ts'
 import { type Host, hostsWhere, onAll } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
 import { waitFor } from '../lib/core/wait.ts'
 import { comparableHashes } from '../lib/diagnosis/hashes.ts'
-import { failed, stopIf } from '../lib/errors/problem.ts'
-import { dataDirectory } from '../lib/inventory/paths.ts'
+import { failed, firstFailure, stopIf, warning } from '../lib/errors/problem.ts'
+import { dataDirectory, ETCD_USER, UNIT } from '../lib/inventory/paths.ts'
 import { endDrains, withoutClients } from '../lib/load-balancer/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from '../lib/members/etcd-service.ts'
 import { writeJson } from '../lib/members/marker.ts'
-import { notConnected, quorumWouldBeLost } from '../lib/members/restart-checks.ts'
+import { cannotRestart, notConnected, quorumWouldBeLost } from '../lib/members/restart-checks.ts'
+import { installedEtcd } from '../lib/restore/version.ts'
 import { attempt } from '../lib/util/functions.ts'
-import { ago, bytes, names } from '../lib/util/text.ts'
+import { ago, bytes, listed, names } from '../lib/util/text.ts'
 
 /** The result of a member's last defragmentation. It stays until the next reboot. */
 const RECORD = '/run/etcd-runbooks/defragmented'
+/** Bytes in use. etcd copies them in about half a second. */
+const SMALL_DATABASE = 32e6
 
 export default runbook(
   import.meta,
@@ -33,6 +39,9 @@ the file is enough.
 
 A member does not answer while it defragments. So it is one member at a time, and load balancers send its clients to the
 other members. The leader transfers leadership and goes last.
+
+Clients without a load balancer, such as kube-apiserver, would wait for that member. So a member with such clients and more
+than 32 MB in use is stopped, defragmented offline, and started again. It stays online if a restart is not safe.
 
 A cluster that is over its space quota (alarm NOSPACE) refuses writes. Then this runbook compacts all old revisions,
 defragments, and disarms the alarm. If that frees too little space, it prints what to do.
@@ -70,7 +79,10 @@ It changes nothing while a member is down, joining or catching up.`,
     const outage = fragmented[0] && neededForQuorum(run, fragmented[0])
     if (options.dryRun) await report(outage)
     else await check('Check that quorum holds while a member pauses', outage)
-    const effect = mustCompact ? 'All old revisions are discarded. ' : ''
+    // A full cluster already refuses writes, and restarts would delay its recovery.
+    const offline = isOverQuota ? [] : await hostsWhere(fragmented, member => shouldGoOffline(run, member))
+    const restarts = offline.length ? `${names(offline)} will restart. ` : ''
+    const effect = mustCompact ? 'All old revisions are discarded. ' : restarts
     if (fragmented.length) await agree(`${effect}Defragment ${names(fragmented)}, one at a time?`)
 
     // An interrupted run may have left a member drained.
@@ -87,8 +99,13 @@ It changes nothing while a member is down, joining or catching up.`,
         dataTimeout(cluster),
       )
 
-    for (const member of fragmented)
-      await change(`Defragment ${member.name}`, [member], () => defragment(run, member), dataTimeout(cluster))
+    for (const member of fragmented) {
+      const isOffline = offline.includes(member)
+      const work = () => defragment(run, member, isOffline)
+      if (isOffline)
+        await change(`Stop, defragment and start ${member.name}`, [member], work, dataTimeout(cluster))
+      else await change(`Defragment ${member.name}`, [member], work, dataTimeout(cluster))
+    }
 
     if (isOverQuota) {
       await check('Check that the database fits the quota again', stillFull(run))
@@ -106,20 +123,24 @@ It changes nothing while a member is down, joining or catching up.`,
 )
 
 /** Defragments one member while the other members serve its clients. */
-async function defragment(run: Run, host: Host) {
+async function defragment(run: Run, host: Host, isOffline: boolean) {
   const { cluster } = run
-  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host))))
+  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host), isOffline)))
   const member = await inspectMember(host)
   const { size, used, compacted } = member.status!
-  const growth = { total: used, files: { defragment: `${dataDirectory(cluster, host)}/member/snap/db.tmp*` } }
+  const data = dataDirectory(cluster, host)
+  const growth = { total: used, files: { defragment: `${data}/member/snap/db.tmp*` } }
+  const command = isOffline
+    ? sh`defragment_offline ${UNIT} ${ETCD_USER} ${(await installedEtcd(host)).etcdutl} ${data}`
+    : sh`etcdctl ${commandTimeoutFlag(cluster)} defrag`
 
   await withoutClients(run, member, async () => {
     await transferLeadership(member)
 
-    const state = `${member.name} may still defragment. It answers no requests until it has finished`
+    const state = `${member.name} may still ${isOffline ? 'be starting' : 'defragment'}. It answers no requests until it has finished`
     const startedAt = Date.now()
     await member.change({ ...dataTimeout(cluster), growth, state, next: 'zx runbooks/status.ts' })`
-      etcdctl ${commandTimeoutFlag(cluster)} defrag
+      ${command}
       ${untilHealthy(member)}`
     const busyMs = Date.now() - startedAt
 
@@ -192,13 +213,29 @@ async function isWorthDefragmenting(member: Member) {
   return last?.compacted !== status.compacted || status.used < 0.9 * status.size
 }
 
+/** gRPC clients keep sending requests to a member that defragments, but avoid a stopped member (Kubernetes issue 93280). */
+async function shouldGoOffline(run: Run, member: Member) {
+  if (member.status!.used <= SMALL_DATABASE || member.hasUnverifiedChange) return false
+  const clients = await clientsOf(member)
+  if (!clients.length) return false
+  const obstacle = await firstFailure(cannotRestart(member), demotionRisk(member.cluster, false))
+  if (obstacle)
+    await run.report(
+      warning(`Clients on ${listed(clients)} will wait while ${member.name} defragments online`, {
+        because: obstacle.message,
+      }),
+    )
+  return !obstacle
+}
+
 /** The first checks again, because a question or the previous member can take minutes. */
-function cannotPause(run: Run, member: Member) {
+function cannotPause(run: Run, member: Member, isOffline: boolean) {
   return [
     corruptAlarm(member.cluster, `Not defragmenting ${member.name}`),
     member.cluster.members.map(notServing),
     noSpaceForCopy(member),
     neededForQuorum(run, member),
+    isOffline && cannotRestart(member),
   ]
 }
 

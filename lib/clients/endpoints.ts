@@ -21,7 +21,7 @@ const readAll = async <T>(hosts: Host[], read: (host: Host) => Promise<T[]>): Pr
 ]
 
 /** Leaves out load balancers and the host itself: etcd's gateway connects to its own member. */
-const clientsOf = async (host: Host): Promise<string[]> => {
+export const clientsOf = async (host: Host): Promise<string[]> => {
   const own = await readAll([host, ...host.cluster.loadBalancers], addressesOf)
   return (await connectedTo(host)).filter(client => !own.some(({ address }) => address === client))
 }

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { UNIT } from '../../../lib/inventory/paths.ts'
+import { binary, UNIT } from '../../../lib/inventory/paths.ts'
 import { running } from '../../../lib/system/systemd.ts'
 import maintenance from '../../../runbooks/14-maintenance.ts'
 import { cluster } from '../cluster-spec.ts'
 import { killed } from '../kill.ts'
-import { simulate } from '../simulation.ts'
+import { call, sandbox } from '../sandbox.ts'
+import { type More, simulate } from '../simulation.ts'
 
-const serving = async () => {
-  const w = simulate(cluster())
+const serving = async (more?: More) => {
+  const w = simulate(cluster(), more)
   await w.run(({ members, ensure }) => ensure('Start', members, () => [running(UNIT)]))
   w.log.length = 0
   return w
@@ -94,4 +95,40 @@ test('nothing is compacted if a disk has no room for a copy of the database', as
   for (const words of [[], ['--dry-run']])
     await assert.rejects(w.run(maintenance, words), { exit: 5, message: /2.0 GB free.* needs 2.1 GB/ })
   assert.deepEqual(w.log, [])
+})
+
+for (const [when, given, command] of [
+  ['offline if it has direct clients', {}, 'defragment_offline'],
+  ['online without direct clients', { client: '' }, 'defrag'],
+  ['online if its database is small', { used: 30e6 }, 'defrag'],
+  ['online if the cluster is full', { alarm: true }, 'defrag'],
+  ['online if it could not start again', { mode: '0644' }, 'defrag'],
+] as const)
+  test(`a member defragments ${when}`, async () => {
+    const { client, mode, ...database } = { client: '10.0.9.9:40000', mode: '0755', used: 100e6, ...given }
+    const w = await serving({
+      output: (_, script) => (script.startsWith('connected') ? client : undefined),
+      functions: { defragment_offline: () => {} },
+    })
+    Object.assign(w.database, database)
+    for (const [name, m] of w.machines) {
+      m.size = 1e9
+      w.write(name, binary(cluster(), 'etcd'), '', mode)
+    }
+    await w.run(maintenance)
+    const commands = w.log.join().match(/\b(defrag|defragment_offline|move-leader)\b/g)
+    assert.deepEqual(commands, [command, command, 'move-leader', command])
+    assert.equal(w.asked[0]!.includes('will restart'), command !== 'defrag')
+    assert.equal(JSON.stringify(w.events).includes('Clients on 10.0.9.9 will wait'), 'mode' in given)
+  })
+
+test('etcd starts again after an offline defragmentation succeeds, fails or times out', async t => {
+  for (const [defrag, expected] of Object.entries({ true: 0, false: 1, 'kill -TERM 0': 143 })) {
+    const box = sandbox(t)
+    box.stub('systemctl', `echo "$1" >>${box.at('calls')}`)
+    box.stub('setpriv', defrag)
+    const { code } = await box.run([call(['defragment_offline', UNIT, 'etcd', 'etcdutl', '/data'])])
+    assert.equal(code, expected)
+    assert.match(box.read('calls')!, /^stop\n.*start\n$/s)
+  }
 })
