@@ -1,16 +1,12 @@
 import { join, relative } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
 import {
   type ClientFolder,
   clientFolders,
   clientNames,
   describeAccess,
   moveToRevoked,
-  type Permission,
-  permissionsFor,
   removedClients,
   revokedClients,
-  roleOf,
   serialsOfClients,
   usesGateway,
 } from '../lib/clients/access.ts'
@@ -18,13 +14,9 @@ import { connectedClients } from '../lib/clients/endpoints.ts'
 import { ensureClientFolder, prepareClients } from '../lib/clients/folder.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { describeClients, detectClients, remainingSteps, wouldBeLockedOut } from '../lib/clients/lockout.ts'
-import {
-  addUser,
-  isPasswordRejected,
-  passwordWouldBeLogged,
-  resetPassword,
-} from '../lib/clients/passwords.ts'
+import { isPasswordRejected, passwordWouldBeLogged, resetPassword } from '../lib/clients/passwords.ts'
 import { outdatedPatroni } from '../lib/clients/patroni.ts'
+import { allUsers } from '../lib/clients/user-resources.ts'
 import {
   adminUsers,
   certificatesWithoutUser,
@@ -33,18 +25,16 @@ import {
 } from '../lib/clients/users.ts'
 import { inspect, type Member, membersOf, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { compare, type Resource } from '../lib/core/ensure.ts'
+import { compare } from '../lib/core/ensure.ts'
 import { type Host, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
-import { type Script, sh } from '../lib/core/script.ts'
 import { firstFailure, notice, refused, stopIf, warning } from '../lib/errors/problem.ts'
-import type { Access, ClusterSpec } from '../lib/inventory/cluster.ts'
+import type { ClusterSpec } from '../lib/inventory/cluster.ts'
 import { revokedFile } from '../lib/inventory/paths.ts'
 import { compareVersions } from '../lib/inventory/releases.ts'
 import { etcdService } from '../lib/members/etcd-service.ts'
 import { day, inspectCertificate } from '../lib/pki/certificate.ts'
-import { ADMIN_USER } from '../lib/pki/profiles.ts'
 import { REVOKED, revokedButInUse, revokedLocally, revokeSerials } from '../lib/pki/revocation.ts'
 import { casNotLoaded, trustsAnotherCa } from '../lib/pki/trusted-cas.ts'
 import { textOf } from '../lib/system/local-files.ts'
@@ -181,61 +171,6 @@ async function enableAuth(run: Run, member: Host, withPassword: ClientFolder[]) 
       ${withPassword.map(resetPassword)}
       etcdctl auth enable`
   })
-}
-
-/** Admins keep full access, even if the inventory lists or drops a client with the same name. */
-async function allUsers(member: Host, alsoRevoked: string[] = []): Promise<Resource[]> {
-  const admins = await adminUsers(member)
-  const clients = Object.entries(member.cluster.access ?? {})
-  return [
-    ...(clients.length ? admins.map(name => user(name, { all: true, read: [], write: [] })) : []),
-    ...clients.filter(([name]) => !admins.includes(name)).map(([name, access]) => user(name, access)),
-    ...[...revokedClients(member.cluster), ...alsoRevoked]
-      .filter(name => !admins.includes(name))
-      .map(deletedUser),
-  ]
-}
-
-function user(name: string, access: Access): Resource {
-  return async member => {
-    const { users, roles } = await readUsersAndRoles(member)
-    const role = roleOf(name, access)
-    const granted = users.get(name) ?? []
-    const commands: Script[] = []
-    const folder = usesGateway(access) && clientFolders(member.cluster).find(({ user }) => user === name)
-    if (!users.has(name)) commands.push(folder ? addUser(folder) : sh`etcdctl user add ${name} --no-password`)
-    if (!access.all) commands.push(...updateRole(role, permissionsFor(access), roles.get(role)))
-    if (!granted.includes(role)) commands.push(sh`etcdctl user grant-role ${name} ${role}`)
-    for (const other of granted)
-      if (other !== role && name !== ADMIN_USER) commands.push(sh`etcdctl user revoke-role ${name} ${other}`)
-    const isRejected = folder && users.has(name) && (await isPasswordRejected(member, folder))
-    if (isRejected) commands.push(resetPassword(folder))
-    if (!commands.length) return
-    const how = `may ${describeAccess(access)}${isRejected ? ', with a new password' : ''}`
-    return { resource: `user ${name}`, how, script: sh`${commands}` }
-  }
-}
-
-function updateRole(role: string, wanted: Permission[], current?: Permission[]): Script[] {
-  const commands = current ? [] : [sh`etcdctl role add ${role}`]
-  for (const { type, range } of wanted)
-    if (!current?.some(old => isDeepStrictEqual(old, { type, range })))
-      commands.push(sh`etcdctl role grant-permission ${role} ${type} ${range}`)
-  for (const { range } of current ?? [])
-    if (!wanted.some(kept => isDeepStrictEqual(kept.range, range)))
-      commands.push(sh`etcdctl role revoke-permission ${role} ${range}`)
-  return commands
-}
-
-function deletedUser(name: string): Resource {
-  return async member => {
-    const { users, roles } = await readUsersAndRoles(member)
-    const commands: Script[] = []
-    if (users.has(name)) commands.push(sh`etcdctl user delete ${name}`)
-    if (roles.has(name)) commands.push(sh`etcdctl role delete ${name}`)
-    if (!commands.length) return
-    return { resource: `user ${name}`, how: 'remove', script: sh`${commands}` }
-  }
 }
 
 async function shouldEnableAuth(member: Host): Promise<boolean> {
