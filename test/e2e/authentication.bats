@@ -72,6 +72,14 @@ keys_expired() { ! etcdctls etcd1 get --prefix --keys-only /service/ | grep -E '
   not_demoted
 }
 
+@test "G2: no member is removed under an old Patroni that is not paused" {
+  cp "$INVENTORY" "$BATS_TEST_TMPDIR/inventory"
+  sed -i '/^      etcd3:/d' "$INVENTORY"
+  run -5 runbook 11-members --yes --confirm-cluster "$LAB" --clients-updated
+  cp "$BATS_TEST_TMPDIR/inventory" "$INVENTORY"
+  [[ $output == *'can demote PostgreSQL'* ]]
+}
+
 @test "G2: APISIX and Kubernetes are found by their keys" {
   patronictl pause --wait
   etcdctls etcd1 auth disable
