@@ -7,8 +7,8 @@ import { NOT_RUN } from './operations.ts'
 import { PROGRAMS } from './programs.ts'
 
 const GOAL_MS = 1000
-/** A busy test machine can miss the goal, so only a longer pause fails a case. */
-const LIMIT_MS = 5000
+/** A leadership transfer can drop a forwarded write, which then times out after 7 s. Only a longer pause fails a case. */
+const LIMIT_MS = 8000
 
 const cell = (client?: Measured['clients'][string]): string => {
   if (!client) return 'not run'

@@ -25,7 +25,7 @@ test('each runbook outside the chain has a row in the table of real clients', ()
 
 test('a demotion or a long pause fails a case, unless that program is exempt', () => {
   assert.equal(outcomeOf(measured({})).ok, true)
-  for (const impact of [{ demotions: 1 }, { longestPauseMs: 5001 }]) {
+  for (const impact of [{ demotions: 1 }, { longestPauseMs: 8001 }]) {
     assert.equal(outcomeOf(measured(impact), [oldPatroni]).ok, false)
     assert.equal(outcomeOf(measured(impact, oldPatroni.name), [oldPatroni]).ok, true)
   }
