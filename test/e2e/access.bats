@@ -101,7 +101,7 @@ watching() { as "$1" watch --prefix "/$1/" >"$BATS_TEST_TMPDIR/$2" 3>&- 2>&1 & }
 @test "after a new load balancer port, all.ts names the folders once, and they work" {
   sed -i '/^    members:$/i\    haproxy: { port: 12379 }' "$INVENTORY"
   run -0 runbook all --yes --json
-  [ "$(grep -c '"warning".*Hand out .*/team-a ' <<<"$output")" = 1 ]
+  [ "$(grep -c '"warning".*Hand out .*/team-a' <<<"$output")" = 1 ]
   hand_over team-a
   as team-a get /team-a/hello
   run -0 runbook all
