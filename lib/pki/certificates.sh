@@ -72,17 +72,25 @@ put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches
   done
 }
 
+# A client that reconnects can get the same port again, but the socket has a new cookie.
+client_sockets() { # PORT: prints the cookie and the remote address of each connection
+  sockets=$(ss -Htne state established "( sport = :$1 )") || return
+  printf %s "$sockets" | awk '{ match($0, /sk:[0-9a-f]+/); print substr($0, RSTART, RLENGTH), $4 }'
+}
+
 # kube-apiserver has 60 connections to each member, and stalls if all of them need a TLS handshake at the same time.
-# So they are closed in up to 50 batches.
-close_connections() { # MARKER PORT: writes `restart` to the marker file if the kernel cannot close them
-  connected "$2" >"$SESSION/before"
-  size=$(($(wc -l <"$SESSION/before") / 50 + 1))
-  sed 's/.*:/or dport = :/' "$SESSION/before" | xargs -r -L "$size" | while read -r _ batch; do
-    ss -K -Htn state established "( sport = :$2 and ( $batch ) )" >/dev/null 2>&1 || :
+close_sockets() { # PORT FILE: closes these client sockets in up to 50 batches, and fails if any stays open
+  sed 's/.*:/or dport = :/' "$2" | xargs -r -L $(($(wc -l <"$2") / 50 + 1)) | while read -r _ batch; do
+    ss -K -Htn state established "( sport = :$1 and ( $batch ) )" >/dev/null 2>&1 || :
     sleep 0.1
   done
+  ! client_sockets "$1" | grep -qxFf "$2"
+}
+
+close_connections() { # MARKER PORT: tries twice, then writes `restart` to the marker file
+  client_sockets "$2" >"$SESSION/before"
   result=closed
-  ! connected "$2" | grep -qxFf "$SESSION/before" || result=restart
+  close_sockets "$2" "$SESSION/before" || close_sockets "$2" "$SESSION/before" || result=restart
   mkdir -p "${1%/*}"
   printf '%s\n' "$result" >"$1"
 }

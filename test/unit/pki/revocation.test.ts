@@ -67,3 +67,18 @@ test('client connections are closed in at most 50 batches, with a pause after ea
     assert.equal(box.read('marker'), 'closed\n')
   }
 })
+
+test('a connection that survives two tries needs a restart, but a new connection from the same port does not', async t => {
+  for (const [kill, result] of [
+    ['', 'restart\n'],
+    ['s/sk:1a/sk:1b/', 'closed\n'],
+    ['/missed/d; s/$/ missed/', 'closed\n'],
+  ]) {
+    const box = sandbox(t)
+    const open = box.at('open')
+    box.write('open', '0 0 10.0.0.11:2379 10.0.9.9:40000 uid:999 sk:1a <->\n')
+    box.stub('ss', `if [ "$1" = -K ]; then sed -i '${kill}' ${open}; else cat ${open}; fi`)
+    await box.run([call(['close_connections', box.at('marker'), '2379'])])
+    assert.equal(box.read('marker'), result)
+  }
+})
