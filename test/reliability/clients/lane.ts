@@ -5,7 +5,7 @@ import { keyOf } from '../results.ts'
 import { mustRun } from '../run.ts'
 import { type Testbed, testbedOf, withSettings } from '../testbed.ts'
 import type { Program } from './client.ts'
-import { OPERATIONS, type Operation, QUOTA_MEGABYTES } from './operations.ts'
+import { OPERATIONS, type Operation } from './operations.ts'
 import { operatorOf, type Started } from './operator.ts'
 import { PROGRAMS } from './programs.ts'
 import { outcomeOf } from './table.ts'
@@ -20,10 +20,11 @@ const isInstalled = ({ name, missing }: Program) => {
 
 /** Sets up three members, and writes the folders of the programs. The host etcd4 joins later. */
 const setUp = async ({ lab, inventory }: Testbed, programs: Program[]) => {
-  const config = `config: { snapshot-count: 20000, quota-backend-bytes: ${QUOTA_MEGABYTES * 1e6} }`
   const entries = [...programs.map(({ user, access }) => `${user}: ${access}`), 'billing: /billing/']
   const access = `    authentication: false\n    access:\n${entries.map(entry => `      ${entry}\n`).join('')}`
-  inventory(text => withSettings(text, [config]).replace('etcd4:', '# etcd4:') + access)
+  inventory(
+    text => withSettings(text, ['config: { snapshot-count: 20000 }']).replace('etcd4:', '# etcd4:') + access,
+  )
   await mustRun(lab, 'all')
   await mustRun(lab, '13-client-access')
 }

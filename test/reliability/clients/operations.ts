@@ -17,9 +17,6 @@ export type Operation = {
   run: (operator: Operator) => Promise<unknown>
 }
 
-/** 14-maintenance defragments above 80 % of this quota, so a small quota saves time. */
-export const QUOTA_MEGABYTES = 160
-
 /** In the order of a cluster's life. It starts with etcd 3.4, and with authentication off. */
 export const OPERATIONS: Operation[] = [
   {
@@ -133,9 +130,9 @@ async function killAndResume({ testbed, edit, measure, run }: Operator) {
 }
 
 async function defragment({ testbed, clients, whilePaused, apply }: Operator) {
-  await putMegabytes(testbed, 0.8 * QUOTA_MEGABYTES)
-  // A third of the keys have this prefix.
-  const deleted = await shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls del --prefix /filler/1 -w json')
+  await putMegabytes(testbed, 300)
+  // This range has 222 MB. 14-maintenance needs more than 200 MB of free space.
+  const deleted = await shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls del /filler/1 /filler/3 -w json')
   await shell(
     testbed,
     'etcd1',
@@ -143,7 +140,9 @@ async function defragment({ testbed, clients, whilePaused, apply }: Operator) {
   )
   // Without the pause, no member may stop. An online defragmentation stalls kube-apiserver.
   const outdated = clients.filter(({ name }) => name === oldPatroni.name)
-  await whilePaused(outdated, () => apply('14-maintenance', '--compare'))
+  const { events } = await whilePaused(outdated, () => apply('14-maintenance', '--compare'))
+  if (!events.some(event => event.event === 'step-end' && event.title.startsWith('Defragment')))
+    throw new Error('no member was defragmented')
 }
 
 async function replaceLeader({ testbed, edit, apply }: Operator) {

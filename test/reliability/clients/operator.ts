@@ -80,6 +80,7 @@ export const operatorOf = (testbed: Testbed, clients: Started[]) => {
         .match(/^Hand out .*/gm)
         ?.join() ?? ''
     await Promise.all(clients.filter(({ user }) => named.includes(user)).map(client => client.update()))
+    return result
   }
 
   /** Edits the inventory. The edit stays for all later operations. */
