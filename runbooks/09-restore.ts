@@ -128,6 +128,7 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       await check('Check that the members can be restored', cannotRestore(run))
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
+      await run.report(staleTokens(run))
       return handOutFolders(run)
     }
     await giveUp(run)
@@ -340,4 +341,14 @@ async function testNewCluster(run: Run, members: Host[], marker: RestoreMarker) 
     await smokeTest(run)
   }
   await check('Check that all members have the same keys', differentKeys(run, marker))
+}
+
+/** A token contains a raft index, and etcd waits for that index before it checks the token. A restore resets the index. */
+function staleTokens({ cluster }: Run) {
+  const hasPatroni = Object.values(cluster.access ?? {}).some(({ patroni }) => patroni)
+  if (!hasPatroni || cluster.authentication === false) return
+  return warning('Restart Patroni after the restore, or PostgreSQL stays read-only', {
+    because: 'etcd does not answer requests with a token from before the restore',
+    next: 'on each PostgreSQL node, the primary first:\nsystemctl restart patroni',
+  })
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runToEnd, WAIT } from '../run.ts'
+import { outputOf, runToEnd, WAIT } from '../run.ts'
 import { eventually, putMegabytes, shell } from '../testbed.ts'
 import type { Program } from './client.ts'
 import type { Operator } from './operator.ts'
@@ -87,10 +87,9 @@ export const OPERATIONS: Operation[] = [
   },
   {
     id: 'restore',
-    title: '`09-restore`: that backup',
+    title: '`09-restore`: that backup, then a restart of Patroni',
     mayDisturb: PROGRAMS,
-    run: ({ apply, testbed }) =>
-      apply('09-restore', '--snapshot', 'latest', '--confirm-cluster', testbed.lab.name),
+    run: restore,
   },
   {
     id: 'control',
@@ -159,6 +158,22 @@ async function rebootLeader({ testbed, measure }: Operator) {
     const isBack = 'test ! -e /run/before-reboot; systemctl is-active etcd'
     await eventually(`${leader} has rebooted`, () => shell(testbed, leader, isBack), 120)
   })
+}
+
+async function restore({ testbed, clients, measure, run }: Operator) {
+  const work = async () => {
+    const result = await run(
+      '09-restore',
+      '--yes',
+      '--snapshot',
+      'latest',
+      '--confirm-cluster',
+      testbed.lab.name,
+    )
+    if (outputOf(result).includes('Restart Patroni'))
+      await Promise.all(clients.map(({ maintenance }) => maintenance?.restart()))
+  }
+  await measure(work, { restored: true })
 }
 
 /** Proves that the measurements detect a demotion and a pause. */

@@ -71,9 +71,7 @@ export const operatorOf = (testbed: Testbed, clients: Started[]) => {
 
   /** Measures a run, which must change something. Then hands out the folders that the run names. */
   const apply = async (book: string, ...flags: string[]) => {
-    const result = await measure(() => run(book, '--yes', ...WAIT, ...flags), {
-      restored: book === '09-restore',
-    })
+    const result = await measure(() => run(book, '--yes', ...WAIT, ...flags))
     if (!changesOf(result)) throw new Error(`${book} changed nothing`)
     const named =
       outputOf(result)

@@ -59,7 +59,7 @@ export const patroniCluster = (lab: string, scope: string) => {
 
     /** Restarts Patroni, the replica first. PostgreSQL keeps running only while Patroni is paused. */
     restart: async () => {
-      const isFirstPrimary = (await onFirst('primary')).trim() === address(nodes[0])
+      const isFirstPrimary = (await onFirst('primary').catch(() => '')).trim() === address(nodes[0])
       for (const node of isFirstPrimary ? nodes.toReversed() : nodes)
         await on(node, ['systemctl', 'restart', 'patroni'])
       await untilRenewed()
