@@ -32,7 +32,7 @@ import {
   outdatedPreparation,
 } from '../lib/restore/checks.ts'
 import { markerFor, planNewCluster, restoreFlags } from '../lib/restore/new-cluster.ts'
-import { includedMembers, validateOptions } from '../lib/restore/options.ts'
+import { includedMembers, usesScratchEtcd, validateOptions } from '../lib/restore/options.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from '../lib/restore/progress.ts'
 import {
   QUICK,
@@ -49,10 +49,12 @@ import { directory } from '../lib/system/files.ts'
 import { chooseSnapshot, findSnapshot, latestBackup } from './restore/choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './restore/from-survivor.ts'
 import { cancelGiveUp, giveUp } from './restore/give-up.ts'
+import { restoreKeys } from './restore/keys.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './restore/preview.ts'
+import { rehearseRestore } from './restore/rehearse.ts'
 import { prepareSetUp, setUpNewMachines } from './restore/set-up.ts'
 
-// The steps of --set-up, --give-up and --from-survivor are in the folder restore, next to this file.
+// The steps of --keys, --rehearse, --set-up, --give-up and --from-survivor are in the folder restore, next to this file.
 export default runbook(
   import.meta,
   {
@@ -61,6 +63,10 @@ export default runbook(
     about: `
 Restores a snapshot as a new cluster with the same members. The cluster loses all writes after the snapshot, so you must type
 its name. --yes does not answer that question.
+
+--keys restores only the keys under a prefix, while the cluster keeps serving. It shows the difference, and asks before it
+writes. --rehearse runs the checks of a restore, and measures its time. Both start the snapshot as a scratch etcd on one
+member, and take the latest backup unless you add --snapshot.
 
 --snapshot list shows all backups with their time, revision and number of keys. Pass a name from the list to --snapshot.
 --snapshot latest takes the backup with the highest revision of the current cluster.
@@ -86,6 +92,8 @@ restore applies it. Each member needs free disk space for twice the snapshot.
 a higher revision than every survivor, it restores that backup. docs/restore.md helps you choose.`,
     options: {
       'snapshot FILE': 'restore a local file, a backup by its name, or latest',
+      'keys PREFIX': 'restore only the keys under this prefix; stop no member',
+      rehearse: 'test and time a restore, and change nothing',
       'from-survivor': 'restore the newest data after quorum is lost for good',
       'without NAME': 'leave out these unreachable members (NAME,…)',
       'set-up': 'first install etcd on new machines',
@@ -95,9 +103,11 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
     },
     examples: [
       'zx runbooks/09-restore.ts --snapshot list    # show all backups',
+      'zx runbooks/09-restore.ts --keys /billing/   # bring deleted keys back',
       'zx runbooks/09-restore.ts --snapshot latest  # later writes are lost',
       'zx runbooks/09-restore.ts                    # resume an interrupted restore',
       'zx runbooks/09-restore.ts --snapshot latest --dry-run',
+      'zx runbooks/09-restore.ts --rehearse',
       'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
       'zx runbooks/09-restore.ts --give-up',
@@ -108,11 +118,12 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       validateOptions(cluster, options, prompts)
       if (options.own.has('set-up')) await prepareSetUp(cluster, options, prompts)
     },
-    needs: run => (run.options.own.get('snapshot') === 'list' ? [] : includedMembers(run)),
-    next: ({ own }) =>
-      own.get('snapshot') === 'list'
-        ? [`${RESTORE} NAME`]
-        : ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now'],
+    needs: run =>
+      run.options.own.get('snapshot') === 'list' || run.options.own.has('keys') ? [] : includedMembers(run),
+    next: options => {
+      if (options.own.get('snapshot') === 'list') return [`${RESTORE} NAME --keys PREFIX`, `${RESTORE} NAME`]
+      return usesScratchEtcd(options) ? [] : ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now']
+    },
   },
   async run => {
     const { cluster, options, check } = run
@@ -120,14 +131,17 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
 
     await check(
       'Check that no other runbook is unfinished',
-      unfinishedRestore(await inspect(cluster), run.name),
+      unfinishedRestore(await inspect(cluster), usesScratchEtcd(options) ? undefined : run.name),
     )
+    const prefix = options.own.get('keys')
+    if (prefix) return restoreKeys(run, prefix)
     if (!options.own.has('give-up')) {
       const interrupted = await interruptedRestore(cluster)
       if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
       await check('Check that the members can be restored', cannotRestore(run))
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
+      if (options.own.has('rehearse')) return
       await run.report(staleTokens(run))
       return handOutFolders(run)
     }
@@ -143,6 +157,7 @@ async function restore(run: Run) {
     : await chooseSnapshot(run)
   if (!snapshot) return
   await check('Check that the installed etcd can start the snapshot', versionMismatch(run, snapshot))
+  if (options.own.has('rehearse')) return rehearseRestore(run, snapshot)
 
   const newCluster = await planNewCluster(run, snapshot)
   await prepareData(run, newCluster, snapshot)

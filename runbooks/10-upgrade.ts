@@ -33,6 +33,7 @@ import { names } from '../lib/util/text.ts'
 import install from './01-install.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
+import { rehearseUpgrade, validateRehearsal } from './upgrade/rehearse.ts'
 
 export default runbook(
   import.meta,
@@ -49,6 +50,9 @@ a new backup and test-restores it. Scheduled backups never replace that backup.
 etcd 3.6 and later need a recent raft snapshot. A member without one first restarts on its current version to write it.
 Then the followers are upgraded, one at a time. The leader transfers leadership and is upgraded last.
 
+--rehearse runs the checks, and installs the new release on one member. It starts the latest backup there as a scratch etcd,
+upgrades that, and prints the time. No member restarts. docs/restore.md, “Rehearse”, lists what it does not test.
+
 --canary stops after the first follower, so you can watch it for a day. Until the last member is upgraded, a rollback is
 simple: set etcd.version to the old version, and use --back. From 3.6 on, --back also downgrades a fully upgraded cluster.
 There is no downgrade from 3.5 to 3.4.
@@ -62,11 +66,13 @@ code 5, so it never upgrades or rolls back a running member.`,
       'zx runbooks/10-upgrade.ts --back     # with the older version in hosts.yaml',
     ],
     options: {
+      rehearse: 'test and time the upgrade on the latest backup',
       canary: 'upgrade only one follower',
       back: 'roll back or downgrade to the older etcd.version',
     },
     takes: ['allow-downtime'],
     wholeCluster: true,
+    prepare: validateRehearsal,
     includes: [install, backup, haproxy],
     next: ['zx runbooks/status.ts'],
   },
@@ -89,6 +95,7 @@ code 5, so it never upgrades or rolls back a running member.`,
       await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
       await checkCapacity(run, state)
     }
+    if (options.own.has('rehearse')) return rehearseUpgrade(run, onOtherVersion(state))
 
     await include(install, { minorUpgrade: true })
     await include(backup)

@@ -20,14 +20,17 @@ const describedLines = (options: Option[]): string[] => {
 const groupedLines = (options: Option[]): string[] =>
   Object.entries(GROUPS).flatMap(([heading, group]) => {
     const labels = options.flatMap(([option]) => (option in group ? optionLabel(option) : []))
-    return labels.length ? `  ${`${heading}:`.padEnd(9)}${labels.join('  ')}` : []
+    if (!labels.length) return []
+    const line = `  ${`${heading}:`.padEnd(9)}${labels.join('  ')}`
+    // A full line has no room for short options and values.
+    return line.length <= SCREEN.columns ? line : line.replace(/-\w, |(?<=\w) \w\S*/g, '')
   })
 
 /** The text of `--help`. It describes as many options as fit on one screen, and names the other options by group. */
 export const help = (runbook: Runbook): string => {
   const { name, summary, examples, exitCodes = EXIT_CODES } = runbook
   const options = optionsOf(runbook)
-  const lines = (described: number) => [
+  const lines = (described: number, exampleCount = 3) => [
     `Usage: zx runbooks/${name}.ts [options]`,
     `${summary}.`,
     '',
@@ -35,7 +38,7 @@ export const help = (runbook: Runbook): string => {
     ...examples
       .map(example => `  ${example}`)
       .filter(line => line.length <= SCREEN.columns)
-      .slice(0, 3),
+      .slice(0, exampleCount),
     '',
     'Options:',
     ...describedLines(options.slice(0, described)),
@@ -47,7 +50,7 @@ export const help = (runbook: Runbook): string => {
   const own = Object.keys(runbook.options ?? {}).length
   let described = options.length
   while (described > own && lines(described).length > SCREEN.rows) described--
-  return lines(described).join('\n')
+  return lines(described, lines(described).length > SCREEN.rows ? 2 : 3).join('\n')
 }
 
 /** The text of `--version`. */

@@ -24,7 +24,7 @@ export const inventoryQuota = ({ etcd }: Pick<ClusterSpec, 'etcd'>): number => q
 export const quotaValue = (quota: number): number => (Number.isFinite(quota) ? quota : -1)
 
 /** Whether a database leaves room for writes. Both values are in bytes. */
-const fitsQuota = (size: number, quota: number): boolean => size < MAX_USAGE * quota
+export const fitsQuota = (size: number, quota: number): boolean => size < MAX_USAGE * quota
 
 /** Advice with the inventory line that lets a database of `size` bytes grow by half. */
 export const raiseQuota = (size: number): string =>
@@ -40,7 +40,7 @@ export const overQuota = (message: string, size: number, quota: number): Problem
 }
 
 /** The quota that a member runs with, or would start with. 0 for a host without settings. */
-const currentQuota = ({ status, unmanaged, settings }: Member): number => {
+export const currentQuota = ({ status, unmanaged, settings }: Member): number => {
   if (status?.quota) return limitOf(status.quota)
   const flags = unmanaged?.settings ?? settings
   return flags ? quotaIn(flags) : 0

@@ -37,7 +37,7 @@ export type Host = HostSpec & {
   sudoLogs?: SudoLogs
   /** Runs a command that only reads. @throws Problem exit 1 if the command fails */
   $: Shell
-  /** Runs a command that changes the host. It works only inside a step that changes hosts, so never in a dry run. */
+  /** Runs a command that changes the host. It works only inside a step that changes hosts. A dry run has only `temporary` steps. */
   change: Shell
   /** Logs in a second time. Returns the problem if that fails. */
   testLogin: () => Promise<Problem | undefined>

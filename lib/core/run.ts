@@ -19,7 +19,7 @@ export type Definition = OptionSpec & {
   summary: string
   /** The prose of its page in docs/runbooks. */
   about: string
-  /** The page shows all examples. --help shows the first three that fit on a line. */
+  /** The page shows all examples. --help shows the first two or three that fit on a line. */
   examples: string[]
   /** For --help, if the exit codes do not have their usual meaning. */
   exitCodes?: string

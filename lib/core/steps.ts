@@ -24,6 +24,8 @@ type ChangeOptions = {
   notes?: ChangeNote[]
   /** Later steps depend on this step, so skipping it with --confirm stops the run. */
   required?: boolean
+  /** Nothing of this step outlasts the run. So it does not count as a change, and it also runs in a dry run. */
+  temporary?: boolean
 }
 type Work<One> = (host: One) => Promise<unknown>
 
@@ -89,9 +91,13 @@ export const createSteps = (
       return isWanted !== false
     }
 
-    const apply: Apply = async (title, { timeout = COMMAND_TIMEOUT, notes = [], required }, work) => {
+    const apply: Apply = async (
+      title,
+      { timeout = COMMAND_TIMEOUT, notes = [], required, temporary },
+      work,
+    ) => {
       if (!(await confirm(required))) return false
-      if (!dryRun) {
+      if (!dryRun || temporary) {
         interrupts.busy(`“${title}”`, timeout)
         isChanging = true
         await work().finally(() => {
@@ -100,7 +106,7 @@ export const createSteps = (
         })
         lastChange = `“${title}”`
       }
-      changes.push(...(dryRun ? notes.filter(isFirstPreview) : notes))
+      if (!temporary) changes.push(...(dryRun ? notes.filter(isFirstPreview) : notes))
       return !dryRun
     }
 

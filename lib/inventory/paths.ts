@@ -89,6 +89,9 @@ export const restoredMarker = (cluster: ClusterSpec, member: HostSpec) =>
 /** On the same file system as the data, so restored data needs only a rename. */
 export const restoreStaging = (cluster: ClusterSpec, member: HostSpec) =>
   `${dataDirectory(cluster, member)}.restore`
+/** Holds a copy of a backup while --keys or --rehearse runs. */
+export const scratchDirectory = (cluster: ClusterSpec, member: HostSpec) =>
+  `${dataDirectory(cluster, member)}.scratch`
 
 /** The only directory where etcd may write a log file. systemd creates it. */
 export const logDirectory = '/var/log/etcd'

@@ -56,7 +56,7 @@ const PACKAGES = [
       'mkfifo',
     ],
   },
-  { name: 'util-linux', tools: ['flock', 'findmnt', 'mountpoint', 'unshare'] },
+  { name: 'util-linux', tools: ['flock', 'findmnt', 'mountpoint', 'unshare', 'nsenter'] },
   { name: 'findutils', tools: ['find'] },
   { name: 'gawk', tools: ['awk'] },
   { name: 'libc-bin', onRhel: 'glibc-common', tools: ['getent'] },

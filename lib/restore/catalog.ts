@@ -1,19 +1,38 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { backupsOn, type Manifest, newestFirst, parseManifest } from '../backup/manifest.ts'
+import type { Snapshot } from '../backup/snapshot.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
 import { type ClusterState, inspect, inspectMember, leader, serving } from '../cluster/state.ts'
 import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
+import type { Run } from '../core/run.ts'
 import { sh } from '../core/script.ts'
 import { refused } from '../errors/problem.ts'
 import { attempt } from '../util/functions.ts'
 import { count } from '../util/text.ts'
+import { restoreCommand } from './options.ts'
 
 // Finds the backups of a cluster, picks the latest, and compares backups with the running cluster.
 
 export const RESTORE = 'zx runbooks/09-restore.ts --snapshot'
 
 export type Backup = { member: Host; manifest: Manifest }
+
+/** With `member`, the snapshot comes from that member, and `path` exists only after it is fetched. */
+export type Source = Snapshot & { member?: Host }
+
+/** A member's backup as a snapshot that is not fetched yet. */
+export const sourceOf = ({ member, manifest }: Backup): Source => {
+  const { file, size, sha256, at } = manifest
+  return {
+    member,
+    manifest,
+    path: join(member.cluster.backup.fetchTo, file),
+    size,
+    sha256,
+    modified: new Date(at),
+  }
+}
 
 /** The good backups on all reachable members. */
 export const memberBackups = async ({ members }: Cluster, read = backupsOn): Promise<Backup[]> => {
@@ -85,11 +104,12 @@ export const difference = (snapshot: Content, now: Content): string => {
 }
 
 /** Refuses `latest` when another backup is probably the right one. Only the operator can decide that. */
-export const doubtAboutLatest = async (cluster: Cluster, latest: Manifest) => {
+export const doubtAboutLatest = async (run: Run, latest: Manifest) => {
+  const { cluster } = run
   const refuse = (message: string, other: Manifest) =>
     refused(message, {
       because: `${latest.file} has ${describeContent(latest)}. ${other.file} has ${describeContent(other)}`,
-      next: `Compare the backups, then restore one by its name:\n${RESTORE} list\n${RESTORE} ${other.file}`,
+      next: `Compare the backups, then restore one by its name:\n${RESTORE} list\nzx runbooks/${restoreCommand(run, ['--snapshot', other.file])}`,
     })
   const local = localBackups(cluster)
   const all = [...(await memberBackups(cluster)).map(({ manifest }) => manifest), ...local].toSorted(

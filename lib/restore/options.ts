@@ -16,8 +16,15 @@ export const leftOut = ({ own }: Options): string[] =>
 export const includedMembers = ({ cluster, options }: Run): Host[] =>
   cluster.members.filter(({ name }) => !leftOut(options).includes(name))
 
+/** Whether the snapshot runs only as a scratch etcd, so that no member stops. */
+export const usesScratchEtcd = ({ own }: Options): boolean => own.has('keys') || own.has('rehearse')
+
+/** The value of --snapshot. With --keys and --rehearse, the default is `latest`. */
+export const snapshotName = (options: Options): string | undefined =>
+  options.own.get('snapshot') ?? (usesScratchEtcd(options) ? 'latest' : undefined)
+
 /** Whether --snapshot is `latest`. */
-export const wantsLatest = ({ own }: Options): boolean => own.get('snapshot') === 'latest'
+export const wantsLatest = (options: Options): boolean => snapshotName(options) === 'latest'
 
 /** The value of --snapshot, if it is a path on this machine. */
 export const snapshotPath = ({ own }: Options): string | undefined => {
@@ -26,7 +33,7 @@ export const snapshotPath = ({ own }: Options): string | undefined => {
   return isBackupName(value) && !existsSync(value) ? undefined : value
 }
 
-/** `09-restore.ts WORDS…` for advice. It adds --foreign if the snapshot needs it, and this run's --without. */
+/** `09-restore.ts WORDS…` for advice. It adds --foreign if the snapshot needs it, and this run's --keys, --rehearse and --without. */
 export const restoreCommand = (
   { cluster, options }: Run,
   words: string[] = [],
@@ -34,18 +41,30 @@ export const restoreCommand = (
 ): string =>
   commandLine([
     '09-restore.ts',
+    ...(options.own.has('keys') ? ['--keys', options.own.get('keys')!] : []),
+    ...(options.own.has('rehearse') ? ['--rehearse'] : []),
     ...words,
     ...(snapshot && snapshot.manifest?.cluster !== cluster.name ? ['--foreign'] : []),
     ...(leftOut(options).length ? ['--without', leftOut(options).join()] : []),
   ])
 
+/** A run can have only one option of each list. */
+const EXCLUSIVE = [
+  ['give-up', 'snapshot', 'from-survivor'],
+  ['keys', 'rehearse', 'give-up', 'from-survivor'],
+  ['keys', 'rehearse', 'set-up'],
+  ['keys', 'without'],
+]
+
 /** Also verifies a snapshot file. @throws Problem exit 2 */
 export const validateOptions: NonNullable<Definition['prepare']> = (cluster, options, prompts) => {
-  const modes = ['give-up', 'snapshot', 'from-survivor'].filter(name => options.own.has(name))
-  if (modes.length > 1)
-    throw usage(`--${modes[0]} cannot be combined with --${modes[1]}`, {
-      next: 'zx runbooks/09-restore.ts --help',
-    })
+  for (const exclusive of EXCLUSIVE) {
+    const [first, second] = exclusive.filter(name => options.own.has(name))
+    if (second)
+      throw usage(`--${first} cannot be combined with --${second}`, {
+        next: 'zx runbooks/09-restore.ts --help',
+      })
+  }
 
   const without = leftOut(options)
   const unknown = without.find(name => !cluster.members.some(member => member.name === name))
@@ -53,7 +72,7 @@ export const validateOptions: NonNullable<Definition['prepare']> = (cluster, opt
     throw usage(`--without ${unknown}: there is no such member`, {
       next: `use one of ${names(cluster.members)}`,
     })
-  if (options.own.has('snapshot') && 2 * without.length >= cluster.members.length)
+  if (snapshotName(options) && 2 * without.length >= cluster.members.length)
     throw usage(`Without ${without.join(', ')} there would be no majority`, {
       because: 'those members could keep serving clients as a second cluster',
       next: 'if they are lost for good, use --from-survivor, or first set up new machines with their names',
@@ -62,6 +81,6 @@ export const validateOptions: NonNullable<Definition['prepare']> = (cluster, opt
   const path = snapshotPath(options)
   if (path !== undefined) requireSameCluster(snapshotAt(path), cluster, options.own.has('foreign'))
   const restores = options.own.has('from-survivor') || (options.own.get('snapshot') ?? 'list') !== 'list'
-  if (restores && !options.dryRun)
+  if (restores && !options.dryRun && !usesScratchEtcd(options))
     prompts.canType('a restore discards writes, and --yes does not confirm that')
 }

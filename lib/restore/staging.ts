@@ -39,14 +39,15 @@ export const preparedOn = async (host: Host) => {
     : undefined
 }
 
-/** Sends a snapshot to the staging directory. @throws Problem exit 1 if the copy is incomplete */
+/** Sends a snapshot to a member, as `DIRECTORY/SHA256.db`. @throws Problem exit 1 if the copy is incomplete */
 export const uploadSnapshot = async (
   host: Host,
   { path, size, sha256 }: Snapshot,
   emit: Emit,
+  directory = staging(host),
 ): Promise<void> => {
   const stdin = chunksOf(path, progressMeter(emit, host.name, 'upload', size))
-  await host.change({ ...dataTimeout(host.cluster), stdin })`receive_snapshot ${staging(host)} ${sha256}`
+  await host.change({ ...dataTimeout(host.cluster), stdin })`receive_snapshot ${directory} ${sha256}`
 }
 
 /**

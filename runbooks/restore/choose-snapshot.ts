@@ -20,26 +20,33 @@ import {
   memberBackups,
   pickLatest,
   RESTORE,
+  type Source,
+  sourceOf,
 } from '../../lib/restore/catalog.ts'
-import { includedMembers, restoreCommand, snapshotPath, wantsLatest } from '../../lib/restore/options.ts'
+import {
+  includedMembers,
+  restoreCommand,
+  snapshotName,
+  snapshotPath,
+  wantsLatest,
+} from '../../lib/restore/options.ts'
 import { lastRestore } from '../../lib/restore/progress.ts'
 import { slow, snapshotCopy, staging, suspectCopy } from '../../lib/restore/staging.ts'
 import { restoreQuestion } from './preview.ts'
 
-/** With `member`, the snapshot comes from that member, and `path` exists only after it is fetched. */
-export type Source = Snapshot & { member?: Host }
-
 /** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */
 export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
-  const { cluster, options, check, change } = run
+  const { options, check, change } = run
   const snapshot = await findSnapshot(run)
   const repeated = await alreadyRestored(run, snapshot)
   const problem =
     repeated ??
-    (snapshot ? wantsLatest(options) && doubtAboutLatest(cluster, snapshot.manifest!) : noSnapshot(run))
+    (snapshot ? wantsLatest(options) && doubtAboutLatest(run, snapshot.manifest!) : noSnapshot(run))
   await check('Choose the snapshot', problem)
   if (repeated || !snapshot) return
   await checkCapacity(run, snapshot)
+
+  if (options.own.has('rehearse')) return snapshot
 
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot
@@ -64,7 +71,7 @@ export async function fetchPinned({ cluster, options, emit }: Run, member: Host,
 
 /** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */
 export async function findSnapshot({ cluster, options }: Run): Promise<Source | undefined> {
-  const name = options.own.get('snapshot')
+  const name = snapshotName(options)
   const { fetchTo } = cluster.backup
   if (name === undefined) return
   if (snapshotPath(options)) return snapshotAt(name)
@@ -72,10 +79,7 @@ export async function findSnapshot({ cluster, options }: Run): Promise<Source | 
   const backup = wantsLatest(options)
     ? await latestBackup(cluster)
     : (await memberBackups(cluster)).find(({ manifest }) => manifest.file === name)
-  if (backup) {
-    const { file, size, sha256, at } = backup.manifest
-    return { ...backup, path: join(fetchTo, file), size, sha256, modified: new Date(at) }
-  }
+  if (backup) return sourceOf(backup)
   if (wantsLatest(options)) return
   if (localBackups(cluster).some(({ file }) => file === name)) return snapshotAt(join(fetchTo, name))
   throw failed(`There is no backup ${name} on a reachable member or in ${fetchTo}`, {
@@ -103,7 +107,8 @@ export async function latestBackup(cluster: Cluster): Promise<Backup | undefined
   return pickLatest(state, chosen.filter(counts)) ?? pickLatest(state, all.filter(counts))
 }
 
-const noSnapshot = ({ options }: Run) =>
+/** Why `findSnapshot` has found nothing. */
+export const noSnapshot = ({ options }: Run) =>
   wantsLatest(options)
     ? failed('No reachable member has a good backup', {
         state: 'nothing was changed',

@@ -17,13 +17,14 @@ import { failed, refused, stopIf, warning } from '../../lib/errors/problem.ts'
 import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
 import { timestampOf } from '../../lib/members/marker.ts'
 import { checkCapacity, expectedFrom } from '../../lib/restore/capacity.ts'
+import type { Source } from '../../lib/restore/catalog.ts'
 import { localBackups, memberBackups, pickLatest, RESTORE } from '../../lib/restore/catalog.ts'
 import { leftOut } from '../../lib/restore/options.ts'
 import { slow, staging } from '../../lib/restore/staging.ts'
 import { installedEtcd, oldestVersionOn } from '../../lib/restore/version.ts'
 import { attempt } from '../../lib/util/functions.ts'
 import { names } from '../../lib/util/text.ts'
-import { fetchPinned, type Source } from './choose-snapshot.ts'
+import { fetchPinned } from './choose-snapshot.ts'
 
 /**
  * --from-survivor: turns the database of each member with data into a snapshot, and fetches the highest revision. Within one

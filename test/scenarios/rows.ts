@@ -103,6 +103,7 @@ export const ROWS: Row[] = [
       'Patroni and Kubernetes keep working while runbooks run: see [the measurements](reliability.md#patroni-and-kubernetes)',
       '04-cluster, 08-backup, 10-upgrade, 11-members, 12-rotate-certificates, 13-client-access, 14-maintenance',
     ],
+    6: ['Deleted keys come back from a backup, and all other keys stay as they are', '09-restore'],
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',
       '04-cluster, 08-backup, 09-restore, 10-upgrade, 11-members, 14-maintenance',

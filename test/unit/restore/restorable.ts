@@ -25,7 +25,7 @@ const onlyMembers: typeof memberBook = {
 }
 
 /** A serving cluster whose simulation follows each member's data, for 09-restore and 11-members. */
-export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {}) => {
+export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {}, more: More = {}) => {
   const demo = cluster()
   demo.members = Array.from(
     { length: size },
@@ -181,6 +181,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       ...peers.filter(peer => peer !== host).map(({ name }) => `link ${idOf(name)}`),
       `hasLeader ${hasLeader ? 1 : 0}`,
       'size 20480',
+      'used 20480',
       `isLeader ${peers[0] === host ? 1 : 0}`,
       `isLearner ${learners.has(host.name) ? 1 : 0}`,
       `revision ${(keysOf(host) === 'old' ? 7 : 1e9 + 7) + play.writes}`,
@@ -216,7 +217,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       : 'none'
 
   const w = simulate(demo, {
-    functions,
+    query: more.query,
+    functions: { ...functions, ...more.functions },
     output: (m, script, host) => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
       if (script.startsWith('journalctl'))

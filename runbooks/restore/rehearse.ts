@@ -1,0 +1,29 @@
+import type { Run } from '../../lib/core/run.ts'
+import { notice } from '../../lib/errors/problem.ts'
+import type { Source } from '../../lib/restore/catalog.ts'
+import { includedMembers } from '../../lib/restore/options.ts'
+import { countKeys, removeScratchEtcd, startScratchEtcd } from '../../lib/restore/scratch-etcd.ts'
+import { count, duration } from '../../lib/util/text.ts'
+
+/** --rehearse: restores the snapshot as a scratch etcd, and estimates the time of a real restore. */
+export async function rehearseRestore(run: Run, snapshot: Source) {
+  const scratch = await startScratchEtcd(run, snapshot)
+  const keys = await countKeys(scratch)
+  await removeScratchEtcd(run, scratch)
+
+  const { restore, start } = scratch.ms
+  const members = includedMembers(run).length
+  await run.report(
+    notice(
+      `the rehearsal passed: etcd served ${count(keys, 'key')} from ${snapshot.manifest?.file ?? snapshot.path}`,
+    ),
+  )
+  run.table({
+    columns: ['STEP', 'ESTIMATE', 'CLIENTS'],
+    rows: [
+      ['Copy the snapshot', 'not measured', 'keep working'],
+      ['Restore the snapshot', duration(restore), 'keep working'],
+      [`Start ${count(members, 'member')}, one at a time`, duration(members * start), 'wait for a majority'],
+    ],
+  })
+}
