@@ -1,7 +1,7 @@
 # The runbooks for schedulers and pipelines, which docs/fleet.md has: docker build -t etcd-runbooks .
 FROM node:24-trixie-slim
 RUN apt-get update \
- && apt-get install -y --no-install-recommends openssh-client \
+ && apt-get install -y --no-install-recommends openssh-client restic \
  && rm -rf /var/lib/apt/lists/*
 WORKDIR /etcd-runbooks
 COPY package.json package-lock.json .npmrc ./

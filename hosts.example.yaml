@@ -184,6 +184,10 @@ clusters:
       keepHourly: 24
       # Number of daily snapshots to keep in addition.
       keepDaily: 7
+      # restic repository that gets an encrypted copy of each snapshot. Credentials are in local
+      # files: `passwordFile`, `environmentFile` for S3 and others, `identityFile` and
+      # `knownHostsFile` for SFTP. `pki` also copies the CAs. See docs/restic.md. Default: none.
+      #elsewhere: { repository: s3:s3.example.com/etcd, passwordFile: secrets/restic }
       # Command that copies each verified snapshot off the member. The variables SNAPSHOT and
       # MANIFEST have the paths. Default: none.
       #copy: rclone copy "$SNAPSHOT" offsite:etcd/

@@ -24,7 +24,7 @@ import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { waitFor } from '../lib/core/wait.ts'
 import { mustBeReplaced } from '../lib/diagnosis/data.ts'
-import { isAllEmpty, lostData, recordBootstrap } from '../lib/diagnosis/recovery.ts'
+import { isAllEmpty, lostData, recordBootstrap, uncheckedRepository } from '../lib/diagnosis/recovery.ts'
 import { failed, firstFailure, refused } from '../lib/errors/problem.ts'
 import { unguardedMetricsPort } from '../lib/firewall/firewall.ts'
 import { bootstrapMarker, startupFiles, unitFile, walFilesDirectory } from '../lib/inventory/paths.ts'
@@ -133,6 +133,7 @@ async function checkMembers(run: Run) {
       members.map(mustBeReplaced),
       differentMembers(state),
       emptyMembers(state, members, options.own.has('new-cluster')),
+      !options.own.has('new-cluster') && uncheckedRepository(state),
       members.map(notReady),
       partialBootstrap(state, members),
       missingCertificates(members, plaintext),

@@ -38,6 +38,7 @@ import {
   trustsAnotherCa,
   wantedCas,
 } from '../lib/pki/trusted-cas.ts'
+import { copyPki, restoreMissingPki } from '../lib/restic/pki.ts'
 import { quote } from '../lib/util/quote.ts'
 import { listed, names } from '../lib/util/text.ts'
 
@@ -49,7 +50,8 @@ export default runbook(
     about: `
 Creates two CAs, unless the inventory names your own. One CA signs client and server certificates. The other signs peer
 certificates, so a client cannot impersonate a member. The CA keys exist only in pki/<cluster>, next to the inventory. Back
-up that directory, and share it with the other operators of the cluster.
+up that directory, and share it with the other operators of the cluster. With backup.elsewhere.pki, this runbook restores
+a missing directory from its copy.
 
 Each member gets a server certificate, a peer certificate, and an admin certificate for etcdctl and backups. Each load
 balancer gets a certificate for health checks. Their keys are generated here, sent over ssh, and stored only on the host.
@@ -79,6 +81,7 @@ With pki.trustStore, the client CA is also added to the system trust store of ea
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
     await check('Check that no restore is running', unfinishedRestore(await inspect(cluster), run.name))
+    await restoreMissingPki(run)
     await check('Check which CAs the hosts trust', trustProblems(run))
     if (isProvided(cluster, 'client'))
       await check('Check that the admin certificate names an etcd user', unknownAdminUser(cluster))
@@ -104,6 +107,7 @@ With pki.trustStore, the client CA is also added to the system trust store of ea
     if (withOldCa.length) await removeOldCas(run, withOldCa)
     await showCertificates(run)
     await handOutFolders(run)
+    await copyPki(run)
   },
 )
 

@@ -4,17 +4,28 @@ import { fetchBackup } from '../lib/backup/fetch.ts'
 import { backupsOn, newestBackupOf } from '../lib/backup/manifest.ts'
 import { takeBackup } from '../lib/backup/save.ts'
 import { invalidSchedule } from '../lib/backup/schedule.ts'
-import { renderProgram, renderService, renderTimer } from '../lib/backup/service.ts'
+import { backupTimeout, renderProgram, renderService, renderTimer } from '../lib/backup/service.ts'
 import { backupRoom, noRoomForBackup, retentionTooLong } from '../lib/backup/space.ts'
 import { inspect, type Member, membersOf } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
-import { onAll } from '../lib/core/host.ts'
+import { compare } from '../lib/core/ensure.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
-import { failed, notice, refused } from '../lib/errors/problem.ts'
-import { backupDirectory, backupScript, backupService, backupTimer } from '../lib/inventory/paths.ts'
+import { failed, notice, refused, warning } from '../lib/errors/problem.ts'
+import {
+  backupDirectory,
+  backupScript,
+  backupService,
+  backupTimer,
+  copyService,
+} from '../lib/inventory/paths.ts'
+import type { Elsewhere } from '../lib/inventory/schema/elsewhere.ts'
 import { readProvided } from '../lib/pki/provided.ts'
+import { copyPki } from '../lib/restic/pki.ts'
+import { createRepository, repositoryExists } from '../lib/restic/repository.ts'
+import { copyServiceResources, credentialFiles, lastCopyOf, noCopyService } from '../lib/restic/service.ts'
 import { directory, file } from '../lib/system/files.ts'
 import { serviceFile } from '../lib/system/namespaces.ts'
 import { running, unit } from '../lib/system/systemd.ts'
@@ -31,8 +42,10 @@ snapshot holds every key of the cluster.
 
 Each snapshot is verified: its checksum must match, and it is test-restored into a scratch directory. Then it gets its name
 and a manifest with its cluster, revision, size and checksum. Only then are old snapshots removed. One snapshot stays for
-each of the last 24 hours (backup.keepHourly), and one for each of 7 more days (backup.keepDaily). Set backup.copy to a
-command that copies each good snapshot to another place.
+each of the last 24 hours (backup.keepHourly), and one for each of 7 more days (backup.keepDaily).
+
+With backup.elsewhere, each member also copies its snapshots to an encrypted restic repository, and reads them back. See
+docs/restic.md. For any other tool, set backup.copy to a command that copies each good snapshot.
 
 If the disk is too small for all snapshots, this runbook and status warn. A new backup then first removes the oldest scheduled
 backups, but never the newest. On etcd's own disk, backups leave room for three times the database.
@@ -52,8 +65,11 @@ A backup taken after an accident does not replace the good one. Each member keep
       'zx runbooks/status.ts',
       ...(own.has('now') ? [] : ['zx runbooks/08-backup.ts --now']),
     ],
-    // Provided certificates decide which address the backup program connects to.
-    prepare: cluster => readProvided(cluster),
+    prepare: cluster => {
+      // Provided certificates decide which address the backup program connects to.
+      readProvided(cluster)
+      if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)
+    },
   },
   async run => {
     const { cluster, members, options, check, ensure } = run
@@ -83,8 +99,14 @@ A backup taken after an accident does not replace the good one. Each member keep
     ])
 
     if (!members.length) return
-    if (options.own.has('now')) await backUpAndFetch(run)
-    else if (!(await newestBackupOf(members))) await takeBackup(run, members)
+    const savedOn = options.own.has('now') ? await backUpAndFetch(run) : undefined
+    if (!savedOn && !(await newestBackupOf(members))) await takeBackup(run, members)
+
+    // The copies come last, so a broken repository cannot prevent a local backup.
+    if (cluster.backup.elsewhere) await copyElsewhere(run, cluster.backup.elsewhere, savedOn)
+    else
+      await ensure('Remove the copy service', await hostsWhere(members, noCopyService), () => [noCopyService])
+    await copyPki(run, { ifLost: options.own.has('now') })
   },
 )
 
@@ -110,4 +132,45 @@ async function backUpAndFetch(run: Run) {
   }
   await run.changeLocally('Fetch the snapshot to this machine', fetch, dataTimeout(run.cluster))
   if (path) await run.report(notice(`the snapshot is at ${path}`))
+  return member
+}
+
+/** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */
+async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Host) {
+  const { cluster, members, check, change, changeLocally, ensure, report } = run
+  const verified = await hostsWhere(
+    reachable(cluster.members),
+    async member => (await lastCopyOf(member)) && !(await compare(member, credentialFiles(elsewhere))).length,
+  )
+
+  // This check keeps wrong credentials from replacing the credentials that work.
+  if (savedOn || !verified.length) {
+    const exists = repositoryExists(elsewhere)
+    await check(
+      'Check the restic repository',
+      exists.then(() => undefined),
+    )
+    if (!(await exists)) {
+      await report(verified.length > 0 && warning(`${elsewhere.repository} is gone, with all earlier copies`))
+      await changeLocally('Create the restic repository', () => createRepository(elsewhere), {
+        required: true,
+      })
+    }
+  }
+  const resources = (member: Host) => copyServiceResources(member, elsewhere)
+  await ensure('Install restic and the copy service', members, resources, { required: true })
+
+  const untested = verified.length ? [] : await hostsWhere(members, member => newestBackupOf([member]))
+  const options = {
+    ...dataTimeout(cluster),
+    timeout: backupTimeout(cluster),
+    state: 'the local backups are good. The next backup tries the copy again',
+    next: 'fix the cause, then run:\nzx runbooks/08-backup.ts --now',
+  }
+  await change(
+    'Copy the newest backup to restic, and read it back',
+    savedOn ? [savedOn] : untested,
+    member => member.change(options)`run_backup ${copyService}`,
+    options,
+  )
 }

@@ -69,7 +69,7 @@ writes. --rehearse runs the checks of a restore, and measures its time. Both sta
 member, and take the latest backup unless you add --snapshot.
 
 --snapshot list shows all backups with their time, revision and number of keys. Pass a name from the list to --snapshot.
---snapshot latest takes the backup with the highest revision of the current cluster.
+--snapshot latest takes the backup with the highest revision of the current cluster. Both include the copies in backup.elsewhere.
 
 Every member first restores the snapshot next to its data, while the old cluster keeps serving. Then all members stop, rename
 their old data, and start with the restored data. The old data is never deleted. Clients get no answer for a few seconds, or

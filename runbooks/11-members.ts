@@ -10,6 +10,7 @@ import { inspect, inspectMember, inspectMembers, leader, serving } from '../lib/
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
+import { scriptOf } from '../lib/core/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
@@ -52,6 +53,7 @@ import {
 import { showPlan } from '../lib/membership/plan.ts'
 import { revokeSerials } from '../lib/pki/revocation.ts'
 import { recordSerials } from '../lib/pki/serial-record.ts'
+import { noCopyService } from '../lib/restic/service.ts'
 import { listed, names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -324,6 +326,8 @@ async function retireHosts({ cluster, options, change, report }: Run, leaving: H
     if (await isEnabled(host, 'etcd-backup.timer')) await host.change`disable_unit etcd-backup.timer`
     await host.change`pause_backups etcd-backup.timer etcd-backup.service`
     if (await host.file(metrics)) await host.change`remove_file ${metrics}`
+    const copyService = await noCopyService(host)
+    if (copyService) await host.change`${scriptOf([copyService])}`
     await host.change`
       disable_unit etcd.service
       ${stopMember(host)}

@@ -29,6 +29,7 @@ import { requirePeerGuard } from '../lib/pki/peer-guard.ts'
 import { prepareCertificates } from '../lib/pki/prepare.ts'
 import { validClientCertificates } from '../lib/pki/revocation.ts'
 import { casNotLoaded, hasNewerCas, hasOldCa, readCaFiles, trustedCas } from '../lib/pki/trusted-cas.ts'
+import { copyPki } from '../lib/restic/pki.ts'
 import { addressesOf, connectedTo } from '../lib/system/network.ts'
 import { listed, names } from '../lib/util/text.ts'
 import pki from './05-pki.ts'
@@ -131,6 +132,7 @@ If the run is killed, the same command resumes.`,
     await handOutFolders(run)
     await showClientsOfOldCa(run)
     if (!options.dryRun) for (const kind of CA_KINDS) finishRotation(cluster, kind)
+    await copyPki(run)
   },
 )
 

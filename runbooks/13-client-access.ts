@@ -37,6 +37,7 @@ import { etcdService } from '../lib/members/etcd-service.ts'
 import { day, inspectCertificate } from '../lib/pki/certificate.ts'
 import { REVOKED, revokedButInUse, revokedLocally, revokeSerials } from '../lib/pki/revocation.ts'
 import { casNotLoaded, trustsAnotherCa } from '../lib/pki/trusted-cas.ts'
+import { copyPki } from '../lib/restic/pki.ts'
 import { textOf } from '../lib/system/local-files.ts'
 import { listed, names } from '../lib/util/text.ts'
 
@@ -142,6 +143,7 @@ A change of permissions does not affect an open watch until its client reconnect
       )
     }
     await handOutFolders(run)
+    await copyPki(run)
   },
 )
 

@@ -30,7 +30,7 @@ Writes the files that Prometheus and Grafana need into monitoring/<cluster>, nex
 job, alerts and a dashboard. Run it again when members change.
 
 Each alert names the cluster and the member, and ends with the next command. Alerts cover stopped members, lost quorum, a
-full or corrupt database, expiring certificates, missing backups, slow disks and frequent elections. A rolling restart
+full or corrupt database, expiring certificates, missing backups or copies, slow disks and frequent elections. A rolling restart
 fires no alert.
 
 Metrics are served only on loopback until monitoring.from in the inventory names your Prometheus. Then the metrics port opens

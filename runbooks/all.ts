@@ -8,6 +8,7 @@ import { runbook } from '../lib/core/runbook.ts'
 import { notice } from '../lib/errors/problem.ts'
 import { CA_KINDS, isManagedCa } from '../lib/pki/ca.ts'
 import { advertisedAddresses } from '../lib/pki/host-certificates.ts'
+import { copyPki } from '../lib/restic/pki.ts'
 import { memberTable } from '../lib/status/rows.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -70,6 +71,7 @@ It also updates existing client folders, and names the folders to hand out again
     await report(isNew && !options.dryRun && firstSteps(cluster))
     await summary(() => memberTable(cluster))
     await handOutFolders(run)
+    await copyPki(run)
   },
 )
 
@@ -80,7 +82,8 @@ async function addressesInUse({ members }: Cluster) {
 function firstSteps(cluster: Cluster) {
   const { members, loadBalancers } = endpointsOf(cluster)
   return [
-    CA_KINDS.some(kind => isManagedCa(cluster, kind)) &&
+    !cluster.backup.elsewhere?.pki &&
+      CA_KINDS.some(kind => isManagedCa(cluster, kind)) &&
       notice(`Back up ${cluster.pki.directory} now. It has the only copy of the CA keys.`),
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}
 Each client needs a certificate. List the clients under access in the inventory, then run:

@@ -19,11 +19,21 @@ const program = readFileSync(new URL('./save-and-test-restore.sh', import.meta.u
 /** Seconds for a whole backup: save, test restore, status and copy. */
 export const backupTimeout = ({ etcd }: ClusterSpec): number => 4 * etcd.dataTimeoutSeconds + 60
 
+/** Inserts variables below the first line of a shell script. */
+export const withVariables = (
+  script: string,
+  settings: Record<string, string | number | boolean>,
+): string => {
+  const lines = Object.entries(settings).map(([variable, value]) => `${variable}=${quote(String(value))}`)
+  const [shell, ...body] = script.split('\n')
+  return `${shell}\n${HEADER}\n${lines.join('\n')}\n\n${body.join('\n')}`
+}
+
 /** The program that takes one backup, with the settings of a member. */
 export const renderProgram = (cluster: ClusterSpec, member: HostSpec, room = SHARED_DISK): string => {
   const { backup, etcd, name } = cluster
   const { certificate, key } = paths.pair('client')
-  const settings = {
+  return withVariables(program, {
     CLUSTER: name,
     MEMBER: member.name,
     DIRECTORY: backupDirectory(cluster),
@@ -40,10 +50,7 @@ export const renderProgram = (cluster: ClusterSpec, member: HostSpec, room = SHA
     COPY: backup.copy ?? '',
     TEXTFILES: cluster.monitoring.textfiles,
     STEP_TIMEOUT: etcd.dataTimeoutSeconds,
-  }
-  const lines = Object.entries(settings).map(([variable, value]) => `${variable}=${quote(String(value))}`)
-  const [shell, ...body] = program.split('\n')
-  return `${shell}\n${HEADER}\n${lines.join('\n')}\n\n${body.join('\n')}`
+  })
 }
 
 /** Paths that programs need to start and to resolve names. A leading `-` marks a path as optional. */
@@ -87,7 +94,7 @@ export const renderService = (cluster: ClusterSpec, member: HostSpec): string =>
 Description=Backup of the etcd member on this host, cluster ${cluster.name}
 # The backup fails if etcd is not running.
 After=etcd.service network-online.target
-Wants=network-online.target
+Wants=network-online.target${cluster.backup.elsewhere ? ` ${paths.copyService}` : ''}
 
 [Service]
 Type=oneshot

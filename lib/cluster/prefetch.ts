@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
 import { missingCopyProgram } from '../backup/copy.ts'
 import { backupsOn } from '../backup/manifest.ts'
+import { compare } from '../core/ensure.ts'
 import type { Cluster, Host } from '../core/host.ts'
 import { hasUnverifiedChange } from '../core/rolling-restart.ts'
 import { hostsOf } from '../inventory/cluster.ts'
@@ -11,6 +12,7 @@ import { revokedOnMembers } from '../pki/revocation.ts'
 import { serialsOf } from '../pki/serial-record.ts'
 import { systemTrust } from '../pki/trusted-cas.ts'
 import { findingsOn } from '../preflight/findings.ts'
+import { copyServiceResources, lastCopyOf, noCopyService } from '../restic/service.ts'
 import { osPackage } from '../system/packages.ts'
 import { conflictingSettings } from './conflicting-settings.ts'
 import { inspect, leader } from './state.ts'
@@ -26,6 +28,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host)]),
     ...members.flatMap(host => [etcdUser(host)(host), serialsOf(host), backupsOn(host)]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host)]),
+    ...members.map(readCopyService),
     revokedOnMembers(cluster),
     missingCopyProgram(members),
     inspect(cluster).then(state =>
@@ -36,6 +39,12 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
       ]),
     ),
   ])
+}
+
+const readCopyService = async (host: Host) => {
+  const { elsewhere } = host.cluster.backup
+  if (!elsewhere) return noCopyService(host)
+  return Promise.all([compare(host, copyServiceResources(host, elsewhere)), lastCopyOf(host)])
 }
 
 const readFiles = (host: Host) => {

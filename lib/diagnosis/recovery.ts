@@ -10,6 +10,7 @@ import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { tlsPhaseFor } from '../members/settings.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
+import { copiesElsewhere } from '../restic/copies.ts'
 import { localBackups, pickLatest } from '../restore/catalog.ts'
 import { replaceFile } from '../system/local-files.ts'
 import { attempt } from '../util/functions.ts'
@@ -57,9 +58,11 @@ const tracesOf = async (state: ClusterState): Promise<string[]> => {
     // A bootstrap writes its marker file before the settings, and removes it after the cluster has formed.
     'there are member settings': members.filter(member => member.tlsPhase && !member.isBootstrapping),
   })
+  const { copies } = await copiesElsewhere(state)
   return Object.entries(found)
     .flatMap(([what, hosts]) => (hosts.length ? `${what} on ${names(hosts)}` : []))
     .concat(localTrace(state) ?? [])
+    .concat(copies.length ? `there are backups in ${state.backup.elsewhere!.repository}` : [])
 }
 
 /** Without a write-ahead log, etcd would start as a new member. */
@@ -93,11 +96,14 @@ const preparation = async (state: ClusterState): Promise<string[]> => {
   )
 }
 
-/** The value for --snapshot. `latest` finds only backups on the members. */
+/** The value for --snapshot. `latest` does not find the backups on this machine. */
 const bestBackup = async (state: ClusterState): Promise<string> => {
   if ((await hostsWhere(reachable(state.members), hasBackups)).length) return 'latest'
   const local = localBackups(state).map(manifest => ({ manifest }))
-  return pickLatest(state, local)?.manifest.file ?? 'FILE'
+  const { copies, problem } = await copiesElsewhere(state)
+  const best = pickLatest(state, [...local, ...copies])
+  if (best && local.includes(best)) return best.manifest.file
+  return best || problem ? 'latest' : 'FILE'
 }
 
 /** The commands that recover the most data. */
@@ -180,6 +186,17 @@ export const lostData = async (
 /** Every member is reachable and has no data, so a new cluster cannot run next to the old cluster. */
 export const isAllEmpty = ({ members }: ClusterState): boolean =>
   members.every(member => isEmpty(member) && !member.hasData)
+
+/** A bootstrap is next, but the repository cannot be read. It may have the only evidence of an earlier cluster. */
+export const uncheckedRepository = async (state: ClusterState): Promise<Problem | undefined> => {
+  if (!isAllEmpty(state) || canResumeBootstrap(state)) return
+  const { problem } = await copiesElsewhere(state)
+  if (!problem) return
+  return refused(problem.message, {
+    ...problem.details,
+    state: `no empty member was started, because the repository may have backups of ${state.name}`,
+  })
+}
 
 /** Empty members cannot join while no member serves. */
 export const nothingToJoin = async (state: ClusterState): Promise<Problem | undefined> =>

@@ -107,6 +107,13 @@ export const backupDirectory = (cluster: ClusterSpec) => `${cluster.backup.direc
 export const backupService = 'etcd-backup.service'
 export const backupTimer = 'etcd-backup.timer'
 
+/** Copies backups to `backup.elsewhere`. */
+export const copyService = 'etcd-backup-copy.service'
+export const copyScript = (cluster: ClusterSpec) => `${backupScript(cluster)}-copy`
+export const copyState = '/var/lib/etcd-backup-copy'
+/** The credentials of the restic repository. */
+export const resticDirectory = `${etcdDirectory}/restic`
+
 /** Has the rules for each firewall tool, so the host can load them at boot. */
 export const firewallDirectory = '/etc/etcd-runbooks'
 export const firewallRules = {

@@ -80,6 +80,17 @@ groups:
             Every member has missed at least two backups.
             Take a backup now, or see its error: zx runbooks/08-backup.ts --now TARGET
 
+      - alert: EtcdNoBackupCopy
+        # Members report this metric only with backup.elsewhere.
+        expr: time() - max by (cluster) (etcd_backup_last_copy_timestamp_seconds{cluster="CLUSTER"}) > 2 * PERIOD
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: etcd CLUSTER has no copy in restic{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
+          description: >-
+            Recent backups would be lost with the members.
+            Copy a backup now, or see its error: zx runbooks/08-backup.ts --now TARGET
+
       - alert: EtcdSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (instance, le)

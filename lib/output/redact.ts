@@ -7,6 +7,8 @@ const PATTERNS = [
   /(-----BEGIN [A-Z ]*PRIVATE KEY-----)(.*?)(?=-----END |$)/gs,
   // The user of a URL can be a token (RFC 3986, section 3.2.1).
   /(:\/\/)([^\s/]+)(?=@)/g,
+  // An inventory error can cut a restic URL off before its `@`.
+  /(rest:https?:\/\/[\w.-]+:)([^\s/@]{6,})(?=…`|$)/gm,
   // Variables, flags and URL queries. etcd's own `…-token` settings are not credentials.
   /((?:pass(?:word|wd|phrase)?|secret|signature|(?:access|api|secret)[-_]?key|(?<!(?:cluster|discovery|etcd_auth|-auth).)token)=)("[^"\n]*"|'[^'\n]*'|[^\s"']+)/gi,
   /(^[ \t#]*"?[\w-]*(?:password|secret)"?: +)(.+)/gim,
@@ -14,9 +16,9 @@ const PATTERNS = [
   // keepalived and HAProxy.
   /(\b(?:auth_pass|stats[ \t]+auth|user[ \t]+\S+[ \t]+(?:insecure-)?password)[ \t]+)(.+)/g,
   /(\bauthorization\W{1,9}(?:basic|bearer)\W{1,3}?)([\w<].*)/gi,
-  // backup.copy: in the backup program, and in a line of the inventory that an error shows.
+  // backup.copy in the backup program. An error can also show a line of the inventory.
   /(^COPY=)((?:'[^']*'|"'"|\\'|[^\s'])+)/gm,
-  /(^ *\d+ [|│] .*\bcopy: )(.+)/gm,
+  /(^ *\d+ [|│] .*?\b(?:copy|password): )(.+)/gm,
 ]
 
 /** The key is never stored, so a placeholder cannot be used to test guesses. */

@@ -8,6 +8,7 @@ import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
 import { sh } from '../core/script.ts'
 import { refused } from '../errors/problem.ts'
+import { copiesElsewhere } from '../restic/copies.ts'
 import { attempt } from '../util/functions.ts'
 import { count } from '../util/text.ts'
 import { restoreCommand } from './options.ts'
@@ -16,26 +17,20 @@ import { restoreCommand } from './options.ts'
 
 export const RESTORE = 'zx runbooks/09-restore.ts --snapshot'
 
-export type Backup = { member: Host; manifest: Manifest }
+/** A backup on a member, in the restic repository, or else on this machine. */
+export type Backup = { manifest: Manifest; member?: Host; resticId?: string }
 
-/** With `member`, the snapshot comes from that member, and `path` exists only after it is fetched. */
-export type Source = Snapshot & { member?: Host }
+/** With `member` or `resticId`, `path` exists only after the snapshot is fetched from there. */
+export type Source = Snapshot & Partial<Backup>
 
-/** A member's backup as a snapshot that is not fetched yet. */
-export const sourceOf = ({ member, manifest }: Backup): Source => {
-  const { file, size, sha256, at } = manifest
-  return {
-    member,
-    manifest,
-    path: join(member.cluster.backup.fetchTo, file),
-    size,
-    sha256,
-    modified: new Date(at),
-  }
+/** A backup as a snapshot that is not fetched yet. */
+export const sourceOf = (cluster: Cluster, backup: Backup): Source => {
+  const { file, size, sha256, at } = backup.manifest
+  return { ...backup, path: join(cluster.backup.fetchTo, file), size, sha256, modified: new Date(at) }
 }
 
 /** The good backups on all reachable members. */
-export const memberBackups = async ({ members }: Cluster, read = backupsOn): Promise<Backup[]> => {
+export const memberBackups = async ({ members }: Cluster, read = backupsOn) => {
   const backupsOf = async (member: Host) => (await read(member)).map(manifest => ({ member, manifest }))
   return (await onAll(reachable(members), backupsOf)).flat()
 }
@@ -46,6 +41,10 @@ export const localBackups = ({ name, backup: { fetchTo } }: Cluster): Manifest[]
     .filter(file => file.endsWith('.json'))
     .flatMap(file => attempt(() => parseManifest(readFileSync(join(fetchTo, file), 'utf8'))) ?? [])
     .filter(({ cluster, file }) => cluster === name && existsSync(join(fetchTo, file)))
+
+/** Where backups are apart from the members, for messages. */
+export const otherPlaces = ({ backup: { fetchTo, elsewhere } }: Cluster): string =>
+  elsewhere ? `${fetchTo} or ${elsewhere.repository}` : fetchTo
 
 /** Also works for a member without a leader. 0 if the member does not answer. */
 export const revisionOf = async (host: Host): Promise<number> =>
@@ -112,9 +111,12 @@ export const doubtAboutLatest = async (run: Run, latest: Manifest) => {
       next: `Compare the backups, then restore one by its name:\n${RESTORE} list\nzx runbooks/${restoreCommand(run, ['--snapshot', other.file])}`,
     })
   const local = localBackups(cluster)
-  const all = [...(await memberBackups(cluster)).map(({ manifest }) => manifest), ...local].toSorted(
-    highestFirst,
-  )
+  const copies = (await copiesElsewhere(cluster)).copies.map(({ manifest }) => manifest)
+  const all = [
+    ...(await memberBackups(cluster)).map(({ manifest }) => manifest),
+    ...local,
+    ...copies,
+  ].toSorted(highestFirst)
   const { keys = Number.POSITIVE_INFINITY, revision, clusterId } = latest
   // If the restore would change nothing, one missing key is suspicious. Otherwise half of the keys are.
   const changesNothing =
@@ -126,7 +128,12 @@ export const doubtAboutLatest = async (run: Run, latest: Manifest) => {
   )
   if (fuller) return refuse('The latest backup was taken after keys were deleted', fuller)
   const higher = all.find(
-    other => local.includes(other) && other.clusterId === clusterId && other.revision > revision,
+    other =>
+      (local.includes(other) || copies.includes(other)) &&
+      other.clusterId === clusterId &&
+      other.revision > revision,
   )
-  return higher && refuse('This machine has a backup with a higher revision than the members have', higher)
+  if (!higher) return
+  const place = local.includes(higher) ? 'This machine' : 'The restic repository'
+  return refuse(`${place} has a backup with a higher revision than the members have`, higher)
 }

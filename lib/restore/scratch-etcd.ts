@@ -4,6 +4,7 @@ import { type Cluster, type Host, reachable } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
 import { type Script, sh } from '../core/script.ts'
 import { backupDirectory, scratchDirectory } from '../inventory/paths.ts'
+import { fetchFromRepository } from '../restic/copies.ts'
 import { RESTORE, type Source } from './catalog.ts'
 import { slow, uploadSnapshot } from './staging.ts'
 import { installedEtcd } from './version.ts'
@@ -40,6 +41,7 @@ export const startScratchEtcd = async (run: Run, snapshot: Source) => {
     'Check the disk space for a scratch etcd',
     tooLittleSpace(host, 2 * snapshot.size, 'a scratch etcd'),
   )
+  await fetchFromRepository(run, snapshot, { inDryRun: true })
   await change(
     'Start a scratch etcd with the snapshot',
     [host],

@@ -1,4 +1,4 @@
-import { backupsOn } from '../backup/manifest.ts'
+import { backupsOn, type Manifest } from '../backup/manifest.ts'
 import { schedulePeriod } from '../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../backup/space.ts'
 import { hexId, readAlarms } from '../cluster/etcdctl-json.ts'
@@ -12,6 +12,9 @@ import { divergedMember } from '../diagnosis/hashes.ts'
 import * as paths from '../inventory/paths.ts'
 import { backends, haproxyService, hasHaproxy } from '../load-balancer/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../load-balancer/virtual-ip.ts'
+import { isPkiCopyOutdated } from '../restic/pki.ts'
+import { lastCopyOf } from '../restic/service.ts'
+import { attempt } from '../util/functions.ts'
 import { readCertificates } from './certificates.ts'
 import { readProtectedFiles } from './cis-benchmark.ts'
 
@@ -25,12 +28,15 @@ export type ClusterReading = Awaited<ReturnType<typeof readCluster>>
 export const quotaOf = ({ settings }: Member): number =>
   Number(settings?.['quota-backend-bytes']) || DEFAULT_QUOTA
 
+const ageOf = ({ at }: Manifest, now: Date): number =>
+  Math.max(0, Math.round((now.getTime() - Date.parse(at)) / 1000))
+
 /** The newest good backup on a member. */
 export const readBackup = async (host: Host, now: Date) => {
   const [newest] = await backupsOn(host)
   if (!newest) return
-  const { file, at, restored } = newest
-  return { file, ageSeconds: Math.max(0, Math.round((now.getTime() - Date.parse(at)) / 1000)), restored }
+  const { file, restored } = newest
+  return { file, ageSeconds: ageOf(newest, now), restored }
 }
 
 const readDiskPercent = async (host: Host): Promise<number | undefined> => {
@@ -42,19 +48,24 @@ const readDiskPercent = async (host: Host): Promise<number | undefined> => {
 /** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
 const SLOW_FSYNCS = `journalctl -u ${paths.UNIT} --since -15min -n 5000 -o cat | grep -c 'slow fdatasync'`
 
-const readUpkeep = async (host: Member, now: Date) => {
-  const { backupUnit, ...facts } = await gather({
+/** systemd's result, if the last run of a service failed. */
+const readFailure = async (host: Host, service: string): Promise<string | undefined> => {
+  const { LoadState, Result } = await host.unit(service)
+  return LoadState === 'loaded' && Result !== 'success' ? Result : undefined
+}
+
+const readUpkeep = (host: Member, now: Date) =>
+  gather({
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),
     noRoomForBackup: noRoomForBackup(host),
-    backupUnit: host.unit(paths.backupService),
+    backupFailed: readFailure(host, paths.backupService),
+    copyFailed: host.cluster.backup.elsewhere && readFailure(host, paths.copyService),
+    copyAgeSeconds: lastCopyOf(host).then(copy => copy && ageOf(copy, now)),
   })
-  const hasFailed = backupUnit.LoadState === 'loaded' && backupUnit.Result !== 'success'
-  return { ...facts, backupFailed: hasFailed ? backupUnit.Result : undefined }
-}
 
 const readLoadBalancer = (host: Host, now: Date) =>
   gather({
@@ -82,6 +93,8 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
       all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
     ),
     retentionProblem: retentionTooLong(state.members),
+    // The user who runs status may have no access to the keys.
+    isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
     backupPeriod: schedulePeriod(state.members),
     virtualIpProblem: state.virtualAddress && notOneHolder(state),
   })

@@ -18,6 +18,7 @@ import {
   failedBackup,
   fullDisk,
   missingBackup,
+  missingCopy,
   raftLag,
   slowDisk,
 } from './storage.ts'
@@ -53,6 +54,7 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
     ...backupSpace(cluster),
     ...each(members, failedBackup),
     ...missingBackup(cluster),
+    ...missingCopy(cluster),
   ]
   return [...all.filter(({ level }) => level === 'fail'), ...all.filter(({ level }) => level === 'warn')]
 }

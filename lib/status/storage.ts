@@ -155,3 +155,24 @@ export function* missingBackup({ state, members, backupPeriod }: ClusterReading)
       next,
     )
 }
+
+/** Findings about backup.elsewhere. One recent copy from any member is enough. */
+export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }: ClusterReading): Findings {
+  if (!state.backup.elsewhere || !members.length) return
+  for (const { host, name, copyFailed } of members)
+    if (copyFailed) {
+      const message = `The last copy to restic failed on ${name}`
+      yield { ...warn('copy-failed', message, showLog(host, 'etcd-backup-copy')), host: name }
+    }
+  const [age] = members.flatMap(member => member.copyAgeSeconds ?? []).sort((a, b) => a - b)
+  const next = 'zx runbooks/08-backup.ts --now'
+  if (age === undefined) yield warn('no-copy', 'No reachable member has copied a backup to restic', next)
+  else if (backupPeriod && age > 2 * backupPeriod)
+    yield warn(
+      'old-copy',
+      `The newest copy in restic is from ${ago(age)}. At least two copies were missed`,
+      next,
+    )
+  if (isPkiCopyOutdated)
+    yield warn('old-pki-copy', `${state.pki.directory} has no current copy`, 'zx runbooks/08-backup.ts')
+}

@@ -10,6 +10,7 @@ import { sh } from '../../lib/core/script.ts'
 import { failed, notice, refused, usage } from '../../lib/errors/problem.ts'
 import { backupDirectory } from '../../lib/inventory/paths.ts'
 import { writeJson } from '../../lib/members/marker.ts'
+import { copiesElsewhere, fetchFromRepository, unlistedCopies } from '../../lib/restic/copies.ts'
 import { checkCapacity } from '../../lib/restore/capacity.ts'
 import {
   type Backup,
@@ -18,6 +19,7 @@ import {
   doubtAboutLatest,
   localBackups,
   memberBackups,
+  otherPlaces,
   pickLatest,
   RESTORE,
   type Source,
@@ -41,13 +43,16 @@ export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
   const repeated = await alreadyRestored(run, snapshot)
   const problem =
     repeated ??
-    (snapshot ? wantsLatest(options) && doubtAboutLatest(run, snapshot.manifest!) : noSnapshot(run))
+    (snapshot
+      ? wantsLatest(options) && [unlistedCopies(run.cluster), doubtAboutLatest(run, snapshot.manifest!)]
+      : noSnapshot(run))
   await check('Choose the snapshot', problem)
   if (repeated || !snapshot) return
   await checkCapacity(run, snapshot)
 
   if (options.own.has('rehearse')) return snapshot
 
+  await fetchFromRepository(run, snapshot)
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot
   await run.agreeByName(await restoreQuestion(run, snapshot))
@@ -76,13 +81,18 @@ export async function findSnapshot({ cluster, options }: Run): Promise<Source | 
   if (name === undefined) return
   if (snapshotPath(options)) return snapshotAt(name)
 
+  const isNamed = ({ manifest }: Backup) => manifest.file === name
   const backup = wantsLatest(options)
     ? await latestBackup(cluster)
-    : (await memberBackups(cluster)).find(({ manifest }) => manifest.file === name)
-  if (backup) return sourceOf(backup)
+    : (await memberBackups(cluster)).find(isNamed)
+  if (backup) return sourceOf(cluster, backup)
   if (wantsLatest(options)) return
   if (localBackups(cluster).some(({ file }) => file === name)) return snapshotAt(join(fetchTo, name))
-  throw failed(`There is no backup ${name} on a reachable member or in ${fetchTo}`, {
+  const { copies, problem } = await copiesElsewhere(cluster)
+  const copy = copies.find(isNamed)
+  if (copy) return sourceOf(cluster, copy)
+  if (problem) throw problem
+  throw failed(`There is no backup ${name} on a reachable member or in ${otherPlaces(cluster)}`, {
     state: 'nothing was changed',
     next: `${RESTORE} list`,
   })
@@ -94,6 +104,7 @@ const lastRestoreOfLatest = async ({ members }: Cluster) =>
 /**
  * What `latest` means: the backup that an interrupted run has chosen, or else the highest revision. After a restore of
  * `latest`, other backups of the replaced cluster do not count, because they can hold the discarded writes.
+ * The restic repository counts only if no member has a backup.
  */
 export async function latestBackup(cluster: Cluster): Promise<Backup | undefined> {
   const [state, last, all, chosen] = await Promise.all([
@@ -104,16 +115,21 @@ export async function latestBackup(cluster: Cluster): Promise<Backup | undefined
   ])
   const counts = ({ manifest }: Backup) =>
     manifest.clusterId !== last?.replacedClusterId || manifest.sha256 === last.newCluster?.sha256
-  return pickLatest(state, chosen.filter(counts)) ?? pickLatest(state, all.filter(counts))
+  return (
+    pickLatest(state, chosen.filter(counts)) ??
+    pickLatest(state, all.filter(counts)) ??
+    pickLatest(state, (await copiesElsewhere(cluster)).copies.filter(counts))
+  )
 }
 
 /** Why `findSnapshot` has found nothing. */
-export const noSnapshot = ({ options }: Run) =>
+export const noSnapshot = async ({ cluster, options }: Run) =>
   wantsLatest(options)
-    ? failed('No reachable member has a good backup', {
+    ? ((await copiesElsewhere(cluster)).problem ??
+      failed('No reachable member has a good backup', {
         state: 'nothing was changed',
         next: `Look where backup.copy puts the backups, or list the backups on this machine:\n${RESTORE} list`,
-      })
+      }))
     : usage('No snapshot was named, and there is no restore to resume', {
         state: 'nothing was changed',
         next: 'add --snapshot FILE, --snapshot latest or --from-survivor. --help explains them',

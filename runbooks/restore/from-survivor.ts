@@ -16,9 +16,16 @@ import {
 import { failed, refused, stopIf, warning } from '../../lib/errors/problem.ts'
 import { dataDirectory, UNIT } from '../../lib/inventory/paths.ts'
 import { timestampOf } from '../../lib/members/marker.ts'
+import { copiesElsewhere, fetchFromRepository, unlistedCopies } from '../../lib/restic/copies.ts'
 import { checkCapacity, expectedFrom } from '../../lib/restore/capacity.ts'
-import type { Source } from '../../lib/restore/catalog.ts'
-import { localBackups, memberBackups, pickLatest, RESTORE } from '../../lib/restore/catalog.ts'
+import {
+  type Backup,
+  localBackups,
+  memberBackups,
+  pickLatest,
+  RESTORE,
+  type Source,
+} from '../../lib/restore/catalog.ts'
 import { leftOut } from '../../lib/restore/options.ts'
 import { slow, staging } from '../../lib/restore/staging.ts'
 import { installedEtcd, oldestVersionOn } from '../../lib/restore/version.ts'
@@ -94,14 +101,20 @@ export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> 
 /** The database does not contain the cluster ID, but etcd logs it at each start. */
 const LOGGED_CLUSTER_ID = `journalctl -u ${UNIT} -n 5000 -o cat | grep -o '"cluster-id":"[0-9a-f]*' | tail -n 1 | cut -d '"' -f 4`
 
-/** Without `member`, the backup is on this machine. */
-type AnyBackup = { member?: Host; manifest: Manifest }
-
 /** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
-async function newerBackup({ cluster }: Run, host: Host, revision: number): Promise<AnyBackup | undefined> {
+async function newerBackup(
+  { cluster, report }: Run,
+  host: Host,
+  revision: number,
+): Promise<Backup | undefined> {
   // A backup of an earlier cluster can also have a higher revision. A member that was started empty has a wrong ID.
   const clusterId = revision > 1 && (await host.output(LOGGED_CLUSTER_ID))
-  const all = [...localBackups(cluster).map(manifest => ({ manifest })), ...(await memberBackups(cluster))]
+  const all = [
+    ...localBackups(cluster).map(manifest => ({ manifest })),
+    ...(await memberBackups(cluster)),
+    ...(await copiesElsewhere(cluster)).copies,
+  ]
+  await report(unlistedCopies(cluster))
   const latest = pickLatest(
     await inspect(cluster),
     all.filter(({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId)),
@@ -110,13 +123,14 @@ async function newerBackup({ cluster }: Run, host: Host, revision: number): Prom
 }
 
 /** The result has no `member`, so the operator confirms this backup before it replaces any data. */
-async function useBackup(run: Run, { member, manifest }: AnyBackup, survivor: Manifest) {
+async function useBackup(run: Run, { member, resticId, manifest }: Backup, survivor: Manifest) {
   const { file, revision } = manifest
   await run.report(
     warning(
       `${survivor.member} has only revision ${survivor.revision}. Using the backup ${file} with revision ${revision}`,
     ),
   )
+  await fetchFromRepository(run, { resticId, manifest })
   const fetch = (host: Host) => fetchPinned(run, host, manifest)
   await run.change('Fetch the newer backup to this machine', member ? [member] : [], fetch, slow(run.cluster))
   return run.options.dryRun ? undefined : snapshotAt(join(run.cluster.backup.fetchTo, file))

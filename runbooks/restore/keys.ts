@@ -8,6 +8,7 @@ import { gather } from '../../lib/core/facts.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { sh } from '../../lib/core/script.ts'
 import { failed, notice, refused, stopIf, warning } from '../../lib/errors/problem.ts'
+import { copiesElsewhere } from '../../lib/restic/copies.ts'
 import { localBackups, memberBackups, RESTORE, type Source, utcMinute } from '../../lib/restore/catalog.ts'
 import { restoreCommand } from '../../lib/restore/options.ts'
 import {
@@ -169,9 +170,11 @@ async function listKeys({ host, directory }: ScratchEtcd, list: string, limit = 
 }
 
 /** Advice that names the newest earlier backup with other content. */
-async function earlierBackup(run: Run, { manifest, modified }: Source) {
-  const onMembers = (await memberBackups(run.cluster)).map(backup => backup.manifest)
-  const earlier = [...onMembers, ...localBackups(run.cluster)]
+async function earlierBackup(run: Run, { member, manifest, modified }: Source) {
+  // A silent repository must not delay a restore from a member.
+  const copies = member ? [] : (await copiesElsewhere(run.cluster)).copies
+  const remote = [...(await memberBackups(run.cluster)), ...copies].map(backup => backup.manifest)
+  const earlier = [...remote, ...localBackups(run.cluster)]
     .toSorted(newestFirst)
     .find(({ clusterId, revision, at }) =>
       clusterId === manifest?.clusterId

@@ -4,6 +4,7 @@ import type { Host } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { notice, warning } from '../../lib/errors/problem.ts'
 import { dataPaths, oldDataPath } from '../../lib/members/replace-data.ts'
+import { copiesElsewhere, unlistedCopies } from '../../lib/restic/copies.ts'
 import {
   type Backup,
   type Content,
@@ -12,6 +13,7 @@ import {
   difference,
   localBackups,
   memberBackups,
+  otherPlaces,
   utcMinute,
 } from '../../lib/restore/catalog.ts'
 import { snapshotRevision } from '../../lib/restore/new-cluster.ts'
@@ -22,17 +24,20 @@ import { names } from '../../lib/util/text.ts'
 
 // What the operator reads about a restore. Nothing here changes a host.
 
-/** --snapshot list: shows all backups on the members and on this machine, the newest first. */
+/** --snapshot list: shows all backups on the members, on this machine and in restic, the newest first. */
 export async function listBackups({ cluster, report, table }: Run, latest?: Backup): Promise<void> {
   const copies = [
     ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
     ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
+    ...(await copiesElsewhere(cluster)).copies.map(({ manifest }) => ({ place: 'restic', manifest })),
   ]
   const unreachable = cluster.members
     .filter(member => member.unreachable)
     .map(({ name }) => warning(`${name} is unreachable, so its backups are not listed`))
+  const { problem } = await copiesElsewhere(cluster)
+  if (!copies.length && problem) throw problem
   if (!copies.length)
-    return report(warning(`No backup was found on the members or in ${cluster.backup.fetchTo}`), unreachable)
+    return report(warning(`No backup was found on the members or in ${otherPlaces(cluster)}`), unreachable)
   const now = await currentContent(cluster)
   const rows = [...new Map(copies.map(({ manifest }) => [manifest.file, manifest])).values()]
     .toSorted(newestFirst)
@@ -41,7 +46,9 @@ export async function listBackups({ cluster, report, table }: Run, latest?: Back
       utcMinute(backup.at),
       String(backup.revision),
       String(backup.keys ?? 'unknown'),
-      copies.flatMap(({ place, manifest }) => (manifest.file === backup.file ? place : [])).join(', '),
+      [
+        ...new Set(copies.flatMap(({ place, manifest }) => (manifest.file === backup.file ? place : []))),
+      ].join(', '),
       backup.clusterId,
       difference(backup, now),
     ])
@@ -51,7 +58,7 @@ export async function listBackups({ cluster, report, table }: Run, latest?: Back
   )
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
   table({ columns, rows, optional: ['CLUSTER ID', 'SAVED'] })
-  await report(unreachable)
+  await report(unreachable, unlistedCopies(cluster))
 }
 
 async function compare(run: Run, snapshot: Snapshot) {

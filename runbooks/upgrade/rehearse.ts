@@ -49,7 +49,7 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
     required: true,
   })
 
-  const scratch = await startScratchEtcd(run, sourceOf(backup))
+  const scratch = await startScratchEtcd(run, sourceOf(cluster, backup))
   const before = await countKeys(scratch)
   const next = `do not upgrade yet. Read the log on ${scratch.host.name}:\njournalctl -u etcd-scratch -n 50`
   let restartMs = 0

@@ -31,6 +31,7 @@ const OFFERED = [
   'nftables',
   'prometheus',
   'prometheus-node-exporter',
+  'restic',
   'ufw',
 ]
 

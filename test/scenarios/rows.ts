@@ -103,6 +103,10 @@ export const ROWS: Row[] = [
       'Patroni and Kubernetes keep working while runbooks run: see [the measurements](reliability.md#patroni-and-kubernetes)',
       '04-cluster, 08-backup, 10-upgrade, 11-members, 12-rotate-certificates, 13-client-access, 14-maintenance',
     ],
+    5: [
+      'Backups also go to another place, encrypted. A missing copy raises an alert, and a restore can use the copies',
+      '08-backup, 09-restore',
+    ],
     6: ['Deleted keys come back from a backup, and all other keys stay as they are', '09-restore'],
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',

@@ -136,5 +136,20 @@ const clients: Check = ({ access = {} }, { keyError, warn }) => {
     )
 }
 
+const repositories: Check = ({ backup: { elsewhere } }, { error }) => {
+  if (!elsewhere) return
+  const { repository, pki, identityFile, knownHostsFile } = elsewhere
+  if (
+    [repository, pki?.repository].some(one => one?.startsWith('sftp:')) &&
+    !(identityFile && knownHostsFile)
+  )
+    error('backup.elsewhere uses SFTP. Add both `identityFile` and `knownHostsFile`', 'backup.elsewhere')
+  if (pki?.repository === repository)
+    error(
+      'backup.elsewhere.pki needs its own repository, or members could read the CA keys',
+      'backup.elsewhere.pki.repository',
+    )
+}
+
 /** Finds settings that conflict with each other, or with the etcd version. */
-export const SETTINGS_CHECKS = [version, discovery, directories, logs, install, cas, clients]
+export const SETTINGS_CHECKS = [version, discovery, directories, logs, install, cas, clients, repositories]

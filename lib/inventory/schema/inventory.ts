@@ -12,6 +12,7 @@ import {
   userRule,
 } from '../formats.ts'
 import { boolean, choice, integer, list, mapOf, section, shorthand, text } from '../value-types.ts'
+import { elsewhere } from './elsewhere.ts'
 import { etcd, install } from './etcd.ts'
 import { host, hosts, ssh, virtualAddress } from './hosts.ts'
 import { pki } from './pki.ts'
@@ -60,6 +61,12 @@ const backup = section({
     default: 24,
   },
   keepDaily: { about: 'Number of daily snapshots to keep in addition.', type: snapshots, default: 7 },
+  elsewhere: {
+    about:
+      'restic repository that gets an encrypted copy of each snapshot. Credentials are in local files: `passwordFile`, `environmentFile` for S3 and others, `identityFile` and `knownHostsFile` for SFTP. `pki` also copies the CAs. See docs/restic.md. Default: none.',
+    type: elsewhere,
+    example: { repository: 's3:s3.example.com/etcd', passwordFile: 'secrets/restic' },
+  },
   copy: {
     about:
       'Command that copies each verified snapshot off the member. The variables SNAPSHOT and MANIFEST have the paths. Default: none.',

@@ -135,6 +135,12 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ],
   ['the last backup was three hours ago', { [BACKUP]: '-10800x60' }, 6, ['EtcdNoBackup']],
   [
+    'the last copy was three hours ago',
+    { [BACKUP.replace('success', 'copy')]: '-10800x60' },
+    6,
+    ['EtcdNoBackupCopy'],
+  ],
+  [
     'members have different data',
     { 'etcd_debugging_server_alarms{cluster="demo", alarm_type="CORRUPT"}': '1x60' },
     2,

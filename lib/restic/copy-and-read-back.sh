@@ -1,0 +1,131 @@
+#!/bin/sh
+# Copies this member's newest backup to a restic repository, reads it back, and removes old copies once a day.
+# Usage: systemctl start etcd-backup-copy
+#        etcd-backup-copy restic WORDS...    runs restic on the repository, as root
+#
+# A restic snapshot counts as a copy only if it has the tag `verified`.
+set -eu
+umask 077
+export LC_ALL=C
+# shellcheck disable=SC1090 # exports the credentials, and defines with_flags
+. "$ENVIRONMENT"
+
+die() {
+  tail -n 3 "$ERRORS" >&2
+  printf 'etcd-backup-copy: %s\n' "$*" >&2
+  exit 1
+}
+
+field() { # NAME: prints the text with this name from the JSON on stdin
+  sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"
+}
+
+run_restic() { # SECONDS WORDS...
+  limit=$1
+  shift
+  with_flags timeout --foreground -s INT -k 10 "$limit" restic "$@" 2>"$ERRORS" && return
+  case $? in 124 | 137) echo "restic $1 did not finish within $limit s" >>"$ERRORS" ;; esac
+  return 1
+}
+
+# Succeeds if a lock blocked the last command, and removes a stale lock. restic renews its locks every 5 minutes.
+# `unlock` waits until the lock is 30 minutes old, because it also removes live locks of machines with this host name.
+handle_lock() {
+  grep -q 'already locked' "$ERRORS" || return
+  if grep -Eq '\(([0-9]+h|[3-5][0-9]m[0-9]).* ago\)' "$ERRORS"; then run_restic "$OPEN_TIMEOUT" unlock >&2 || :; fi
+}
+
+when_unlocked() { # WORDS...: restic before 0.16 has no --retry-lock
+  deadline=$(($(date +%s) + STEP_TIMEOUT))
+  until run_restic "$STEP_TIMEOUT" "$@"; do
+    handle_lock && [ "$(date +%s)" -lt "$deadline" ] || return
+    echo 'waiting for a lock in the repository' >&2
+    sleep 15
+  done
+}
+
+# Sets $name, $manifest and $tags. A backup with a time in the future must not hide the later backups.
+find_newest() {
+  name=''
+  for file in "$CLUSTER-$MEMBER"-????????T??????Z.json; do
+    if [ -e "${file%json}db" ] && [ "$(date -r "$file" +%s)" -le "$(date +%s)" ]; then name=${file%.json}; fi
+  done
+  [ -n "$name" ] || die 'this member has no backup to copy. Check: journalctl -u etcd-backup'
+  manifest=$(cat "$name.json")
+  tags=cluster=$CLUSTER,id=$(echo "$manifest" | field clusterId)
+}
+
+upload() { # TAGS FLAG
+  when_unlocked backup --json --host="$MEMBER" --tag="$tags,$1" "$2" "$name.db" "$name.json" >"$TMPDIR/summary" ||
+    die "cannot upload $name.db"
+}
+
+copy() {
+  run_restic "$OPEN_TIMEOUT" cat config --no-lock >/dev/null || die 'cannot open the repository'
+  upload unverified --force
+  id=$(field snapshot_id <"$TMPDIR/summary")
+  # The last 32 bytes of a snapshot are the checksum itself.
+  sum=$(when_unlocked dump "$id" "/$name.db" | head -c -32 | sha256sum)
+  [ "${sum%% *}" = "$(echo "$manifest" | field sha256)" ] ||
+    die "$name.db could not be read back, so it does not count as copied"
+  # This sends no data again. `restic tag` would need an exclusive lock, and the permission to delete.
+  upload "verified,manifest=$(echo "$manifest" | base64 -w 0)" --parent="$id"
+  echo "$manifest" >"$TMPDIR/copied"
+  mv "$TMPDIR/copied" "$STATE/copied"
+  echo "copied $name.db, and read it back"
+}
+
+# Only this member's copies with the current cluster ID expire. So a new, empty cluster cannot replace the old copies.
+forget() { # TAG FLAGS...
+  tag=$1
+  shift
+  run_restic "$STEP_TIMEOUT" forget --quiet --host="$MEMBER" --tag="$tags,$tag" --group-by=host "$@"
+}
+
+prune() {
+  [ -e "$STATE/pruned" ] || touch "$STATE/pruned"
+  days=$((($(date +%s) - $(date -r "$STATE/pruned" +%s)) / 86400))
+  [ "$days" != 0 ] || return 0
+  if forget unverified --keep-last=1 &&
+    forget verified --keep-last="$KEEP_HOURLY" --keep-hourly="$KEEP_HOURLY" --keep-daily="$KEEP_DAILY" &&
+    run_restic "$STEP_TIMEOUT" prune --quiet; then
+    touch "$STATE/pruned"
+  elif handle_lock && [ "$days" -lt 7 ]; then
+    echo 'the repository is in use. Old copies are removed after a later backup'
+  else
+    die 'the copy is good, but old copies cannot be removed. An append-only repository needs backup.elsewhere.prune: false'
+  fi
+}
+
+# For node_exporter's textfile collector: when the last copied backup was saved.
+write_metrics() {
+  [ -d "${METRICS%/*}" ] || return 0
+  saved=0
+  [ ! -s "$STATE/copied" ] || saved=$(date -d "$(field at <"$STATE/copied")" +%s)
+  echo "etcd_backup_last_copy_timestamp_seconds{cluster=\"$CLUSTER\",member=\"$MEMBER\"} $saved" >"$METRICS.part"
+  chmod 644 "$METRICS.part"
+  mv "$METRICS.part" "$METRICS"
+}
+
+if [ $# != 0 ]; then
+  with_flags "$@"
+  exit
+fi
+
+# One core, because etcd needs the others.
+export TMPDIR="$STATE/tmp" GOMAXPROCS="${GOMAXPROCS-1}"
+ERRORS=$TMPDIR/errors
+rm -rf "$TMPDIR"
+mkdir -p "$TMPDIR"
+touch "$ERRORS" "$STATE/copied"
+trap 'write_metrics || :' EXIT
+cd "$DIRECTORY"
+
+# systemd does not start this service again for a backup that ends while it runs.
+find_newest
+until [ "$manifest" = "$(cat "$STATE/copied")" ]; do
+  copy
+  write_metrics || :
+  [ "$PRUNE" = false ] || prune
+  find_newest
+done

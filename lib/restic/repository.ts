@@ -1,0 +1,124 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { dataTimeout } from '../core/data-timeout.ts'
+import { failed, Problem } from '../errors/problem.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import type { Elsewhere } from '../inventory/schema/elsewhere.ts'
+import { limiter } from '../util/functions.ts'
+import { linesOf } from '../util/text.ts'
+import { environmentOf, flagsOf } from './credentials.ts'
+
+// Runs restic on the operator's machine, so a repository can be read when no host is left.
+
+/** Seconds for a first answer. restic itself retries for up to 15 minutes. */
+export const OPEN_TIMEOUT = 30
+
+const AGAIN = 'then run the same command again'
+const CHECK_ACCESS = `check backup.elsewhere and this machine's connection to the server, ${AGAIN}`
+/** restic before 0.17 exits with 1 after every error. Each backend has its own text. */
+const MISSING = /unable to open config file.*(does(n't| not) exist|no such file or directory|not ?found)/i
+
+const explain = (errors: string, { passwordFile, knownHostsFile }: Elsewhere) => {
+  if (/wrong password/.test(errors))
+    return { because: 'the password is wrong', next: `correct ${passwordFile}, ${AGAIN}` }
+  if (/Host key verification failed/.test(errors))
+    return {
+      because: "the server's host key is unknown or has changed",
+      next: `verify the host key and put it in ${knownHostsFile}, ${AGAIN}`,
+    }
+  if (
+    /ciphertext verification failed|invalid data returned|not found in (repository|index)|<data\//.test(
+      errors,
+    )
+  )
+    return {
+      because: 'stored data is damaged or unreadable',
+      next: 'see docs/restic.md, “Repair a repository”',
+    }
+  return { kind: MISSING.test(errors) ? 'no-repository' : undefined, next: CHECK_ACCESS }
+}
+
+type Options = { timeout: number; onTimeout: string; cwd?: string; stdout?: (bytes: Buffer) => void }
+
+/** Runs restic, and returns its output unless `stdout` takes it. `timeout` is in seconds. @throws Problem exit 1 or 2 */
+export const restic = async (settings: Elsewhere, words: string[], options: Options): Promise<string> => {
+  const chunks: Buffer[] = []
+  const { timeout, onTimeout, cwd, stdout = bytes => chunks.push(bytes) } = options
+  const env = Object.fromEntries([
+    ...Object.entries(process.env).filter(([name]) => !name.startsWith('RESTIC_')),
+    ...environmentOf(settings).map(([name, value]) => [name, String(value.reveal())]),
+  ])
+  // In its own process group, restic survives the first Ctrl-C, and its ssh ends with it.
+  const child = spawn('restic', [...words, ...flagsOf(settings)], {
+    env,
+    cwd,
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
+  await once(child, 'spawn').catch(({ code }) => {
+    throw failed(
+      `restic ${code === 'ENOENT' ? 'is not installed' : `cannot start (${code})`} on this machine`,
+      {
+        because: 'backup.elsewhere needs restic 0.14 or newer',
+        next: `install restic, ${AGAIN}. On Debian:\nsudo apt-get install restic`,
+      },
+    )
+  })
+  const kill = () => {
+    if (child.exitCode === null && !child.signalCode) process.kill(-child.pid!, 'SIGKILL')
+  }
+  const deadline = AbortSignal.timeout(timeout * 1000)
+  deadline.addEventListener('abort', kill)
+  process.once('exit', kill)
+  let errors = ''
+  child.stderr.on('data', text => {
+    errors += text
+  })
+  const closed = once(child, 'close')
+  try {
+    for await (const bytes of child.stdout) stdout(bytes)
+    await closed
+  } finally {
+    kill()
+    process.off('exit', kill)
+  }
+  if (child.exitCode === 0) return String(Buffer.concat(chunks))
+  throw failed(`Cannot use the restic repository ${settings.repository}`, {
+    output: linesOf(errors.replaceAll('\r', '')).slice(-5).join('\n') || undefined,
+    state: 'the data and the local backups are unchanged',
+    ...(deadline.aborted
+      ? { because: `restic did not finish within ${timeout} s`, next: onTimeout }
+      : explain(errors, settings)),
+  })
+}
+
+const QUICK = { timeout: OPEN_TIMEOUT, onTimeout: CHECK_ACCESS }
+
+/** @throws Problem exit 1 if the server does not answer, or if the password is wrong */
+export const repositoryExists = async (settings: Elsewhere): Promise<boolean> => {
+  try {
+    await restic(settings, ['cat', 'config', '--no-lock'], QUICK)
+    return true
+  } catch (error) {
+    if (error instanceof Problem && error.kind === 'no-repository') return false
+    throw error
+  }
+}
+
+const oneAtATime = limiter(1)
+
+/** Creates a missing repository. Members never do this, because two `restic init` at the same time damage it. */
+export const createRepository = (settings: Elsewhere): Promise<void> =>
+  oneAtATime(async () => {
+    if (!(await repositoryExists(settings))) await restic(settings, ['init'], QUICK)
+  })
+
+type ResticSnapshot = { id: string; time: string; tags: string[] }
+
+/** The cluster's restic snapshots with this tag, the newest first. A missing repository has none. */
+export const resticSnapshots = async (cluster: ClusterSpec, settings: Elsewhere, tag: string) => {
+  if (!(await repositoryExists(settings))) return []
+  const words = ['snapshots', '--json', '--no-lock', `--tag=cluster=${cluster.name},${tag}`]
+  const found: ResticSnapshot[] = JSON.parse(await restic(settings, words, dataTimeout(cluster))) ?? []
+  return found.sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
+}
