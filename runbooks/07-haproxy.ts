@@ -8,7 +8,7 @@ import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
 import { waitFor } from '../lib/core/wait.ts'
 import { failed, notice, type Problems, refused, stopIf } from '../lib/errors/problem.ts'
-import { url } from '../lib/inventory/formats.ts'
+import { bracket, url } from '../lib/inventory/formats.ts'
 import {
   haproxyUnit,
   keepalivedCheckScript,
@@ -18,7 +18,7 @@ import {
   pair,
 } from '../lib/inventory/paths.ts'
 import { endDrains } from '../lib/load-balancer/drain.ts'
-import { backendsDown, haproxyService } from '../lib/load-balancer/haproxy.ts'
+import { backendsDown, configuredPort, haproxyService } from '../lib/load-balancer/haproxy.ts'
 import { checkCertificateHash, checksUseTls, haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
 import { keepalivedSettings } from '../lib/load-balancer/keepalived-config.ts'
 import {
@@ -87,6 +87,7 @@ virtualAddress, this runbook stops keepalived.`,
       hosts.map(host => missingCheckCertificate(host, state)),
     )
 
+    await askBeforeMoving(run, hosts)
     await setUpHaproxy(run, hosts)
     if (virtualIp) await setUpKeepalived(run, hosts, virtualIp)
     else await removeKeepalived(run, hosts)
@@ -103,6 +104,19 @@ virtualAddress, this runbook stops keepalived.`,
     await handOutFolders(run)
   },
 )
+
+/** Another port or virtual IP cuts off the clients of the old endpoint. */
+async function askBeforeMoving({ cluster: { haproxy, virtualAddress }, agree }: Run, hosts: Host[]) {
+  const endpoints = await onAll(hosts, async host => {
+    const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
+    const movesVirtualIp = virtualIp && virtualAddress && virtualIp !== virtualAddress.address
+    if (!port || (port === haproxy.port && !movesVirtualIp)) return []
+    return `${bracket(virtualIp ?? host.address)}:${port}`
+  })
+  const old = [...new Set(endpoints.flat())]
+  if (old.length)
+    await agree(`Clients at ${listed(old)} will get no answer. Move to the endpoint in the inventory?`)
+}
 
 async function setUpHaproxy(run: Run, hosts: Host[]) {
   const { check, ensure, rolling } = run

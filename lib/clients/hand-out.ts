@@ -6,7 +6,7 @@ import { type Cluster, type Host, reachable } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
 import { firstFailure, type Problem, refused, toProblem, usage, warning } from '../errors/problem.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
-import { haproxyConfig } from '../inventory/paths.ts'
+import { configuredPort } from '../load-balancer/haproxy.ts'
 import { configuredVirtualIp } from '../load-balancer/virtual-ip.ts'
 import { casNotLoaded, trustsAnotherCa } from '../pki/trusted-cas.ts'
 import { textOf } from '../system/local-files.ts'
@@ -83,10 +83,9 @@ const notApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
 
 const hasOtherEndpoint = async (host: Host) => {
   const { haproxy, virtualAddress } = host.cluster
-  const [config, virtualIp] = await Promise.all([host.text(haproxyConfig), configuredVirtualIp(host)])
+  const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
   // A new load balancer must not delay a restore or a TLS migration.
-  if (!config) return
-  if (new RegExp(`bind \\S*:${haproxy.port}\\b`).test(config) && virtualIp === virtualAddress?.address) return
+  if (!port || (port === haproxy.port && virtualIp === virtualAddress?.address)) return
   return refused(`${host.name} does not listen at the address and port in the inventory`, { next: ALL })
 }
 

@@ -18,6 +18,13 @@ import { holdersLast } from './virtual-ip.ts'
 export const hasHaproxy = async (host: Host): Promise<boolean> =>
   (await host.text(haproxyConfig))?.includes(MANAGED) === true
 
+/** The client port in a managed haproxy.cfg. */
+export const configuredPort = async (host: Host): Promise<number | undefined> => {
+  const config = (await host.text(haproxyConfig)) ?? ''
+  const port = config.includes(MANAGED) && /^ +bind (?:\*|::):(\d+)/m.exec(config)?.[1]
+  return port ? Number(port) : undefined
+}
+
 /** Each member's state by name: `UP`, `DOWN`, `DRAIN`, or `INI` before its first check. Empty without an answer. */
 export const backends = async (host: Host): Promise<Map<string, string>> => {
   const { haproxy, etcd, members } = host.cluster

@@ -9,6 +9,7 @@ import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
 import { haproxyConfig } from '../../../lib/inventory/paths.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import { addNextCa, ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
+import { HEADER } from '../../../lib/system/files.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import tls from '../../../runbooks/06-tls.ts'
 import rotate from '../../../runbooks/12-rotate-certificates.ts'
@@ -68,10 +69,10 @@ test('expiring certificates are renewed, but not in a dry run or an included run
 test('another load balancer port is handed out when HAProxy has it, to the clients that may use it', async () => {
   const { w, demo } = await withFolders(true)
   demo.haproxy = { ...demo.haproxy, port: 12379 }
-  w.write('lb1', haproxyConfig, 'bind *:2379')
+  w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:2379`)
   assert.equal(await w.run(handOutFolders), 0)
   assert.match(warnings(w), /^Cannot update .* lb1 does not listen.*\nzx runbooks\/all.ts$/)
-  w.write('lb1', haproxyConfig, 'bind *:12379')
+  w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:12379`)
   await w.run(handOutFolders)
   assert.deepEqual(named(warnings(w)), ['production', 'billing'])
 })

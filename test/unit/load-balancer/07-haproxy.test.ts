@@ -112,3 +112,13 @@ test('a drained member gets clients again', async () => {
   await w.run(haproxy)
   assert.deepEqual(w.log.join('\n').match(/set server.*/g), ['set server etcd/etcd2 state ready'])
 })
+
+for (const moved of ['virtualAddress: 10.0.0.30', 'virtualAddress: 10.0.0.20\n    haproxy: { port: 12379 }'])
+  test(`another endpoint asks first: ${moved.split(' ').slice(-3).join(' ')}`, async () => {
+    const w = hosts()
+    await w.run(haproxy)
+    await w.run(haproxy)
+    assert.equal(w.asked.length, 0)
+    await w.run(haproxy, [], inventory(moved))
+    assert.match(w.asked.join(), /^Clients at 10\.0\.0\.20:2379 will get no answer/)
+  })
