@@ -4,42 +4,31 @@ import { conflictingSettings } from '../lib/cluster/conflicting-settings.ts'
 import { volumesOf } from '../lib/cluster/disk-space.ts'
 import { differentMembers, renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
 import { quotaTooSmall } from '../lib/cluster/quota.ts'
-import { inspect, inspectMembers, isMember, membersOf, serving } from '../lib/cluster/state.ts'
+import { inspect, isMember, membersOf } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
 import { compare } from '../lib/core/ensure.ts'
-import { type Cluster, type Host, onAll, reachable } from '../lib/core/host.ts'
-import { hasUnverifiedChange, type Service } from '../lib/core/rolling-restart.ts'
+import { type Host, onAll, reachable } from '../lib/core/host.ts'
+import { hasUnverifiedChange } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
-import { sh, upload } from '../lib/core/script.ts'
 import { mustJoinFirst } from '../lib/diagnosis/recovery.ts'
-import { allProblems, failed, firstFailure } from '../lib/errors/problem.ts'
+import { allProblems, firstFailure } from '../lib/errors/problem.ts'
 import { FIREWALL_SCRIPT, firewallSettings, renderFirewallUnit } from '../lib/firewall/firewall.ts'
-import { type OpenPort, openPorts } from '../lib/firewall/open-ports.ts'
-import { hostsOf } from '../lib/inventory/cluster.ts'
-import {
-  firewallProgram,
-  firewallRules,
-  firewallUnit,
-  firewallUnitFile,
-  haproxyConfig,
-} from '../lib/inventory/paths.ts'
+import { firewallFiles, firewallService, noFirewall } from '../lib/firewall/service.ts'
+import { firewallProgram, firewallUnit, firewallUnitFile, haproxyConfig } from '../lib/inventory/paths.ts'
 import { hasHaproxy } from '../lib/load-balancer/haproxy.ts'
 import { haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
 import { virtualIpInUse } from '../lib/load-balancer/virtual-ip.ts'
-import { leaderLast, untilHealthy } from '../lib/members/etcd-service.ts'
-import { quorumWouldBeLost } from '../lib/members/restart-checks.ts'
 import { formatOffset } from '../lib/preflight/clock.ts'
 import { fsyncMs } from '../lib/preflight/disks.ts'
 import { type Finding, findingsOn, refusal, warnings } from '../lib/preflight/findings.ts'
 import { osRelease } from '../lib/preflight/operating-system.ts'
-import { file, noFile } from '../lib/system/files.ts'
+import { file } from '../lib/system/files.ts'
 import { hostname, hostsEntries } from '../lib/system/hostnames.ts'
-import { listeners } from '../lib/system/network.ts'
 import { osPackage } from '../lib/system/packages.ts'
 import { running, unit } from '../lib/system/systemd.ts'
-import { bytes, names } from '../lib/util/text.ts'
+import { bytes } from '../lib/util/text.ts'
 
 type Variables = { membersWillChange?: boolean; membersWillStart?: boolean }
 
@@ -99,7 +88,8 @@ firewall: off.`,
     const named = hosts.filter(host => host.hostname)
     await ensure('Set the host names', named, host => hostname(host.hostname!))
 
-    if (cluster.firewall.tool === 'off') await removeFirewall(run, machines)
+    if (cluster.firewall.tool === 'off')
+      await run.rolling('Remove managed firewall rules, if any', machines, noFirewall, firewallService(run))
     else await setUpFirewall(run, machines, cluster.firewall.tool)
   },
 )
@@ -185,83 +175,4 @@ async function setUpFirewall(run: Run, machines: Host[], tool: 'nftables' | 'ufw
     host => firewallSettings(host, tool),
     firewallService(run),
   )
-}
-
-async function removeFirewall(run: Run, machines: Host[]) {
-  await run.rolling(
-    'Remove managed firewall rules, if any',
-    machines,
-    () => [
-      noFile(firewallRules.nftables, { restarts: true }),
-      noFile(firewallRules.ufw, { restarts: true }),
-      noFile(firewallUnitFile),
-      noFile(firewallProgram(run.cluster)),
-    ],
-    firewallService(run),
-  )
-}
-
-function firewallFiles(cluster: Cluster) {
-  return [...Object.values(firewallRules), firewallUnitFile, firewallProgram(cluster)]
-}
-
-const ROLLBACK_SECONDS = 30
-/** The change may remove the installed script, so the timer uses this copy. */
-const SCRIPT_COPY = '/run/etcd-runbooks/etcd-firewall'
-
-/** How the rules change: a timer rolls them back, unless etcd is healthy and new connections work. */
-function firewallService({ cluster, agreeByName }: Run): Service {
-  const servingOn = async (host: Host) =>
-    serving(await inspect(cluster)).filter(({ machine }) => machine === host.machine)
-  const ufwWarning =
-    cluster.firewall.tool === 'ufw' ? ' This enables ufw, which by default blocks all other ports.' : ''
-  return {
-    verb: 'Load the firewall rules on',
-    unit: firewallUnit,
-    files: firewallFiles(cluster),
-    timeout: 20,
-    isRunning: async () => true,
-    order: async hosts => [
-      ...hosts.filter(({ role }) => role === 'loadBalancer'),
-      ...leaderLast(await inspectMembers(hosts.filter(({ role }) => role === 'member'))),
-    ],
-    confirm: hosts =>
-      agreeByName(`Change the firewall of ${names(hosts)}, one host at a time.${ufwWarning}
-Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a new ssh login works.`),
-    // A wrong rule must not cost quorum. Nothing restarts, so small clusters do not need --allow-downtime.
-    blocked: async host =>
-      (await servingOn(host)).map(member =>
-        quorumWouldBeLost(member, true, `Not changing the firewall of ${host.name}`),
-      ),
-    restart: async host => sh`
-      start_rollback_timer ${ROLLBACK_SECONDS} ${SCRIPT_COPY} ${upload(FIREWALL_SCRIPT)}
-      sh ${SCRIPT_COPY} load
-      ${(await servingOn(host)).map(untilHealthy)}`,
-    // No `waitFor`: a blocked port stays blocked, and the timer is running.
-    unavailable: async host => (await host.testLogin()) ?? blockedPorts(host),
-    rollbackTimer: {
-      seconds: ROLLBACK_SECONDS,
-      cancel: sh`stop_rollback_timer ${firewallUnit} ${ROLLBACK_SECONDS}`,
-    },
-  }
-}
-
-/** Open connections survive a wrong rule until the next restart. So the other hosts test new connections. */
-async function blockedPorts(host: Host) {
-  const { cluster, machine } = host
-  const listening = (await listeners(host)).filter(({ address }) => !/^(127\.|\[::1\])/.test(address))
-  const sources = ({ purpose }: OpenPort) =>
-    reachable(purpose === 'peers' ? cluster.members : hostsOf(cluster)).filter(
-      other => other.machine !== machine,
-    )
-  return openPorts(cluster, machine)
-    .filter(({ purpose, port }) => purpose !== 'metrics' && listening.some(socket => socket.port === port))
-    .flatMap(port => sources(port).map(source => cannotConnect(source, host, port)))
-}
-
-async function cannotConnect(from: Host, to: Host, { purpose, address, port }: OpenPort) {
-  if ((await from.output(`timeout 5 bash -c ': </dev/tcp/${address}/${port}'`)) !== undefined) return
-  return failed(`${from.name} cannot connect to ${to.name} for ${purpose} (${address} port ${port})`, {
-    output: `${from.name} may use a source address that is not in the inventory`,
-  })
 }

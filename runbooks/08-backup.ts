@@ -1,8 +1,7 @@
 import { dirname } from 'node:path'
 import { missingCopyProgram } from '../lib/backup/copy.ts'
-import { fetchBackup } from '../lib/backup/fetch.ts'
-import { backupsOn, newestBackupOf } from '../lib/backup/manifest.ts'
-import { takeBackup } from '../lib/backup/save.ts'
+import { newestBackupOf } from '../lib/backup/manifest.ts'
+import { backUpAndFetch, takeBackup } from '../lib/backup/save.ts'
 import { invalidSchedule } from '../lib/backup/schedule.ts'
 import { backupTimeout, renderProgram, renderService, renderTimer } from '../lib/backup/service.ts'
 import { backupRoom, noRoomForBackup, retentionTooLong } from '../lib/backup/space.ts'
@@ -10,10 +9,10 @@ import { inspect, type Member, membersOf } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
 import { compare } from '../lib/core/ensure.ts'
-import { type Host, hostsWhere, onAll, reachable } from '../lib/core/host.ts'
+import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
-import { failed, notice, refused, warning } from '../lib/errors/problem.ts'
+import { refused, warning } from '../lib/errors/problem.ts'
 import {
   backupDirectory,
   backupScript,
@@ -99,7 +98,7 @@ A backup taken after an accident does not replace the good one. Each member keep
     ])
 
     if (!members.length) return
-    const savedOn = options.own.has('now') ? await backUpAndFetch(run) : undefined
+    const savedOn = options.own.has('now') ? await backUpAndFetch(run, members) : undefined
     if (!savedOn && !(await newestBackupOf(members))) await takeBackup(run, members)
 
     // The copies come last, so a broken repository cannot prevent a local backup.
@@ -117,22 +116,6 @@ function notInstalled({ name, cluster, isInstalled }: Member) {
       next: 'set up the cluster first:\nzx runbooks/all.ts',
     })
   )
-}
-
-async function backUpAndFetch(run: Run) {
-  // The new backup is found by its name. With a wrong clock it may not be the newest one.
-  const earlier = (await onAll(run.members, backupsOn)).flat().map(backup => backup.file)
-  const member = await takeBackup(run, run.members, { manual: true })
-
-  let path: string | undefined
-  const fetch = async () => {
-    const backup = (await backupsOn(member)).find(backup => !earlier.includes(backup.file))
-    if (!backup) throw failed('There is no new snapshot to fetch', { next: 'run the same command again' })
-    path = (await fetchBackup(member, backup, run.emit)).path
-  }
-  await run.changeLocally('Fetch the snapshot to this machine', fetch, dataTimeout(run.cluster))
-  if (path) await run.report(notice(`the snapshot is at ${path}`))
-  return member
 }
 
 /** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */

@@ -1,10 +1,13 @@
 import { inspect, membersOf } from '../cluster/state.ts'
 import { dataTimeout } from '../core/data-timeout.ts'
-import { type Host, hostsWhere } from '../core/host.ts'
+import { type Host, hostsWhere, onAll } from '../core/host.ts'
 import type { Run } from '../core/run.ts'
 import { reportDiagnosis } from '../diagnosis/members.ts'
 import { readQuorum } from '../diagnosis/quorum.ts'
+import { failed, notice } from '../errors/problem.ts'
 import { backupDirectory, backupService } from '../inventory/paths.ts'
+import { fetchBackup } from './fetch.ts'
+import { backupsOn } from './manifest.ts'
 import { backupTimeout } from './service.ts'
 import { noRoomForBackup } from './space.ts'
 
@@ -39,5 +42,25 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
       member.change({ ...dataTimeout(run.cluster), timeout, growth })`run_backup ${backupService} ${marker}`,
     { timeout, required: manual },
   )
+  return member
+}
+
+/** Takes a manual backup on one of these hosts, and fetches it to `backup.fetchTo`. Returns that host. */
+export const backUpAndFetch = async (run: Run, hosts: Host[]): Promise<Host> => {
+  // The new backup is found by its name. With a wrong clock it may not be the newest one.
+  const earlier = (await onAll(hosts, backupsOn)).flat().map(backup => backup.file)
+  const member = await takeBackup(run, hosts, { manual: true })
+
+  let path: string | undefined
+  const fetch = async () => {
+    const backup = (await backupsOn(member)).find(backup => !earlier.includes(backup.file))
+    if (!backup) throw failed('There is no new snapshot to fetch', { next: 'run the same command again' })
+    path = (await fetchBackup(member, backup, run.emit)).path
+  }
+  await run.changeLocally('Fetch the snapshot to this machine', fetch, {
+    ...dataTimeout(run.cluster),
+    required: true,
+  })
+  if (path) await run.report(notice(`the snapshot is at ${path}`))
   return member
 }
