@@ -5,7 +5,8 @@ import { inspect, isEstablished } from '../lib/cluster/state.ts'
 import { refusesWrites } from '../lib/cluster/writes.ts'
 import { type Cluster, onAll } from '../lib/core/host.ts'
 import { runbook } from '../lib/core/runbook.ts'
-import { notice } from '../lib/errors/problem.ts'
+import { removedCluster } from '../lib/diagnosis/recovery.ts'
+import { notice, stopIf } from '../lib/errors/problem.ts'
 import { CA_KINDS, isManagedCa } from '../lib/pki/ca.ts'
 import { advertisedAddresses } from '../lib/pki/host-certificates.ts'
 import { copyPki } from '../lib/restic/pki.ts'
@@ -51,6 +52,7 @@ It also updates existing client folders, and names the folders to hand out again
 
     await prefetch(cluster)
     const isNew = !(await inspect(cluster)).members.some(isEstablished)
+    if (!options.own.has('new-cluster')) await stopIf(removedCluster(await inspect(cluster)))
 
     await include(preflight, { membersWillStart: true })
     await include(install)

@@ -70,6 +70,7 @@ const onMember = (cluster: Cluster) => {
     texts: [
       ...paths.startupFiles,
       paths.certificateRecord,
+      paths.removalGuardFile,
       `${paths.releaseDirectory(cluster)}/.manifest`,
       ...pairs.flatMap(({ certificate, directory }) => [certificate, `${directory}/.sums`]),
     ],

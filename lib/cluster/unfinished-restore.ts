@@ -15,7 +15,7 @@ export const unfinishedRestore = ({ members }: ClusterState, running?: string): 
   const [first] = affected
   if (!first) return
   return refused(`${runbookOf(first)} is not finished on ${names(affected)}`, {
-    because: 'no other runbook may start or change a member while its data is being replaced',
+    because: 'no other runbook may start or change a member while its data is being moved or replaced',
     next: `zx runbooks/${unfinishedRunbook(first)}   # resumes`,
   })
 }

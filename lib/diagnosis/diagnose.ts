@@ -11,7 +11,7 @@ import * as paths from '../inventory/paths.ts'
 import { loadedCas } from '../pki/trusted-cas.ts'
 import { mustBeReplaced, survivorsOf } from './data.ts'
 import { readQuorum } from './quorum.ts'
-import { lostData, nothingToJoin } from './recovery.ts'
+import { lostData, nothingToJoin, removedCluster } from './recovery.ts'
 
 // Reads the condition of the members. The plain functions in members.ts turn it into findings.
 
@@ -86,6 +86,7 @@ export const diagnose = (state: ClusterState) =>
     state,
     members: onAll(reachable(state.members), diagnoseMember),
     quorum: readQuorum(state),
+    removed: removedCluster(state),
     survivors: survivorsOf(state),
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
     /** The commands to run if lost disks have cost the cluster its quorum. */

@@ -15,7 +15,8 @@ const STATUS = 'zx runbooks/status.ts'
 
 /** What keeps members from serving. Causes come before their effects. */
 export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
-  const { state, members, quorum } = diagnosis
+  const { state, members, quorum, removed } = diagnosis
+  if (removed) return [fail('member-down', removed.message, removed.details.next)]
   const cuts = ({ name }: MemberDiagnosis) => cutOffFrom(name, quorum).length
   const mostIsolatedFirst = members.toSorted((a, b) => cuts(b) - cuts(a))
   // A hung disk blocks the replacement of other members. A member without a leader is stalled only as an effect.
@@ -34,6 +35,8 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
 export const reportDiagnosis = async ({ cluster, report }: Run): Promise<void> => {
   const state = await inspect(cluster)
   if (!state.members.some(member => member.hasData)) return
+  // A removal stops members on purpose.
+  if (state.members.some(member => unfinishedRunbook(member) === '19-remove.ts')) return
   const { healthy, cutLinks } = await readQuorum(state)
   if (healthy.length === state.members.length && !cutLinks.length) return
   const urgent = memberFindings(await diagnose(state)).filter(({ level }) => level === 'fail')

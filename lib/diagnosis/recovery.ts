@@ -48,6 +48,8 @@ const localTrace = ({ name, backup, pki }: ClusterSpec): string | undefined => {
 const hasBackups = (host: Host) => host.output(sh`ls -d ${backupDirectory(host.cluster)}/*.db 2>/dev/null`)
 const hasRenamedData = (host: Host) =>
   host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.before-*/member 2>/dev/null`)
+const hasRemovedData = (host: Host) =>
+  host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.removed-*/member 2>/dev/null`)
 
 /** Evidence that the cluster has existed. Certificates prove nothing: 05-pki installs them before the first start. */
 const tracesOf = async (state: ClusterState): Promise<string[]> => {
@@ -55,6 +57,7 @@ const tracesOf = async (state: ClusterState): Promise<string[]> => {
   const found = await gather({
     'there are backups': hostsWhere(members, hasBackups),
     'there is renamed data': hostsWhere(members, hasRenamedData),
+    'there is data of a removed cluster': hostsWhere(members, hasRemovedData),
     // A bootstrap writes its marker file before the settings, and removes it after the cluster has formed.
     'there are member settings': members.filter(member => member.tlsPhase && !member.isBootstrapping),
   })
@@ -147,6 +150,22 @@ const unusableData = async (state: ClusterState, members: Member[]): Promise<Pro
   return refused(sentences.join('. '), {
     state: 'no data was changed',
     next: (await recovery(state)).join('\n'),
+  })
+}
+
+/** 19-remove has removed the cluster, and no member was set up since then. */
+export const removedCluster = async (state: ClusterState): Promise<Problem | undefined> => {
+  if (state.members.some(member => member.hasData || member.hasManagedUnit || member.restoreMarker)) return
+  const members = await hostsWhere(reachable(state.members), hasRemovedData)
+  if (!members.length) return
+  return refused(`The cluster ${state.name} was removed from ${names(members)}`, {
+    next: [
+      'remove it from the inventory too. Or bring it back:',
+      ...(await recovery(state)),
+      'zx runbooks/all.ts',
+      'Or start again without the old keys:',
+      'zx runbooks/all.ts --new-cluster',
+    ].join('\n'),
   })
 }
 

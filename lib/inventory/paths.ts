@@ -12,11 +12,16 @@ export const etcdDirectory = '/etc/etcd'
 export const configFile = `${etcdDirectory}/etcd.yaml`
 export const environmentFile = '/etc/default/etcd'
 export const profileFile = '/etc/profile.d/etcd.sh'
+export const stateDirectory = '/var/lib/etcd-runbooks'
+/** Has an empty file for each service package that `install_package` has added. */
+export const installedPackages = `${stateDirectory}/installed`
 
 /** Has the CA files, and one symlinked directory for each key pair, so a pair is replaced atomically. */
 export const sslDirectory = `${etcdDirectory}/ssl`
 export const clientCaFile = `${sslDirectory}/client-ca.crt`
 export const peerCaFile = `${sslDirectory}/peer-ca.crt`
+/** The files of `etcd.discoveryTls`. */
+export const discoverySsl = `${sslDirectory}/discovery`
 /** The certificate revocation list. etcd reads it at each handshake, and rejects all clients if it is missing. */
 export const revokedFile = `${sslDirectory}/revoked.crl`
 /** Serial numbers of the certificates of all members, past and present. */
@@ -67,6 +72,8 @@ export const manifestFile = (cluster: ClusterSpec) => `${cluster.install.directo
 /** A drop-in that blocks the package's unit until the managed unit is installed. */
 export const guardDirectory = `${unitFile}.d`
 export const guardFile = `${guardDirectory}/etcd-runbooks.conf`
+/** A drop-in that 19-remove leaves. It blocks the unit that the managed unit had replaced. */
+export const removalGuardFile = `${guardDirectory}/removed-cluster.conf`
 
 export const dataDirectory = (cluster: ClusterSpec, member: HostSpec) =>
   `${cluster.etcd.dataBase}/${member.name}.etcd`

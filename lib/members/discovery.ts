@@ -7,18 +7,17 @@ import type { Host } from '../core/host.ts'
 import { type Script, sh } from '../core/script.ts'
 import { usage } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { binary, bootstrapMarker, ETCD_USER, sslDirectory } from '../inventory/paths.ts'
+import { binary, bootstrapMarker, discoverySsl, ETCD_USER, sslDirectory } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
 import { directory, file } from '../system/files.ts'
 
 // How the members of a new cluster find each other (etcd docs, "Clustering"). dns-srv.ts checks the DNS records.
 
-const FOLDER = `${sslDirectory}/discovery`
 /** The keys of `etcd.discoveryTls`, with their options for etcdctl. */
 const TLS_FILES = [
-  { key: 'ca', path: `${FOLDER}/ca.crt`, option: 'cacert' },
-  { key: 'certificate', path: `${FOLDER}/tls.crt`, option: 'cert' },
-  { key: 'key', path: `${FOLDER}/tls.key`, option: 'key' },
+  { key: 'ca', path: `${discoverySsl}/ca.crt`, option: 'cacert' },
+  { key: 'certificate', path: `${discoverySsl}/tls.crt`, option: 'cert' },
+  { key: 'key', path: `${discoverySsl}/tls.key`, option: 'key' },
 ] as const
 /** A dry run creates no token. */
 const PLACEHOLDER = 'created-before-the-first-start'
@@ -40,7 +39,7 @@ export const readDiscoveryTls = (cluster: ClusterSpec) =>
 /** The files of `etcd.discoveryTls` on a member. Only the etcd user can read the key. */
 export const discoveryCertificates = ({ cluster }: Host): Resource[] => [
   directory(sslDirectory),
-  directory(FOLDER),
+  directory(discoverySsl),
   ...readDiscoveryTls(cluster).map(({ key, path, text }) =>
     file(path, text, {
       marker: '-----BEGIN',

@@ -65,6 +65,7 @@ export const etcdUnit = (member: Member, phase: TlsPhase, joining?: Settings): R
   ...(member.cluster.etcd.style === 'flags'
     ? settingsFiles(member, phase, joining)
     : [serviceFile(unitFile, renderUnit(member.cluster, member), { effective: effectiveUnit })]),
+  noFile(paths.removalGuardFile),
   unit(UNIT, { atBoot: member.hasData || !member.cluster.members.some(isEstablished) }),
 ]
 

@@ -119,11 +119,16 @@ export const trustsAnotherCa = async (host: Host): Promise<Problem | undefined> 
 }
 
 /** The client CA is in the system trust store if `pki.trustStore` is set, and is removed from it otherwise. */
-export const systemTrust: Resource = async host => {
+export const systemTrust: Resource = host =>
+  trustStoreWith(host, host.cluster.pki.trustStore ? splitPem(wantedCas(host.cluster, 'client')) : [])
+
+/** The system trust store without the cluster's CAs. */
+export const noSystemTrust: Resource = host => trustStoreWith(host, [])
+
+const trustStoreWith = async (host: Host, wanted: string[]): ReturnType<Resource> => {
   const name = `etcd-runbooks-${host.cluster.name}`
   const output = (await host.output(sh`read_trust_store ${name}`)) ?? ''
   const found = splitPem(output)
-  const wanted = host.cluster.pki.trustStore ? splitPem(wantedCas(host.cluster, 'client')) : []
   if (String(found) === String(wanted) && !/^unfinished$/m.test(output)) return
   if (/^none$/m.test(output))
     throw refused(`${host.name} has no system trust store`, {

@@ -50,7 +50,8 @@ const cannotStart = async (member: Member) => {
     })
 }
 
-const dataIsMountPoint = async (host: Host) =>
+/** The data directory cannot be renamed. */
+export const dataIsMountPoint = async (host: Host) =>
   (await host.output(sh`mountpoint -q ${dataDirectory(host.cluster, host)}`)) !== undefined &&
   refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
     next: 'mount the disk one directory higher, at etcd.dataBase of the inventory',

@@ -10,7 +10,7 @@ import { unifiedDiff } from '../output/diff.ts'
 export const MANAGED = 'Managed by etcd-runbooks'
 /** The first line of files that people read. */
 export const HEADER = `# ${MANAGED}. A change made here is undone by the next run.`
-const UNITS = '/etc/systemd/system/'
+export const UNITS = '/etc/systemd/system/'
 
 export type Attributes = { owner: string; group: string; mode: string }
 
@@ -37,7 +37,7 @@ type FileOptions = Partial<Attributes> & {
   marker?: string
   /** A command that must accept the new file before it replaces the old file. */
   checkedBy?: string
-  /** The package that ships this file. Its unchanged version is replaced without --adopt. */
+  /** The package that ships this file. Its unchanged version is replaced without --adopt, and kept as .before. */
   from?: string
   /** Also show the diff of a new file. */
   shown?: boolean
@@ -48,7 +48,8 @@ type FileOptions = Partial<Attributes> & {
 /** For `effective`: every change of the text needs a restart. */
 export const whole = (text: string): string => text
 
-const isAsPackaged = async (host: Host, path: string, name: string): Promise<boolean> =>
+/** Whether a configuration file is unchanged since the package `name` installed it. */
+export const isAsPackaged = async (host: Host, path: string, name: string): Promise<boolean> =>
   (await host.output(`if command -v dpkg-query; then
   dpkg-query -W -f '\${Conffiles}\\n' ${name} | grep "^ ${path} $(md5sum <${path} | cut -c1-32)"
 else
@@ -86,7 +87,7 @@ export const file =
       diff: found || shown ? diff : undefined,
       unmanaged,
       script: sh`
-        ${unmanaged ? sh`keep_before ${path}` : []}
+        ${isManaged ? [] : sh`keep_before ${path}`}
         ${checkedBy ? sh`checked_by ${checkedBy.split(' ')}` : []}
         put_file ${words} ${sum} ${upload(content)}`,
       daemonReload: path.startsWith(UNITS),
@@ -116,7 +117,7 @@ export const noFile =
       script: sh`
         ${isUnit ? sh`disable_unit --now ${basename(path)}` : []}
         remove_file ${path}`,
-      daemonReload: isUnit,
+      daemonReload: path.startsWith(UNITS),
       restarts,
     }
   }
@@ -162,11 +163,12 @@ export const link =
     }
   }
 
-/** A marked block in an unmanaged file. The rest of the file stays byte for byte. */
+/** A marked block in an unmanaged file. Without `lines`, the block is removed. The rest of the file stays byte for byte. */
 export const block =
   (path: string, name: string, lines: string[]): Resource =>
   async host => {
     const [found, text = ''] = await Promise.all([host.file(path), host.text(path)])
+    if (!lines.length && !text.includes(`# BEGIN ${name}\n`)) return
     if (found && found.type !== 'file')
       throw refused(`${path} on ${host.name} is a ${found.type}, and a block can only be added to a file`, {
         state: 'it was not changed',
@@ -178,12 +180,12 @@ export const block =
     const last = present.findIndex((line, at) => line === end && present.lastIndexOf(begin, at) >= 0)
     const [from, to] =
       last < 0 ? [present.length, present.length] : [present.lastIndexOf(begin, last), last + 1]
-    const wanted = [begin, ...lines, end]
+    const wanted = lines.length ? [begin, ...lines, end] : []
     if (present.slice(from, to).join('\n') === wanted.join('\n')) return
     return {
       resource: `block ${name} in ${path}`,
-      how: last < 0 ? 'add the block' : 'update the block',
+      how: last < 0 ? 'add the block' : `${lines.length ? 'update' : 'remove'} the block`,
       diff: unifiedDiff(text, `${present.toSpliced(from, to - from, ...wanted).join('\n')}\n`),
-      script: sh`put_block ${path} ${begin} ${end} ${upload(`${wanted.join('\n')}\n`)}`,
+      script: sh`put_block ${path} ${begin} ${end} ${upload(wanted.map(line => `${line}\n`).join(''))}`,
     }
   }

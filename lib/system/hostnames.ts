@@ -15,6 +15,12 @@ export const hostname = (name: string): Resource[] => [
   },
 ]
 
+const hostsBlock = (cluster: string, lines: string[]) =>
+  block('/etc/hosts', `etcd-runbooks ${cluster}`, lines)
+
+/** /etc/hosts without the cluster's block. */
+export const noHostsEntries: Resource = host => hostsBlock(host.cluster.name, [])(host)
+
 /** The cluster's names as a marked block in /etc/hosts: `address name.domain name` for every host (hosts(5)). */
 export const hostsEntries = ({ cluster }: Host): Resource[] => {
   const names = new Map<string, Set<string>>()
@@ -26,5 +32,5 @@ export const hostsEntries = ({ cluster }: Host): Resource[] => {
     names.set(address, new Set([...(names.get(address) ?? []), ...full, name, hostname]))
   }
   const lines = [...names].map(([address, words]) => [address, ...words].join(' '))
-  return lines.length ? [block('/etc/hosts', `etcd-runbooks ${cluster.name}`, lines)] : []
+  return lines.length ? [hostsBlock(cluster.name, lines)] : []
 }

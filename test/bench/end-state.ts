@@ -9,7 +9,7 @@ import type { TestLab } from '../reliability/lab.ts'
 
 /** Ignored files: manifests, checksums, replaced package files and user IDs. */
 const BOOKKEEPING =
-  /\/\.(?:manifest|sums)$|haproxy\.cfg\.before$|^\/etc\/(?:passwd|group)$|^\/var\/lib\/haproxy|__pycache__/
+  /\/\.(?:manifest|sums)$|haproxy\.cfg\.before$|^\/etc\/(?:passwd|group)$|^\/var\/lib\/(?:haproxy|etcd-runbooks\/installed)|__pycache__/
 
 /** The runbooks switch key pairs with a link. Compare only its target. */
 const PAIR = /\/\.(server|peer|client|check)-[0-9a-f]+(?=\/|$)/

@@ -241,7 +241,7 @@ test('an unmanaged file is refused, or kept as a copy with --adopt', async () =>
   assert.deepEqual(hostsThatRan(w, 'keep_before'), ['etcd2'])
 })
 
-test('the unchanged file of a package is replaced without a copy', async () => {
+test('the unchanged file of a package is replaced without --adopt, and kept for a removal', async () => {
   const w = simulate(demo, { output: (_, script) => (script.includes('Conffiles') ? '' : undefined) })
   w.write('etcd2', '/etc/some.conf', 'from the package')
   assert.equal(
@@ -250,7 +250,7 @@ test('the unchanged file of a package is replaced without a copy', async () => {
     ),
     3,
   )
-  assert.deepEqual(hostsThatRan(w, 'keep_before'), [])
+  assert.deepEqual(hostsThatRan(w, 'keep_before'), ['etcd2'])
 })
 
 test('a resource that still differs after its change stops the run', async () => {

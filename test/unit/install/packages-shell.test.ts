@@ -4,12 +4,13 @@ import { type TestContext, test } from 'node:test'
 import { linesOf } from '../../../lib/util/text.ts'
 import { call, sandbox } from '../sandbox.ts'
 
-const TOOLS = 'cat chmod cut dash date dirname head mkdir mv rm rmdir setsid sha256sum stat sync'.split(' ')
+const TOOLS =
+  'install cat chmod cut dash date dirname head mkdir mv rm rmdir setsid sha256sum stat sync'.split(' ')
 const HOLD = 'systemd/system/etcd.service.d/etcd-runbooks-hold.conf'
 
 /** A host with one package manager. Each stub logs its arguments. */
 const scene = (t: TestContext, programs: Record<string, string>, version = '3.4.23') => {
-  const box = sandbox(t, { '/run/systemd': 'systemd', '/usr/bin': 'work' })
+  const box = sandbox(t, { '/run/systemd': 'systemd', '/usr/bin': 'work', '/var/lib/etcd-runbooks': 'state' })
   // Hides the real package manager.
   for (const tool of TOOLS) symlinkSync(`/usr/bin/${tool}`, box.at(`stubs/${tool}`))
   for (const [name, body] of Object.entries({ systemctl: '', ...programs }))

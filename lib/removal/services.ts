@@ -1,0 +1,82 @@
+import type { Resource } from '../core/ensure.ts'
+import { sh } from '../core/script.ts'
+import { readPackages } from '../install/packages.ts'
+import * as paths from '../inventory/paths.ts'
+import { configuredVirtualIp, holdsVirtualIp } from '../load-balancer/virtual-ip.ts'
+import { isAsPackaged, UNITS } from '../system/files.ts'
+import { isManaged } from './files.ts'
+
+/** A unit that is stopped and disabled. A unit with unmanaged `settings` keeps running. */
+const stopped =
+  (name: string, settings = UNITS + name): Resource =>
+  async host => {
+    const [{ ActiveState, UnitFileState }, isOwn] = await Promise.all([
+      host.unit(name),
+      isManaged(host, settings),
+    ])
+    if (!isOwn || (ActiveState === 'inactive' && UnitFileState !== 'enabled')) return
+    return {
+      resource: `unit ${name}`,
+      how: 'stop, disable',
+      script: sh`stop_and_disable ${name}`,
+      timeout: 180,
+    }
+  }
+
+/** A keepalived that was killed leaves its address behind. */
+const noVirtualIp: Resource = async host => {
+  const address = await configuredVirtualIp(host)
+  if (!address || !(await holdsVirtualIp(host))) return
+  return { resource: `virtual IP ${address}`, how: 'remove', script: sh`ip address flush to ${address}` }
+}
+
+/** No managed service runs, now or after a reboot. The firewall is not included. */
+export const stoppedServices: Resource[] = [
+  stopped(paths.backupTimer),
+  stopped(paths.backupService),
+  stopped(paths.UNIT),
+  stopped(paths.keepalivedUnit, paths.keepalivedConfig),
+  noVirtualIp,
+  stopped(paths.haproxyUnit, paths.haproxyConfig),
+]
+
+/** Purges a package that `install_package` has recorded, unless it now has unmanaged settings. */
+const purged =
+  (name: string, settings: string): Resource =>
+  async host => {
+    const record = `${paths.installedPackages}/${name}`
+    if (!(await host.file(record))) return
+    const isUnused =
+      !(await host.file(settings)) ||
+      (await isManaged(host, settings)) ||
+      (await isAsPackaged(host, settings, name))
+    return {
+      resource: `package ${name}`,
+      how: isUnused ? 'purge' : `keep: ${settings} is unmanaged`,
+      script: sh`
+        ${isUnused ? sh`purge_package ${name}` : []}
+        remove_file ${record}`,
+      timeout: 600,
+    }
+  }
+
+/** etcd's packages stay installed. Debian's purge deletes /var/lib/etcd, and cleanup jobs purge removed packages. */
+const unheldEtcd: Resource = async host => {
+  const manifest = paths.manifestFile(host.cluster)
+  if (!(await host.file(manifest))) return
+  const held = (await readPackages(host)).packages.filter(({ isHeld }) => isHeld).map(({ name }) => name)
+  return {
+    resource: 'packages of etcd',
+    how: 'unhold',
+    script: sh`
+      ${held.length ? sh`unhold_packages ${held}` : []}
+      remove_file ${manifest}`,
+  }
+}
+
+/** nftables, ufw and restic stay, because nothing shows whether other programs use them. */
+export const noManagedPackages: Resource[] = [
+  unheldEtcd,
+  purged('keepalived', paths.keepalivedConfig),
+  purged('haproxy', paths.haproxyConfig),
+]

@@ -1,0 +1,241 @@
+import { basename, dirname, relative } from 'node:path'
+import { backUpAndFetch } from '../lib/backup/save.ts'
+import { connectedClients } from '../lib/clients/endpoints.ts'
+import { differentMembers } from '../lib/cluster/identity.ts'
+import { inspect, inspectMembers, leader, type Member, serving } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { compare } from '../lib/core/ensure.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { sh } from '../lib/core/script.ts'
+import { firstFailure, notice, refused, warning } from '../lib/errors/problem.ts'
+import { firewallService, noFirewall } from '../lib/firewall/service.ts'
+import * as paths from '../lib/inventory/paths.ts'
+import { type Marker, markerOf, timestampOf, writeJson } from '../lib/members/marker.ts'
+import { dataPaths, stopMember } from '../lib/members/replace-data.ts'
+import { notGone, notThisMember, ofAnotherCluster } from '../lib/removal/checks.ts'
+import { noManagedFiles, ownDirectories, pathsIn } from '../lib/removal/files.ts'
+import { noManagedPackages, stoppedServices } from '../lib/removal/services.ts'
+import {
+  type Backup,
+  describeContent,
+  localBackups,
+  memberBackups,
+  pickLatest,
+  RESTORE,
+  revisionOf,
+  utcMinute,
+} from '../lib/restore/catalog.ts'
+import { dataIsMountPoint } from '../lib/restore/checks.ts'
+import { leftOut } from '../lib/restore/options.ts'
+import { listed, names } from '../lib/util/text.ts'
+
+const REQUIRED = { required: true }
+
+export default runbook(
+  import.meta,
+  {
+    title: 'Remove',
+    summary: 'Remove a cluster; keep data and backups',
+    about: `
+Removes the cluster from its machines. It names the connected clients, and you must type the cluster's name. To remove only
+one member, use 11-members.
+
+First it saves a last backup, test-restores it, and fetches it to this machine. If that fails, the cluster keeps serving.
+Then all members but one stop, which ends all writes. If clients wrote in between, that member saves another backup.
+A cluster with one member accepts writes until it stops, so stop its clients first.
+
+Then all services stop, and the managed files, keys and firewall rules are removed. Replaced files come back from their
+.before copies, but their services stay disabled. The data directories are renamed, and the backups stay. The run prints both
+places, and the commands that bring the cluster back. docs/hosts.md lists everything that stays.
+
+To resume an interrupted removal, run this runbook again. Until then other runbooks refuse to change the cluster.`,
+    options: {
+      'without NAME': 'leave out these unreachable hosts (NAME,…)',
+      'skip-backup': 'take no last backup, as when etcd cannot start',
+    },
+    examples: [
+      'zx runbooks/19-remove.ts --dry-run  # list the clients and every change',
+      "zx runbooks/19-remove.ts            # asks for the cluster's name",
+      'zx runbooks/19-remove.ts --without etcd3  # etcd3 is gone',
+    ],
+    takes: ['confirm-cluster'],
+    wholeCluster: true,
+    needs: ({ hosts, options }) => hosts.filter(({ name }) => !leftOut(options).includes(name)),
+  },
+  async run => {
+    const { cluster, options, check, change, ensure, rolling } = run
+    const hosts = reachable(run.hosts)
+    // A member and a load balancer can share a machine.
+    const allMachines = hosts.filter(host => host === hosts.find(({ machine }) => machine === host.machine))
+
+    const state = await inspect(cluster)
+    const members = reachable(state.members)
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
+    await check(
+      'Check that the hosts belong to this cluster',
+      firstFailure(
+        hosts.map(ofAnotherCluster),
+        members.map(notThisMember),
+        differentMembers(state),
+        leftOut(options).map(name => notGone(state, name)),
+      ),
+    )
+    const machines = await hostsWhere(allMachines, hasSomethingToRemove)
+    if (!machines.length) return showWhatStays(run)
+
+    const interrupted = members.map(markerOf).find(Boolean)
+    const timestamp = interrupted?.timestamp ?? timestampOf(new Date())
+    const needsBackup = !options.own.has('skip-backup') && members.some(member => member.hasData)
+    await check('Check that the data can be renamed', members.map(dataIsMountPoint))
+    if (needsBackup && !interrupted) await check('Check that a last backup is possible', cannotBackUp(run))
+    await confirm(run, machines)
+    if (needsBackup && !interrupted) await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
+
+    const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
+    const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
+    await change('Write the marker files', machines, mark, REQUIRED)
+
+    await stopCluster(run, needsBackup)
+    await ensure('Stop and disable all managed services', machines, () => stoppedServices, REQUIRED)
+    await renameData(run, timestamp)
+
+    // Removing ufw rules can block ssh. So this change also has the rollback timer, but no second question.
+    const firewall = { ...firewallService(run), confirm: undefined, blocked: undefined }
+    await rolling('Remove the firewall rules', machines, noFirewall, firewall, REQUIRED)
+    await ensure('Remove managed files, restore replaced files', machines, noManagedFiles, REQUIRED)
+    await ensure('Remove packages and package holds', machines, () => noManagedPackages, REQUIRED)
+
+    const finish = (host: Host) => host.change`
+      reload_units
+      rm -rf ${paths.stateDirectory}/kept /var/lib/systemd/timers/stamp-${paths.backupTimer}
+      remove_if_empty ${ownDirectories(host)}
+      remove_file ${markerFile(host)}
+      remove_if_empty ${paths.installedPackages} ${paths.stateDirectory}`
+    await change('Remove empty directories and the marker files', machines, finish, REQUIRED)
+    if (!options.dryRun) await showWhatStays(run)
+  },
+)
+
+/** On a member, this file blocks the other runbooks. */
+function markerFile(host: Host) {
+  return host.role === 'member' ? paths.restoreMarker(host.cluster, host) : `${paths.stateDirectory}/removing`
+}
+
+async function hasSomethingToRemove(host: Host) {
+  const resources = [...noFirewall(host), ...(await noManagedFiles(host)), ...noManagedPackages]
+  return (await host.file(markerFile(host))) || (await compare(host, resources)).length
+}
+
+/** The leader has every acknowledged write. Without a leader, it is the running member with the highest revision. */
+async function newestMember(cluster: Cluster): Promise<Member | undefined> {
+  const state = await inspect(cluster)
+  const running = state.members.filter(member => member.isActive)
+  const revisions = await onAll(running, revisionOf)
+  return leader(state) ?? running[revisions.indexOf(Math.max(...revisions))]
+}
+
+async function lastBackup(cluster: Cluster, onMembers: Backup[] = []) {
+  const fetched = localBackups(cluster).map(manifest => ({ manifest }))
+  return pickLatest(await inspect(cluster), [...fetched, ...onMembers])?.manifest
+}
+
+async function cannotBackUp({ cluster, options }: Run) {
+  const member = await newestMember(cluster)
+  const without = leftOut(options).length ? ` --without ${leftOut(options)}` : ''
+  const orSkip = `Or keep only the renamed data and the older backups:\nzx runbooks/19-remove.ts --skip-backup${without}`
+  if (!member)
+    return refused('No member can save a last backup', {
+      because: 'etcd is stopped, or still waits for quorum',
+      next: `start the cluster first. This command shows how:\nzx runbooks/status.ts\n${orSkip}`,
+    })
+  if (!(await member.file(paths.backupScript(cluster))))
+    return refused(`${member.name} has no backup service`, {
+      next: `install it first:\nzx runbooks/08-backup.ts --limit ${reachable(cluster.members).map(({ name }) => name)}\n${orSkip}`,
+    })
+  if (!serving(member.cluster).length)
+    return warning(
+      `The cluster has no quorum. The last backup comes from ${member.name}, and may lack recent writes.`,
+    )
+}
+
+async function confirm({ cluster, options, report, agreeByName }: Run, machines: Host[]) {
+  const connected = await connectedClients(cluster)
+  const users = Object.keys(cluster.access ?? {})
+  await report(
+    connected.length > 0 && warning(`Clients are connected from ${listed(connected)}.`),
+    users.length > 0 && warning(`The inventory lists these clients: ${listed(users)}.`),
+    options.own.has('skip-backup') && warning('This run takes no last backup.'),
+  )
+  await agreeByName(`All clients lose the cluster ${cluster.name}. This removes it from ${names(machines)}.
+The data directories are renamed, and the backups stay.`)
+}
+
+/** A member without quorum accepts no writes, but it can still save a snapshot. */
+async function stopCluster(run: Run, needsBackup: boolean) {
+  const { cluster, change } = run
+  const stop = (member: Host) => member.change`
+    disable_unit ${paths.UNIT}
+    ${stopMember(member)}`
+
+  const last = needsBackup ? await newestMember(cluster) : undefined
+  const others = (await inspect(cluster)).members.filter(
+    member =>
+      member.hasManagedUnit && member.service.ActiveState !== 'inactive' && member.name !== last?.name,
+  )
+  await change('Stop members to end all writes', others, stop, REQUIRED)
+  if (!last) return
+  if (!run.options.dryRun && (await revisionOf(last)) !== (await lastBackup(cluster))?.revision)
+    await backUpAndFetch(run, [last])
+  await change('Stop the last member', [last], stop, REQUIRED)
+}
+
+async function renameData({ members, change }: Run, timestamp: string) {
+  const withData = (await inspectMembers(members)).filter(member => member.hasData || member.hasWal)
+  const renamed = (path: string) => `${path}.removed-${timestamp}`
+  const rename = (host: Host) => host.change`
+    ${stopMember(host)}
+    ${dataPaths(host).map(path => sh`rename_data ${path} ${renamed(path)}`)}`
+  const notes = withData.flatMap(host =>
+    dataPaths(host).map(path => ({ host: host.name, what: `data ${path}`, how: `-> ${renamed(path)}` })),
+  )
+  await change('Rename the data directories', withData, rename, { ...REQUIRED, notes })
+}
+
+async function keptOn(member: Host) {
+  const backups = paths.backupDirectory(member.cluster)
+  const data = await Promise.all(
+    dataPaths(member).map(path => pathsIn(member, dirname(path), `${basename(path)}.removed-*`)),
+  )
+  const rows = data.flat().map(path => [member.name, 'data', path])
+  return (await member.file(backups)) ? [...rows, [member.name, 'backups', backups]] : rows
+}
+
+async function showWhatStays({ cluster, hosts, members, table, report }: Run) {
+  const rows = (await onAll(reachable(members), keptOn)).flat()
+  if (localBackups(cluster).length) rows.push(['here', 'backups', relative('.', cluster.backup.fetchTo)])
+  if (rows.length) table({ columns: ['host', 'keeps', 'path'], rows })
+
+  const having = (path: string) => hostsWhere(reachable(members), member => member.file(path))
+  const blocked = await having(paths.removalGuardFile)
+  const packaged = await having('/var/lib/dpkg/info/etcd-server.postrm')
+  const gone = hosts.filter(host => host.unreachable)
+  const backup = await lastBackup(cluster, await memberBackups(cluster))
+  const replaced = [paths.unitFile, paths.configFile, paths.environmentFile, paths.profileFile]
+  const adopt = (await Promise.all(replaced.map(having))).flat().length ? ' --adopt' : ''
+  await report(
+    gone.length > 0 &&
+      warning(`Nothing was removed from ${names(gone)}. If a machine comes back, run this runbook again.`),
+    packaged.length > 0 &&
+      warning(`Do not purge the package etcd-server on ${names(packaged)}. A purge deletes /var/lib/etcd.`),
+    blocked.length > 0 &&
+      notice(`The previous ${paths.UNIT} is back on ${names(blocked)}. This file keeps it from starting without data:
+${paths.removalGuardFile}`),
+    backup &&
+      notice(`The last backup is from ${utcMinute(backup.at)}: ${describeContent(backup)}.
+To bring the cluster back, keep the inventory and the CAs, and run:
+${RESTORE} ${backup.file} --set-up${adopt}
+zx runbooks/all.ts${adopt}`),
+  )
+}

@@ -1,0 +1,132 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { listManifests, type Manifest } from '../../../lib/backup/manifest.ts'
+import * as paths from '../../../lib/inventory/paths.ts'
+import { HEADER } from '../../../lib/system/files.ts'
+import install from '../../../runbooks/01-install.ts'
+import remove from '../../../runbooks/19-remove.ts'
+import { manifestAt, withChecksum } from '../backup/fixture.ts'
+import { killedRuns, moments } from '../kill.ts'
+import { started, withConfig } from '../members/started.ts'
+import { runningCluster } from '../pki/running-cluster.ts'
+import type { Machine } from '../simulated-machine.ts'
+
+const demo = withConfig()
+const ETCD3 = demo.members[2]!.machine
+
+/** Renames a path with everything below it. Without `to`, it deletes them. */
+const move = ({ files }: Machine, [from = '', to]: string[]) => {
+  for (const [path, file] of [...files].filter(([path]) => paths.isInDirectory(path, from))) {
+    files.delete(path)
+    if (to) files.set(path.replace(from, to), file)
+  }
+}
+
+const running = async (backupError?: string) => {
+  const backups: Manifest[] = []
+  const disable = (m: Machine, [unit]: string[]) => void m.files.delete(`enabled ${unit}`)
+  const w = await started(demo, {
+    functions: {
+      run_backup: () => backupError ?? void backups.push(manifestAt(`06:1${backups.length}`)),
+      disable_unit: disable,
+      stop_and_disable: disable,
+      stop_member: m => Object.assign(m, { runs: false }),
+      rename_data: move,
+      remove_release: move,
+      restore_before: (m, [path]) => move(m, [`${path}.before`, path!]),
+      rm: () => {},
+      remove_if_empty: () => {},
+    },
+    output: (_, script) => {
+      if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
+      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
+      if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
+      if (script.startsWith('connected')) return '10.9.9.9:40000'
+    },
+  })
+  for (const { name } of demo.members) {
+    w.write(name, paths.backupScript(demo), HEADER)
+    w.write(name, paths.releaseDirectory(demo), '')
+  }
+  return w
+}
+type World = Awaited<ReturnType<typeof running>>
+const filesOn = (w: World) => w.machines.get(ETCD3)!.files
+
+test('19 names the clients before it asks, and a dry run changes nothing', async () => {
+  const w = await running()
+  assert.ok(await w.run(remove, ['--dry-run']))
+  w.events.length = 0
+  w.onAsked(() => assert.fail('no answer'))
+  await assert.rejects(w.run(remove), /no answer/)
+  assert.match(JSON.stringify(w.events), /Clients are connected from 10.9.9.9/)
+  assert.deepEqual(w.log, [])
+})
+
+test('19 keeps the data and unmanaged files, and blocks a restored unit, also after a kill', async () => {
+  const adopted = async () => {
+    const w = await running()
+    w.write('etcd3', `${paths.unitFile}.before`, 'old unit')
+    w.write('etcd3', paths.haproxyConfig, 'unmanaged')
+    w.write('etcd3', `${paths.haproxyConfig}.before`, 'older')
+    w.write('etcd3', paths.peerCaFile, 'unmanaged')
+    return w
+  }
+  const reference = await adopted()
+  await reference.run(remove)
+  const files = filesOn(reference)
+  assert.deepEqual([...files].flatMap(([path, { text }]) => (text ? path : [])).sort(), [
+    paths.peerCaFile,
+    paths.haproxyConfig,
+    `${paths.haproxyConfig}.before`,
+    paths.unitFile,
+    paths.removalGuardFile,
+  ])
+  assert.equal(files.get(paths.unitFile)?.text, 'old unit')
+  assert.match(reference.state(), /etcd3\.etcd\.removed-\w+\/member/)
+  assert.equal(await reference.run(remove), 0)
+
+  const result = (w: World) => w.state().replace(/removed-\d\w+/g, '')
+  for await (const { w, at } of killedRuns(moments(reference.log.length, 6), adopted, w => w.run(remove))) {
+    if (filesOn(w).has(paths.restoreMarker(demo, demo.members[2]!)))
+      await assert.rejects(w.run(install), /19-remove is not finished/)
+    await w.run(remove)
+    assert.equal(result(w), result(reference), `killed after ${at} commands`)
+  }
+})
+
+test('the cluster keeps serving if the last backup fails', async () => {
+  const w = await running('the disk is full')
+  const before = w.state()
+  await assert.rejects(w.run(remove), { exit: 1 })
+  assert.equal(w.state(), before)
+})
+
+const edit = (path: string, from: string, to: string) => (w: World) =>
+  w.write('etcd3', path, filesOn(w).get(path)!.text!.replace(from, to))
+
+const REFUSALS: [message: string, cause: (w: World) => unknown, ...words: string[]][] = [
+  ['etcd3 belongs to the cluster shop', edit(paths.unitFile, 'of demo', 'of shop')],
+  ['etcd3 has its data in /srv/', edit(paths.configFile, '/var/lib/', '/srv/')],
+  ['etcd3 has an etcd that these runbooks do not manage', edit(paths.unitFile, HEADER, '')],
+  ['09-restore is not finished', w => w.write('etcd3', paths.restoreMarker(demo, demo.members[2]!), '{}')],
+  ['No member can save a last backup', w => demo.members.map(({ name }) => w.crash(name))],
+  [
+    'etcd1 has no backup service',
+    w => [...w.machines.values()].map(m => move(m, [paths.backupScript(demo)])),
+  ],
+  ['etcd3 is not an unreachable host', () => {}, '--without', 'etcd3'],
+  ['etcd still runs on etcd3', w => w.switchOff(ETCD3), '--without', 'etcd3'],
+]
+for (const [message, cause, ...words] of REFUSALS)
+  test(`19 refuses: ${message}`, async () => {
+    const w = await running()
+    cause(w)
+    await assert.rejects(w.run(remove, words), { exit: 5, message: new RegExp(message) })
+    assert.deepEqual([w.log, w.asked], [[], []])
+  })
+
+test('19 refuses a cluster with the same name and another CA', async () => {
+  const [production, staging] = [await runningCluster(), await runningCluster()]
+  await assert.rejects(production.w.run(remove, [], staging.demo), { exit: 5, message: /with another CA/ })
+})
