@@ -1,11 +1,12 @@
 import { basename, dirname, relative } from 'node:path'
 import { backUpAndFetch } from '../lib/backup/save.ts'
+import { backupTimeout } from '../lib/backup/service.ts'
 import { connectedClients } from '../lib/clients/endpoints.ts'
 import { differentMembers } from '../lib/cluster/identity.ts'
 import { inspect, inspectMembers, leader, type Member, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { compare } from '../lib/core/ensure.ts'
-import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../lib/core/host.ts'
+import { type Cluster, type Host, hostsWhere, lastLines, onAll, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
@@ -188,7 +189,20 @@ async function stopCluster(run: Run, needsBackup: boolean) {
   if (!last) return
   if (!run.options.dryRun && (await revisionOf(last)) !== (await lastBackup(cluster))?.revision)
     await backUpAndFetch(run, [last])
+  if (await last.file(paths.copyScript(cluster))) await copyElsewhere(run, last)
   await change('Stop the last member', [last], stop, REQUIRED)
+}
+
+/** A failure is only a warning, because the member and this machine have the backup. */
+async function copyElsewhere({ cluster, change, report }: Run, member: Host) {
+  const timeout = backupTimeout(cluster)
+  const copy = async () => {
+    const output = await member.change({ timeout, nothrow: true })`run_backup ${paths.copyService}`
+    await report(
+      !output.ok && warning(`The restic repository may lack the last backup:\n${lastLines(output, 4)}`),
+    )
+  }
+  await change('Copy the last backup to restic', [member], copy, { timeout })
 }
 
 async function renameData({ members, change }: Run, timestamp: string) {

@@ -5,6 +5,7 @@ import { sh } from '../core/script.ts'
 import { BINARIES } from '../install/manifest.ts'
 import * as paths from '../inventory/paths.ts'
 import { noSystemTrust } from '../pki/trusted-cas.ts'
+import { noCopyService } from '../restic/service.ts'
 import { file, HEADER, MANAGED, UNITS } from '../system/files.ts'
 import { noHostsEntries } from '../system/hostnames.ts'
 import { linesOf } from '../util/text.ts'
@@ -129,6 +130,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     paths.keepalivedCheckScript,
   ]
   return [
+    noCopyService,
     blockedOldUnit,
     ...withHeader.map(path => asBefore(path)),
     asBefore(`${cluster.monitoring.textfiles}/etcd.prom`, hasBackupMetrics),

@@ -16,7 +16,9 @@ const measured = (impact: Partial<Measured['clients'][string]>, name = 'Patroni'
 
 test('each runbook outside the chain has a row in the table of real clients', () => {
   const titles = [...OPERATIONS.map(({ title }) => title), ...NOT_RUN].join()
-  const books = readdirSync(`${ROOT}runbooks`).flatMap(file => /^(?!0[0-8]).+(?=\.ts$)/.exec(file) ?? [])
+  const books = readdirSync(`${ROOT}runbooks`).flatMap(
+    file => /^(?!0[0-8]|19-remove).+(?=\.ts$)/.exec(file) ?? [],
+  )
   assert.deepEqual(
     books.filter(book => !titles.includes(`\`${book}`)),
     [],

@@ -34,7 +34,8 @@ const running = async (backupError?: string) => {
       rename_data: move,
       remove_release: move,
       restore_before: (m, [path]) => move(m, [`${path}.before`, path!]),
-      rm: () => {},
+      rm: (m, words) => words.map(path => move(m, [path])),
+      reset_copy_service: () => {},
       remove_if_empty: () => {},
     },
     output: (_, script) => {
@@ -129,4 +130,11 @@ for (const [message, cause, ...words] of REFUSALS)
 test('19 refuses a cluster with the same name and another CA', async () => {
   const [production, staging] = [await runningCluster(), await runningCluster()]
   await assert.rejects(production.w.run(remove, [], staging.demo), { exit: 5, message: /with another CA/ })
+})
+
+test('19 copies the last backup to restic before it removes the credentials', async () => {
+  const w = await running()
+  for (const path of [paths.copyScript(demo), paths.resticDirectory]) w.write('etcd1', path, '')
+  await w.run(remove)
+  assert.match(w.log.join(), /run_backup etcd-backup-copy.service.*rm -rf .*\/etc\/etcd\/restic/)
 })
