@@ -130,9 +130,9 @@ const lowSpace = (host: Host, { path, content, mountPoint, free, inodes }: Volum
       because: `${mountPoint} can hold only a few more files`,
       next: `df -i ${mountPoint}   # on ${host.name}; remove small files there`,
     })
-  // A restore copies the whole database twice. 08-backup checks the room for backups.
+  // A restore or a backup copies the whole database twice. 08-backup checks the room for the retention.
   const reserve = 2 * (member?.status?.size ?? 0) + 64 * MB
-  if (content === 'data' && free < reserve)
+  if (['data', 'backups'].includes(content) && free < reserve)
     return warning(message, {
       because: `${mountPoint} needs ${bytes(reserve)}, for twice the database and the next WAL file`,
       next,
