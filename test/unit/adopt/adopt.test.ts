@@ -200,11 +200,11 @@ test('members are adopted one at a time with the leader last, also after a kill'
   assert.equal(whole.log.length, 0)
   await whole.run(adopt)
   const order = whole.log.flatMap(
-    line => /^(\w+).*(600s snapshot|move-leader|move_data|_ids)/.exec(line)?.slice(1) ?? [],
+    line => /^(\w+).*(snapshot save|move-leader|move_data|_ids)/.exec(line)?.slice(1) ?? [],
   )
   assert.equal(
     order.join(' '),
-    'etcd2 600s snapshot etcd2 move_data etcd2 _ids etcd3 move_data etcd3 _ids etcd1 move-leader etcd1 move_data etcd1 _ids',
+    'etcd2 snapshot save etcd2 move_data etcd2 _ids etcd3 move_data etcd3 _ids etcd1 move-leader etcd1 move_data etcd1 _ids',
   )
   assert.equal(whole.counts.leastUp, 2)
 

@@ -36,7 +36,7 @@ for (const [source, words] of Object.entries(FORMS)) {
     const smallDisk = lost(1e6)
     smallDisk.machines.get('etcd3')!.free = 10e6
     for (const [w, message] of [
-      [lost(4000), 'The snapshot is too large for the quota: 4.1 kB of 4.0 kB'],
+      [lost(4000), 'The snapshot is too large for the quota: 4 kB of 4 kB'],
       [smallDisk, 'etcd3 has 10 MB free on /, but the restore needs 128 MB'],
     ] as const) {
       for (const more of [[], ['--dry-run'], ['--set-up'], ['--set-up', '--dry-run']])
