@@ -83,6 +83,8 @@ export const clusterLock = (activity: string, timeouts: Timeouts, onWait: (messa
         conflict = error
       }
     },
+    /** Call this when a session has ended, so that `take` locks its machine again. */
+    forget: (connection: Connection): void => void held.delete(connection),
     /** Call this before each change. Other operators see the step. @throws Problem exit 4 without the locks */
     require: (step: string): void => {
       if (conflict) throw conflict

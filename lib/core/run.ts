@@ -3,6 +3,7 @@ import type { Prompter } from '../cli/prompts.ts'
 import { type ClusterSpec, type HostSpec, hostsOf, limitHosts } from '../inventory/cluster.ts'
 import type { Emit } from '../output/events.ts'
 import type { Table } from '../output/table.ts'
+import { logInAfterBoot } from './boot.ts'
 import { type Connector, connectCluster, requireReachable } from './connect.ts'
 import { ensure, type ResourcesOf } from './ensure.ts'
 import { factCache } from './facts.ts'
@@ -79,6 +80,8 @@ export type Run = Steps['forRunbooks'] & {
   connect: (host: HostSpec) => Promise<Host>
   /** Forgets all facts. In a `readOnly` run it also logs in to unreachable hosts again. */
   reconnect: () => Promise<void>
+  /** Waits until a host has another boot ID, and locks it again. @throws Problem exit 1 or 3 after `seconds` */
+  waitForBoot: (host: Host, oldBoot: string, seconds: number) => Promise<void>
   /** Only in a run that `watches`. Ctrl-C aborts it and closes all connections. */
   ctrlC?: AbortSignal
   /** Shows a table. In an included runbook it needs --verbose. */
@@ -150,6 +153,12 @@ export const openRun = async (
     reconnect: async () => {
       await Promise.all([...connections.values()].map(connection => connection.reconnect?.()))
       facts.clear()
+    },
+    waitForBoot: async (host, oldBoot, seconds) => {
+      const connection = connections.get(host.machine)!
+      lock.forget(connection)
+      await logInAfterBoot(host, connection, oldBoot, seconds)
+      await takeLock()
     },
     ctrlC: terminal.ctrlC,
     table: table => {

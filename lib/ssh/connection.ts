@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { failed, Problem } from '../errors/problem.ts'
-import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
+import type { ClusterSpec, HostSpec, SshTarget } from '../inventory/cluster.ts'
 import type { Emit } from '../output/events.ts'
 import { linesOf } from '../util/text.ts'
 import { batch } from './batch.ts'
@@ -30,6 +30,8 @@ export type Connection = Pick<Session, 'name' | 'lock' | 'unlock' | 'note' | 'cl
   /** Answers `file PATH`, `text PATH`, `unit NAME`, `output SCRIPT` and `clock` with one script. */
   query: (queries: string[]) => Promise<Map<string, unknown>>
   testLogin: () => Promise<Problem | undefined>
+  /** Replaces the session, which releases its lock. A failed login sets `unreachable`. */
+  logInAgain: () => Promise<void>
   /** Only in runs that change nothing: see reconnect.ts. */
   reconnect?: () => Promise<void>
 }
@@ -83,8 +85,12 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
   const functions = Buffer.from(`CLIENT_PORT=${etcd.clientPort}\n${shellFunctions()}`)
 
   return async ({ name, ssh }: HostSpec): Promise<Connection> => {
-    const opened = await tryToConnect(name, ssh, login)
-    const unreachable = opened instanceof Problem ? opened : undefined
+    const logIn = async (target: SshTarget) => {
+      const result = await tryToConnect(name, target, login)
+      if (!(result instanceof Problem)) result.put('functions', functions)
+      return result
+    }
+    let opened = await logIn(ssh)
     const session = (): Session => {
       if (opened instanceof Problem) throw opened
       return opened
@@ -104,12 +110,19 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
         yield bytes
       }
     }
-    if (!unreachable) session().put('functions', functions)
+    const close = async () => {
+      if (opened instanceof Problem) return
+      const { counts } = opened
+      await opened.close()
+      emit({ event: 'timing', host: name, ...counts, connectMs: Math.round(counts.connectMs) })
+    }
 
     return {
       name,
-      unreachable,
-      sudoLogs: unreachable ? undefined : session().sudoLogs,
+      get unreachable() {
+        return opened instanceof Problem ? opened : undefined
+      },
+      sudoLogs: opened instanceof Problem ? undefined : opened.sudoLogs,
       query: async queries => query(session(), queries),
       run: async ({ text, files, timeout, changes, growth, stdin, stdout }) => {
         files.forEach(refuseLoggedKey)
@@ -130,15 +143,15 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
         if (second instanceof Problem) return second
         await second.close()
       },
+      logInAgain: async () => {
+        await close()
+        // A persistent master connection may not have noticed the reboot yet.
+        opened = await logIn({ ...ssh, persist: undefined })
+      },
       lock: holder => session().lock(holder),
       unlock: () => session().unlock(),
       note: holder => session().note(holder),
-      close: async () => {
-        if (unreachable) return
-        const { close, counts } = session()
-        await close()
-        emit({ event: 'timing', host: name, ...counts, connectMs: Math.round(counts.connectMs) })
-      },
+      close,
     }
   }
 }

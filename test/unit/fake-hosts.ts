@@ -27,6 +27,7 @@ export const fakeConnection = ({ name }: HostSpec, answerer: Answerer): Connecti
       return { code: stdout === undefined ? 1 : 0, stdout: stdout ?? '', stderr: '' }
     },
     testLogin: async () => undefined,
+    logInAgain: async () => {},
     lock: async () => undefined,
     unlock: () => {},
     note: () => {},
