@@ -8,6 +8,7 @@ COPY package.json package-lock.json .npmrc ./
 RUN npm ci --omit=dev && npm cache clean --force
 COPY README.md hosts.example.yaml ./
 COPY docs docs
+COPY examples examples
 COPY bin bin
 COPY lib lib
 COPY runbooks runbooks

@@ -1,4 +1,4 @@
-name: drift
+name: etcd
 on:
   schedule:
     - cron: '17 2 * * *'
@@ -6,16 +6,23 @@ on:
 permissions:
   contents: read
 jobs:
-  drift:
+  nightly:
     runs-on: [self-hosted, etcd]
     container:
       image: registry.example.com/etcd-runbooks
       volumes:
-        - /srv/etcd/pki:/srv/etcd/pki:ro
+        - /srv/etcd/pki:/srv/etcd/pki
         - /srv/etcd/ssh:/root/.ssh:ro
     steps:
       - uses: actions/checkout@v5
-      - run: |
-          install -m 644 hosts.yaml /srv/etcd/hosts.yaml
+      - run: install -m 644 hosts.yaml /srv/etcd/hosts.yaml
+      - name: Renew certificates
+        run: /etcd-runbooks/examples/renew-certificates.sh
+      - name: Defragment
+        if: ${{ !cancelled() }}
+        run: /etcd-runbooks/examples/defragment-between.sh 02:00 04:00
+      - name: Report drift
+        if: ${{ !cancelled() }}
+        run: |
           cd /etcd-runbooks
           zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml

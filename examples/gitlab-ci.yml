@@ -1,11 +1,27 @@
-# The runner needs this in its config.toml:
-#   volumes = ["/srv/etcd/pki:/srv/etcd/pki:ro", "/srv/etcd/ssh:/root/.ssh:ro"]
-drift:
-  image: registry.example.com/etcd-runbooks
-  tags: [etcd]
+# Schedule this pipeline for 02:00 UTC. The runner needs this in its config.toml:
+#   volumes = ["/srv/etcd/pki:/srv/etcd/pki", "/srv/etcd/ssh:/root/.ssh:ro"]
+workflow:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
-  script:
+stages: [renew, defragment, drift]
+default:
+  image: registry.example.com/etcd-runbooks
+  tags: [etcd]
+  before_script:
     - install -m 644 hosts.yaml /srv/etcd/hosts.yaml
     - cd /etcd-runbooks
+renew:
+  stage: renew
+  script:
+    - examples/renew-certificates.sh
+defragment:
+  stage: defragment
+  when: always
+  timeout: 3h
+  script:
+    - examples/defragment-between.sh 02:00 04:00
+drift:
+  stage: drift
+  when: always
+  script:
     - zx runbooks/all.ts --dry-run --cluster all --hosts /srv/etcd/hosts.yaml

@@ -1,6 +1,16 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -20,22 +30,43 @@ const run = (command: string, ...words: string[]) => {
 
 test('systemd accepts the example units', t => {
   const folder = folderOf(t)
-  const [service = '', timer = ''] = ['etcd-drift.service', 'etcd-drift.timer'].map(example)
+  const units = readdirSync(`${ROOT}examples`).filter(name => /\.(service|timer)$/.test(name))
   // systemd-analyze also checks that the program exists.
-  const here = service.replaceAll('/opt/etcd-runbooks', ROOT.replace(/\/$/, ''))
-  writeFileSync(`${folder}/etcd-drift.service`, here)
-  writeFileSync(`${folder}/etcd-drift.timer`, timer)
-  const { isInstalled, code, output } = run('systemd-analyze', 'verify', `${folder}/etcd-drift.timer`)
+  for (const name of units)
+    writeFileSync(
+      `${folder}/${name}`,
+      example(name).replaceAll('/opt/etcd-runbooks', ROOT.replace(/\/$/, '')),
+    )
+  const { isInstalled, code, output } = run(
+    'systemd-analyze',
+    'verify',
+    ...units.map(name => `${folder}/${name}`),
+  )
   if (!isInstalled) return t.skip('systemd is not installed')
-  assert.deepEqual([code, output.split('\n').filter(line => line.includes('etcd-drift'))], [0, []])
+  assert.deepEqual([code, output.split('\n').filter(line => line.includes('etcd-'))], [0, []])
 })
 
-test('sh and shellcheck accept upgrade-rings.sh', t => {
+test('A defragmentation starts only within its window, and gets one SIGTERM at the end', t => {
   const folder = folderOf(t)
-  writeFileSync(`${folder}/rings`, example('upgrade-rings.sh'))
-  assert.deepEqual(run('sh', '-n', `${folder}/rings`), { code: 0, output: '', isInstalled: true })
-  const { isInstalled, output } = run('shellcheck', `${folder}/rings`)
-  if (isInstalled) assert.equal(output, '')
+  cpSync(`${ROOT}examples`, `${folder}/examples`, { recursive: true })
+  mkdirSync(`${folder}/bin`)
+  const program = (name: string, text: string) =>
+    writeFileSync(`${folder}/bin/${name}`, `#!/bin/sh\n${text}`, { mode: 0o755 })
+  program('date', '[ "$1" = -d ] || set -- -d "$NOW" "$@"; exec /bin/date -u "$@"')
+  program('zx', 'trap "echo stopping; code=130" TERM; sleep "$WORK" && echo finished; exit $code')
+  for (const [now, start, end, seconds, code, output] of [
+    ['01:59', '02:00', '04:00', 0, 5, /^Not defragmenting/],
+    ['02:00', '02:00', '04:00', 0, 0, /^finished/],
+    ['04:00', '02:00', '04:00', 0, 5, /^Not defragmenting/],
+    ['00:30', '23:00', '01:00', 0, 0, /^finished/],
+    ['12:00', '23:00', '01:00', 0, 5, /^Not defragmenting/],
+    ['03:59:59', '02:00', '04:00', 2, 130, /^stopping\nfinished\n$/],
+  ] as const) {
+    const env = [`PATH=${folder}/bin:${process.env.PATH}`, `NOW=${now}`, `WORK=${seconds}`]
+    const result = run('env', ...env, `${folder}/examples/defragment-between.sh`, start, end)
+    assert.equal(result.code, code, now)
+    assert.match(result.output, output)
+  }
 })
 
 test('The example pipelines and the CronJob are valid YAML, and every mount has a volume', () => {
@@ -43,7 +74,7 @@ test('The example pipelines and the CronJob are valid YAML, and every mount has 
     parse(example(name)),
   )
   assert.ok(gitlab.drift.script.every((line: unknown) => typeof line === 'string'))
-  assert.ok(github.jobs.drift.steps.every((step: object) => 'uses' in step || 'run' in step))
+  assert.ok(github.jobs.nightly.steps.every((step: object) => 'uses' in step || 'run' in step))
   const { template, completions } = job.spec.jobTemplate.spec
   const [container] = template.spec.containers
   assert.deepEqual(
@@ -63,7 +94,8 @@ test('The image has all that its runbooks need', t => {
       cpSync(`${ROOT}${source}`, join(image, source), { recursive: true })
     }
   }
-  for (const file of ['hosts.example.yaml', 'docs/restore.md']) assert.ok(existsSync(join(image, file)), file)
+  for (const file of ['hosts.example.yaml', 'docs/restore.md', 'examples/renew-certificates.sh'])
+    assert.ok(existsSync(join(image, file)), file)
   symlinkSync(`${ROOT}node_modules`, `${image}/node_modules`)
   assert.match(run(`${image}/bin/zx`, '--help').output, /^zx .*runbooks\/all\.ts/m)
   const help = run(`${image}/bin/zx`, `${image}/runbooks/all.ts`, '--help')
