@@ -84,9 +84,9 @@ export const optionsOf = (runbook: OptionSpec): [string, string][] => {
 }
 
 /** `90`, `90s`, `5m`, `1h` in seconds. @throws Problem exit 2 */
-export const seconds = (text: string): number => {
+export const seconds = (text: string, option = 'wait'): number => {
   const [, number, unit = 's'] = /^(\d+)(s|m|h)?$/.exec(text) ?? []
-  if (!number) throw usage(`--wait ${text} is not a time`, { next: 'write it like 30s, 5m or 1h' })
+  if (!number) throw usage(`--${option} ${text} is not a time`, { next: 'write it like 30s, 5m or 1h' })
   return Number(number) * { s: 1, m: 60, h: 3600 }[unit as 's' | 'm' | 'h']
 }
 

@@ -1,3 +1,4 @@
+import { hostIn } from '../cluster/member-list.ts'
 import { type ClusterState, serving } from '../cluster/state.ts'
 import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
@@ -21,7 +22,7 @@ export type Patroni = {
   isPaused: boolean
   hasLeader: boolean
   /** The nodes that have reached etcd within Patroni's `ttl`. */
-  nodes: { name: string; version: string; isPaused: boolean }[]
+  nodes: { name: string; address: string; version: string; isPaused: boolean }[]
 }
 
 /** The prefixes of Patroni clusters among these keys. `leader` expires during an outage, but `config` stays. */
@@ -37,7 +38,7 @@ export const readPatroni = async (member: Host, prefix: string): Promise<Patroni
   const json = await member.output(sh`etcdctl get --prefix ${prefix} -w json || read_failed etcdctl`)
   const { kvs = [] }: { kvs?: { key: string; value?: string }[] } = JSON.parse(json!)
   const decode = (base64 = '') => Buffer.from(base64, 'base64').toString()
-  const values = new Map<string, { pause?: unknown; version?: string } | undefined>(
+  const values = new Map<string, { pause?: unknown; version?: string; api_url?: string } | undefined>(
     kvs.map(({ key, value }) => [decode(key).slice(prefix.length), attempt(() => JSON.parse(decode(value)))]),
   )
   return {
@@ -46,8 +47,9 @@ export const readPatroni = async (member: Host, prefix: string): Promise<Patroni
     hasLeader: values.has('leader'),
     nodes: [...values].flatMap(([key, node]) => {
       const [, name] = /^members\/(.+)/.exec(key) ?? []
+      const address = attempt(() => hostIn(node?.api_url ?? '')) ?? ''
       return name
-        ? { name, version: node?.version ?? 'of unknown version', isPaused: node?.pause === true }
+        ? { name, address, version: node?.version ?? 'of unknown version', isPaused: node?.pause === true }
         : []
     }),
   }

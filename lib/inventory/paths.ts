@@ -133,3 +133,6 @@ export const firewallUnitFile = `/etc/systemd/system/${firewallUnit}`
 
 /** systemd recreates this link at every start of etcd, so its mtime is the start time. */
 export const startedLink = `/run/systemd/units/invocation:${UNIT}`
+
+/** Exists from a machine's turn in 18-reboot until the end of that run. */
+export const rebootMarker = '/var/lib/etcd-runbooks/reboot'

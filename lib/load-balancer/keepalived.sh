@@ -20,3 +20,12 @@ until_vrrp_settles() { # VIRTUAL_IP: until this host has neither gained nor lost
   done
   trap - TERM
 }
+
+# HAProxy stops first: without the address, it could not close idle connections, and their watches would hang.
+# keepalived restarts on standby. It takes the virtual IP back only if no other load balancer takes it.
+release_virtual_ip() { # HAPROXY_UNIT KEEPALIVED_UNIT
+  code=0
+  { systemctl stop "$1" && systemctl restart "$2"; } || code=$?
+  systemctl start "$1"
+  return "$code"
+}

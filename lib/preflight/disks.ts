@@ -29,6 +29,9 @@ const MIN_FREE = {
   packages: 100 * MB,
 }
 
+/** The `kind` of the findings that take effect at the next boot. */
+export const NEXT_BOOT = 'next-boot'
+
 /** Checks the file systems that the runbooks write to. */
 export const diskProblems = (host: Host): Problems => [
   volumeProblems(host),
@@ -70,6 +73,7 @@ const wrongBootOptions = (volume: Volume, fstab: Mount[]) => {
   const entry = fstab.findLast(({ mountPoint }) => mountPoint === volume.mountPoint)
   if (!fatal || !entry?.options.includes(fatal)) return
   return warning(`/etc/fstab mounts ${volume.mountPoint} with the option ${fatal}`, {
+    kind: NEXT_BOOT,
     because: 'etcd would not start after a reboot',
     next: `remove ${fatal} from that line of /etc/fstab`,
   })
@@ -78,6 +82,7 @@ const wrongBootOptions = (volume: Volume, fstab: Mount[]) => {
 const manualMounts = async (member: Member) =>
   linesOf(await member.output(sh`manual_mounts ${directoriesOf(member).map(({ path }) => path)}`)).map(path =>
     warning(`${path} is mounted, but is not in /etc/fstab`, {
+      kind: NEXT_BOOT,
       because: "etcd's files on it would be missing after a reboot",
       next: `findmnt -o UUID,TARGET,FSTYPE ${path}   # on ${member.name}; add this disk to /etc/fstab`,
     }),
@@ -91,11 +96,13 @@ const unsafeForData = (host: Host, volume: Volume, unmounted: string[]) => {
   const missing = unmounted.find(parent => isInDirectory(path, parent))
   if (missing)
     return problem(`nothing is mounted on ${missing}`, {
+      kind: NEXT_BOOT,
       because: `/etc/fstab lists a disk there, and mounting it later would hide etcd's ${content}`,
       next: `mount ${missing}   # on ${host.name}; or remove its line from /etc/fstab`,
     })
   if (IN_MEMORY.includes(type))
     return problem(`etcd's ${content} would be in memory (${type} at ${mountPoint})`, {
+      kind: NEXT_BOOT,
       because: "a reboot would erase the member's identity and its acknowledged writes",
       next: 'set etcd.dataBase (or etcd.walBase) to a directory on a disk',
     })

@@ -105,7 +105,7 @@ const pendingReboot = async (host: Host) =>
   (await host.file('/run/reboot-required')) &&
   notice('a reboot is pending', {
     because: 'an update created /run/reboot-required',
-    next: `reboot   # on ${host.name}; only one member at a time`,
+    next: 'zx runbooks/18-reboot.ts --if-needed   # after the cluster is set up',
   })
 
 const MIN_MEMORY = 500_000_000

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Installs distribution packages with apt-get or dnf.
+# Installs and upgrades distribution packages with apt-get or dnf.
 
 # Keeps a package from starting or stopping a unit. A mask in /run would not override a unit in /etc.
 hold_unit() { # [UNIT]
@@ -34,8 +34,46 @@ install_package() { # NAME [UNIT]: the unit is held while it installs, so that n
   release_unit "${2-}"
 }
 
+refresh_all_sources() { # unlike refresh_packages, it fails if apt cannot reach a source, which may have the security updates
+  if command -v apt-get >/dev/null; then
+    apt-get -qq -o APT::Update::Error-Mode=any update >&2
+  else
+    run_dnf --refresh makecache
+  fi
+}
+
+pending_upgrades() { # prints package names from the cached lists, without held packages
+  if command -v apt-get >/dev/null; then
+    plan=$(apt-get --simulate --with-new-pkgs upgrade) || return
+    printf '%s\n' "$plan" | sed -nE 's/^(Inst|Conf) ([^ ]+).*/\2/p'
+  else
+    plan=$(dnf -C -q check-update) || [ $? = 100 ] || return
+    printf '%s\n' "$plan" | sed -nE 's/^([^ ]+)\.[a-z0-9_]+( .*)?$/\1/p'
+  fi
+}
+
+upgrade_packages() {
+  (
+    exec 9>&- # a daemon that a package starts must not inherit the lock
+    umask 022
+    if command -v apt-get >/dev/null; then
+      apt_unattended
+      dpkg --force-confold --configure -a >&2 || : # finishes an interrupted upgrade. apt-get reports what remains
+      # A new kernel is a new package. Unlike dist-upgrade, this removes no package.
+      apt-get -qq -y --with-new-pkgs -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade >&2
+    else
+      run_dnf upgrade
+    fi
+  )
+  sync -f / /etc /usr /var
+}
+
+apt_unattended() { # needrestart could restart etcd without a check of quorum
+  export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 UCF_FORCE_CONFFOLD=1
+}
+
 apt_install() { # [OPTION...] NAME[=VERSION]...
-  export DEBIAN_FRONTEND=noninteractive
+  apt_unattended
   apt_try "$@" || {
     dpkg --configure -a >&2
     apt_update || : # a new machine has no package lists. If one source fails, apt still reads the others

@@ -1,6 +1,7 @@
 import type { Resource } from '../core/ensure.ts'
 import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
+import { linesOf } from '../util/text.ts'
 
 /** A package of the distribution, in any version. Its `unit` does not start during the installation. */
 export const osPackage =
@@ -23,3 +24,8 @@ const hasPackage = async (host: Host, name: string): Promise<boolean> =>
 else
   rpm -q ${name}
 fi`)) !== undefined
+
+/** The packages that `upgrade_packages` would install. @throws Problem exit 1 if apt-get or dnf fails */
+export const pendingUpgrades = async (host: Host): Promise<string[]> => [
+  ...new Set(linesOf((await host.$`pending_upgrades`).stdout)),
+]

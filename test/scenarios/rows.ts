@@ -108,6 +108,7 @@ export const ROWS: Row[] = [
       '08-backup, 09-restore',
     ],
     6: ['Deleted keys come back from a backup, and all other keys stay as they are', '09-restore'],
+    7: ['Machines are updated and rebooted one at a time, without an outage', '18-reboot'],
     9: ['The [files on a host](hosts.md) are listed, and one command removes them', 'docs, 19-remove'],
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',

@@ -35,7 +35,7 @@ test('lib imports no runbook, and the core imports no etcd subject', () => {
 
 /** Programs and shell functions that only read. Add one only if it cannot change anything. */
 const READERS =
-  /^(base64|cat|df|find|grep|head|login_error|ls|stat|tail|test|etcdctl (alarm list|endpoint|get|member list))\b/
+  /^(base64|cat|df|find|grep|head|login_error|ls|pending_upgrades|stat|tail|test|etcdctl (alarm list|endpoint|get|member list))\b/
 
 const changesIn = (script: string) =>
   script

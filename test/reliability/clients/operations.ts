@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { outputOf, runToEnd, WAIT } from '../run.ts'
-import { eventually, putMegabytes, shell } from '../testbed.ts'
+import { putMegabytes, shell } from '../testbed.ts'
 import type { Program } from './client.ts'
 import type { Operator } from './operator.ts'
 import { oldPatroni, PROGRAMS } from './programs.ts'
@@ -78,7 +78,7 @@ export const OPERATIONS: Operation[] = [
   },
   { id: 'maintenance', title: '`14-maintenance --compare`: defragment and hash', run: defragment },
   { id: 'members', title: '`11-members`: add a member, then remove the leader', run: replaceLeader },
-  { id: 'reboot', title: '`systemctl reboot` on the leader', mayDisturb: [oldPatroni], run: rebootLeader },
+  { id: 'reboot', title: '`18-reboot`: every machine', run: ({ apply }) => apply('18-reboot') },
   {
     id: 'backup',
     title: '`08-backup --now`',
@@ -149,15 +149,6 @@ async function replaceLeader({ testbed, edit, apply }: Operator) {
   await apply('11-members')
   edit(new RegExp(`^ +${await testbed.leader()}: .*\n`, 'm'), '')
   await apply('11-members', '--confirm-cluster', testbed.lab.name, '--clients-updated')
-}
-
-async function rebootLeader({ testbed, measure }: Operator) {
-  const leader = await testbed.leader()
-  await measure(async () => {
-    await shell(testbed, leader, 'touch /run/before-reboot; systemd-run --no-block systemctl reboot')
-    const isBack = 'test ! -e /run/before-reboot; systemctl is-active etcd'
-    await eventually(`${leader} has rebooted`, () => shell(testbed, leader, isBack), 120)
-  })
 }
 
 async function restore({ testbed, clients, measure, run }: Operator) {

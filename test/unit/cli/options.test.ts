@@ -91,7 +91,10 @@ test('an empty --limit never selects all hosts', () => {
 })
 
 test('a time is a number with s, m or h, seconds without', () => {
-  assert.deepEqual(['90', '90s', '5m', '1h', '0'].map(seconds), [90, 90, 300, 3600, 0])
+  assert.deepEqual(
+    ['90', '90s', '5m', '1h', '0'].map(text => seconds(text)),
+    [90, 90, 300, 3600, 0],
+  )
   for (const text of ['', '5 m', '1d', '-1', '1.5h', '5M'])
     assert.throws(() => seconds(text), { exit: 2 }, text)
 })

@@ -1,0 +1,21 @@
+# shellcheck shell=sh
+# Reads whether a machine needs a reboot, and what a reboot would interrupt.
+
+needs_reboot() { # prints yes or no, or the error of dnf
+  if [ -e /run/reboot-required ]; then
+    echo yes
+  elif command -v apt-get >/dev/null; then
+    # Without unattended-upgrades, a new Debian kernel does not create that file.
+    booted=$(sed -n 's/^btime //p' /proc/stat)
+    if [ "$(find /boot/ -maxdepth 1 -type f -name 'vmlinu[xz]-*' -newerct "@$booted")" ]; then echo yes; else echo no; fi
+  elif hint=$(dnf -C --disablerepo='*' needs-restarting -r 2>&1); then
+    echo no
+  else
+    # Errors exit with code 1 too.
+    case $hint in *'Reboot is required'*) echo yes ;; *) printf '%s\n' "$hint" ;; esac
+  fi
+}
+
+runs_patroni_primary() { # a PostgreSQL replica has no WAL writer
+  grep -qszx '.*/bin/patroni' /proc/[0-9]*/cmdline && grep -qsz '^postgres: .*walwriter' /proc/[0-9]*/cmdline
+}

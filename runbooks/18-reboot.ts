@@ -1,0 +1,244 @@
+import { type Options, seconds } from '../lib/cli/options.ts'
+import { inspect, inspectMember } from '../lib/cluster/state.ts'
+import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
+import { BOOT_ID } from '../lib/core/boot.ts'
+import { dataTimeout } from '../lib/core/data-timeout.ts'
+import { type Host, hostsWhere } from '../lib/core/host.ts'
+import type { Run } from '../lib/core/run.ts'
+import { runbook } from '../lib/core/runbook.ts'
+import { waitFor } from '../lib/core/wait.ts'
+import { EXIT } from '../lib/errors/exit-codes.ts'
+import { allProblems, failed, firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
+import { haproxyUnit, keepalivedUnit, rebootMarker } from '../lib/inventory/paths.ts'
+import { endDrains, undrain } from '../lib/load-balancer/drain.ts'
+import { holdsVirtualIp, notOneHolder } from '../lib/load-balancer/virtual-ip.ts'
+import { etcdService, untilHealthy } from '../lib/members/etcd-service.ts'
+import { notConnected } from '../lib/members/restart-checks.ts'
+import { cannotReboot, clientOutage, hostDown, standbysOf } from '../lib/reboot/checks.ts'
+import {
+  hostsOn,
+  machinesInOrder,
+  markTurn,
+  needsReboot,
+  rolesOf,
+  wasRebooted,
+} from '../lib/reboot/machine.ts'
+import { byHand } from '../lib/ssh/arguments.ts'
+import { pendingUpgrades } from '../lib/system/packages.ts'
+import { count, names } from '../lib/util/text.ts'
+
+/** Seconds. */
+const REFRESH_TIMEOUT = 600
+const UPGRADE_TIMEOUT = 3600
+const SERVICE_TIMEOUT = 120
+
+export default runbook(
+  import.meta,
+  {
+    title: 'Reboot',
+    summary: 'Update and reboot one machine at a time',
+    about: `
+Reboots the members and the load balancers, one machine at a time. First the machine gives up its work: HAProxy drains the
+member, the leader transfers leadership, and the virtual IP moves. The next machine follows only when this machine has a new
+boot ID and is healthy.
+
+A reboot is refused if quorum would be lost, or if another host is down. If quorum allows it, --limit can leave out that host.
+A reboot is also refused if a service would not start at boot, or has an unverified change. The machine that runs this
+command is never rebooted. A machine with Patroni's PostgreSQL primary needs a switchover first, or --allow-downtime.
+
+With only one load balancer, its clients get no answer while it reboots. The run names these clients, and asks.
+
+--upgrade first upgrades the machine's packages with apt-get or dnf. etcd keeps its version, and changed configuration files
+stay. needrestart does not run. A package upgrade is not rolled back.
+
+--if-needed reboots only the machines that need it. On Debian, that means /run/reboot-required or a kernel that was installed
+since the boot. On RHEL, dnf needs-restarting decides. Without a reboot, running services keep their old libraries.
+
+If a machine does not come back, the run stops. Within 24 hours, the same command resumes and skips the rebooted machines.
+After a complete run, the same command reboots all machines again, unless it has --if-needed.`,
+    options: {
+      upgrade: 'first upgrade all packages except etcd',
+      'if-needed': 'reboot only machines whose updates need it',
+      'boot-timeout 15m': 'wait this long for each machine to boot',
+    },
+    takes: ['allow-downtime'],
+    examples: [
+      'zx runbooks/18-reboot.ts --dry-run              # show the order',
+      'zx runbooks/18-reboot.ts --upgrade --if-needed  # install updates',
+      'zx runbooks/18-reboot.ts --limit etcd2          # reboot one machine',
+    ],
+    next: ['zx runbooks/status.ts'],
+    prepare: (_, options) => bootTimeout(options),
+  },
+  async run => {
+    const { cluster, options, check, change, report } = run
+
+    await check('Check that no restore is running', unfinishedRestore(await inspect(cluster), run.name))
+    const machines = await machinesInOrder(run.hosts)
+
+    // An interrupted run may not have verified its last machine.
+    const rebooted = await hostsWhere(machines, wasRebooted)
+    if (rebooted.length) await report(notice(`An interrupted run has already rebooted ${names(rebooted)}`))
+    await endDrains({ ...run, loadBalancers: cluster.loadBalancers })
+    await change(
+      'Wait until the rebooted machines are healthy',
+      rebooted,
+      machine => returnToService(run, machine),
+      { notes: [] },
+    )
+
+    const outdated = options.own.has('upgrade') ? await findUpgrades(run, machines) : []
+    const isDue = (machine: Host) =>
+      options.own.has('if-needed')
+        ? needsReboot(machine)
+        : outdated.includes(machine) || !rebooted.includes(machine)
+    const planned = await hostsWhere(
+      machines,
+      async machine => (await isDue(machine)) || outdated.includes(machine),
+    )
+    if (planned.length) await checkAndAsk(run, planned)
+    else await report(notice('No machine needs a reboot'))
+
+    for (const machine of planned) {
+      if (outdated.includes(machine)) await upgrade(run, machine)
+      if (await isDue(machine)) await reboot(run, machine)
+    }
+
+    const marked = await hostsWhere(machines, machine => machine.file(rebootMarker))
+    await change('Remove the marker files', marked, machine => machine.change`remove_file ${rebootMarker}`, {
+      notes: [],
+    })
+  },
+)
+
+function bootTimeout({ own }: Options) {
+  return seconds(own.get('boot-timeout') ?? '15m', 'boot-timeout')
+}
+
+/** Returns the machines that have packages to upgrade. */
+async function findUpgrades({ options, change, report }: Run, machines: Host[]) {
+  const timeout = REFRESH_TIMEOUT
+  await change(
+    'Refresh the package lists',
+    machines,
+    machine => machine.change({ timeout })`refresh_all_sources`,
+    { timeout, notes: [] },
+  )
+  if (options.dryRun)
+    await report(notice('A dry run reads the cached package lists. The real run may upgrade and reboot more'))
+  return hostsWhere(machines, async machine => (await pendingUpgrades(machine)).length)
+}
+
+async function checkAndAsk(run: Run, machines: Host[]) {
+  const { options, check, report, agree } = run
+  const etcd = etcdService(run)
+  const members = machines.filter(({ role }) => role === 'member')
+
+  await check(
+    'Check that each machine can reboot',
+    // Members come first, because a loss of quorum is the most important reason.
+    firstFailure([...new Set([...members, ...machines])].map(machine => cannotReboot(run, machine))),
+  )
+  if (members.length) await etcd.diagnose?.()
+
+  const outages = await allProblems(machines.map(clientOutage))
+  await check('Check the effect on clients', etcd.harm?.(members), outages)
+  await report(notice(`order: ${names(machines)}; one at a time, each verified before the next`))
+  const effect = outages.length
+    ? 'Clients of a load balancer get no answer while it reboots.'
+    : 'Clients reconnect.'
+  await agree(
+    `${effect} ${options.own.has('upgrade') ? 'Upgrade and reboot' : 'Reboot'} ${names(machines)}, one at a time?`,
+  )
+}
+
+async function upgrade(run: Run, machine: Host) {
+  const { name } = machine
+  const packages = await pendingUpgrades(machine)
+  const notes = [
+    { host: name, what: count(packages.length, 'package'), how: `upgrade ${packages.join(', ')}` },
+  ]
+  const timeout = UPGRADE_TIMEOUT
+  const state = `${name} may be partly upgraded, and was not rebooted. Later machines are unchanged`
+  const work = () => machine.change({ timeout, state })`upgrade_packages`
+  await run.change(`Upgrade the packages of ${name}`, [machine], () => whileDrained(run, machine, work), {
+    timeout,
+    notes,
+  })
+}
+
+async function reboot(run: Run, machine: Host) {
+  const timeout = bootTimeout(run.options)
+  const work = async () => {
+    const oldBoot = await machine.text(BOOT_ID)
+    // The shutdown can end the session before the command returns.
+    await machine.change`
+      trap '' TERM HUP
+      systemctl reboot`.catch(error => {
+      if (error.exit !== EXIT.unreachable) throw error
+    })
+    await run.waitForBoot(machine, oldBoot!, timeout)
+  }
+  await run.change(`Reboot ${machine.name}`, [machine], () => whileDrained(run, machine, work), { timeout })
+}
+
+/** Runs `work` while other machines serve the clients, then waits until this machine is healthy. */
+async function whileDrained(run: Run, machine: Host, work: () => Promise<unknown>) {
+  const { member, loadBalancer } = rolesOf(machine)
+
+  // The question or the previous machine can take minutes.
+  await stopIf(waitFor(run.cluster, () => cannotReboot(run, machine)))
+  await machine.change`${await markTurn(machine)}`
+  try {
+    if (member) await etcdService(run).drain?.(member)
+    if (loadBalancer) await moveVirtualIp(loadBalancer)
+    await work()
+    await returnToService(run, machine)
+  } catch (error) {
+    // A second error must not hide the first.
+    if (member) await undrain(run, member).catch(() => {})
+    throw error
+  }
+}
+
+async function moveVirtualIp(host: Host) {
+  const [standby] = await standbysOf(host)
+  if (!standby || !host.cluster.virtualAddress || !(await holdsVirtualIp(host))) return
+  await host.change`release_virtual_ip ${haproxyUnit} ${keepalivedUnit}`
+
+  const notMoved = async () =>
+    (await holdsVirtualIp(host)) &&
+    failed(`The virtual IP did not move away from ${host.name}`, {
+      state: `${host.name} still has the virtual IP, and was not rebooted`,
+      next: byHand(standby, 'journalctl -u keepalived -n 20 --no-pager'),
+    })
+  await stopIf(waitFor(host.cluster, () => [notOneHolder(host.cluster), notMoved()]))
+}
+
+/** Waits until all services of the machine are healthy, and ends the drain of its member. */
+async function returnToService(run: Run, machine: Host) {
+  const { cluster } = machine
+  const { member, loadBalancer } = rolesOf(machine)
+  const advice = {
+    state: 'no later machine was upgraded or rebooted',
+    next: `repair ${machine.name}, then run the same command again. To find the cause:\nzx runbooks/status.ts`,
+  }
+
+  if (member) {
+    // The first starts can fail while an address or a disk is late. systemd repeats them.
+    await waitFor(cluster, async () => !(await inspectMember(member)).isActive && failed('etcd is not ready'))
+    await member.change({ ...dataTimeout(cluster), ...advice })`${untilHealthy(await inspectMember(member))}`
+    await undrain(run, member)
+  }
+  const unhealthy = async () => [
+    member && notConnected(await inspectMember(member)),
+    hostsOn(machine).map(hostDown),
+  ]
+  const problem = await firstFailure(waitFor(cluster, unhealthy, SERVICE_TIMEOUT))
+  if (problem) throw failed(problem.message, { ...problem.details, ...advice })
+
+  if (loadBalancer && cluster.virtualAddress) {
+    await loadBalancer.change`until_vrrp_settles ${cluster.virtualAddress.address}`
+    await stopIf(waitFor(cluster, () => notOneHolder(cluster)))
+  }
+}
