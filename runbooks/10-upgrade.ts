@@ -50,7 +50,7 @@ a new backup and test-restores it. Scheduled backups never replace that backup.
 etcd 3.6 and later need a recent raft snapshot. A member without one first restarts on its current version to write it.
 Then the followers are upgraded, one at a time. The leader transfers leadership and is upgraded last.
 
---rehearse runs the checks, and installs the new release on one member. It starts the latest backup there as a scratch etcd,
+--rehearse runs the checks, and installs the new release next to the old one. It starts the latest backup as a scratch etcd,
 upgrades that, and prints the time. No member restarts. docs/restore.md, “Rehearse”, lists what it does not test.
 
 --canary stops after the first follower, so you can watch it for a day. Until the last member is upgraded, a rollback is

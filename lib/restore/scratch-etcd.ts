@@ -11,6 +11,8 @@ import { installedEtcd } from './version.ts'
 
 // Runs a snapshot as a cluster of one member that only root on its host can reach. See scratch-etcd.sh.
 
+const CHOOSE_ANOTHER = `fix the cause, or choose another backup:\n${RESTORE} list`
+
 /** Options for the steps and commands of a scratch etcd. They also run in a dry run. */
 export const scratchWork = (cluster: Cluster) => ({
   ...slow(cluster),
@@ -26,7 +28,7 @@ export const timed = async (host: Host, script: Script, next: string): Promise<n
 }
 
 /** Starts a scratch etcd on the member that has the backup, or else on a follower. It ends with the run at the latest. */
-export const startScratchEtcd = async (run: Run, snapshot: Source) => {
+export const startScratchEtcd = async (run: Run, snapshot: Source, next = CHOOSE_ANOTHER) => {
   const { cluster, check, change, emit } = run
   const follower = serving(await inspect(cluster)).find(({ status }) => !status?.isLeader)
   const host: Host = snapshot.member ?? follower ?? reachable(cluster.members)[0]!
@@ -34,7 +36,6 @@ export const startScratchEtcd = async (run: Run, snapshot: Source) => {
   const { path, etcdutl } = await installedEtcd(host)
   const copy = `${directory}/${snapshot.sha256}.db`
   const file = snapshot.member ? `${backupDirectory(cluster)}/${snapshot.manifest!.file}` : copy
-  const next = `fix the cause, or choose another backup:\n${RESTORE} list`
   const ms = { restore: 0, start: 0 }
 
   await check(

@@ -195,7 +195,8 @@ function cannotWrite(state: ClusterState) {
 
 function noRoom(state: ClusterState, size: number) {
   const members = serving(state)
-  const afterwards = size + Math.max(0, ...members.map(({ status }) => status!.used))
+  // New keys fill free pages first, but the quota applies to the whole file.
+  const afterwards = Math.max(0, ...members.flatMap(({ status }) => [status!.size, status!.used + size]))
   const quota = Math.min(...members.map(currentQuota))
   if (fitsQuota(afterwards, quota)) return members.map(member => tooLittleSpace(member, size, 'the restore'))
   return refused(

@@ -36,7 +36,6 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
   const { version } = cluster.etcd
   if (!planned[0])
     return report(notice('there is no upgrade to rehearse. Set etcd.version to the next minor version'))
-  await check('Check that the members can restart', etcdService(run).blocked?.(planned[0]))
 
   const backup = pickLatest(await inspect(cluster), await memberBackups({ ...cluster, members: planned }))
   await check(
@@ -45,11 +44,16 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
       refused(`There is no good backup on ${names(planned)}`, { next: 'zx runbooks/08-backup.ts --now' }),
   )
   if (!backup) return
-  await ensure(`Install etcd ${version} next to the running version`, [backup.member], etcdBinaries, {
+  await ensure(`Install etcd ${version} next to the running version`, planned, etcdBinaries, {
     required: true,
   })
+  await check('Check that the members can restart', etcdService(run).blocked?.(planned[0]))
 
-  const scratch = await startScratchEtcd(run, sourceOf(cluster, backup))
+  const scratch = await startScratchEtcd(
+    run,
+    sourceOf(cluster, backup),
+    'fix the cause, or take a new backup:\nzx runbooks/08-backup.ts --now',
+  )
   const before = await countKeys(scratch)
   const next = `do not upgrade yet. Read the log on ${scratch.host.name}:\njournalctl -u etcd-scratch -n 50`
   let restartMs = 0
