@@ -14,6 +14,15 @@ create_scratch() { # DIRECTORY
   install -d -m 710 -g etcd "$1"
 }
 
+restore_scratch() { # DIRECTORY ETCDUTL SNAPSHOT
+  if ! "$2" snapshot restore "$3" --data-dir="$1/data" >"$SESSION/out" 2>&1; then
+    ! grep -q 'expected sha256' "$SESSION/out" || die "$3 is damaged: its checksum does not match"
+    die_with_output "cannot restore $3"
+  fi
+  chown -R etcd:etcd "$1/data"
+  rm -f "$1"/*.db
+}
+
 start_scratch() { # DIRECTORY ETCD: returns when etcd serves
   data=$1/data scheme=http ssl=/etc/etcd/ssl
   shift

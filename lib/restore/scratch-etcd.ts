@@ -49,11 +49,7 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next = CHOOSE
     async () => {
       await host.change(scratchWork(cluster))`create_scratch ${directory}`
       if (!snapshot.member) await uploadSnapshot(host, snapshot, emit, directory)
-      const restore = sh`
-        ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data
-        chown -R etcd:etcd ${directory}/data
-        rm -f ${copy}`
-      ms.restore = await timed(host, restore, next)
+      ms.restore = await timed(host, sh`restore_scratch ${directory} ${etcdutl} ${file}`, next)
       const start = sh`
         start_scratch ${directory} ${path}
         scratch_etcdctl alarm disarm

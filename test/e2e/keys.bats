@@ -113,3 +113,12 @@ until_question() {
   [ "$(pids && content)" = "$before" ]
   no_scratch
 }
+
+@test "G6: a damaged backup is named, and changes nothing" {
+  each sh -c 'find /var/backups/etcd -name "*.db" -exec dd if=/dev/urandom of={} bs=8 seek=999 count=1 conv=notrunc \;'
+  before=$(content)
+  run -1 runbook 09-restore --keys /billing/ --yes
+  [[ $output == *'.db is damaged'* ]]
+  [ "$(content)" = "$before" ]
+  eventually 30 no_scratch
+}

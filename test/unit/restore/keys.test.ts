@@ -5,7 +5,7 @@ import { parseOptions } from '../../../lib/cli/options.ts'
 import { prepare } from '../../../lib/cli/run-cluster.ts'
 import { sh } from '../../../lib/core/script.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
-import { binary, restoreMarker } from '../../../lib/inventory/paths.ts'
+import { restoreMarker } from '../../../lib/inventory/paths.ts'
 import restore from '../../../runbooks/09-restore.ts'
 import upgrade from '../../../runbooks/10-upgrade.ts'
 import { keyRange } from '../../../runbooks/restore/keys.ts'
@@ -15,7 +15,8 @@ import { sandbox } from '../sandbox.ts'
 import { restorable } from './restorable.ts'
 
 const KEYS = ['--keys', '/a/']
-const COMMANDS = `create_scratch ${binary(cluster(), 'etcdutl')} rm start_scratch scratch_etcdctl record_scratch_revision compare_keys write_keys systemctl`
+const COMMANDS =
+  'create_scratch restore_scratch start_scratch scratch_etcdctl record_scratch_revision compare_keys write_keys systemctl'
 
 /** A cluster with backups of revisions 3, 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
 const comparing = (found: Record<string, number>) => {
