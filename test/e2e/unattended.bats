@@ -15,10 +15,10 @@ setup_file() {
   on $OPERATOR install /dev/stdin /usr/local/bin/node <"$(command -v node)"
   on $OPERATOR node --version || skip 'this Node.js needs libraries that a lab host lacks'
 
-  for book in 00-preflight 01-install 02-unit 03-datadir; do runbook $book; done
+  for book in 01-install 02-unit 03-datadir; do runbook $book; done
   days_ago 300 runbook 05-pki
   # all.ts would renew the certificates.
-  for book in 04-cluster 07-haproxy 08-backup; do runbook $book; done
+  for book in 04-cluster 07-haproxy; do runbook $book; done
 
   # shellcheck disable=SC2046 # one word for each package
   copy "$ROOT" /opt/etcd-runbooks package.json bin lib runbooks examples \
@@ -96,6 +96,7 @@ is_fragmented() { etcdctls etcd1 put /commit yes && [[ $(runbook 14-maintenance 
 }
 
 @test "F14: a timer defragments, but only within its window" {
+  runbook all
   fragment
   set_time 04:00:00
   run -1 on $OPERATOR systemctl start etcd-defragment
