@@ -118,14 +118,15 @@ function bootTimeout({ own }: Options) {
 /** Returns the machines that have packages to upgrade. */
 async function findUpgrades({ options, change, report }: Run, machines: Host[]) {
   const timeout = REFRESH_TIMEOUT
-  await change(
-    'Refresh the package lists',
-    machines,
-    machine => machine.change({ timeout })`refresh_all_sources`,
-    { timeout, notes: [] },
-  )
   if (options.dryRun)
     await report(notice('A dry run reads the cached package lists. The real run may upgrade and reboot more'))
+  else
+    await change(
+      'Refresh the package lists',
+      machines,
+      machine => machine.change({ timeout })`refresh_all_sources`,
+      { timeout, notes: [] },
+    )
   return hostsWhere(machines, async machine => (await pendingUpgrades(machine)).length)
 }
 

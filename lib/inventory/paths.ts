@@ -135,4 +135,4 @@ export const firewallUnitFile = `/etc/systemd/system/${firewallUnit}`
 export const startedLink = `/run/systemd/units/invocation:${UNIT}`
 
 /** Exists from a machine's turn in 18-reboot until the end of that run. */
-export const rebootMarker = '/var/lib/etcd-runbooks/reboot'
+export const rebootMarker = `${stateDirectory}/reboot`

@@ -59,7 +59,8 @@ const site = async (changed: Answers = {}, spec = TWO) => {
 
 test('clients, leadership and the virtual IP move before a reboot', async () => {
   const w = await site()
-  assert.equal(await w.run(reboot, ['--dry-run']), 5)
+  assert.equal(await w.run(reboot, ['--dry-run', '--upgrade']), 5)
+  assert.doesNotMatch(JSON.stringify(w.events), /Refresh/)
   assert.equal(w.log.length, 0)
   await w.run(reboot)
   assert.deepEqual(w.boots, ORDER)
