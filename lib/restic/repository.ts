@@ -16,11 +16,18 @@ export const OPEN_TIMEOUT = 30
 const AGAIN = 'then run the same command again'
 const CHECK_ACCESS = `check backup.elsewhere and this machine's connection to the server, ${AGAIN}`
 /** restic before 0.17 exits with 1 after every error. Each backend has its own text. */
-const MISSING = /unable to open config file.*(does(n't| not) exist|no such file or directory|not ?found)/i
+const MISSING =
+  /(open config file|Stat\(<config).*(does(n't| not) exist|no such file or directory|not ?found)/i
+const DENIED = /signature we calculated|Access Key Id you provided|Access Denied|401 Unauthorized/i
 
-const explain = (errors: string, { passwordFile, knownHostsFile }: Elsewhere) => {
+const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile }: Elsewhere) => {
   if (/wrong password/.test(errors))
     return { because: 'the password is wrong', next: `correct ${passwordFile}, ${AGAIN}` }
+  if (DENIED.test(errors))
+    return {
+      because: 'the server refuses the credentials',
+      next: `correct ${environmentFile ?? 'backup.elsewhere.environmentFile'}, ${AGAIN}`,
+    }
   if (/Host key verification failed/.test(errors))
     return {
       because: "the server's host key is unknown or has changed",
@@ -35,6 +42,9 @@ const explain = (errors: string, { passwordFile, knownHostsFile }: Elsewhere) =>
       because: 'stored data is damaged or unreadable',
       next: 'see docs/restic.md, “Repair a repository”',
     }
+  // restic 0.14 can exit before it prints the error of ssh.
+  if (/unable to start the sftp session/.test(errors))
+    return { because: 'ssh cannot connect, or the ssh key or the host key is wrong', next: CHECK_ACCESS }
   return { kind: MISSING.test(errors) ? 'no-repository' : undefined, next: CHECK_ACCESS }
 }
 
@@ -73,6 +83,8 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
   let errors = ''
   child.stderr.on('data', text => {
     errors += text
+    // restic 0.18 keeps retrying after these answers of an S3 server.
+    if (words[0] === 'cat' && (MISSING.test(errors) || DENIED.test(errors))) kill()
   })
   const closed = once(child, 'close')
   try {

@@ -6,7 +6,7 @@ import type { Problem } from '../../../lib/errors/problem.ts'
 import { copyState } from '../../../lib/inventory/paths.ts'
 import type { Elsewhere } from '../../../lib/inventory/schema/elsewhere.ts'
 import { environmentOf, requireOwnPkiPassword } from '../../../lib/restic/credentials.ts'
-import { createRepository, restic } from '../../../lib/restic/repository.ts'
+import { createRepository, repositoryExists, restic } from '../../../lib/restic/repository.ts'
 import { manifestAt, snapshotOf } from '../backup/fixture.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
 import { CHAIN, PLAINTEXT, withConfig } from '../members/started.ts'
@@ -92,6 +92,11 @@ test('a missing restic and a silent server are explained', async () => {
   )
 })
 
+test('a missing bucket is a missing repository, although restic retries', async () => {
+  const retry = 'Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist'
+  assert.equal(await repositoryExists(fake(`echo '${retry}' >&2; sleep 99`)), false)
+})
+
 test('clusters that share a repository create it once', async () => {
   const calls = put('calls', '')
   const shared = fake(`[ $1 != init ] || echo init >>${calls}; [ -s ${calls} ] && exit; ${MISSING}`)
@@ -103,6 +108,7 @@ test('no empty cluster starts while the repository has copies or cannot be read'
   for (const [script, next] of [
     [holding(snapshotOf(40)), /--snapshot latest/],
     [WRONG_PASSWORD, /^correct .*password/],
+    ['echo Access Denied >&2; sleep 99', /^correct .*env/],
   ] as const) {
     const w = simulate(withRepository(script))
     await assert.rejects(
