@@ -151,7 +151,7 @@ async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Host) {
     next: 'fix the cause, then run:\nzx runbooks/08-backup.ts --now',
   }
   await change(
-    'Copy the newest backup to restic, and read it back',
+    'Copy a backup to restic, and read it back',
     savedOn ? [savedOn] : untested,
     member => member.change(options)`run_backup ${copyService}`,
     options,

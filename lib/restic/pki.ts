@@ -84,7 +84,7 @@ export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> 
         next: 'check backup.elsewhere.pki and fix the cause, then run:\nzx runbooks/08-backup.ts',
       })
     })
-  await run.changeLocally('Copy the CAs to their repository, and read them back', copy)
+  await run.changeLocally('Copy the CAs to restic, and read them back', copy)
 }
 
 /** Restores a missing or empty directory from its newest copy. New CAs would cut off every client. */
