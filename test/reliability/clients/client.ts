@@ -4,12 +4,16 @@ import type { Impact } from '../case.ts'
 export type Client = {
   /** `Patroni 3.0.2, PostgreSQL 15.18`. */
   version: string
-  /** Copies its folder again, and restarts if docs/clients.md requires it. Waits until it serves. */
-  update: () => Promise<unknown>
+  /** Copies its folder, and restarts if docs/clients.md requires it. Waits until it serves. */
+  update: (folder: string) => Promise<unknown>
   /** Starts a measurement. The returned function waits until the program works with etcd, then ends it. */
   measure: () => Promise<(after: { restored: boolean }) => Promise<Impact>>
   /** Patroni's maintenance mode: PostgreSQL stays writable, and there is no failover. */
-  maintenance?: Record<'pause' | 'restart' | 'resume', () => Promise<unknown>>
+  maintenance?: {
+    pause: () => Promise<unknown>
+    restart: (first: 'primary' | 'replica') => Promise<unknown>
+    resume: () => Promise<unknown>
+  }
   /** Stops the processes that do not run on hosts of the lab. */
   stop?: () => Promise<void>
 }
@@ -22,6 +26,6 @@ export type Program = {
   access: string
   /** How to get the program, if this machine does not have it. */
   missing?: () => string | undefined
-  /** Starts it with a copy of the folder that 13-client-access wrote, and waits until it serves. */
+  /** Starts it with a copy of the folder, and waits until it serves. */
   start: (lab: string, folder: string) => Promise<Client>
 }

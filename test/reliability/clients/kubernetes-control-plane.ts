@@ -53,8 +53,9 @@ const installFolder = (folder: string, root: string): string[] => {
     `=${root}/etc/`,
   )
   const files = { cafile: 'ca.crt', certfile: `${basename(folder)}.crt`, keyfile: `${basename(folder)}.key` }
-  for (const [flag, file] of Object.entries(files))
-    cpSync(join(folder, file), new RegExp(`--etcd-${flag}=(${root}.+)`).exec(flags)![1]!)
+  if (flags.includes('https:'))
+    for (const [flag, file] of Object.entries(files))
+      cpSync(join(folder, file), new RegExp(`--etcd-${flag}=(${root}.+)`).exec(flags)![1]!)
   return linesOf(flags).filter(line => line.startsWith('--'))
 }
 
@@ -79,10 +80,10 @@ export const startControlPlane = async (folder: string) => {
   const token = randomUUID()
   writeCredentials(root, server, token)
 
-  const startApiserver = () =>
+  const startApiserver = (from: string) =>
     supervise(root, [
       'kube-apiserver',
-      ...installFolder(folder, root),
+      ...installFolder(from, root),
       '--bind-address=127.0.0.1',
       `--secure-port=${port}`,
       '--advertise-address=192.0.2.1', // unused, but it must not be loopback
@@ -94,7 +95,7 @@ export const startControlPlane = async (folder: string) => {
       '--service-account-key-file=sa.key',
       '--service-account-signing-key-file=sa.key',
     ])
-  let apiserver = startApiserver()
+  let apiserver = startApiserver(folder)
   const controllers = supervise(root, [
     'kube-controller-manager',
     '--kubeconfig=kubeconfig',
@@ -106,10 +107,10 @@ export const startControlPlane = async (folder: string) => {
     /** kube-controller-manager exits when it cannot renew its lease for 10 s. */
     lostLeases: controllers.exits,
     lastLines: () => `${apiserver.lastLines()}\n${controllers.lastLines()}`,
-    /** Also copies the folder again. */
-    restartApiserver: async () => {
+    /** Restarts with a copy of this folder. */
+    restartApiserver: async (next: string) => {
       await apiserver.stop()
-      apiserver = startApiserver()
+      apiserver = startApiserver(next)
     },
     stop: async () => {
       await Promise.all([apiserver.stop(), controllers.stop()])

@@ -123,7 +123,7 @@ const start = async (lab: string, folder: string): Promise<Client> => {
     await stop()
     throw error
   })
-  return { version, measure, stop, update: () => controlPlane.restartApiserver().then(untilWorking) }
+  return { version, measure, stop, update: next => controlPlane.restartApiserver(next).then(untilWorking) }
 }
 
 const isInstalled = (name: string) => which.sync(name, { nothrow: true }) !== null

@@ -39,7 +39,6 @@ export const OPERATIONS: Operation[] = [
     isPrerequisite: true,
     run: enableAuthentication,
   },
-  { id: 'killed', title: '`04-cluster`: a rolling restart is killed, and resumes', run: killAndResume },
   {
     id: 'patch',
     title: '`all`: a patch release',
@@ -48,6 +47,15 @@ export const OPERATIONS: Operation[] = [
   },
   {
     id: 'roll',
+    title: '`04-cluster`: a rolling restart',
+    run: ({ edit, apply }) => {
+      edit(/snapshot-count: \d+/, 'snapshot-count: 20003')
+      return apply('04-cluster')
+    },
+  },
+  { id: 'killed', title: '`04-cluster`: a rolling restart is killed, and resumes', run: killAndResume },
+  {
+    id: 'unpaused',
     title: '`04-cluster --allow-downtime`: a rolling restart, against the advice to pause Patroni',
     mayDisturb: [oldPatroni],
     run: ({ edit, apply }) => {
@@ -85,9 +93,10 @@ export const OPERATIONS: Operation[] = [
     isPrerequisite: true,
     run: ({ apply }) => apply('08-backup', '--now'),
   },
+  { id: 'keys', title: '`09-restore --keys`: a deleted key of another client', run: restoreKeys },
   {
     id: 'restore',
-    title: '`09-restore`: that backup, then a restart of Patroni',
+    title: '`09-restore`: the latest backup, then a restart of Patroni',
     mayDisturb: PROGRAMS,
     run: restore,
   },
@@ -99,8 +108,7 @@ export const OPERATIONS: Operation[] = [
   },
 ]
 
-/** These need a cluster from another tool or without TLS. Its clients have no folder from 13-client-access. */
-export const NOT_RUN = ['`06-tls`: from http to TLS', '`17-adopt`']
+const isOutdated = ({ name }: Program) => name === oldPatroni.name
 
 /** The steps of docs/clients.md. */
 async function enableAuthentication({ clients, edit, measure, whilePaused, run }: Operator) {
@@ -109,14 +117,16 @@ async function enableAuthentication({ clients, edit, measure, whilePaused, run }
   await measure(() =>
     whilePaused(patronis, async () => {
       await run('13-client-access', '--yes', '--clients-updated')
-      await Promise.all(patronis.map(({ update, maintenance }) => update().then(maintenance?.restart)))
+      await Promise.all(
+        patronis.map(({ update, maintenance }) => update().then(() => maintenance?.restart('replica'))),
+      )
     }),
   )
 }
 
-async function killAndResume({ testbed, edit, measure, run }: Operator) {
+async function killAndResume({ testbed, clients, edit, measure, whilePaused, run }: Operator) {
   edit(/snapshot-count: \d+/, 'snapshot-count: 20001')
-  await measure(async () => {
+  const work = async () => {
     const { exit } = await runToEnd('04-cluster', testbed.lab.inventory, ['--yes'], {
       onEvent: (event, child) => {
         if (event.event === 'mutation' && event.step.startsWith('Restart'))
@@ -125,7 +135,8 @@ async function killAndResume({ testbed, edit, measure, run }: Operator) {
     })
     if (exit !== null) throw new Error(`04-cluster exited with code ${exit} before the kill`)
     await run('04-cluster', '--yes', ...WAIT)
-  })
+  }
+  await measure(() => whilePaused(clients.filter(isOutdated), work))
 }
 
 async function defragment({ testbed, clients, whilePaused, apply }: Operator) {
@@ -138,10 +149,9 @@ async function defragment({ testbed, clients, whilePaused, apply }: Operator) {
     `/opt/etcd/bin/etcdctls compact --physical ${JSON.parse(deleted).header.revision}`,
   )
   // Without the pause, no member may stop. An online defragmentation stalls kube-apiserver.
-  const outdated = clients.filter(({ name }) => name === oldPatroni.name)
-  const { events } = await whilePaused(outdated, () => apply('14-maintenance', '--compare'))
-  if (!events.some(event => event.event === 'step-end' && event.title.startsWith('Defragment')))
-    throw new Error('no member was defragmented')
+  const { events } = await whilePaused(clients.filter(isOutdated), () => apply('14-maintenance', '--compare'))
+  if (!events.some(event => event.event === 'step-end' && event.title.includes('defragment and start')))
+    throw new Error('no member was defragmented offline')
 }
 
 async function replaceLeader({ testbed, edit, apply }: Operator) {
@@ -149,6 +159,16 @@ async function replaceLeader({ testbed, edit, apply }: Operator) {
   await apply('11-members')
   edit(new RegExp(`^ +${await testbed.leader()}: .*\n`, 'm'), '')
   await apply('11-members', '--confirm-cluster', testbed.lab.name, '--clients-updated')
+}
+
+async function restoreKeys({ testbed, run, apply }: Operator) {
+  const leader = await testbed.leader()
+  const etcdctl = (words: string) => shell(testbed, leader, `/opt/etcd/bin/etcdctls ${words}`)
+  await etcdctl('put /billing/invoice paid')
+  await run('08-backup', '--yes', '--now')
+  await etcdctl('del /billing/invoice')
+  await apply('09-restore', '--keys', '/billing/')
+  await etcdctl('get /billing/invoice | grep paid')
 }
 
 async function restore({ testbed, clients, measure, run }: Operator) {
@@ -162,7 +182,7 @@ async function restore({ testbed, clients, measure, run }: Operator) {
       testbed.lab.name,
     )
     if (outputOf(result).includes('Restart Patroni'))
-      await Promise.all(clients.map(({ maintenance }) => maintenance?.restart()))
+      await Promise.all(clients.map(({ maintenance }) => maintenance?.restart('primary')))
   }
   await measure(work, { restored: true })
 }

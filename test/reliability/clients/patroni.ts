@@ -57,10 +57,10 @@ export const patroniCluster = (lab: string, scope: string) => {
     /** Patroni reads its TLS files for each connection, and discovers new members. So new files need no restart. */
     copy,
 
-    /** Restarts Patroni, the replica first. PostgreSQL keeps running only while Patroni is paused. */
-    restart: async () => {
+    /** Restarts Patroni on one node at a time. PostgreSQL keeps running only while Patroni is paused. */
+    restart: async (first: 'primary' | 'replica') => {
       const isFirstPrimary = (await onFirst('primary').catch(() => '')).trim() === address(nodes[0])
-      for (const node of isFirstPrimary ? nodes.toReversed() : nodes)
+      for (const node of isFirstPrimary === (first === 'primary') ? nodes : nodes.toReversed())
         await on(node, ['systemctl', 'restart', 'patroni'])
       await untilRenewed()
     },
@@ -96,7 +96,7 @@ export const patroni = (name: string, user: string, suite: PatroniSuite): Progra
     let since = now()
     return {
       version: await cluster.versions(),
-      update: () => cluster.copy(folder),
+      update: cluster.copy,
       // Each measurement starts where the last one ended, so no demotion falls between two.
       measure: async () => () =>
         cluster.impact(since).finally(() => {

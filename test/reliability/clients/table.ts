@@ -3,7 +3,6 @@ import { markdownTable } from '../../markdown.ts'
 import type { Measured, Outcome } from '../case.ts'
 import type { CaseResult } from '../results.ts'
 import type { Program } from './client.ts'
-import { NOT_RUN } from './operations.ts'
 import { PROGRAMS } from './programs.ts'
 
 const GOAL_MS = 1000
@@ -38,7 +37,7 @@ export const clientsTable = (cases: CaseResult[]): string => {
     [...new Set(cases.flatMap(({ outcome }) => outcome?.measured?.clients[name]?.version ?? []))].join(
       ' and ',
     )
-  const row = ({ id = '', title = '', outcome }: Partial<CaseResult>) => {
+  const row = ({ id, title, outcome }: CaseResult) => {
     const { etcd = '', databaseBytes, clients = {} } = outcome?.measured ?? {}
     return [
       id,
@@ -50,7 +49,7 @@ export const clientsTable = (cases: CaseResult[]): string => {
   }
   const table = markdownTable(
     ['id', 'operation', 'etcd', 'database', ...names.map(name => versions(name) || name)],
-    [...cases, ...NOT_RUN.map(title => ({ title }))].map(row),
+    cases.map(row),
   )
   return `Each cell has: demotions · longest pause · failed writes. Bold marks a demotion, a failed write or a pause above one second.
 (P) marks a run that needs \`patronictl pause\`. The database size is from before the operation, and the etcd version from after it.

@@ -1,0 +1,63 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { labPaths } from '../../lab/paths.ts'
+import { mustRun, outputOf, runToEnd, WAIT } from '../run.ts'
+import { shell, type Testbed } from '../testbed.ts'
+import type { Operation } from './operations.ts'
+import type { Operator } from './operator.ts'
+
+/** These start with a cluster that was set up by hand, without TLS. */
+export const MIGRATION: Operation[] = [
+  {
+    id: 'adopt',
+    title: '`17-adopt`: a cluster that was set up by hand',
+    isPrerequisite: true,
+    run: ({ apply }) => apply('17-adopt'),
+  },
+  { id: 'TLS', title: '`05-pki` and `06-tls`: from http to TLS', run: migrateToTls },
+]
+
+/** Starts etcd from an unmanaged unit. Returns a folder with the settings of all programs. */
+export async function setUpByHand(testbed: Testbed) {
+  const { lab, members, address } = testbed
+  const url = (host: string, port: number) => `http://${address(host)}:${port}`
+  const start = (host: string) => `cat >/etc/systemd/system/etcd.service <<END
+[Service]
+Type=notify
+ExecStart=/opt/etcd/bin/etcd --name ${host} --data-dir /var/lib/by-hand \
+--listen-client-urls ${url(host, 2379)},http://127.0.0.1:2379 --advertise-client-urls ${url(host, 2379)} \
+--listen-peer-urls ${url(host, 2380)} --initial-advertise-peer-urls ${url(host, 2380)} \
+--listen-metrics-urls http://127.0.0.1:2381 --initial-cluster ${members.map(name => `${name}=${url(name, 2380)}`)}
+END
+systemctl daemon-reload
+systemctl start etcd`
+  await mustRun(lab, '01-install')
+  await Promise.all(members.map(host => shell(testbed, host, start(host))))
+
+  const [pki] = labPaths(lab.name).leftBehind
+  const folder = `${pki}/by-hand`
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  writeFileSync(`${folder}/patroni.yml`, `etcd3:\n  hosts: ${members.map(host => `${address(host)}:2379`)}\n`)
+  writeFileSync(`${folder}/kube-apiserver.flags`, `--etcd-servers=${members.map(host => url(host, 2379))}\n`)
+  return folder
+}
+
+async function migrateToTls({ testbed, clients, measure, whilePaused, run }: Operator) {
+  const patronis = clients.filter(({ maintenance }) => maintenance)
+  await measure(async () => {
+    await run('05-pki', '--yes')
+    // An operator answers no to the next question. Without a terminal, a kill has the same effect.
+    const result = await runToEnd('06-tls', testbed.lab.inventory, ['--yes'], {
+      onEvent: (event, child) => {
+        if (event.event === 'warning' && event.message.startsWith('Hand out')) child.kill('SIGKILL')
+      },
+    })
+    if (result.exit !== null) throw new Error(`06-tls named no folder: ${outputOf(result)}`)
+    await whilePaused(patronis, () =>
+      Promise.all(
+        patronis.map(({ update, maintenance }) => update().then(() => maintenance?.restart('replica'))),
+      ),
+    )
+  })
+  await Promise.all(clients.filter(({ maintenance }) => !maintenance).map(({ update }) => update()))
+  await measure(() => run('06-tls', '--yes', ...WAIT))
+}
