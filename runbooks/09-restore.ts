@@ -1,5 +1,6 @@
 import type { Snapshot } from '../lib/backup/snapshot.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
+import { staleTokens } from '../lib/clients/patroni.ts'
 import { fullDatabase } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
@@ -142,7 +143,6 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
       if (options.own.has('rehearse')) return
-      await run.report(staleTokens(run))
       return handOutFolders(run)
     }
     await giveUp(run)
@@ -266,6 +266,7 @@ async function switchData(run: Run, marker: RestoreMarker, notReady: () => Probl
       ${enableMember(member)}`,
     QUICK,
   )
+  if (!run.options.dryRun) await run.report(staleTokens(members[0]!))
 }
 
 async function stopOldCluster(run: Run, members: Host[], marker: RestoreMarker, notReady: () => Problems) {
@@ -356,14 +357,4 @@ async function testNewCluster(run: Run, members: Host[], marker: RestoreMarker) 
     await smokeTest(run)
   }
   await check('Check that all members have the same keys', differentKeys(run, marker))
-}
-
-/** A token contains a raft index, and etcd waits for that index before it checks the token. A restore resets the index. */
-function staleTokens({ cluster }: Run) {
-  const hasPatroni = Object.values(cluster.access ?? {}).some(({ patroni }) => patroni)
-  if (!hasPatroni || cluster.authentication === false) return
-  return warning('Restart Patroni after the restore, or PostgreSQL stays read-only', {
-    because: 'etcd does not answer requests with a token from before the restore',
-    next: 'on each PostgreSQL node, the primary first:\nsystemctl restart patroni',
-  })
 }

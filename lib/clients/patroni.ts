@@ -3,6 +3,7 @@ import { type ClusterState, serving } from '../cluster/state.ts'
 import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { type Problem, refused, warning } from '../errors/problem.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
 import { isAtLeast, supports } from '../inventory/releases.ts'
 import { attempt } from '../util/functions.ts'
 import { linesOf, listed } from '../util/text.ts'
@@ -55,9 +56,12 @@ export const readPatroni = async (member: Host, prefix: string): Promise<Patroni
   }
 }
 
+const listedNamespaces = ({ access = {} }: ClusterSpec) =>
+  Object.values(access).flatMap(({ patroni }) => patroni ?? [])
+
 /** Reads only the inventory's namespaces and the default, so it is fast in a large database. Undefined if that fails. */
 export const patroniInKnownNamespaces = async (member: Host): Promise<Patroni[] | undefined> => {
-  const namespaces = Object.values(member.cluster.access ?? {}).flatMap(({ patroni }) => patroni ?? [])
+  const namespaces = listedNamespaces(member.cluster)
   const keys = await member.output(sh`keys_below ${[...new Set([DEFAULT_NAMESPACE, ...namespaces])]}`)
   if (keys === undefined) return
   return Promise.all(patroniPrefixes(linesOf(keys)).map(prefix => readPatroni(member, prefix)))
@@ -124,5 +128,19 @@ export const demotionRisk = async (
 ${pauseAdvice(atRisk)}
 Then run the same command again. Afterwards, when patronictl list shows a leader:
 patronictl resume --wait`,
+  })
+}
+
+/** A line for the question before a restore. The cluster may be down, so only the inventory is read. */
+export const restoreDemotes = (cluster: ClusterSpec): string | false =>
+  listedNamespaces(cluster).length > 0 &&
+  'If the restored data has authentication on, PostgreSQL becomes read-only until you restart Patroni.'
+
+/** A warning after a restore, which resets the raft index. etcd waits for the index in a token before it checks the token. */
+export const staleTokens = async (member: Host): Promise<Problem | undefined> => {
+  if (!listedNamespaces(member.cluster).length || !(await isAuthEnabled(member))) return
+  return warning('Restart Patroni now, or PostgreSQL stays read-only', {
+    because: 'etcd does not answer requests with a token from before the restore',
+    next: 'on each PostgreSQL node, the last primary first:\nsystemctl restart patroni',
   })
 }

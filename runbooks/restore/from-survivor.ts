@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { fetchBackup } from '../../lib/backup/fetch.ts'
 import type { Manifest } from '../../lib/backup/manifest.ts'
 import { snapshotAt } from '../../lib/backup/snapshot.ts'
+import { restoreDemotes } from '../../lib/clients/patroni.ts'
 import { queryEndpoint } from '../../lib/cluster/endpoint.ts'
 import { inspect, quorum } from '../../lib/cluster/state.ts'
 import { type Host, hostsWhere, onAll } from '../../lib/core/host.ts'
@@ -186,6 +187,7 @@ async function question({ cluster, options }: Run, survivors: Host[]): Promise<s
     `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
     (await inspect(cluster)).lists.length &&
       'All members stop, and the highest revision is restored. Writes since the majority was set back are lost.',
+    restoreDemotes(cluster),
     absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
     ...(await onAll(survivors, async host => {
       const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}

@@ -1,5 +1,6 @@
 import { newestFirst } from '../../lib/backup/manifest.ts'
 import type { Snapshot } from '../../lib/backup/snapshot.ts'
+import { restoreDemotes } from '../../lib/clients/patroni.ts'
 import type { Host } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { notice, warning } from '../../lib/errors/problem.ts'
@@ -108,6 +109,7 @@ export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<str
       'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
     `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
     'The cluster loses all later writes. They stay in the old data, which is renamed.',
+    restoreDemotes(run.cluster),
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]
   return lines.filter(Boolean).join('\n')

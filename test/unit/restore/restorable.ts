@@ -240,7 +240,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       if (script.startsWith('etcdctl member list')) return memberList(host)
       if (script.startsWith('query_endpoint')) return answer(host)
       if (script.startsWith('member_status')) return metrics(host)
-      return undefined
+      return more.output?.(m, script, host)
     },
   })
 
