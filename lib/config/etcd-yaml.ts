@@ -28,7 +28,7 @@ export type TlsPhase = (typeof TLS_PHASES)[number]
 /** The schemes that the client port accepts. */
 const clientSchemes = (phase: TlsPhase): Scheme[] =>
   phase === 'plain' ? ['http'] : phase === 'tls' ? ['https'] : ['http', 'https']
-/** The scheme of the advertised client URL. */
+/** The scheme that new clients should use. */
 export const clientScheme = (phase: TlsPhase): Scheme => (phase === 'plain' ? 'http' : 'https')
 /** The scheme of the peer URL. */
 export const peerScheme = (phase: TlsPhase): Scheme =>
@@ -98,7 +98,10 @@ const sections = ({ cluster, member, phase, joining }: SettingsInput) => {
       'listen-client-urls': clientSchemes(phase)
         .flatMap(scheme => clientAddresses.map(address => url(scheme, address, clientPort)))
         .join(),
-      'advertise-client-urls': url(clientScheme(phase), member.address, clientPort),
+      // Patroni replaces its endpoints with these URLs, so they include http while clients may use it.
+      'advertise-client-urls': clientSchemes(phase)
+        .map(scheme => url(scheme, member.address, clientPort))
+        .join(),
       'listen-peer-urls': url(peerScheme(phase), bindable(member.peerAddress), peerPort),
       // Always http, so that it also answers when certificates are broken.
       'listen-metrics-urls': (isMonitored ? clientAddresses : ['127.0.0.1'])

@@ -122,7 +122,7 @@ test('on the way to TLS the client port answers both schemes, loopback too, and 
     both['listen-client-urls'],
     'http://10.0.0.11:2379,http://127.0.0.1:2379,https://10.0.0.11:2379,https://127.0.0.1:2379',
   )
-  assert.equal(both['advertise-client-urls'], 'https://10.0.0.11:2379')
+  assert.equal(both['advertise-client-urls'], 'http://10.0.0.11:2379,https://10.0.0.11:2379')
   assert.equal(both['listen-peer-urls'], 'http://10.0.0.11:2380')
   assert.ok(both['peer-transport-security'])
   const peer = parse(render(cluster(), 'peer'))
