@@ -139,6 +139,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     deleted(paths.bootstrapMarker(cluster, host)),
     deleted(paths.restoredMarker(cluster, host)),
     deleted(paths.scratchDirectory(cluster, host)),
+    deleted(paths.rebootMarker),
     noSystemTrust,
     noHostsEntries,
   ]
