@@ -105,12 +105,12 @@ export const shell = ({ inside }: Testbed, host: string, script: string): Promis
   inside(host, 'sh', '-ec', script)
 
 /** Writes this many megabytes, and returns how many etcd accepted. */
-export const putMegabytes = async (testbed: Testbed, count: number): Promise<number> => {
-  const put = 'head -c 1000000 /dev/zero | tr "\\0" x | /opt/etcd/bin/etcdctls put /filler'
+export const putMegabytes = async (testbed: Testbed, count: number, prefix = '/filler'): Promise<number> => {
+  const put = 'head -c 1000000 /dev/zero | tr "\\0" x | /opt/etcd/bin/etcdctls put'
   const said = await shell(
     testbed,
     'etcd1',
-    `n=0; while [ $n -lt ${count} ] && ${put}/$n >/dev/null 2>&1; do n=$((n + 1)); done; echo $n`,
+    `n=0; while [ $n -lt ${count} ] && ${put} ${prefix}/$n >/dev/null 2>&1; do n=$((n + 1)); done; echo $n`,
   )
   return Number(said)
 }

@@ -140,13 +140,14 @@ async function killAndResume({ testbed, clients, edit, measure, whilePaused, run
 }
 
 async function defragment({ testbed, clients, whilePaused, apply }: Operator) {
-  await putMegabytes(testbed, 300)
-  // This range has 222 MB. 14-maintenance needs more than 200 MB of free space.
-  const deleted = await shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls del /filler/1 /filler/3 -w json')
+  // 14-maintenance needs more than 200 MB of free space. On a busy machine, one batch of that size times out.
+  for (const prefix of ['/kept', '/filler/1', '/filler/2', '/filler/3', '/filler/4'])
+    await putMegabytes(testbed, 55, prefix)
+  const deleted = await shell(testbed, 'etcd1', '/opt/etcd/bin/etcdctls del --prefix /filler/ -w json')
   await shell(
     testbed,
     'etcd1',
-    `/opt/etcd/bin/etcdctls compact --physical ${JSON.parse(deleted).header.revision}`,
+    `/opt/etcd/bin/etcdctls --command-timeout 1m compact --physical ${JSON.parse(deleted).header.revision}`,
   )
   // Without the pause, no member may stop. An online defragmentation stalls kube-apiserver.
   const { events } = await whilePaused(clients.filter(isOutdated), () => apply('14-maintenance', '--compare'))
