@@ -132,6 +132,7 @@ program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n
   for member in $MEMBERS; do on "$member" install /dev/stdin /usr/local/bin/restic <"$newer"; done
   PATH=${newer%/*}:$PATH
   elsewhere "repository: s3:http://$STORE:9000/etcd, passwordFile: $SECRETS/restic, environmentFile: $SECRETS/s3"
+  lose_backups
   ctl etcd1 put /kept in-s3
   runbook 08-backup --now
   each test ! -e /etc/etcd/restic/ssh-key
