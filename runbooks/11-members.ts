@@ -222,7 +222,7 @@ async function emptyDataDirectory({ cluster, agree, change, report }: Run, host:
   await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout, required })
 }
 
-/** A learner does not count towards quorum, so a failed join cannot harm the cluster. */
+/** A learner does not count towards quorum, so a failed join cannot cost the quorum. */
 async function addLearner({ members, change }: Run, host: Host, peer: Host) {
   const { name } = host
   const url = joiningUrl(await inspectMember(host))
