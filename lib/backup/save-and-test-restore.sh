@@ -224,7 +224,7 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 exec 8>&2
-trap 'timed_out 7 "nothing was saved, because a step" 2>&8' ALRM
+trap 'trap "" ALRM; wait; timed_out 7 "nothing was saved, because a step" 2>&8' ALRM
 mkdir "$WORK"
 
 detect_scheme

@@ -16,7 +16,7 @@ const killable = (when: 'before' | 'after') => {
     const kill = `[ "$n" != "$(cat ${at('kill')})" ] || kill -9 "$(cat ${at('pid')})"`
     box.tool(
       name,
-      `n=$(($(cat ${at('count')}) + 1)); echo "$n" >${at('count')}
+      `{ flock 7; read -r n <&7; echo $((n += 1)) >${at('count')}; } 7<${at('count')}
 ${when === 'before' ? `${kill}\n[ "$n" != "$(cat ${at('kill')})" ] || exit 1\nexec /usr/bin/env PATH=/usr/bin:/bin ${name} "$@"` : `PATH=/usr/bin:/bin ${name} "$@"; code=$?\n${kill}\nexit "$code"`}`,
     )
   }
