@@ -39,6 +39,7 @@ ${when === 'before' ? `${kill}\n[ "$n" != "$(cat ${at('kill')})" ] || exit 1\nex
 for (const when of ['before', 'after'] as const)
   test(`killed ${when} any of its commands, the next run finds all old backups whole and completes`, () => {
     const whole = killable(when)
+    for (const stamp of OLD) whole.seed(stamp)
     assert.equal(whole.killAt(0).status, 0)
     assert.ok(whole.calls() > 15, `only ${whole.calls()} commands were seen`)
     for (const call of moments(whole.calls(), 9).map(at => at + 1)) {
