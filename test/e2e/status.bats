@@ -40,6 +40,7 @@ rest() {
   done
 }
 
+# bats test_tags=thorough
 @test "B4: a stopped or frozen member is distinguished from an unreachable host, and the other members stay healthy" {
   on etcd2 systemctl stop etcd
   run -1 runbook status
@@ -53,6 +54,7 @@ rest() {
   eventually 20 runbook status
 }
 
+# bats test_tags=thorough
 @test "B4: a TLS error is not reported as down, and a crash loop is not reported as starting" {
   on etcd1 sh -c 'cd /etc/etcd/ssl && cp client-ca.crt /root && cp peer-ca.crt client-ca.crt'
   on etcd2 sh -c 'systemctl stop etcd && chown root: /var/lib/etcd/*.etcd/member/snap/db && ! systemctl start etcd'
@@ -74,6 +76,7 @@ rest() {
   eventually 60 runbook status
 }
 
+# bats test_tags=thorough
 @test "B4: --watch survives an unreachable host, reconnects, and stops at Ctrl-C" {
   begin status --watch
   eventually 20 latest '"health":"healthy"'
