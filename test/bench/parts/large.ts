@@ -112,13 +112,15 @@ const measureSize = async (
   await lab.on(lost.name, ['rm', '-r', dataDirectory(cluster, lost)])
   await measure(WORK.replacement, ours('11-members', ...confirmed), 1)
 
+  // A defragmentation can restart the members, which resets their peak RSS.
+  const memory = peakMemory(setting)
+
   // 14-maintenance acts if half of the file and 200 MB are free.
   const space = Math.max(0.55 * (await database.size()), 215e6)
   if (space < gb * 1e9) {
     await database.free(space)
     await measure(WORK.defragmentation, ours('14-maintenance'), 3)
   }
-  const memory = peakMemory(setting)
 
   // The restore is last, because it brings the deleted keys back for the next size. Both restores read a cached file.
   await program('dd', [`if=${snapshot}`, 'of=/dev/null', 'bs=1M'])
