@@ -5,7 +5,7 @@ import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { bracket } from '../inventory/formats.ts'
 import { UNIT, unitFile } from '../inventory/paths.ts'
-import { MANAGED } from '../system/files.ts'
+import { isManaged } from '../system/files.ts'
 import { linesAfter } from '../util/text.ts'
 
 /** An etcd that these runbooks did not set up. It is read from /proc, because its unit may have changed since the start. */
@@ -23,7 +23,7 @@ export type UnmanagedProcess = {
 
 /** The process of etcd.service. Undefined outside of 17-adopt, if the unit is managed, or if it runs no etcd. */
 export const unmanagedProcess = async (host: Host): Promise<UnmanagedProcess | undefined> => {
-  if (!host.cluster.adopting || (await host.text(unitFile))?.includes(MANAGED)) return
+  if (!host.cluster.adopting || (await isManaged(host, unitFile))) return
   const output = await host.output(sh`describe_process ${UNIT}`)
   if (!output) return
   const values = (key: string) => linesAfter(output, `${key} `)

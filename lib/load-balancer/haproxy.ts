@@ -11,12 +11,11 @@ import {
   haproxyUnit,
   keepalivedCheckScript,
 } from '../inventory/paths.ts'
-import { MANAGED } from '../system/files.ts'
+import { isManaged, MANAGED } from '../system/files.ts'
 import { holdersLast } from './virtual-ip.ts'
 
 /** Whether the host has a managed haproxy.cfg. */
-export const hasHaproxy = async (host: Host): Promise<boolean> =>
-  (await host.text(haproxyConfig))?.includes(MANAGED) === true
+export const hasHaproxy = (host: Host): Promise<boolean> => isManaged(host, haproxyConfig)
 
 /** The client port in a managed haproxy.cfg. */
 export const configuredPort = async (host: Host): Promise<number | undefined> => {
@@ -39,13 +38,13 @@ export const backends = async (host: Host): Promise<Map<string, string>> => {
 
 /** A started HAProxy keeps crashing, or has no majority of the members up. A minority that is down is a warning. */
 export const backendsDown = async (host: Host) => {
-  const { isManaged, service, states } = await gather({
-    isManaged: hasHaproxy(host),
+  const { isConfigured, service, states } = await gather({
+    isConfigured: hasHaproxy(host),
     service: host.unit(haproxyUnit),
     states: backends(host),
   })
   const { ActiveState = 'inactive' } = service
-  if (!isManaged || ['inactive', 'failed'].includes(ActiveState)) return
+  if (!isConfigured || ['inactive', 'failed'].includes(ActiveState)) return
   const notServing = (output: string) =>
     failed(`HAProxy on ${host.name} does not serve the cluster`, {
       output,

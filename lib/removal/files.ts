@@ -6,7 +6,7 @@ import { BINARIES } from '../install/manifest.ts'
 import * as paths from '../inventory/paths.ts'
 import { noSystemTrust } from '../pki/trusted-cas.ts'
 import { noCopyService } from '../restic/service.ts'
-import { file, HEADER, MANAGED, UNITS } from '../system/files.ts'
+import { file, HEADER, isManaged, UNITS } from '../system/files.ts'
 import { noHostsEntries } from '../system/hostnames.ts'
 import { linesOf } from '../util/text.ts'
 
@@ -17,10 +17,6 @@ const PAIRS = [
   ...(['server', 'peer', 'client'] as const).map(name => paths.pair(name).directory),
   balancerSsl.pairDirectory,
 ]
-
-/** Whether the file has the header of these runbooks. */
-export const isManaged = async (host: Host, path: string): Promise<boolean> =>
-  (await host.text(path))?.includes(MANAGED) === true
 
 /** The names in a directory that match a shell pattern, as paths. */
 export const pathsIn = async (host: Host, directory: string, pattern: string): Promise<string[]> =>

@@ -3,8 +3,7 @@ import { sh } from '../core/script.ts'
 import { readPackages } from '../install/packages.ts'
 import * as paths from '../inventory/paths.ts'
 import { configuredVirtualIp, holdsVirtualIp } from '../load-balancer/virtual-ip.ts'
-import { isAsPackaged, UNITS } from '../system/files.ts'
-import { isManaged } from './files.ts'
+import { isAsPackaged, isManaged, UNITS } from '../system/files.ts'
 
 /** A unit that is stopped and disabled. A unit with unmanaged `settings` keeps running. */
 const stopped =

@@ -189,3 +189,7 @@ export const block =
       script: sh`put_block ${path} ${begin} ${end} ${upload(wanted.map(line => `${line}\n`).join(''))}`,
     }
   }
+
+/** Whether the file has the header of these runbooks. */
+export const isManaged = async (host: Host, path: string): Promise<boolean> =>
+  (await host.text(path))?.includes(MANAGED) === true
