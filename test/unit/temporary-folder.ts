@@ -7,7 +7,7 @@ process.on('exit', () => {
   for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 2 })
 })
 
-/** A new, empty folder. It is removed when the process exits. */
+/** A new, empty folder. It is removed when the process exits: in an `after` hook, a shell may still write to it. */
 export const temporaryFolder = (): string => {
   const folder = mkdtempSync(join(tmpdir(), 'unit-'))
   folders.push(folder)

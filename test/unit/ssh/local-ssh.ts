@@ -1,7 +1,7 @@
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { TestContext } from 'node:test'
+import { temporaryFolder } from '../temporary-folder.ts'
 
 /**
  * Installs a fake `ssh` that runs commands locally, with a private `/run/etcd-runbooks` for the lock. Each call is
@@ -12,7 +12,7 @@ export const localSsh = (
   programs: Record<string, string> = {},
   { user = 'root', path = '$PATH' } = {},
 ): { folder: string; run: string } => {
-  const folder = mkdtempSync(join(tmpdir(), 'ssh-'))
+  const folder = temporaryFolder()
   const run = join(folder, 'run')
   mkdirSync(run)
   // The fake sudo does not grant root.
@@ -22,7 +22,6 @@ export const localSsh = (
   process.env.PATH = `${folder}${delimiter}${before}`
   t.after(() => {
     process.env.PATH = before
-    rmSync(folder, { recursive: true })
   })
   const apart = `mkdir -p /run/etcd-runbooks && mount --bind ${run} /run/etcd-runbooks && PATH=${path} exec /usr/bin/setpriv --reuid ${user} --clear-groups /bin/sh -c "$1"`
   const ssh = `echo x >>${folder}/calls\nfor last; do :; done\nexec unshare --mount sh -c '${apart}' sh "$last"`
