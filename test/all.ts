@@ -79,11 +79,7 @@ const unit = () =>
     )
     const failed = ended.some(({ xml, exitCode }) => exitCode !== 0 || !xml) ? 1 : 0
     const output = ended
-      .flatMap(({ exitCode, stdout }) =>
-        exitCode === 124
-          ? `The tests did not finish within ${LONGEST} s. Last test started: ${stdout.split('# Subtest: ').at(-1)!.split('\n')[0]}`
-          : unitFailures(stdout),
-      )
+      .flatMap(({ exitCode, stdout }) => unitFailures(stdout, exitCode === 124 ? LONGEST : undefined))
       .slice(0, 3)
     return fromJunit(ended.map(({ xml }) => xml).join(''), failed, output.join('\n'))
   })

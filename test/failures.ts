@@ -18,8 +18,7 @@ export const batsFailure = (tap: string): string => {
   ].join('\n')
 }
 
-/** Each test that failed in the TAP stream of Node's test runner: its name, its error, its place. Pure. */
-export const unitFailures = (tap: string): string[] =>
+const failedTests = (tap: string): string[] =>
   tap
     .split(/^(?=\s*(?:not )?ok )/m)
     // A suite only repeats the failures of its tests.
@@ -30,3 +29,13 @@ export const unitFailures = (tap: string): string[] =>
       const error = /^( *)error: (?:\|-\n)?([\s\S]*?)^\1\S/m.exec(block)?.[2] ?? block
       return [name, `  ${place}`, ...error.trimEnd().split('\n').slice(0, 12)].join('\n')
     })
+
+/**
+ * The name, location and error of each failed test in the TAP stream of Node's test runner.
+ * `killedAfter` is in seconds. A failure can cause the timeout, because a failed hook skips the remaining cleanup.
+ */
+export const unitFailures = (tap: string, killedAfter?: number): string[] => {
+  const last = tap.split('# Subtest: ').at(-1)!.split('\n')[0]
+  const timeout = killedAfter ? [`The tests did not exit within ${killedAfter} s. Last test: ${last}`] : []
+  return [...timeout, ...failedTests(tap)]
+}

@@ -56,3 +56,11 @@ not ok 1 - test/unit/a.test.ts
   assert.match(told!, /^adds\n {2}\/a\/test\/unit\/a\.test\.ts:5:1\n {8}Expected values/)
   assert.match(told!, /1 !== 2/)
 })
+
+test('A timeout does not hide the failures before it', () => {
+  const tap = '# Subtest: opens\nnot ok 1 - opens\n# Subtest: adds\nok 2 - adds\n'
+  assert.deepEqual(
+    unitFailures(tap, 400).map(failure => failure.split('\n')[0]),
+    ['The tests did not exit within 400 s. Last test: adds', 'opens'],
+  )
+})
