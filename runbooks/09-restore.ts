@@ -1,17 +1,15 @@
 import type { Snapshot } from '../lib/backup/snapshot.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { staleTokens } from '../lib/clients/patroni.ts'
-import { fullDatabase } from '../lib/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { isFull } from '../lib/cluster/writes.ts'
 import type { Host } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
 import { reportDiagnosis } from '../lib/diagnosis/members.ts'
-import { type Problems, stopIf, warning } from '../lib/errors/problem.ts'
-import { etcdDirectory, startupFiles, UNIT } from '../lib/inventory/paths.ts'
+import { type Problems, stopIf } from '../lib/errors/problem.ts'
+import { startupFiles, UNIT } from '../lib/inventory/paths.ts'
 import { untilHealthy } from '../lib/members/etcd-service.ts'
 import { type NewCluster, writeJson, writeMarker } from '../lib/members/marker.ts'
 import {
@@ -21,17 +19,9 @@ import {
   oldDataPath,
   stopMember,
 } from '../lib/members/replace-data.ts'
-import { dataDirectories, settingsFiles, tlsPhaseFor } from '../lib/members/settings.ts'
-import { smokeTest } from '../lib/members/smoke-test.ts'
 import { checkCapacity, hasLowerQuota, raisedQuota } from '../lib/restore/capacity.ts'
 import { RESTORE } from '../lib/restore/catalog.ts'
-import {
-  cannotCopy,
-  cannotRestore,
-  cannotResume,
-  differentKeys,
-  outdatedPreparation,
-} from '../lib/restore/checks.ts'
+import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from '../lib/restore/checks.ts'
 import { markerFor, planNewCluster, restoreFlags } from '../lib/restore/new-cluster.ts'
 import { includedMembers, usesScratchEtcd, validateOptions } from '../lib/restore/options.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from '../lib/restore/progress.ts'
@@ -46,14 +36,14 @@ import {
   uploadSnapshot,
 } from '../lib/restore/staging.ts'
 import { installedEtcd, versionMismatch } from '../lib/restore/version.ts'
-import { directory } from '../lib/system/files.ts'
 import { chooseSnapshot, findSnapshot, latestBackup } from './restore/choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './restore/from-survivor.ts'
 import { cancelGiveUp, giveUp } from './restore/give-up.ts'
 import { restoreKeys } from './restore/keys.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './restore/preview.ts'
 import { rehearseRestore } from './restore/rehearse.ts'
-import { prepareSetUp, setUpNewMachines } from './restore/set-up.ts'
+import { prepareSetUp, setUpNewMachines, writeMissingSettings } from './restore/set-up.ts'
+import { testNewCluster } from './restore/test-cluster.ts'
 
 // The steps of --keys, --rehearse, --set-up, --give-up and --from-survivor are in the folder restore, next to this file.
 export default runbook(
@@ -80,10 +70,7 @@ The new cluster has its own token, so a member with old data cannot join it. The
 watches end and clients list again (etcd 3.4.27, 3.5.10 and newer). Users, roles and leases come from the snapshot.
 
 To resume an interrupted restore, run this runbook again. Until then other runbooks refuse to change the cluster, and a reboot
-does not start etcd.
-
-The snapshot must fit the etcd version that the members' units start. If etcd still refuses the restored data, --give-up
-brings the previous data back. Giving up is refused once the restored cluster may have acknowledged a write.
+does not start etcd. --give-up brings the previous data back, unless the restored cluster may have acknowledged a write.
 
 The snapshot must use less than 90 % of the quota. If the inventory has a higher quota-backend-bytes than a member, the
 restore applies it. Each member needs free disk space for twice the snapshot.
@@ -108,10 +95,8 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       'zx runbooks/09-restore.ts --snapshot latest  # later writes are lost',
       'zx runbooks/09-restore.ts                    # resume an interrupted restore',
       'zx runbooks/09-restore.ts --snapshot latest --dry-run',
-      'zx runbooks/09-restore.ts --rehearse',
       'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
-      'zx runbooks/09-restore.ts --give-up',
     ],
     wholeCluster: true,
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
@@ -188,20 +173,10 @@ async function resume(run: Run, marker: RestoreMarker) {
 
 /** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
 async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot) {
-  const { check, change, ensure } = run
+  const { check, change } = run
   const members = membersIn(run, newCluster)
 
-  const missingSettings = async (host: Host) => {
-    const member = await inspectMember(host)
-    if (member.tlsPhase) return []
-    return [
-      directory(etcdDirectory),
-      ...dataDirectories(member),
-      ...settingsFiles(member, tlsPhaseFor(member)),
-    ]
-  }
-  await ensure('Write the settings on new machines', members, missingSettings, { required: true })
-
+  await writeMissingSettings(run, members)
   const withoutCopy = await notYet('copied', members, newCluster)
   await check('Check that the snapshot can be copied', cannotCopy(run, withoutCopy, newCluster, snapshot))
   await change(
@@ -334,27 +309,4 @@ ${resumeOrGiveUp(marker)}`,
   await verify('Wait until the members are healthy', members, async member => {
     await member.change({ ...slow(cluster), ...onFailure })`${untilHealthy(await inspectMember(member))}`
   })
-}
-
-async function testNewCluster(run: Run, members: Host[], marker: RestoreMarker) {
-  const { cluster, options, change, check } = run
-  if (options.dryRun) return
-
-  // A snapshot contains the old alarms. CORRUPT is no longer true, because all members start with the same data.
-  // NOSPACE is still true only if clients have filled the database, or if a resumed run had a lower quota.
-  const state = await inspect(cluster)
-  if (fullDatabase(state) && (await isFull(state)))
-    await run.report(
-      warning('Clients cannot write: the database is full', { next: 'zx runbooks/14-maintenance.ts' }),
-    )
-  else {
-    await change(
-      'Disarm the old alarms',
-      members.slice(0, 1),
-      member => member.change`etcdctl alarm disarm`,
-      QUICK,
-    )
-    await smokeTest(run)
-  }
-  await check('Check that all members have the same keys', differentKeys(run, marker))
 }

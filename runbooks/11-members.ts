@@ -6,29 +6,21 @@ import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
 import { unlistedMembers } from '../lib/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from '../lib/cluster/quota.ts'
-import { inspect, inspectMember, inspectMembers, leader, serving } from '../lib/cluster/state.ts'
+import { inspect, inspectMember, leader, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
-import { scriptOf } from '../lib/core/ensure.ts'
-import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
+import { type Host, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { waitFor } from '../lib/core/wait.ts'
 import { nothingToJoin } from '../lib/diagnosis/recovery.ts'
-import { firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
+import { firstFailure, stopIf } from '../lib/errors/problem.ts'
 import { dataDirectory } from '../lib/inventory/paths.ts'
 import { drain } from '../lib/load-balancer/drain.ts'
-import { etcdService, untilHealthy, untilReady } from '../lib/members/etcd-service.ts'
+import { untilHealthy, untilReady } from '../lib/members/etcd-service.ts'
 import { type Marker, markerOf, timestampOf, writeMarker } from '../lib/members/marker.ts'
-import {
-  disableMember,
-  enableMember,
-  oldDataPath,
-  renameData,
-  stopMember,
-} from '../lib/members/replace-data.ts'
-import { formerCertificates, isReused } from '../lib/membership/former-machines.ts'
+import { disableMember, enableMember, renameData, stopMember } from '../lib/members/replace-data.ts'
 import {
   cannotJoin,
   joiningMembers,
@@ -51,9 +43,7 @@ import {
   votes,
 } from '../lib/membership/leaving.ts'
 import { showPlan } from '../lib/membership/plan.ts'
-import { revokeSerials } from '../lib/pki/revocation.ts'
 import { recordSerials } from '../lib/pki/serial-record.ts'
-import { noCopyService } from '../lib/restic/service.ts'
 import { listed, names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -64,6 +54,7 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
+import { isEnabled, keptData, retireHosts, revokeCertificates } from './members/retire.ts'
 
 /** Seconds to stop etcd. */
 const timeout = 120
@@ -307,52 +298,4 @@ async function removeMember({ cluster, check, change }: Run, entry: ListedMember
     const onFailure = { state: `${nameOrId(entry)} may be stopped, but still counts towards quorum` }
     await peer.change(onFailure)`retry_unless 'member not found' etcdctl member remove ${entry.id}`
   })
-}
-
-/** Disables etcd and its backups on the hosts of removed members. */
-async function retireHosts({ cluster, options, change, report }: Run, leaving: Host[]) {
-  // During an election there is no member list that shows who was removed.
-  if (leaving.length && !options.dryRun)
-    await stopIf(waitFor(cluster, async () => cannotRemove(await inspect(cluster))))
-  const removed = await hostsWhere(await inspectMembers(reachable(leaving)), async host => {
-    if (!options.dryRun && !isRemoved(host.cluster, host)) return false
-    return (host.isActive || host.hasData) && !(await isReused(host))
-  })
-  const timestamp = timestampOf(new Date())
-  // This file would raise alerts about the certificates of the host.
-  const metrics = `${cluster.monitoring.textfiles}/etcd.prom`
-
-  await change('Stop etcd and rename the data of removed members', removed, async host => {
-    if (await isEnabled(host, 'etcd-backup.timer')) await host.change`disable_unit etcd-backup.timer`
-    await host.change`pause_backups etcd-backup.timer etcd-backup.service`
-    if (await host.file(metrics)) await host.change`remove_file ${metrics}`
-    const copyService = await noCopyService(host)
-    if (copyService) await host.change`${scriptOf([copyService])}`
-    await host.change`
-      disable_unit etcd.service
-      ${stopMember(host)}
-      ${renameData(host, timestamp)}`
-    if (host.hasData) await report(keptData(host, timestamp))
-  })
-}
-
-async function revokeCertificates(run: Run) {
-  const former = await formerCertificates(await inspect(run.cluster))
-  if (!former.length) return
-  const owners = [...new Set(former.filter(({ isRevoked }) => !isRevoked).map(({ name }) => name))]
-  if (owners.length)
-    await run.agree(
-      `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed(owners)}?`,
-    )
-  const revoked = () => revokeSerials(former.map(({ serial }) => serial))
-  await run.rolling('Revoke the certificates of former machines', run.members, revoked, etcdService(run))
-}
-
-async function isEnabled(host: Host, unit: string) {
-  return (await host.unit(unit)).UnitFileState === 'enabled'
-}
-
-function keptData(host: Host, timestamp: string) {
-  const path = oldDataPath(dataDirectory(host.cluster, host), timestamp)
-  return notice(`${host.name} keeps its old data in ${path}`)
 }

@@ -1,9 +1,12 @@
-import { inspect } from '../../lib/cluster/state.ts'
+import { inspect, inspectMember } from '../../lib/cluster/state.ts'
+import type { Host } from '../../lib/core/host.ts'
 import type { Definition, Run } from '../../lib/core/run.ts'
 import { survivorsOf } from '../../lib/diagnosis/data.ts'
 import { isEmpty } from '../../lib/diagnosis/recovery.ts'
-import { tlsPhaseFor } from '../../lib/members/settings.ts'
+import { etcdDirectory } from '../../lib/inventory/paths.ts'
+import { dataDirectories, settingsFiles, tlsPhaseFor } from '../../lib/members/settings.ts'
 import { checkCapacity, expectedFrom } from '../../lib/restore/capacity.ts'
+import { directory } from '../../lib/system/files.ts'
 import install from '../01-install.ts'
 import unit from '../02-unit.ts'
 import datadir from '../03-datadir.ts'
@@ -23,6 +26,20 @@ export async function setUpNewMachines(run: Run): Promise<void> {
   await include(unit, undefined, empty)
   await include(datadir, { membersWillJoin: true }, empty)
   if (usesTls) await include(pki, {}, empty)
+}
+
+/** A new machine has no settings, because 04-cluster has not run there. This step does not need --set-up. */
+export async function writeMissingSettings({ ensure }: Run, members: Host[]): Promise<void> {
+  const missingSettings = async (host: Host) => {
+    const member = await inspectMember(host)
+    if (member.tlsPhase) return []
+    return [
+      directory(etcdDirectory),
+      ...dataDirectories(member),
+      ...settingsFiles(member, tlsPhaseFor(member)),
+    ]
+  }
+  await ensure('Write the settings on new machines', members, missingSettings, { required: true })
 }
 
 /** These runbooks are not in `includes`, because a restore without --set-up must work without the CA keys. */
