@@ -14,7 +14,7 @@ import { waitFor } from '../lib/core/wait.ts'
 import { comparableHashes } from '../lib/diagnosis/hashes.ts'
 import { failed, firstFailure, stopIf, warning } from '../lib/errors/problem.ts'
 import { dataDirectory, ETCD_USER, UNIT } from '../lib/inventory/paths.ts'
-import { endDrains, withoutClients } from '../lib/load-balancer/drain.ts'
+import { endDrains, whileDrained } from '../lib/load-balancer/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from '../lib/members/etcd-service.ts'
 import { writeJson } from '../lib/members/marker.ts'
 import { cannotRestart, notConnected, quorumWouldBeLost } from '../lib/members/restart-checks.ts'
@@ -134,7 +134,7 @@ async function defragment(run: Run, host: Host, isOffline: boolean) {
     ? sh`defragment_offline ${UNIT} ${ETCD_USER} ${(await installedEtcd(host)).etcdutl} ${data}`
     : sh`etcdctl ${commandTimeoutFlag(cluster)} defrag`
 
-  await withoutClients(run, member, async () => {
+  await whileDrained(run, member, { disconnect: true }, async () => {
     await transferLeadership(member)
 
     const state = `${member.name} may still ${isOffline ? 'be starting' : 'defragment'}. It answers no requests until it has finished`
@@ -167,7 +167,7 @@ async function compareData(run: Run) {
         quorumWouldBeLost(await inspectMember(host), options.allowDowntime, `Not hashing ${host.name}`),
       ),
     )
-    await withoutClients(run, host, async () => {
+    await whileDrained(run, host, { disconnect: true }, async () => {
       await transferLeadership(host)
       const flag = commandTimeoutFlag(cluster)
       const reply = await host.$(slow)`etcdctl endpoint hashkv -w json --rev ${revision} ${flag}`

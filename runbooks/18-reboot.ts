@@ -4,6 +4,7 @@ import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { BOOT_ID } from '../lib/core/boot.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
 import { type Host, hostsWhere } from '../lib/core/host.ts'
+import type { DrainedWork } from '../lib/core/rolling-restart.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { waitFor } from '../lib/core/wait.ts'
@@ -162,10 +163,15 @@ async function upgrade(run: Run, machine: Host) {
   const timeout = UPGRADE_TIMEOUT
   const state = `${name} may be partly upgraded, and was not rebooted. Later machines are unchanged`
   const work = () => machine.change({ timeout, state })`upgrade_packages`
-  await run.change(`Upgrade the packages of ${name}`, [machine], () => whileDrained(run, machine, work), {
-    timeout,
-    notes,
-  })
+  await run.change(
+    `Upgrade the packages of ${name}`,
+    [machine],
+    () => whileOutOfService(run, machine, work),
+    {
+      timeout,
+      notes,
+    },
+  )
 }
 
 async function reboot(run: Run, machine: Host) {
@@ -180,26 +186,24 @@ async function reboot(run: Run, machine: Host) {
     })
     await run.waitForBoot(machine, oldBoot!, timeout)
   }
-  await run.change(`Reboot ${machine.name}`, [machine], () => whileDrained(run, machine, work), { timeout })
+  await run.change(`Reboot ${machine.name}`, [machine], () => whileOutOfService(run, machine, work), {
+    timeout,
+  })
 }
 
 /** Runs `work` while other machines serve the clients, then waits until this machine is healthy. */
-async function whileDrained(run: Run, machine: Host, work: () => Promise<unknown>) {
+async function whileOutOfService(run: Run, machine: Host, work: () => Promise<unknown>) {
   const { member, loadBalancer } = rolesOf(machine)
 
   // The question or the previous machine can take minutes.
   await stopIf(waitFor(run.cluster, () => cannotReboot(run, machine)))
   await machine.change`${await markTurn(machine)}`
-  try {
-    if (member) await etcdService(run).drain?.(member)
+  const turn: DrainedWork = async endDrain => {
     if (loadBalancer) await moveVirtualIp(loadBalancer)
     await work()
-    await returnToService(run, machine)
-  } catch (error) {
-    // A second error must not hide the first.
-    if (member) await undrain(run, member).catch(() => {})
-    throw error
+    await returnToService(run, machine, endDrain)
   }
+  await (member ? etcdService(run).whileDrained!(member, turn) : turn())
 }
 
 async function moveVirtualIp(host: Host) {
@@ -216,8 +220,8 @@ async function moveVirtualIp(host: Host) {
   await stopIf(waitFor(host.cluster, () => [notOneHolder(host.cluster), notMoved()]))
 }
 
-/** Waits until all services of the machine are healthy, and ends the drain of its member. */
-async function returnToService(run: Run, machine: Host) {
+/** Waits until all services of the machine are healthy, and ends the drain of this run or of a killed run. */
+async function returnToService(run: Run, machine: Host, endDrain?: () => Promise<unknown>) {
   const { cluster } = machine
   const { member, loadBalancer } = rolesOf(machine)
   const advice = {
@@ -229,7 +233,7 @@ async function returnToService(run: Run, machine: Host) {
     // The first starts can fail while an address or a disk is late. systemd repeats them.
     await waitFor(cluster, async () => !(await inspectMember(member)).isActive && failed('etcd is not ready'))
     await member.change({ ...dataTimeout(cluster), ...advice })`${untilHealthy(await inspectMember(member))}`
-    await undrain(run, member)
+    await (endDrain?.() ?? undrain(run, member))
   }
   const unhealthy = async () => [
     member && notConnected(await inspectMember(member)),

@@ -25,6 +25,8 @@ const RECOVERY_TIMEOUT = 60
 
 const UNVERIFIED = 'restart: its last change is not verified'
 
+export type DrainedWork = (endDrain?: () => Promise<unknown>) => Promise<unknown>
+
 /** How a service restarts on one host at a time. Each function reads the hosts when it is called. */
 export type Service = {
   /** Starts the title for each host: `Restart`, `Reload HAProxy on`. */
@@ -45,10 +47,8 @@ export type Service = {
   confirm?: (hosts: Host[], title: string) => Promise<void>
   /** Why this host must not restart now. */
   blocked?: (host: Host) => Problems
-  /** Moves work to the other hosts. */
-  drain?: (host: Host) => Promise<unknown>
-  /** Gives the host work again, also after a failure. */
-  undrain?: (host: Host) => Promise<unknown>
+  /** Runs `work` while the other hosts serve this host's clients. */
+  whileDrained?: (host: Host, work: DrainedWork) => Promise<unknown>
   /** A script that restarts the service and waits until it is healthy. It runs again after a rollback. */
   restart: (host: Host) => Script | Promise<Script>
   /** The work of a service that is still starting: `loading its database`. A timeout then causes no rollback. */
@@ -76,7 +76,7 @@ export const rolling = async (
   { required = false } = {},
 ) => {
   if (!hosts.length) return
-  const { unit } = service
+  const { unit, whileDrained = (_, work) => work() } = service
   const verified: Resource = async host =>
     (await hasUnverifiedChange(host, unit))
       ? { resource: `unit ${unit}`, how: UNVERIFIED, restarts: true }
@@ -144,19 +144,14 @@ export const rolling = async (
       } else {
         const action = `${service.verb} ${next.host.name}`
         const { notes, timeout } = describe(steps, [next], service.timeout ?? RESTART_TIMEOUT)
-        await apply(action, { notes, timeout }, async () => {
-          try {
-            await service.drain?.(next.host)
+        await apply(action, { notes, timeout }, () =>
+          whileDrained(next.host, async endDrain => {
             const restart = await service.restart(next.host)
             await steps.mutate(action, [next.host], notes, () =>
-              restartOrRollBack(next, service, restart, timeout, order.slice(1)),
+              restartOrRollBack(next, service, restart, timeout, order.slice(1), endDrain),
             )
-          } catch (error) {
-            // A second error must not hide the first.
-            await service.undrain?.(next.host).catch(() => {})
-            throw error
-          }
-        })
+          }),
+        )
         restarted.add(next.host)
         written.clear()
         waitUntil = Date.now() + RECOVERY_TIMEOUT * 1000
@@ -178,10 +173,11 @@ const previewRestarts = async ({ emit, progress, forRunbooks }: Steps, service: 
 /** Changes one host and verifies it, or rolls it back and throws. So an unverified change is never on two hosts. */
 const restartOrRollBack = async (
   { host, changes }: Drift,
-  { unit, files, startupTask, unavailable, undrain, rollbackTimer }: Service,
+  { unit, files, startupTask, unavailable, rollbackTimer }: Service,
   restart: Script,
   timeout: number,
   unchanged: Host[],
+  endDrain?: () => Promise<unknown>,
 ): Promise<void> => {
   const run = (script: Script) =>
     host.change({ timeout, nothrow: true })`${script}`.catch(error => {
@@ -213,7 +209,7 @@ const restartOrRollBack = async (
   const problem = changed.ok ? await firstFailure(unavailable?.(host)) : undefined
   if (changed.ok && !problem) {
     // Before the commit, so that the next run ends the drain of a killed run.
-    await undrain?.(host)
+    await endDrain?.()
     const committed = await run(commit)
     if (committed.ok) return
     throw failed(`${host.name} did not keep the change`, {

@@ -1,5 +1,6 @@
 import { gather } from '../core/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../core/host.ts'
+import type { DrainedWork } from '../core/rolling-restart.ts'
 import type { Run } from '../core/run.ts'
 import { sh } from '../core/script.ts'
 import { waitFor } from '../core/wait.ts'
@@ -56,14 +57,24 @@ const stillDown = async (host: Host, member: string) =>
   (await backends(host)).get(member) === 'DOWN' &&
   failed(`HAProxy on ${host.name} sends no clients to ${member} yet`, { next: 'zx runbooks/status.ts' })
 
-/** HAProxy sends the member's clients to other members while `work` runs. */
-export const withoutClients = async (run: Run, member: Named, work: () => Promise<unknown>) => {
+/** Drains the member while `work` runs, or until it calls `endDrain`. The drain also ends after a failure. */
+export const whileDrained = async (
+  run: Run,
+  member: Named,
+  { disconnect }: { disconnect: boolean },
+  work: DrainedWork,
+) => {
+  let ended: Promise<unknown> | undefined
+  const endDrain = () => (ended ??= undrain(run, member))
   try {
-    await drain(run.cluster, member, { disconnect: true })
-    await work()
-  } finally {
-    await undrain(run, member)
+    await drain(run.cluster, member, { disconnect })
+    await work(endDrain)
+  } catch (error) {
+    // A second error must not hide the first.
+    await endDrain().catch(() => {})
+    throw error
   }
+  await endDrain()
 }
 
 /** The steps that end the drains of a killed run. */

@@ -19,7 +19,7 @@ import { reportDiagnosis } from '../diagnosis/members.ts'
 import { failed, firstFailure, type Problems, stopIf } from '../errors/problem.ts'
 import { startupFiles, UNIT } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
-import { drain, undrain } from '../load-balancer/drain.ts'
+import { whileDrained } from '../load-balancer/drain.ts'
 import { names } from '../util/text.ts'
 import { cannotRestart, corruptPeer, notConnected } from './restart-checks.ts'
 
@@ -46,16 +46,16 @@ export const etcdService = (run: Run, recheck?: (state: ClusterState) => Problem
       demotionRisk(await inspect(cluster), options.allowDowntime),
     confirm: (hosts, title) => agree(`Next step: ${title}. Restart ${names(hosts)}, one at a time?`),
     blocked,
-    drain: async host => {
-      await drain(cluster, host)
-      await transferLeadership(host).catch(async () => {
-        // The chosen successor may have crashed, so quorum must be checked again.
-        const [problem] = await waitFor(cluster, () => blocked(host))
-        if (problem) throw problem
-        await transferLeadership(host)
-      })
-    },
-    undrain: host => undrain(run, host),
+    whileDrained: (host, work) =>
+      whileDrained(run, host, { disconnect: false }, async endDrain => {
+        await transferLeadership(host).catch(async () => {
+          // The chosen successor may have crashed, so quorum must be checked again.
+          const [problem] = await waitFor(cluster, () => blocked(host))
+          if (problem) throw problem
+          await transferLeadership(host)
+        })
+        await work(endDrain)
+      }),
     restart: async host => sh`
       restart_unit ${UNIT}
       ${untilHealthy(await inspectMember(host))}`,

@@ -198,7 +198,7 @@ test('the time of a step leaves out the wait for an answer', async t => {
   let now = 0
   t.mock.method(performance, 'now', () => now)
   w.onAsked(() => (now += 60_000))
-  await w.run(deploy('two', { drain: async () => (now += 100) }), ['--confirm'])
+  await w.run(deploy('two', { whileDrained: (_, work) => work().then(() => (now += 100)) }), ['--confirm'])
   assert.deepEqual(
     w.events.flatMap(event => (event.event === 'step-end' ? event.ms : [])),
     [0, 300, 0, 0],

@@ -25,6 +25,7 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
       haproxy_command: (_, [, command = '']) => {
         const [, name = '', state] = /etcd\/(\w+) state (\w+)/.exec(command) ?? []
         if (state === 'drain') drained.add(name)
+        else if (state && failing.has('lb1')) return 'no socket'
         else drained.delete(name)
       },
       until_ok: (_, __, { name }) => {
@@ -97,6 +98,14 @@ test('--compare hashes one drained member at a time', async () => {
     'move-leader',
     'etcd1 state ready',
   ])
+})
+
+test('a drain that cannot end does not hide the first error', async () => {
+  const w = await balanced({ hashOf: () => undefined! })
+  w.failing.add('lb1')
+  await assert.rejects(w.run(maintenance, ['--compare']), /A command failed on etcd2/)
+  w.failing.add('etcd2')
+  await assert.rejects(w.roll(), /etcd2 did not accept/)
 })
 
 for (const [reply, error] of [
