@@ -28,6 +28,8 @@ export const machinesInOrder = async (hosts: Host[]): Promise<Host[]> => {
   const machines = [...new Set(hosts.map(host => hostsOn(host)[0]!))]
   const ranked = await onAll(machines, async machine => {
     const isLeader = machine.role === 'member' && (await inspectMember(machine)).status?.isLeader
+    // The holder of the virtual IP may be a member. If it came later, it could become the leader and need a second transfer.
+    if (isLeader && !rolesOf(machine).loadBalancer) return { machine, rank: 2 }
     return { machine, rank: isLeader || (await holdsVirtualIp(machine)) ? 1 : 0 }
   })
   return ranked.sort((a, b) => a.rank - b.rank).map(({ machine }) => machine)

@@ -11,7 +11,7 @@ import { started } from '../members/started.ts'
 
 const TWO = inventory()
 const ONE = { ...inventory(''), loadBalancers: TWO.loadBalancers.slice(0, 1) }
-const ORDER = ['etcd2', 'etcd3', 'lb2', 'etcd1', 'lb1']
+const ORDER = ['etcd2', 'etcd3', 'lb2', 'lb1', 'etcd1']
 
 /** etcd1 is the leader, and lb1 holds the virtual IP. `changed` answers apply after the setup. */
 const site = async (changed: Answers = {}, spec = TWO) => {
@@ -70,7 +70,7 @@ test('clients, leadership and the virtual IP move before a reboot', async () => 
       .match(/drain|move-leader|systemctl reboot|is healthy|state ready|release_virtual_ip/g)
       ?.slice(-7)
       .join(),
-    'drain,move-leader,systemctl reboot,is healthy,state ready,release_virtual_ip,systemctl reboot',
+    'release_virtual_ip,systemctl reboot,drain,move-leader,systemctl reboot,is healthy,state ready',
   )
   assert.ok(!w.state().includes(rebootMarker))
 })
