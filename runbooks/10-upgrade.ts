@@ -92,7 +92,10 @@ code 5, so it never upgrades or rolls back a running member.`,
     const oldest = serving(state).filter(member => member.status?.version === oldestVersion(state))
     const changesVersion = membersToChange(run, state).length > 0
     if (changesVersion) {
-      await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
+      const risk = demotionRisk(state, options.allowDowntime)
+      // A rehearsal stops no member, so Patroni needs no pause yet.
+      if (options.own.has('rehearse')) await report(risk)
+      else await check('Check that clients tolerate a restart', risk)
       await checkCapacity(run, state)
     }
     if (options.own.has('rehearse')) return rehearseUpgrade(run, onOtherVersion(state))

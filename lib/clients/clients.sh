@@ -31,9 +31,3 @@ client_keys() { # prints keys that may belong to Patroni, APISIX or Kubernetes
       echo complete || echo incomplete
   } | grep -aE '/(initialize|config|leader)$|^/(apisix|registry)/|/plugin_metadata/|^(in)?complete$'
 }
-
-keys_below() { # PREFIX...
-  for prefix; do
-    etcdctl get --keys-only --prefix "$prefix" || return
-  done
-}

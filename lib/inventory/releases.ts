@@ -13,6 +13,8 @@ const SINCE = {
   bumpRevision: ['3.4.27', '3.5.10', '3.6.0'],
   /** With authentication on, renewing a lease needs a valid token. */
   authenticatedKeepAlive: ['3.4.42', '3.5.28', '3.6.9'],
+  /** A member that stops finishes its open requests (`serve` in embed/serve.go). 3.4 never got this fix. */
+  gracefulStop: ['3.5.18', '3.6.0'],
   preVoteDefault: ['3.5.0'],
   /** The HTTP gateway is on without `enable-grpc-gateway: true` in the configuration file. */
   gatewayWithConfigFile: ['3.5.0'],

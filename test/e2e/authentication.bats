@@ -27,13 +27,7 @@ EOF
 }
 teardown_file() { lab_down; }
 
-# follow VERB: runs the patronictl command that the last runbook printed
-follow() {
-  local line
-  line=$(grep -E "^ *patronictl $1" <<<"$output") && eval "$line"
-}
 add_client() { sed -i "/^    access:\$/a\\      $1" "$INVENTORY"; }
-shows_leader() { patronictl list | grep -q Leader; }
 keys_expired() { ! etcdctls etcd1 get --prefix --keys-only /service/ | grep -E 'leader|members'; }
 
 @test "G2: authentication stays off until Patroni is listed and paused, even with --yes" {
@@ -43,7 +37,7 @@ keys_expired() { ! etcdctls etcd1 get --prefix --keys-only /service/ | grep -E '
   add_client "$(grep -o '[a-z-]*: { patroni: .*' <<<"$output")"
   run -5 runbook 13-client-access --yes --clients-updated
   [[ $output == *'Patroni 3.0.2'*'must be paused'* ]]
-  follow pause
+  follow_patronictl pause
   not_demoted
 }
 
@@ -55,7 +49,7 @@ keys_expired() { ! etcdctls etcd1 get --prefix --keys-only /service/ | grep -E '
   [[ $output == *'is paused and has no leader'* ]]
   patroni_update "$ROOT/test/lab/pki/$LAB/access/patroni-service"
   eventually 30 shows_leader
-  follow resume
+  follow_patronictl resume
   not_demoted
   run -0 runbook 13-client-access
   [[ $output != *'is paused'* && $output != *'locked out'* ]]
@@ -65,10 +59,10 @@ keys_expired() { ! etcdctls etcd1 get --prefix --keys-only /service/ | grep -E '
   sed -i '/^    etcd:$/a\      config: { snapshot-count: 20000 }' "$INVENTORY"
   run -5 runbook 04-cluster --yes
   [[ $output == *'Patroni 3.0.2 (/service/pg/) can demote PostgreSQL'* ]]
-  follow pause
+  follow_patronictl pause
   runbook 04-cluster --yes
   eventually 30 shows_leader
-  follow resume
+  follow_patronictl resume
   not_demoted
 }
 

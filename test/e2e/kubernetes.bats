@@ -175,12 +175,14 @@ member_of() {
 }
 
 # Only one member restarts, because a member with open watches needs seven seconds to stop.
+# With versions of Patroni and etcd that can fail by chance, 04 warns or refuses. Then this test always fails.
 @test "G4: PostgreSQL under Patroni stays writable while its member restarts, with authentication on" {
   patroni_up "$ACCESS/pg-main" sid
   member=$(member_of "$(on pg1 patroni-node primary)")
   before=$(pids)
   sed -i '/^    etcd:$/a\      config: { snapshot-count: 20004 }' "$INVENTORY"
-  runbook 04-cluster --yes --limit "$member"
+  run -0 runbook 04-cluster --yes --limit "$member"
+  [[ $output != *Patroni* ]]
   [ "$(pids)" != "$before" ]
   not_demoted
 }

@@ -12,6 +12,15 @@ patroni_update() { patroni update "$1"; }
 
 patronictl() { on pg1 patronictl -c /etc/patroni "$@"; }
 
+shows_leader() { patronictl list | grep -q Leader; }
+
+# follow_patronictl VERB: runs the patronictl command that the last runbook printed
+follow_patronictl() {
+  local line
+  # shellcheck disable=SC2154 # bats sets it
+  line=$(grep -E "^ *patronictl $1" <<<"$output") && eval "$line"
+}
+
 # Since patroni_up, no primary was demoted and no write failed. Prints the longest pause.
 not_demoted() {
   local impact

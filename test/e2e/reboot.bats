@@ -90,9 +90,13 @@ offer() {
   [ "$(rebooted)" = lb1 ]
 }
 
-@test "G7: each machine reboots once, also if the run is killed; no write is lost, and Patroni is not demoted" {
+@test "G7: each machine reboots once, also if the run is killed; no write is lost, and Patroni, paused as advised, is not demoted" {
   runbook 13-client-access --yes
   patroni_up "$ROOT/test/lab/pki/$LAB/access/pg"
+  run -5 runbook 18-reboot --yes
+  [[ $output == *'etcd 3.4.23 aborts open requests'* && -z $(rebooted) ]]
+  refusal=$output
+  follow_patronictl pause
   start_writing
   begin 18-reboot --yes
   eventually 120 happened 'to boot' 2
@@ -105,6 +109,8 @@ offer() {
   runbook 18-reboot --yes
   [ "$(xargs -n 1 <<<"$first $second $(rebooted)" | sort | xargs)" = "$HOSTS" ]
   nothing_lost
+  eventually 30 shows_leader
+  output=$refusal follow_patronictl resume
   not_demoted
   unchanged all
 }

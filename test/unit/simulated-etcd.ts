@@ -61,6 +61,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
 
   /** The output of a script that queries etcd. `self` is undefined on a machine without a member. */
   const output = (m: Machine, script: string, self?: HostSpec): string | undefined => {
+    if (script.includes('get --keys-only --prefix /service/')) return ''
     const serves = m.runs && hasQuorum()
     if (script.startsWith('probe_commit') && !serves) return m.runs ? 'stalled' : 'unknown'
     if (/alarm|^probe_commit/.test(script)) return database.alarm ? 'memberID:1 alarm:NOSPACE' : ''

@@ -74,6 +74,9 @@ export const patroniCluster = (lab: string, scope: string) => {
         await until(`${scope} is writable`, () => onFirst('longest_pause', since)),
       )
       const lines = await log(since)
+      const demotion = lines.indexOf('Demoting self')
+      if (demotion >= 0)
+        console.error(`${scope} before its demotion:\n${lines.slice(0, demotion).slice(-600)}`)
       return {
         demotions: count(lines, 'Demoting self'),
         longestPauseMs,

@@ -194,6 +194,15 @@ test('--from appends to an inventory, and leaves it unchanged if that is impossi
   assert.equal(text(), flow)
 })
 
+test('Patroni is found at the endpoint of the unmanaged etcd', async () => {
+  const w = unmanaged(DEBIAN, {
+    '2379 get --keys-only': '/service/pg/initialize\n/service/pg/config',
+    '2379 get --prefix': JSON.stringify({ kvs: [{ key: btoa('/service/pg/members/pg1') }] }),
+  })
+  await w.run(adopt, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /can demote PostgreSQL/)
+})
+
 test('members are adopted one at a time with the leader last, also after a kill', async () => {
   const whole = unmanaged()
   assert.ok(await whole.run(adopt, ['--dry-run']))

@@ -108,24 +108,27 @@ test('authentication stays off if Patroni resumes while the question is open', a
   assert.equal(etcd.on, false)
 })
 
-test('only an old Patroni is at risk, and only if the running or planned etcd checks its token', async () => {
+test('a stop is refused for any Patroni on an old etcd, and for an old Patroni whose token is checked', async () => {
   const { w, demo, etcd, scan } = await site()
-  etcd.on = true
-  for (const [version, running, planned, isAtRisk] of [
-    ['3.0.2', '3.5.27', '3.6.8', false],
-    ['3.0.2', '3.5.27', '3.5.28', true],
-    ['3.0.2', '3.4.42', '3.5.16', true],
-    ...['3.3.8', '4.0.7', '4.1.0'].map(old => [old, '3.7.1', '3.7.1', true] as const),
-    ...['3.3.9', '4.0.8', '4.1.1', '5.0.0'].map(fixed => [fixed, '3.7.1', '3.7.1', false] as const),
+  for (const [version, running, planned, isAuthOn, expected] of [
+    ['3.0.2', '3.4.23', '3.4.23', false, /fail etcd 3.4.23 aborts/],
+    ['4.1.5', '3.4.45', '3.5.30', true, /fail etcd 3.4.45 aborts/],
+    ['4.1.5', '3.5.17', '3.5.18', false, /fail etcd 3.5.17 aborts/],
+    ['4.1.5', '3.5.18', '3.5.18', false, /none/],
+    ['3.0.2', '3.7.1', '3.7.1', false, /warn/],
+    ['3.0.2', '3.5.27', '3.6.8', true, /warn/],
+    ['3.0.2', '3.5.27', '3.5.28', true, /fail etcd 3.5.28 needs a valid token/],
+    ['3.0.2', '3.5.28', '3.6.8', true, /fail etcd 3.5.28 needs a valid token/],
+    ...['3.3.8', '4.0.7', '4.1.0'].map(old => [old, '3.7.1', '3.7.1', true, /fail/] as const),
+    ...['3.3.9', '4.0.8', '4.1.1', '5.0.0'].map(fixed => [fixed, '3.7.1', '3.7.1', true, /none/] as const),
   ] as const) {
+    etcd.on = isAuthOn
     scan.keys = patroni({ version })
     for (const machine of w.machines.values()) machine.version = running
-    const check = async ({ cluster }: Run) =>
-      assert.equal(
-        Boolean(await demotionRisk(await inspect(cluster), false)),
-        isAtRisk,
-        `${version} ${planned}`,
-      )
+    const check = async ({ cluster }: Run) => {
+      const risk = await demotionRisk(await inspect(cluster), false)
+      assert.match(risk ? `${risk.level} ${risk.details.because}` : 'none', expected, `${version} ${running}`)
+    }
     await w.run(check, [], { ...demo, etcd: { ...demo.etcd, version: planned } })
   }
 })
@@ -147,6 +150,10 @@ test('members restart under an old Patroni only without authentication, in a pau
       { ...demo, etcd: { ...demo.etcd, config: { 'snapshot-count': count++ } } },
     )
   assert.ok(await roll())
+  assert.match(printed(), /In rare cases/)
+  scan.keys = { ...patroni(), '/service/pg/config': { retry_timeout: 7 } }
+  await assert.rejects(roll(), ({ details }: Problem) => /fail requests for 7 s/.test(details.because!))
+  scan.keys = patroni()
   etcd.on = true
   await assert.rejects(roll(['--yes']), { exit: 5, message: /^Patroni 3.0.2 .* can demote/ })
   printed()

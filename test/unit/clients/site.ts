@@ -57,7 +57,8 @@ export const site = async (more: More = {}) => {
       if (script.includes(' get x')) return etcd.on ? 'Error: etcdserver: permission denied' : ''
       if (script.startsWith('client_keys'))
         return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')
-      if (script.startsWith('keys_below /service/')) return Object.keys(scan.keys).join('\n')
+      if (script.startsWith('etcdctl get --keys-only --prefix /service/'))
+        return Object.keys(scan.keys).join('\n')
       const [, prefix] = /^etcdctl get --prefix (\S+)/.exec(script) ?? []
       if (prefix) {
         const entries = Object.entries(scan.keys).filter(([key]) => key.startsWith(prefix))

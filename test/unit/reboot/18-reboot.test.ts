@@ -152,7 +152,7 @@ test('the clients of the only load balancer are named, and Patroni among them mu
     site(
       {
         'lb1 output connected': `${address}:4000`,
-        'etcd1 output keys_below': '/service/pg/initialize\n/service/pg/config',
+        'etcd1 output etcdctl get --keys-only': '/service/pg/initialize\n/service/pg/config',
         'etcd1 output etcdctl get --prefix /service/pg/': JSON.stringify({ kvs: [node] }),
       },
       ONE,
