@@ -30,6 +30,7 @@ import {
 } from '../lib/restore/catalog.ts'
 import { dataIsMountPoint } from '../lib/restore/checks.ts'
 import { leftOut } from '../lib/restore/options.ts'
+import { MANAGED } from '../lib/system/files.ts'
 import { listed, names } from '../lib/util/text.ts'
 
 const REQUIRED = { required: true }
@@ -47,9 +48,9 @@ First it saves a last backup, test-restores it, and fetches it to this machine. 
 Then all members but one stop, which ends all writes. If clients wrote in between, that member saves another backup.
 A cluster with one member accepts writes until it stops, so stop its clients first.
 
-Then all services stop, and the managed files, keys and firewall rules are removed. Replaced files come back from their
-.before copies, but their services stay disabled. The data directories are renamed, and the backups stay. The run prints both
-places, and the commands that bring the cluster back. docs/hosts.md lists everything that stays.
+Then all services stop. The managed files, keys, firewall rules, packages and the etcd user are removed. Replaced files come
+back from their .before copies, but their services stay disabled. The data directories are renamed, and the backups stay. The
+run prints both places, and the commands that bring the cluster back. docs/hosts.md lists everything that stays.
 
 To resume an interrupted removal, run this runbook again. Until then other runbooks refuse to change the cluster.`,
     options: {
@@ -107,6 +108,7 @@ To resume an interrupted removal, run this runbook again. Until then other runbo
     await rolling('Remove the firewall rules', machines, noFirewall, firewall, REQUIRED)
     await ensure('Remove managed files, restore replaced files', machines, noManagedFiles, REQUIRED)
     await ensure('Remove packages and package holds', machines, () => noManagedPackages, REQUIRED)
+    await removeUser(run, machines)
 
     const finish = (host: Host) => host.change`
       reload_units
@@ -215,6 +217,25 @@ async function renameData({ members, change }: Run, timestamp: string) {
     dataPaths(host).map(path => ({ host: host.name, what: `data ${path}`, how: `-> ${renamed(path)}` })),
   )
   await change('Rename the data directories', withData, rename, { ...REQUIRED, notes })
+}
+
+/** The next system user can get the same ID, and must not be able to read the data. So root takes over the files first. */
+async function removeUser({ cluster, change }: Run, machines: Host[]) {
+  const otherUnits = [paths.removalGuardFile, `${paths.unitFile}.before`, `/lib/systemd/system/${paths.UNIT}`]
+  const hasUnusedUser = async (host: Host) =>
+    (await host.output('getent passwd etcd'))?.includes(MANAGED) &&
+    !(await Promise.all(otherUnits.map(host.file))).some(Boolean)
+  const { dataBase, walBase } = cluster.etcd
+  const remove = async (host: Host) => {
+    for (const path of [dataBase, walBase, paths.logDirectory, paths.etcdDirectory])
+      if (path && (await host.file(path)))
+        await host.change`
+          chown -R --from=etcd root ${path}/
+          chown -R --from=:etcd :root ${path}/
+          sync -f ${path}`
+    await host.change`userdel etcd`
+  }
+  await change('Remove the etcd system user', await hostsWhere(machines, hasUnusedUser), remove)
 }
 
 async function keptOn(member: Host) {

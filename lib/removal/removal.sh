@@ -26,6 +26,15 @@ unhold_packages() { # NAME...
   if command -v apt-get >/dev/null; then apt-mark -qq unhold "$@" >&2; else run_dnf versionlock delete "$@"; fi
 }
 
+other_uses() { # PACKAGE: prints unmanaged rules, jobs and caches. The copy service has no cache
+  case $1 in
+    ufw) ufw show added | grep '^ufw ' ;;
+    nftables) systemctl is-enabled nftables | grep -x enabled || nft list tables ;;
+    restic) grep -rlw --exclude='etcd-backup*' restic /etc/cron* /var/spool/cron /etc/systemd/system ||
+      ls -d /root/.cache/restic /home/*/.cache/restic ;;
+  esac 2>/dev/null | grep -v 'etcd[-_]runbooks'
+}
+
 purge_package() { # NAME: keeps the package if another package depends on it
   if ! command -v apt-get >/dev/null; then
     if rpm -e --test "$1" >&2; then run_dnf remove --noautoremove "$1"; fi

@@ -1,4 +1,5 @@
 import type { Resource } from '../core/ensure.ts'
+import type { Host } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { readPackages } from '../install/packages.ts'
 import * as paths from '../inventory/paths.ts'
@@ -39,25 +40,27 @@ export const stoppedServices: Resource[] = [
   stopped(paths.haproxyUnit, paths.haproxyConfig),
 ]
 
-/** Purges a package that `install_package` has recorded, unless it now has unmanaged settings. */
+/** Purges a package that `install_package` has recorded, unless it now has another use. */
 const purged =
-  (name: string, settings: string): Resource =>
+  (name: string, hasOtherUse: (host: Host, name: string) => Promise<unknown>): Resource =>
   async host => {
     const record = `${paths.installedPackages}/${name}`
     if (!(await host.file(record))) return
-    const isUnused =
-      !(await host.file(settings)) ||
-      (await isManaged(host, settings)) ||
-      (await isAsPackaged(host, settings, name))
+    const stays = await hasOtherUse(host, name)
     return {
       resource: `package ${name}`,
-      how: isUnused ? 'purge' : `keep: ${settings} is unmanaged`,
+      how: stays ? 'keep: it has unmanaged settings' : 'purge',
       script: sh`
-        ${isUnused ? sh`purge_package ${name}` : []}
+        ${stays ? [] : sh`purge_package ${name}`}
         remove_file ${record}`,
       timeout: 600,
     }
   }
+
+const hasUnmanaged = (settings: string) => async (host: Host, name: string) =>
+  (await host.file(settings)) &&
+  !(await isManaged(host, settings)) &&
+  !(await isAsPackaged(host, settings, name))
 
 /** etcd's packages stay installed. Debian's purge deletes /var/lib/etcd, and cleanup jobs purge removed packages. */
 const unheldEtcd: Resource = async host => {
@@ -73,9 +76,10 @@ const unheldEtcd: Resource = async host => {
   }
 }
 
-/** nftables, ufw and restic stay, because nothing shows whether other programs use them. */
+/** Dependencies stay, because `autoremove` would also remove unrelated packages. */
 export const noManagedPackages: Resource[] = [
   unheldEtcd,
-  purged('keepalived', paths.keepalivedConfig),
-  purged('haproxy', paths.haproxyConfig),
+  purged('keepalived', hasUnmanaged(paths.keepalivedConfig)),
+  purged('haproxy', hasUnmanaged(paths.haproxyConfig)),
+  ...['ufw', 'nftables', 'restic'].map(name => purged(name, host => host.output(sh`other_uses ${name}`))),
 ]

@@ -114,7 +114,7 @@ make_group() { # NAME
 make_user() { # NAME HOME
   make_group "$1"
   getent passwd "$1" >/dev/null ||
-    useradd --system --gid "$1" --home-dir "$2" --no-create-home --shell /usr/sbin/nologin "$1"
+    useradd --system --gid "$1" --home-dir "$2" --no-create-home --shell /usr/sbin/nologin --comment 'Managed by etcd-runbooks' "$1"
   sync /etc
 }
 

@@ -27,8 +27,7 @@ refresh_packages() { # updates the package lists
 
 install_package() { # NAME [UNIT]: the unit is held while it installs, so that nothing starts unconfigured
   hold_unit "${2-}"
-  # 19-remove purges only the services that have this record.
-  [ -z "${2-}" ] || install -D -m 644 /dev/null "/var/lib/etcd-runbooks/installed/$1"
+  install -D -m 644 /dev/null "/var/lib/etcd-runbooks/installed/$1" # 19-remove purges only these packages
   if command -v apt-get >/dev/null; then apt_install "$1"; else run_dnf install "$1"; fi
   sync -f / /etc /usr /var # otherwise a power cut could leave an installed package with empty files
   release_unit "${2-}"

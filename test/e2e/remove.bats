@@ -25,6 +25,7 @@ machines() {
       find /etc /opt /root /usr/local /usr/libexec /usr/sbin /var/backups /var/lib -printf "%p %y %l\n" | sed "s/ f $//"
       find /etc /usr/local -type f -exec md5sum {} + | sed -E "s/(.*)  (.*)/\2 \1/"
       systemctl list-units --plain --no-legend "etcd*" "haproxy*" "keepalived*"
+      getent passwd etcd; getent group etcd; find /etc /var -nouser -o -nogroup
       ip -br -4 address; ss -Hltn; nft list tables; apt-mark showhold' |
       without_system_files | grep -vE -e '^/etc/(passwd|shadow|group|gshadow|ld\.so\.cache)' \
       -e '^/var/(lib/etcd |lib/etcd/etcd.\.etcd\.removed-|backups/etcd)' | sort | sed "s/^/$host /"
@@ -48,6 +49,7 @@ bring_back() {
   done
   # The dependencies of packages stay.
   on lb1 sh -c 'apt-get -qq -y --no-install-recommends install haproxy keepalived && apt-get -qq -y purge haproxy keepalived'
+  on etcd3 sh -c 'nft flush ruleset && apt-get -qq -y purge nftables'
   before=$(machines)
   alter "/^    members:\$/i\\    virtualAddress: $(address lb1 | sed 's/[0-9]*$/100/')\n    firewall: nftables\n    pki: { trustStore: true }"
   runbook all --yes --adopt --confirm-cluster "$LAB"

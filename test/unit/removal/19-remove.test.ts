@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
+import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { listManifests, type Manifest } from '../../../lib/backup/manifest.ts'
+import { sh } from '../../../lib/core/script.ts'
 import * as paths from '../../../lib/inventory/paths.ts'
 import { HEADER } from '../../../lib/system/files.ts'
 import install from '../../../runbooks/01-install.ts'
@@ -9,6 +11,7 @@ import { manifestAt, withChecksum } from '../backup/fixture.ts'
 import { killedRuns, moments } from '../kill.ts'
 import { started, withConfig } from '../members/started.ts'
 import { runningCluster } from '../pki/running-cluster.ts'
+import { sandbox } from '../sandbox.ts'
 import type { Machine } from '../simulated-machine.ts'
 
 const demo = withConfig()
@@ -37,8 +40,13 @@ const running = async (backupError?: string) => {
       rm: (m, words) => words.map(path => move(m, [path])),
       reset_copy_service: () => {},
       remove_if_empty: () => {},
+      purge_package: () => {},
+      chown: () => {},
+      sync: () => {},
+      userdel: m => move(m, ['getent passwd etcd']),
     },
-    output: (_, script) => {
+    output: (m, script) => {
+      if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script)?.text
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
       if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
       if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
@@ -137,4 +145,40 @@ test('19 copies the last backup to restic before it removes the credentials', as
   for (const path of [paths.copyScript(demo), paths.resticDirectory]) w.write('etcd1', path, '')
   await w.run(remove)
   assert.match(w.log.join(), /run_backup etcd-backup-copy.service.*rm -rf .*\/etc\/etcd\/restic/)
+})
+
+test('19 removes only the users and packages that the runbooks added, and that have no other use', async () => {
+  const w = await running()
+  for (const name of ['etcd1', 'etcd2']) {
+    w.write(name, 'getent passwd etcd', HEADER)
+    w.write(name, `${paths.installedPackages}/restic`, '')
+  }
+  w.write('etcd2', `${paths.unitFile}.before`, 'old unit')
+  w.write('etcd2', 'other_uses restic', '/etc/crontab')
+  w.write('etcd3', 'getent passwd etcd', 'unmanaged')
+  await w.run(remove)
+  assert.deepEqual(
+    w.log.filter(line => /purge_package|userdel|from=etcd root \/var/.test(line)),
+    ['etcd1: purge_package restic', 'etcd1: chown -R --from=etcd root /var/lib/etcd/', 'etcd1: userdel etcd'],
+  )
+})
+
+test('managed rules and units do not count as another use of a package', async t => {
+  const box = sandbox(t, {
+    '/etc/systemd/system': 'work',
+    '/etc/cron': 'cron',
+    '/var/spool': 'spool',
+    '/root/.cache': 'run',
+    '/home/*': 'home',
+  })
+  box.stub('systemctl', 'echo disabled')
+  box.stub('nft', 'echo table inet etcd_runbooks; echo table inet other')
+  box.stub('ufw', `echo Added rules; echo "ufw allow 22 comment 'etcd-runbooks: ssh'"; echo ufw allow 80`)
+  for (const name of [`work/${paths.copyService}`, 'crontab']) box.write(name, 'restic backup')
+  mkdirSync(box.at('run/restic'))
+  await box.run(['nftables', 'ufw', 'restic'].map(name => sh`other_uses ${name}`))
+  assert.equal(
+    box.read('printed'),
+    `table inet other\nufw allow 80\n${box.at('crontab')}\n${box.at('run/restic')}\n`,
+  )
 })
