@@ -8,7 +8,7 @@ read_page() { # FILE OPTIONS START END ETCDCTL...
   shift 4
   # The member needs 128 MB of this disk for its write-ahead log. A page may take a quarter of the rest.
   blocks=$((($(stat -f -c '%a * %S' .) - 128000000) / 4 / 512))
-  printf '\n%s\n\n\n' "$request" | (ulimit -f $((blocks > 8 ? blocks : 8)) && "$@" txn -w fields >"$page")
+  printf '\n%s\n\n\n' "$request" | (ulimit -f $((blocks > 8 ? blocks : 8)) && "$@" txn --command-timeout=2m -w fields >"$page")
   case $(tail -n 2 "$page" | grep '^"More"') in
     *true) next=$(sed -n 's/^"Key" : \(.*\)"$/\1\\x00"/p' "$page" | tail -n 1) ;;
     *false) ;;

@@ -10,7 +10,7 @@ import { sh } from '../../lib/core/script.ts'
 import { failed, notice, refused, stopIf, warning } from '../../lib/errors/problem.ts'
 import { copiesElsewhere } from '../../lib/restic/copies.ts'
 import { localBackups, memberBackups, RESTORE, type Source, utcMinute } from '../../lib/restore/catalog.ts'
-import { restoreCommand } from '../../lib/restore/options.ts'
+import { restoreCommand, snapshotPath } from '../../lib/restore/options.ts'
 import {
   removeScratchEtcd,
   type ScratchEtcd,
@@ -58,7 +58,7 @@ export async function restoreKeys(run: Run, prefix: string) {
   await showDifference(run, difference)
   if (!deleted.total)
     await report(warning('No deleted key to restore. The backup may be from after the accident', { next }))
-  if (deleted.total || changed.total) await writeKeys(run, scratch, prefix, difference)
+  if (deleted.total || changed.total) await writeKeys(run, scratch, prefix, difference, snapshot)
   await removeScratchEtcd(run, scratch)
 }
 
@@ -113,6 +113,7 @@ async function writeKeys(
   scratch: ScratchEtcd,
   prefix: string,
   { deleted, changed, size }: Difference,
+  snapshot: Source,
 ) {
   const { cluster, options, check, change, agree, agreeByName } = run
   const { host, directory } = scratch
@@ -126,18 +127,21 @@ async function writeKeys(
   const ask = changed.total || options.confirmCluster ? agreeByName : agree
   await ask(`${effect}. Restore ${count(total, 'key')} under ${prefix}?`)
 
-  const state = 'some keys may be restored. The same command restores the other keys'
+  // After the next scheduled backup, `latest` lacks the keys that are still missing.
+  const name = snapshotPath(options) ?? snapshot.manifest!.file
+  const again = `zx runbooks/${restoreCommand(run, ['--snapshot', name], snapshot)}`
+  const onFailure = { state: 'some keys may be restored', next: `restore the other keys:\n${again}` }
   await change(
     `Restore ${count(total, 'key')}`,
     [host],
     async () => {
       await stopIf(tooLarge())
       const { url } = await endpointFor(scratch)
-      await host.change({ ...slow(cluster), state })`write_keys ${directory} ${url}`
+      await host.change({ ...slow(cluster), ...onFailure })`write_keys ${directory} ${url}`
     },
     slow(cluster),
   )
-  if (!options.dryRun) await check('Check that all keys were written', unwrittenKeys(scratch, total))
+  if (!options.dryRun) await check('Check that all keys were written', unwrittenKeys(scratch, total, again))
 }
 
 const describe = ({ manifest, path }: Source) =>
@@ -175,6 +179,7 @@ async function earlierBackup(run: Run, { member, manifest, modified }: Source) {
   const copies = member ? [] : (await copiesElsewhere(run.cluster)).copies
   const remote = [...(await memberBackups(run.cluster)), ...copies].map(backup => backup.manifest)
   const earlier = [...remote, ...localBackups(run.cluster)]
+    .filter(({ keys }) => keys !== 0)
     .toSorted(newestFirst)
     .find(({ clusterId, revision, at }) =>
       clusterId === manifest?.clusterId
@@ -208,7 +213,7 @@ function noRoom(state: ClusterState, size: number) {
   )
 }
 
-async function unwrittenKeys(scratch: ScratchEtcd, planned: number) {
+async function unwrittenKeys(scratch: ScratchEtcd, planned: number, again: string) {
   const [conflicts, oversized] = await Promise.all([
     listKeys(scratch, 'conflicts'),
     listKeys(scratch, 'oversized'),
@@ -218,7 +223,7 @@ async function unwrittenKeys(scratch: ScratchEtcd, planned: number) {
     return failed(`Skipped ${count(conflicts.total, 'key')} that clients changed after the comparison`, {
       output: conflicts.keys.join('\n'),
       state,
-      next: 'to overwrite those changes too, stop the clients and run the same command again',
+      next: `to overwrite those changes too, stop the clients and run:\n${again}`,
     })
   if (!oversized.total) return
   const { requestBytes } = await endpointFor(scratch)
@@ -227,6 +232,6 @@ async function unwrittenKeys(scratch: ScratchEtcd, planned: number) {
     because:
       'a transaction is slightly larger than the original write. Before etcd 3.6, etcdctl also sends at most 2 MiB',
     state,
-    next: `set max-request-bytes: ${requestBytes + 65536} or more under etcd.config, and apply it:\nzx runbooks/all.ts\nthen restore the keys again`,
+    next: `set max-request-bytes: ${requestBytes + 65536} or more under etcd.config, and apply it:\nzx runbooks/all.ts\nthen restore the other keys:\n${again}`,
   })
 }

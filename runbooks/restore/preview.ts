@@ -58,7 +58,7 @@ export async function listBackups({ cluster, report, table }: Run, latest?: Back
     latest && notice(`latest is ${latest.manifest.file}`),
   )
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
-  table({ columns, rows, optional: ['CLUSTER ID', 'SAVED'] })
+  table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
   await report(unreachable, unlistedCopies(cluster))
 }
 

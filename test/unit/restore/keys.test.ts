@@ -6,6 +6,7 @@ import { prepare } from '../../../lib/cli/run-cluster.ts'
 import { sh } from '../../../lib/core/script.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { restoreMarker } from '../../../lib/inventory/paths.ts'
+import { type Table, tableLines } from '../../../lib/output/table.ts'
 import restore from '../../../runbooks/09-restore.ts'
 import upgrade from '../../../runbooks/10-upgrade.ts'
 import { keyRange } from '../../../runbooks/restore/keys.ts'
@@ -18,7 +19,7 @@ const KEYS = ['--keys', '/a/']
 const COMMANDS =
   'create_scratch restore_scratch start_scratch scratch_etcdctl record_scratch_revision compare_keys write_keys systemctl'
 
-/** A cluster with backups of revisions 3, 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
+/** A cluster with backups of revisions 3, 4 (empty), 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
 const comparing = (found: Record<string, number>) => {
   const w = restorable(3, undefined, {
     functions: Object.fromEntries(COMMANDS.split(' ').map(name => [name, () => {}])),
@@ -27,8 +28,8 @@ const comparing = (found: Record<string, number>) => {
       return list && String(found[list] ?? 0)
     },
   })
-  for (const [minute, revision] of [3, 5, 5].entries())
-    w.addBackup('etcd2', snapshotOf(minute, { clusterId: '1', revision }))
+  for (const [minute, revision] of [3, 4, 5, 5].entries())
+    w.addBackup('etcd2', snapshotOf(minute, { clusterId: '1', revision, keys: revision === 4 ? 0 : 9 }))
   return w
 }
 type World = ReturnType<typeof comparing>
@@ -84,9 +85,21 @@ test('only overwriting a key needs the name of the cluster', async () => {
   )
 })
 
-test('a key that was not written fails the run', async () => {
+test('a key that was not written fails the run, and the advice names the same backup', async () => {
   for (const list of ['conflicts', 'oversized'])
-    await assert.rejects(comparing({ deleted: 3, [list]: 1 }).restore(KEYS), /Skipped 1 key/)
+    await assert.rejects(
+      comparing({ deleted: 3, [list]: 1 }).restore(KEYS),
+      ({ message, details }: Problem) =>
+        /^Skipped 1 key.*--snapshot \S+T100300Z.db$/s.test(message + details.next),
+    )
+})
+
+test('the list has one line for each backup in a narrow window', async () => {
+  const w = comparing({})
+  await w.restore(['--snapshot', 'list'])
+  const list = w.events.find(event => 'rows' in event) as Table
+  list.rows[0]![list.columns.indexOf('WHERE')] = 'etcd2, local, restic'
+  assert.equal(tableLines({ width: 80, paint: { dim: String } } as never, list).length, 1 + list.rows.length)
 })
 
 test('options that contradict --keys or --rehearse are refused', async () => {
