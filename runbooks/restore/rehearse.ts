@@ -23,7 +23,7 @@ export async function rehearseRestore(run: Run, snapshot: Source) {
     rows: [
       ['Copy the snapshot', 'not measured', 'keep working'],
       ['Restore the snapshot', duration(restore), 'keep working'],
-      [`Start ${count(members, 'member')}`, duration(members * start), 'wait for a majority'],
+      [`Start ${count(members, 'member')}`, duration(start), 'wait for a majority'],
     ],
   })
 }
