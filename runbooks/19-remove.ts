@@ -188,6 +188,8 @@ async function stopCluster(run: Run, needsBackup: boolean) {
       member.hasManagedUnit && member.service.ActiveState !== 'inactive' && member.name !== last?.name,
   )
   await change('Stop members to end all writes', others, stop, REQUIRED)
+  if (needsBackup && !last)
+    await run.report(warning('No member runs. The last backup may lack writes that the renamed data has.'))
   if (!last) return
   if (!run.options.dryRun && (await revisionOf(last)) !== (await lastBackup(cluster))?.revision)
     await backUpAndFetch(run, [last])

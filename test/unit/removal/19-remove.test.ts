@@ -111,6 +111,15 @@ test('the cluster keeps serving if the last backup fails', async () => {
   assert.equal(w.state(), before)
 })
 
+test('a resumed removal warns if no member can save the last writes', async () => {
+  const w = await running()
+  const marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp: '20261121T100000Z' }
+  w.write('etcd3', paths.restoreMarker(demo, demo.members[2]!), JSON.stringify(marker))
+  for (const { name } of demo.members) w.crash(name)
+  await w.run(remove)
+  assert.match(JSON.stringify(w.events), /The last backup may lack writes/)
+})
+
 const edit = (path: string, from: string, to: string) => (w: World) =>
   w.write('etcd3', path, filesOn(w).get(path)!.text!.replace(from, to))
 
