@@ -12,6 +12,7 @@ jobs:
       image: registry.example.com/etcd-runbooks
       volumes:
         - /srv/etcd/pki:/srv/etcd/pki
+        - /srv/etcd/secrets:/srv/etcd/secrets:ro
         - /srv/etcd/ssh:/root/.ssh:ro
     steps:
       - uses: actions/checkout@v5

@@ -84,6 +84,11 @@ test('The example pipelines and the CronJob are valid YAML, and every mount has 
   assert.match(container.args[0], new RegExp(`/${completions}"$`))
 })
 
+test('The pipelines mount the CAs and the credentials of restic', () => {
+  for (const name of ['gitlab-ci.yml', 'github-actions.yml'])
+    assert.match(example(name), /:\/srv\/etcd\/pki.*:\/srv\/etcd\/secrets/s)
+})
+
 test('The image has all that its runbooks need', t => {
   const image = folderOf(t)
   const ignored = readFileSync(`${ROOT}.dockerignore`, 'utf8')
