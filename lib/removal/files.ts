@@ -40,8 +40,8 @@ const asBefore =
     return found && { ...change, how: 'remove', script: sh`remove_file ${path}` }
   }
 
-const linksTo = (isOwnTarget: (target: string) => boolean) => async (host: Host, path: string) =>
-  isOwnTarget((await host.file(path))?.target ?? '')
+const linkAsBefore = (link: string, isOwnTarget: (target: string) => boolean) =>
+  asBefore(link, async (host, path) => isOwnTarget((await host.file(path))?.target ?? ''))
 
 /** For paths that only these runbooks use. */
 const deleted =
@@ -61,12 +61,7 @@ const certificates = async (host: Host): Promise<Resource[]> => {
   )
   return [
     ...[...caFiles, paths.discoverySsl].map(path => deleted(path)),
-    ...PAIRS.map(link =>
-      asBefore(
-        link,
-        linksTo(target => target.startsWith(`.${basename(link)}-`)),
-      ),
-    ),
+    ...PAIRS.map(link => linkAsBefore(link, target => target.startsWith(`.${basename(link)}-`))),
     ...pairs.flat().map(pair => deleted(pair)),
   ]
 }
@@ -74,10 +69,7 @@ const certificates = async (host: Host): Promise<Resource[]> => {
 const binaries = async (host: Host): Promise<Resource[]> => {
   const { directory, bin } = host.cluster.install
   const link = (name: (typeof BINARIES)[number]) =>
-    asBefore(
-      `${bin}/${name}`,
-      linksTo(target => target === paths.program(name) || target.startsWith(`${directory}/3.`)),
-    )
+    linkAsBefore(`${bin}/${name}`, to => to === paths.program(name) || to.startsWith(`${directory}/3.`))
   const release =
     (path: string): Resource =>
     async () =>
