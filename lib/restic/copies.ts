@@ -12,18 +12,16 @@ type Copy = { resticId: string; manifest: Manifest }
 type Listing = { copies: Copy[]; problem?: Problem }
 
 /** The manifest is in a tag, as base64, so one request lists all copies. */
-const manifestsIn = (tags: string[]): Manifest[] =>
-  tags.flatMap(tag => goodBackups(String(Buffer.from(tag.replace('manifest=', ''), 'base64'))))
+const copiesIn = ({ id, tags }: { id: string; tags: string[] }): Copy[] =>
+  tags
+    .flatMap(tag => goodBackups(String(Buffer.from(tag.replace('manifest=', ''), 'base64'))))
+    .map(manifest => ({ resticId: id, manifest }))
 
 const list = async (cluster: Cluster): Promise<Listing> => {
   const { elsewhere } = cluster.backup
   try {
     const found = elsewhere ? await resticSnapshots(cluster, elsewhere, 'verified') : []
-    return {
-      copies: found.flatMap(({ id, tags }) =>
-        manifestsIn(tags).map(manifest => ({ resticId: id, manifest })),
-      ),
-    }
+    return { copies: found.flatMap(copiesIn) }
   } catch (error) {
     return { copies: [], problem: toProblem(error) }
   }

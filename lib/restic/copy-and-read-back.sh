@@ -112,8 +112,8 @@ if [ $# != 0 ]; then
   exit
 fi
 
-# One core, because etcd needs the others.
-export TMPDIR="$STATE/tmp" GOMAXPROCS="${GOMAXPROCS-1}"
+# One core and little memory, because etcd needs the rest.
+export TMPDIR="$STATE/tmp" GOMAXPROCS="${GOMAXPROCS-1}" GOGC="${GOGC-20}"
 ERRORS=$TMPDIR/errors
 rm -rf "$TMPDIR"
 mkdir -p "$TMPDIR"

@@ -19,6 +19,7 @@ const CHECK_ACCESS = `check backup.elsewhere and this machine's connection to th
 const MISSING =
   /(open config file|Stat\(<config).*(does(n't| not) exist|no such file or directory|not ?found)/i
 const DENIED = /signature we calculated|Access Key Id you provided|Access Denied|401 Unauthorized/i
+const DAMAGED = /ciphertext verification failed|invalid data returned|not found in (repository|index)|<data\//
 
 const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile }: Elsewhere) => {
   if (/wrong password/.test(errors))
@@ -33,11 +34,7 @@ const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile
       because: "the server's host key is unknown or has changed",
       next: `verify the host key and put it in ${knownHostsFile}, ${AGAIN}`,
     }
-  if (
-    /ciphertext verification failed|invalid data returned|not found in (repository|index)|<data\//.test(
-      errors,
-    )
-  )
+  if (DAMAGED.test(errors))
     return {
       because: 'stored data is damaged or unreadable',
       next: 'see docs/restic.md, “Repair a repository”',
@@ -55,6 +52,7 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
   const chunks: Buffer[] = []
   const { timeout, onTimeout, cwd, stdout = bytes => chunks.push(bytes) } = options
   const env = Object.fromEntries([
+    ['GOGC', '20'], // A download of 300 MB then needs 115 MB of memory, not 160 MB.
     ...Object.entries(process.env).filter(([name]) => !name.startsWith('RESTIC_')),
     ...environmentOf(settings).map(([name, value]) => [name, String(value.reveal())]),
   ])
@@ -66,13 +64,11 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   await once(child, 'spawn').catch(({ code }) => {
-    throw failed(
-      `restic ${code === 'ENOENT' ? 'is not installed' : `cannot start (${code})`} on this machine`,
-      {
-        because: 'backup.elsewhere needs restic 0.14 or newer',
-        next: `install restic, ${AGAIN}. On Debian:\nsudo apt-get install restic`,
-      },
-    )
+    const fault = code === 'ENOENT' ? 'is not installed' : `cannot start (${code})`
+    throw failed(`restic ${fault} on this machine`, {
+      because: 'backup.elsewhere needs restic 0.14 or newer',
+      next: `install restic, ${AGAIN}. On Debian:\nsudo apt-get install restic`,
+    })
   })
   const kill = () => {
     if (child.exitCode === null && !child.signalCode) process.kill(-child.pid!, 'SIGKILL')

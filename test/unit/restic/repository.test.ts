@@ -92,6 +92,10 @@ test('a missing restic and a silent server are explained', async () => {
   )
 })
 
+test('restic runs with little memory', async () => {
+  assert.equal(await restic(fake('echo $GOGC'), [], { timeout: 60, onTimeout: '' }), '20\n')
+})
+
 test('a missing bucket is a missing repository, although restic retries', async () => {
   const retry = 'Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist'
   assert.equal(await repositoryExists(fake(`echo '${retry}' >&2; sleep 99`)), false)
