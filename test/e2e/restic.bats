@@ -38,7 +38,7 @@ knownHostsFile: $SECRETS/hosts, pki: { repository: sftp://store@$STORE:22/pki, p
 }
 restore() { runbook 09-restore --confirm-cluster "$LAB" "$@"; }
 back_up() { on "$1" systemctl start etcd-backup etcd-backup-copy; }
-copies() { on etcd1 /opt/etcd/libexec/etcd-backup-copy restic snapshots --json --tag verified | grep -o short_id | wc -l; }
+copies() { on etcd1 /opt/etcd/libexec/etcd-backup-copy restic snapshots --json --tag "verified${1:+,$1}" | grep -o short_id | wc -l; }
 lose_backups() { each sh -c 'rm -f /var/backups/etcd/*/*' && rm -rf "$FETCHED"; }
 program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n 1); }
 
@@ -111,6 +111,15 @@ program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n
   on "$member" touch -d '2 days ago' /var/lib/etcd-backup-copy/pruned
   back_up "$member"
   [ "$(copies)" = "$before" ]
+}
+
+@test "G5: the guide's commands leave one copy of the previous cluster for each member" {
+  guide() { grep "^/opt/.* restic $1" "$ROOT/docs/restic.md" | sed "s/=demo/=$LAB/; s/id=ID/${2-}/"; }
+  old=$(on etcd1 sh -c "$(guide snapshots)" | grep -om 1 'id=[0-9a-f]*')
+  current=$(($(copies) - $(copies "$old")))
+  [ "$(copies "$old")" -gt 3 ]
+  on etcd1 sh -ec "$(guide forget "$old")"
+  [ "$(copies "$old") $(copies)" = "3 $((current + 3))" ]
 }
 
 @test 'G5: a damaged copy is not restored' {
