@@ -206,7 +206,7 @@ async function copyElsewhere({ cluster, change, report }: Run, member: Host) {
       !output.ok && warning(`The restic repository may lack the last backup:\n${lastLines(output, 4)}`),
     )
   }
-  await change('Copy the last backup to restic', [member], copy, { timeout })
+  await change('Try to copy the last backup to restic', [member], copy, { timeout })
 }
 
 async function renameData({ members, change }: Run, timestamp: string) {
@@ -240,10 +240,11 @@ async function removeUser({ cluster, change }: Run, machines: Host[]) {
   await change('Remove the etcd system user', await hostsWhere(machines, hasUnusedUser), remove)
 }
 
+/** Earlier restores also leave data next to the data directory. */
 async function keptOn(member: Host) {
   const backups = paths.backupDirectory(member.cluster)
   const data = await Promise.all(
-    dataPaths(member).map(path => pathsIn(member, dirname(path), `${basename(path)}.removed-*`)),
+    dataPaths(member).map(path => pathsIn(member, dirname(path), `${basename(path)}.*`)),
   )
   const rows = data.flat().map(path => [member.name, 'data', path])
   return (await member.file(backups)) ? [...rows, [member.name, 'backups', backups]] : rows

@@ -50,6 +50,7 @@ const running = async (backupError?: string) => {
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
       if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
       if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
+      if (script.endsWith("-name 'etcd3.etcd.*'")) return 'etcd3.etcd.before-1'
       if (script.startsWith('connected')) return '10.9.9.9:40000'
     },
   })
@@ -93,6 +94,7 @@ test('19 keeps the data and unmanaged files, and blocks a restored unit, also af
   ])
   assert.equal(files.get(paths.unitFile)?.text, 'old unit')
   assert.match(reference.state(), /etcd3\.etcd\.removed-\w+\/member/)
+  assert.match(JSON.stringify(reference.events), /"data","etcd3.etcd.before-1"/)
   assert.equal(await reference.run(remove), 0)
 
   const result = (w: World) => w.state().replace(/removed-\d\w+/g, '')
