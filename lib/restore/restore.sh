@@ -5,11 +5,13 @@ trailer_of() { # SNAPSHOT: prints the SHA-256 in its last 32 bytes
   tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n'
 }
 
-# The trailer shows that the copy is complete. etcdutl checks all other bytes against it, before any member stops.
-receive_snapshot() { # STAGING SHA256: reads the snapshot from standard input
+begin_copy() { # STAGING SHA256
   (umask 077 && mkdir -p "$1")
-  # With nocache, the disk writes while more data arrives. One large flush at the end would also stall etcd's fsyncs.
-  dd bs=1M iflag=fullblock oflag=nocache status=none >"$1/$2.part"
+  rm -f "$1/$2.part"
+}
+
+# The trailer shows that the copy is complete. etcdutl checks all other bytes against it, before any member stops.
+finish_copy() { # STAGING SHA256
   [ "$(trailer_of "$1/$2.part")" = "$2" ] || die 'the copy of the snapshot is damaged'
   switch_in "$1/$2.part" "$1/$2.db"
 }
@@ -24,8 +26,11 @@ discard_if_damaged() { # STAGING SHA256: fails if the copy was damaged. The next
 pin_backup() { # FILE STAGING SHA256: a hard link keeps the backup when the timer removes FILE
   [ ! -e "$2/$3.db" ] || return 0
   [ -e "$1" ] || die "$1 no longer exists. Newer backups have replaced it"
-  (umask 077 && mkdir -p "$2")
-  ln "$1" "$2/$3.db" 2>/dev/null || receive_snapshot "$2" "$3" <"$1" # on another disk
+  begin_copy "$2" "$3"
+  if ! ln "$1" "$2/$3.db" 2>/dev/null; then # on another disk
+    dd if="$1" of="$2/$3.part" bs=1M oflag=nocache status=none
+    finish_copy "$2" "$3"
+  fi
   sync "$2"
 }
 

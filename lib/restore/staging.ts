@@ -46,8 +46,10 @@ export const uploadSnapshot = async (
   emit: Emit,
   directory = staging(host),
 ): Promise<void> => {
-  const stdin = chunksOf(path, progressMeter(emit, host.name, 'upload', size))
-  await host.change({ ...dataTimeout(host.cluster), stdin })`receive_snapshot ${directory} ${sha256}`
+  const chunks = chunksOf(path, progressMeter(emit, host.name, 'upload', size))
+  const append = { path: `${directory}/${sha256}.part`, chunks }
+  await host.change`begin_copy ${directory} ${sha256}`
+  await host.change({ ...dataTimeout(host.cluster), append })`finish_copy ${directory} ${sha256}`
 }
 
 /**

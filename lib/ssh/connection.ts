@@ -124,7 +124,7 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
       },
       sudoLogs: opened instanceof Problem ? undefined : opened.sudoLogs,
       query: async queries => query(session(), queries),
-      run: async ({ text, files, timeout, changes, growth, stdin, stdout }) => {
+      run: async ({ text, files, timeout, changes, growth, append, stdout }) => {
         files.forEach(refuseLoggedKey)
         for (const [file, bytes] of files) session().put(file, bytes)
         const runWithProgress = withProgress({ name, run }, emit, growth)
@@ -132,7 +132,7 @@ export const sshConnector = ({ etcd }: ClusterSpec, login: ConnectOptions, emit:
         return runWithProgress({
           text,
           deadline: timeout,
-          stdin: stdin && withoutLoggedKeys(stdin),
+          append: append && { ...append, chunks: withoutLoggedKeys(append.chunks) },
           stdout,
           ...(changes && { onOutput }),
         })

@@ -128,9 +128,9 @@ export const sessionError = (name: string, ssh: SshTarget, stderr: string, silen
   if (stderr.includes('No space left on device'))
     return failed(`${name} has no space for temporary files`, {
       ...details,
-      because: '/run or /var/tmp is full',
+      because: 'an upload has filled /run, /var/tmp or the data disk',
       state: 'earlier steps are done, later steps did not start',
-      next: `find the full file system, and free some space:\n${loginByHand(ssh)} df -h /run /var/tmp`,
+      next: `find the full file system, and free some space:\n${loginByHand(ssh)} df -h`,
     })
   return unreachable(silentFor ? `${name} does not answer any more` : `The connection to ${name} was lost`, {
     ...details,

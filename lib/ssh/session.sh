@@ -4,9 +4,9 @@
 # runs as a command:
 #
 #   put NAME LENGTH            store the bytes that follow in the session's directory
+#   append PATH LENGTH         append the bytes that follow to a file; remove the file if that fails
 #   run DEADLINE LENGTH        run the bytes that follow as a script; answer: its stdout, "@NONCE stderr", its stderr,
 #                              "@NONCE RC BEGAN ENDED" (seconds of /proc/uptime)
-#   pipe DEADLINE LENGTH       like run, then pass chunks to the script's stdin: each has a line LENGTH, and 0 ends them
 #   lock RECORD                lock the machine until this shell exits; the record describes the holder
 #   unlock                     release the lock
 #   note RECORD                replace the holder's record
@@ -87,6 +87,13 @@ take() { # NAME LENGTH
   read_body "$2" head -c "$2" >"$SESSION/$1"
 }
 
+# With nocache, the disk writes while more data arrives. One large flush at the end would also stall etcd's fsyncs.
+append() { # PATH LENGTH
+  read_body "$2" dd of="$1" bs=1M count="$2" iflag=count_bytes,fullblock oflag=append,nocache conv=notrunc status=none && return
+  rm -f "$1" # it may have filled etcd's disk
+  return 1
+}
+
 # systemd needs free space in /run, so an upload may take only half of it. Small files, such as keys, never go to a disk.
 fits_in_memory() { # LENGTH
   [ "$1" -lt 1048576 ] || [ "$1" -lt $(($(stat -f -c '%a * %S' "$SESSION") / 2)) ]
@@ -119,19 +126,6 @@ perform() { # DEADLINE
   exit 0
 }
 
-perform_with_input() { # DEADLINE
-  [ -p "$SESSION/stdin" ] || mkfifo "$SESSION/stdin" || return
-  # If the script ends early, cat discards the chunks that are already on their way.
-  { (perform "$1") && exec cat >/dev/null; } <"$SESSION/stdin" &
-  job=$!
-  exec 7>"$SESSION/stdin"
-  while read_frame && [ "$frame" != 0 ]; do
-    # head would copy only 8 kB at a time.
-    read_body "$frame" dd bs=64K count="$frame" iflag=count_bytes,fullblock status=none >&7 || return
-  done
-  exec 7>&-
-}
-
 ended() { # waits for the running script, and exits if it was killed before it could answer
   [ "$job" ] || return 0
   begun=$job job=''
@@ -145,7 +139,6 @@ alive() {
 
 leave() {
   trap '' HUP
-  exec 7>&- # a script may still wait for input
   [ -z "$job" ] || [ -z "$record" ] || hold "gone $record"
   ended
   [ -z "$watcher" ] || kill "$watcher"
@@ -160,14 +153,11 @@ serve() {
     [ "$1" = ping ] || ended
     case $1 in
       put) take "$2" "$3" || exit 1 ;;
+      append) append "$2" "$3" || exit 1 ;;
       run)
         take run "$3" || exit 1
         perform "$2" </dev/null &
         job=$!
-        ;;
-      pipe)
-        take run "$3" || exit 1
-        perform_with_input "$2" || exit 1
         ;;
       lock)
         watched # first, so that the watchdog does not inherit the lock

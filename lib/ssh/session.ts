@@ -12,13 +12,13 @@ import { loginError, noRoot, sessionError, sudoRefused, wasDropped } from './log
 import { type Result, resultReader, type Signal } from './protocol.ts'
 import { becomeRoot, type SudoLogs } from './sudo.ts'
 
+type Append = { path: string; chunks: Iterable<Buffer> }
+type Frames = (string | Buffer)[]
+
 /** Binary input and output of any size. If one of them throws, the command throws that error. */
 export type Streams = {
-  /**
-   * Each chunk is sent before the next is read, so chunks may share a buffer. A lost connection also ends the input, so
-   * the script must check that the input is complete.
-   */
-  stdin?: Iterable<Buffer>
+  /** Appends to a file on the host before the script starts. Chunks may share a buffer. The path has no spaces. */
+  append?: Append
   /** Receives the output as it arrives. The result then has no output. */
   stdout?: (bytes: Buffer) => void
 }
@@ -97,12 +97,12 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
   let isReady = false
   let lost: Problem | undefined
 
-  const write = (parts: (string | Buffer)[]) => {
+  const write = (parts: Frames) => {
     if (child.stdin.writable) for (const part of parts) child.stdin.write(part)
   }
-  /** Keeps other frames out of the input of a script. */
+  /** Keeps later requests behind an upload. */
   const inTurn = limiter(1)
-  const send = (...parts: (string | Buffer)[]) => void inTurn(async () => write(parts))
+  const send = (...parts: Frames) => void inTurn(async () => write(parts))
   const begin = () => send(`NONCE=${nonce}\nBEAT=${HEARTBEAT.limit / 5}\nSTALL=${HEARTBEAT.limit}\n`, program)
 
   const kill = () => {
@@ -205,29 +205,31 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
 
   /** `remoteMs` is what scripts took on their host, by its own clock. */
   const counts = { roundTrips: 0, connectMs: performance.now() - started, remoteMs: 0 }
-  const sendInput = async (chunks: Iterable<Buffer>, request: OpenRequest) => {
+  /** After an error or the deadline, a script that only exits replaces `frames`. So the request still gets its answer. */
+  const appendThenRun = async ({ path, chunks }: Append, frames: Frames, { deadline, fail }: OpenRequest) => {
+    const end = performance.now() + 1000 * deadline
+    const exit = (code: number) => write(frame(['run', String(GRACE)], Buffer.from(`exit ${code}`)))
     try {
       for (const chunk of chunks) {
-        if (!child.stdin.writable || !waiting.includes(request)) break
-        if (chunk.length) write(frame([], chunk))
+        if (!child.stdin.writable) return
+        if (performance.now() > end) return exit(124)
+        write(frame(['append', path], chunk))
         await new Promise(flushed => child.stdin.write('', flushed))
       }
+      write(frames)
     } catch (error) {
-      request.fail(error)
+      fail(error)
+      exit(1)
     }
-    write(['0\n'])
   }
-  const request = async (
-    frames: (string | Buffer)[],
-    { stdin, ...options }: Omit<Script, 'text'>,
-  ): Promise<Result> => {
+  const request = async (frames: Frames, { append, ...options }: Omit<Script, 'text'>): Promise<Result> => {
     if (lost) throw lost
     counts.roundTrips++
     const answer = new Promise<Result>((settle, fail) => {
       const opened = { settle, fail, ...options }
       waiting.push(opened)
-      send(...frames)
-      if (stdin) void inTurn(() => sendInput(stdin, opened))
+      if (append) void inTurn(() => appendThenRun(append, frames, opened))
+      else send(...frames)
     })
     if (waiting.length === 1) watch()
     const settled = await answer
@@ -242,7 +244,7 @@ const open = async (name: string, target: SshTarget, { sudoPassword, signal }: C
     /** Uploads `$SESSION/<name>` for all later scripts. */
     put: (name: string, bytes: Buffer): void => send(...frame(['put', name], bytes)),
     run: ({ text, ...options }: Script): Promise<Result> => {
-      const words = [options.stdin ? 'pipe' : 'run', String(Math.ceil(options.deadline))]
+      const words = ['run', String(Math.ceil(options.deadline))]
       const script = options.stdout ? `printf '\\n@${nonce} binary\\n'\n${text}` : text
       return request(frame(words, Buffer.from(script)), options)
     },

@@ -24,7 +24,8 @@ export const rename = (m: Machine, from: string, to: string) => {
 
 /** The simulated shell functions of a restore that need only their own machine. A returned string is a failure. */
 export const dataFunctions: More['functions'] = {
-  receive_snapshot: (m, [staging, sum]) => void m.files.set(`${staging}/${sum}.db`, entry()),
+  begin_copy: () => {},
+  finish_copy: (m, [staging, sum]) => void m.files.set(`${staging}/${sum}.db`, entry()),
   discard_if_damaged: () => {},
   clear_staged_data: (m, [staging]) => {
     m.files.delete(`${staging}/prepared`)

@@ -93,7 +93,11 @@ test('a copy gets its name only when it is complete', async t => {
     [withChecksum('keys'), `${sum}.db`],
   ] as const) {
     writeFileSync(at('sent'), bytes)
-    const { code } = await run([sh`receive_snapshot ${at('work')} ${sum} <${at('sent')}`])
+    const { code } = await run([
+      sh`begin_copy ${at('work')} ${sum}`,
+      sh`cat ${at('sent')} >>${at(`work/${sum}.part`)}`,
+      sh`finish_copy ${at('work')} ${sum}`,
+    ])
     assert.deepEqual([code === 0, readdirSync(at('work'))], [name.endsWith('.db'), [name]])
   }
 })

@@ -85,7 +85,8 @@ for (const [logs, sudo, level, exit] of [
     t.after(connections.get(host.machine)!.close)
     assert.equal(sudoLogProblem(host)?.level, level)
     const key = Buffer.from('-----BEGIN PRIVATE KEY-----')
-    for (const send of [() => host.$`: ${upload(key)}`, () => host.$({ stdin: [key] })`cat`]) {
+    const append = { path: '/run/etcd-runbooks/key', chunks: [key] }
+    for (const send of [() => host.$`: ${upload(key)}`, () => host.$({ append })`:`]) {
       const result = await send().catch(error => error)
       assert.equal(result.exit ?? result.exitCode, exit)
     }

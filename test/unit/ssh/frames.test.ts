@@ -111,10 +111,10 @@ for (const [where, input] of [
   ['in a chunk', '100\nhalf'],
   ['between chunks', '4\nfull.\n'],
 ] as const)
-  test(`the shell and its script exit if the input stops ${where}`, { timeout: 30_000 }, async t => {
+  test(`the shell exits if an upload stops ${where}`, { timeout: 30_000 }, async t => {
     const exits = shells.map(async command => {
       const shell = farShell(t, temporaryFolder(), { beat: 1, command })
-      await shell.send('ping\npipe 60 3\ncat.\n', input)
+      await shell.send(`ping\nappend ${temporaryFolder()}/copy ${input}`)
       assert.notEqual(await shell.exited, 0)
     })
     await Promise.all(exits)

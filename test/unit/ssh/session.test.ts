@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { Problem } from '../../../lib/errors/problem.ts'
 import { type ConnectOptions, connect } from '../../../lib/ssh/session.ts'
 import { Secret } from '../../../lib/util/secret.ts'
+import { temporaryFolder } from '../temporary-folder.ts'
 import { localSsh } from './local-ssh.ts'
 
 const target = { host: '10.0.0.11' }
@@ -42,35 +43,44 @@ test('binary input and output arrive whole, while other frames wait', asRoot, as
   localSsh(t)
   const session = await connect('etcd1', target)
   t.after(session.close)
-  const stdin = [300_001, 0, 1, 900_000].map(length => randomBytes(length))
+  const path = `${temporaryFolder()}/copy`
+  const chunks = [300_001, 0, 1, 900_000].map(length => randomBytes(length))
   const received: Buffer[] = []
   const results = await Promise.all([
-    session.run({ text: 'cat', deadline: 20, stdin, stdout: bytes => received.push(bytes) }),
-    session.run({ text: 'wc -c', deadline: 20, stdin }),
+    session.run({
+      text: `cat ${path}`,
+      deadline: 20,
+      append: { path, chunks },
+      stdout: bytes => received.push(bytes),
+    }),
+    session.run({ text: `wc -c <${path}`, deadline: 20, append: { path, chunks } }),
   ])
-  assert.ok(Buffer.concat(received).equals(Buffer.concat(stdin)))
+  assert.ok(Buffer.concat(received).equals(Buffer.concat(chunks)))
   assert.deepEqual(
     results.map(({ stdout }) => stdout),
-    ['', '1200002\n'],
+    ['', '2400004\n'],
   )
 })
 
-test('a failure on either side ends a transfer, and the session continues', asRoot, async t => {
+test('a failure on either side ends a transfer, and only a full disk ends the session', asRoot, async t => {
   localSsh(t)
   const { run, close } = await connect('etcd1', target)
   t.after(close)
-  function* endless(read = () => Buffer.alloc(1e6)) {
+  function* endless(read = () => Buffer.alloc(1e5)) {
     for (;;) yield read()
   }
   const broken = () => assert.fail('local disk')
-  assert.match(
-    (await run({ text: 'cat >/dev/full', deadline: 20, stdin: endless() })).stderr,
-    /No space left/,
-  )
-  assert.equal((await run({ text: 'sleep 60', deadline: 1, stdin: endless() })).code, 124)
-  await assert.rejects(run({ text: 'cat', deadline: 20, stdin: endless(broken) }), /local disk/)
+  const path = `${temporaryFolder()}/copy`
+  const send = (deadline: number, chunks = endless()) =>
+    run({ text: ':', deadline, append: { path, chunks } })
+  assert.equal((await send(0.1)).code, 124)
+  await assert.rejects(send(20, endless(broken)), /local disk/)
   await assert.rejects(run({ text: 'seq 99999', deadline: 20, stdout: broken }), /local disk/)
   assert.equal((await run({ text: 'echo on', deadline: 20 })).stdout, 'on\n')
+
+  await run({ text: `ln -sf /dev/full ${path}`, deadline: 20 })
+  await assert.rejects(send(20), { exit: 1, message: /has no space/ })
+  assert.equal(existsSync(path), false)
 })
 
 test('a lost connection is exit 3, and reports that the command may still run', asRoot, async t => {
