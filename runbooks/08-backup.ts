@@ -47,7 +47,8 @@ With backup.elsewhere, each member also copies its snapshots to an encrypted res
 docs/restic.md. For any other tool, set backup.copy to a command that copies each good snapshot.
 
 If the disk is too small for all snapshots, this runbook and status warn. A new backup then first removes the oldest scheduled
-backups, but never the newest. On etcd's own disk, backups leave room for three times the database.
+backups, then the oldest from --now and 10-upgrade. The newest of both kinds stays. On etcd's own disk, backups leave room
+for three times the database.
 
 The first backup is taken immediately, on a follower. --now takes another backup and fetches it to this machine.
 

@@ -5,7 +5,7 @@
 # A snapshot is a backup only if its manifest is next to it. The manifest is written last and removed first. All other
 # work happens in .working. So after a kill, each backup is either complete or removed by the next run.
 #
-# Runbooks create the marker file .manual to request a backup that scheduled backups never replace.
+# Runbooks create the marker file .manual to request a backup that is kept separately from scheduled backups.
 #
 # Exit codes: 0 saved and verified; 1 unexpected error; 2 bad usage, or not set up; 3 the member sent no snapshot;
 # 4 too little free space; 5 the snapshot was corrupt; 6 saved and verified, but backup.copy failed;
@@ -86,16 +86,20 @@ list_backups() {
   done | sort -r >"$WORK/all"
 }
 
-# Removes the oldest scheduled backups until there is room for a new backup, and for etcd if it uses the same disk.
-# Manual backups and the newest scheduled backup always stay. If the room cannot be reached, nothing is removed.
+older_backups() { # MANUAL: 1 or 0. Prints all backups of that kind but the newest, the oldest first
+  while read -r _ base; do
+    [ "$(grep -c '"manual":true' "$base.json")" != "$1" ] || echo "$base"
+  done <"$WORK/all" | sed 1d | tac
+}
+
+# Removes older backups until there is room for a new backup, and for etcd if it uses the same disk.
+# Scheduled backups go before manual backups. If the room cannot be reached, nothing is removed.
 make_room() {
   list_backups
   needed=$((ROOM_DATABASES * $(field dbSize "$status") + ROOM_SPARE))
   available=$(($(df --output=avail -B1 . | tail -n 1)))
   [ "$available" -lt "$needed" ] || return 0
-  while read -r _ base; do
-    grep -q '"manual":true' "$base.json" || echo "$base"
-  done <"$WORK/all" | sed 1d | tac >"$WORK/removable"
+  { older_backups 0 && older_backups 1; } >"$WORK/removable"
   set --
   while [ "$available" -lt "$needed" ] && read -r base; do
     # A file with a second hard link frees no space.

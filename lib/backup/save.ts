@@ -13,7 +13,7 @@ import { noRoomForBackup } from './space.ts'
 
 /**
  * The step that runs the backup service once, on one of these hosts. It prefers a healthy follower, to keep load off the leader.
- * Scheduled backups never replace a `manual` backup. Later steps rely on such a backup, so --confirm cannot skip it.
+ * The newest `manual` backup always stays. Later steps rely on such a backup, so --confirm cannot skip it.
  */
 export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {}): Promise<Host> => {
   await reportDiagnosis(run)

@@ -5,7 +5,7 @@ import { type Host, onAll } from '../core/host.ts'
 import { type Problem, refused, warning } from '../errors/problem.ts'
 import { backupDirectory, backupService } from '../inventory/paths.ts'
 import { bytes, count } from '../util/text.ts'
-import { backupsOn } from './manifest.ts'
+import { backupsOn, type Manifest } from './manifest.ts'
 
 /** The free space before a backup: this number of databases, plus `spare` bytes. */
 type BackupRoom = { databases: number; spare: number }
@@ -40,14 +40,16 @@ const readSpace = async (member: Member) => {
     service: member.unit(backupService),
   })
   if (!volume || service.ActiveState === 'activating') return
-  const [newest, ...removable] = backups.filter(({ manual }) => !manual)
+  const scheduled = backups.filter(backup => !backup.manual)
+  const manual = backups.filter(backup => backup.manual)
+  const freeWithout = (removed: Manifest[]) => removed.reduce((sum, backup) => sum + backup.size, volume.free)
   const needed = room.databases * size + room.spare
-  const available = removable.reduce((sum, backup) => sum + backup.size, volume.free)
-  const fitting = Math.max(1, Math.floor((available + (newest?.size ?? 0) - needed) / size))
+  const available = freeWithout([...scheduled.slice(1), ...manual.slice(1)])
+  const fitting = Math.max(1, Math.floor((freeWithout(scheduled) - needed) / size))
   return { member, size, room, needed, available, fitting }
 }
 
-/** The next backup on this member would fail, even if it removed older scheduled backups. */
+/** The next backup on this member would fail, even if it removed older backups. */
 export const noRoomForBackup = async (member: Member): Promise<Problem | undefined> => {
   const space = await readSpace(member)
   if (!space || space.available >= space.needed) return

@@ -116,20 +116,21 @@ test('a manual backup replaces no scheduled backup, and no scheduled backup repl
   assert.deepEqual(stamps(), [...manual, ...later.slice(1)].map(stampOf))
 })
 
-// Each backup has 2 bytes. Day 1 is manual, day 2 has a second hard link, and day 5 is the last good backup.
+// Each backup has 2 bytes. Days 1 and 3 are manual, day 2 has a second hard link, and day 6 is the last good backup.
 for (const [missing, exit, days] of [
-  [0, 0, '12345'],
-  [1, 0, '1245'],
-  [4, 0, '125'],
-  [5, 4, '12345'],
+  [0, 0, '123456'],
+  [1, 0, '12356'],
+  [4, 0, '1236'],
+  [6, 0, '236'],
+  [7, 4, '123456'],
 ] as const)
   test(`if ${missing} bytes are missing, a backup exits with ${exit} and keeps the days ${days}`, () => {
     const { seed, tool, run, has, directory, place } = host()
     const nameOf = (day: string) => `demo-etcd1-2020010${day}T000000Z`
-    for (const day of '12345') seed(`2020010${day}T000000Z`)
-    writeFileSync(join(directory, `${nameOf('1')}.json`), '{"manual":true}')
+    for (const day of '123456') seed(`2020010${day}T000000Z`)
+    for (const day of '13') writeFileSync(join(directory, `${nameOf(day)}.json`), '{"manual":true}')
     linkSync(join(directory, `${nameOf('2')}.db`), join(place, 'pinned'))
     tool('df', `echo ${4 * 24_576 + 256e6 - missing}`)
     assert.equal(run().status, exit)
-    assert.equal([...'12345'].filter(day => has(`${nameOf(day)}.db`)).join(''), days)
+    assert.equal([...'123456'].filter(day => has(`${nameOf(day)}.db`)).join(''), days)
   })

@@ -98,3 +98,12 @@ test('a member without room does not take the backup', async () => {
   await w.run(backup)
   assert.deepEqual(w.saves(), ['etcd3: run_backup etcd-backup.service'])
 })
+
+test('older manual backups count as room, but the newest does not', async () => {
+  for (const [name, times] of Object.entries({ etcd2: ['05:00', '06:00'], etcd3: ['06:00'] })) {
+    const w = running({ etcd2: times.map(time => manifestAt(time, { manual: true, size: 100e6 })) })
+    w.machines.get(demo.members[1]!.machine)!.free = 200e6
+    await w.run(backup, ['--now'])
+    assert.equal(w.saves()[0]!.split(':')[0], name)
+  }
+})
