@@ -133,7 +133,8 @@ async function saveSnapshot({ cluster, change }: Run) {
   const follower = members.find(({ status }) => status?.isLeader === false) ?? members[0]!
   const save = async (member: Member) => {
     recordBootstrap(cluster)
-    await member.change(dataTimeout(cluster))`
+    const growth = { total: member.status?.size, files: { save: `${path}.part` } }
+    await member.change({ ...dataTimeout(cluster), growth })`
       make_directory ${directory} 700 root root
       require_snapshot_space ${directory} ${member.status?.size ?? 0}
       ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`

@@ -5,6 +5,7 @@ import type { Run } from '../core/run.ts'
 import { type Script, sh } from '../core/script.ts'
 import { backupDirectory, scratchDirectory } from '../inventory/paths.ts'
 import { fetchFromRepository } from '../restic/copies.ts'
+import type { Growth } from '../ssh/growth.ts'
 import { RESTORE, type Source } from './catalog.ts'
 import { slow, uploadSnapshot } from './staging.ts'
 import { installedEtcd } from './version.ts'
@@ -21,9 +22,9 @@ export const scratchWork = (cluster: Cluster) => ({
 })
 
 /** Runs a script inside a step, and returns its milliseconds. `next` is the advice if it fails. */
-export const timed = async (host: Host, script: Script, next: string): Promise<number> => {
+export const timed = async (host: Host, script: Script, next: string, growth?: Growth): Promise<number> => {
   const started = performance.now()
-  await host.change({ ...scratchWork(host.cluster), next })`${script}`
+  await host.change({ ...scratchWork(host.cluster), next, growth })`${script}`
   return performance.now() - started
 }
 
@@ -36,6 +37,7 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next = CHOOSE
   const { path, etcdutl } = await installedEtcd(host)
   const copy = `${directory}/${snapshot.sha256}.db`
   const file = snapshot.member ? `${backupDirectory(cluster)}/${snapshot.manifest!.file}` : copy
+  const growth = { total: snapshot.size, files: { restore: `${directory}/data/member/snap/db` } }
   const ms = { restore: 0, start: 0 }
 
   await check(
@@ -49,7 +51,7 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next = CHOOSE
     async () => {
       await host.change(scratchWork(cluster))`create_scratch ${directory}`
       if (!snapshot.member) await uploadSnapshot(host, snapshot, emit, directory)
-      ms.restore = await timed(host, sh`restore_scratch ${directory} ${etcdutl} ${file}`, next)
+      ms.restore = await timed(host, sh`restore_scratch ${directory} ${etcdutl} ${file}`, next, growth)
       const start = sh`
         start_scratch ${directory} ${path}
         scratch_etcdctl alarm disarm
