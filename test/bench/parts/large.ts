@@ -123,9 +123,11 @@ const measureSize = async (
   }
 
   // The restore is last, because it brings the deleted keys back for the next size. Both restores read a cached file.
-  await program('dd', [`if=${snapshot}`, 'of=/dev/null', 'bs=1M'])
+  const cacheSnapshot = () => program('dd', [`if=${snapshot}`, 'of=/dev/null', 'bs=1M'])
+  await cacheSnapshot()
   await measure(WORK.plainRestore, floorRestore(setting, snapshot))
   await removeOnMembers('/var/backups/plain')
+  await cacheSnapshot()
   const restore = await measure(WORK.restore, ours('09-restore', '--snapshot', snapshot, ...confirmed), 3)
   const ms = untilStep(restore, 'Stop all members')
   bench.tell(WORK.preparation, ms)
