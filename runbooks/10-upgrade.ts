@@ -132,8 +132,9 @@ async function checkCapacity({ check }: Run, state: ClusterState) {
   await check(
     'Check the quota and the disk space',
     overQuota('The database is too full for a version change', size, inventoryQuota(state)),
-    state.members.map(member => tooLittleSpace(member, size, 'a version change')),
+    // Only the first advice is printed, and on a shared disk a backup needs the most space.
     state.members.map(noRoomForBackup),
+    state.members.map(member => tooLittleSpace(member, size, 'a version change')),
   )
 }
 

@@ -1,16 +1,16 @@
 import { strandedClients } from '../lib/clients/endpoints.ts'
 import { handOutFolders } from '../lib/clients/hand-out.ts'
 import { demotionRisk } from '../lib/clients/patroni.ts'
-import { tooLittleSpace } from '../lib/cluster/disk-space.ts'
+import { tooLittleSpace, WAL_FILES } from '../lib/cluster/disk-space.ts'
 import type { ListedMember } from '../lib/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from '../lib/cluster/identity.ts'
 import { unlistedMembers } from '../lib/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from '../lib/cluster/quota.ts'
-import { inspect, inspectMember, leader, serving } from '../lib/cluster/state.ts'
+import { inspect, inspectMember, leader, type Member, serving } from '../lib/cluster/state.ts'
 import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../lib/cluster/versions.ts'
 import { dataTimeout } from '../lib/core/data-timeout.ts'
-import { type Host, reachable } from '../lib/core/host.ts'
+import { type Host, onAll, reachable } from '../lib/core/host.ts'
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { waitFor } from '../lib/core/wait.ts'
@@ -31,6 +31,7 @@ import {
   promotionOf,
   reasonToJoin,
   replacedEntries,
+  replayedBytes,
   servingPeers,
 } from '../lib/membership/joining.ts'
 import {
@@ -44,6 +45,7 @@ import {
 } from '../lib/membership/leaving.ts'
 import { showPlan } from '../lib/membership/plan.ts'
 import { recordSerials } from '../lib/pki/serial-record.ts'
+import { MIN_FREE } from '../lib/preflight/disks.ts'
 import { listed, names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -151,11 +153,20 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
 async function checkCapacity({ cluster, members, check }: Run) {
   const joining = (await joiningMembers(members)).filter(member => !joinProgress(member).joined)
   if (!joining.length) return
-  const size = await largestDatabase(await inspect(cluster))
+  const state = await inspect(cluster)
+  const database = await largestDatabase(state)
+  const log = Math.max(0, ...(await onAll(serving(state), replayedBytes)))
+  const size = Math.max(database, log)
+  // 00-preflight would refuse less than its minimum afterwards.
+  const spaceFor = ({ hasData }: Member) => Math.max(size + log, hasData ? 0 : MIN_FREE.data - WAL_FILES)
+  const tooLarge =
+    log > database
+      ? 'A new member replays all earlier writes, and could reach the quota'
+      : 'The database is too full to add a member'
   await check(
     'Check the quota and the disks of new members',
-    overQuota('The database is too full to add a member', size, inventoryQuota(cluster)),
-    joining.map(member => tooLittleSpace(member, size, 'a new member')),
+    overQuota(tooLarge, size, inventoryQuota(cluster)),
+    joining.map(member => tooLittleSpace(member, spaceFor(member), 'a new member')),
   )
 }
 

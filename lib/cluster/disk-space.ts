@@ -77,7 +77,10 @@ export const tooLittleSpace = async (
       {
         because: 'etcd stops when its disk is full',
         next: `free more than ${bytes(needed - free)} or enlarge the disk, then run the same command again. To find large directories:
-${byHand(host, `du -xh -t 100M ${mountPoint}`)}`,
+${byHand(host, `du -xh -t 100M ${mountPoint}`)}
+If it lists ${host.cluster.backup.directory}, move that directory to another disk on each member.
+Set directory: NEW_PATH under backup, and run the same command again. Then update the backup timer:
+zx runbooks/08-backup.ts`,
       },
     )
   }

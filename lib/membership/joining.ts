@@ -4,8 +4,10 @@ import { inspectMember, inspectMembers, type Member, serving } from '../cluster/
 import { peerUrl } from '../config/etcd-yaml.ts'
 import type { Resource } from '../core/ensure.ts'
 import { type Host, hostsWhere } from '../core/host.ts'
+import { sh } from '../core/script.ts'
 import { dataFault } from '../diagnosis/data.ts'
 import { firstFailure, type Problem, refused } from '../errors/problem.ts'
+import { dataDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { markerOf } from '../members/marker.ts'
 import { missingCertificates } from '../members/prerequisites.ts'
 import { quorumWouldBeLost } from '../members/restart-checks.ts'
@@ -39,6 +41,12 @@ export const joiningMembers = async (hosts: Host[]): Promise<Member[]> => {
 
 /** `https://10.0.0.14:2380`, or http if the other members use that. */
 export const joiningUrl = (member: Member): string => peerUrl(member.cluster, member, tlsPhaseFor(member))
+
+/** The size of the raft log that this peer would send to a new member. 0 if it would send its database instead. */
+export const replayedBytes = async (peer: Host): Promise<number> => {
+  const directories = [dataDirectory(peer.cluster, peer), walFilesDirectory(peer.cluster, peer)]
+  return Number(await peer.output(sh`untruncated_log_size ${directories}`)) || 0
+}
 
 /** The steps of a join that are already done. */
 export const joinProgress = (member: Member) => {

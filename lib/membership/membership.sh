@@ -23,3 +23,10 @@ etcdctl_at_leader() { # URL,URL... ARGUMENTS...
   echo "no leader answers at $voters"
   return 1
 }
+
+# etcd truncates its raft log only after a raft snapshot. A single file is mostly preallocated, so it does not count.
+untruncated_log_size() { # DATA WAL: prints the bytes of a log that still starts with the first write of the cluster
+  ! ls "$1"/member/snap/*.snap >/dev/null 2>&1 || return 0
+  set -- "$2"/*.wal
+  [ $# = 1 ] || du -cb "$@" | tail -n 1 | cut -f 1
+}

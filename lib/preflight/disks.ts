@@ -20,7 +20,7 @@ const IN_MEMORY = ['tmpfs', 'ramfs']
 const REMOTE = ['nfs', 'nfs4', 'cifs', 'smb3', '9p', 'ceph', 'fuse.sshfs', 'fuse.glusterfs']
 
 /** Free bytes for a new installation. etcd keeps six WAL files of 64 MB (max-wals, SegmentSizeBytes). */
-const MIN_FREE = {
+export const MIN_FREE = {
   data: 1000 * MB,
   WAL: 500 * MB,
   binaries: 250 * MB,

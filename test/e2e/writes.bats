@@ -125,3 +125,24 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
   runbook 14-maintenance --yes
   unchanged all
 }
+
+@test "G10: a defragmentation and a new member are refused without room, and the advice works" {
+  # More than one log file, of which only one value stays in the database.
+  setting 'config: { quota-backend-bytes: 100000000 }'
+  runbook 04-cluster --yes
+  on etcd1 sh -c 'while yes | head -c 1400000 | /opt/etcd/bin/etcdctls put /filler; do :; done'
+  # shellcheck disable=SC2016 # expands over there
+  on etcd2 sh -c 'fallocate -l $(($(df --output=avail -B1 /var | tail -n 1) - 150000000)) /var/filler'
+  run -5 runbook 14-maintenance --yes
+  [[ $output =~ 'a defragmentation needs '.*'free more than '([0-9]+)' MB'.*'under backup' ]]
+  on etcd2 sh -c "truncate -s -$((BASH_REMATCH[1] + 2))MB /var/filler && sync -f /var"
+  runbook 14-maintenance --yes
+
+  on etcd2 sh -c 'systemctl stop etcd && rm -r /var/filler /var/lib/etcd/etcd2.etcd'
+  eventually 30 ctl etcd1 put /capacity before
+  run -5 runbook 11-members --yes --confirm-cluster "$LAB"
+  [[ $output =~ 'replays all earlier writes'.*('quota-backend-bytes: '[0-9]+) ]]
+  setting "config: { ${BASH_REMATCH[1]} }"
+  runbook 11-members --yes --confirm-cluster "$LAB"
+  ctl etcd2 put /capacity after
+}

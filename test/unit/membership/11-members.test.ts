@@ -231,10 +231,22 @@ test('no member joins a cluster that is nearly full', async () => {
   assert.deepEqual(w.log, [])
 })
 
+test('no member joins if the writes that it would replay exceed the quota', async () => {
+  const w = restorable(3, undefined, {
+    output: (_, script) => (script.startsWith('untruncated_log_size') ? '3000000000' : undefined),
+  })
+  lose(w, 1)
+  await assert.rejects(w.join(), { exit: 5, message: /replays all earlier writes.*: 3.0 GB of 2.1 GB/ })
+  assert.deepEqual(w.log, [])
+})
+
 test('no member joins on a disk that is too small', async () => {
   const w = restorable()
   lose(w, 1)
   w.machines.get('etcd2')!.free = 100e6
-  await assert.rejects(w.join(), { exit: 5, message: /^etcd2 has 100 MB free on \/, but a new member needs/ })
+  await assert.rejects(w.join(), {
+    exit: 5,
+    message: /^etcd2 has 100 MB free on \/, but a new member needs 1.0 GB/,
+  })
   assert.deepEqual(w.log, [])
 })

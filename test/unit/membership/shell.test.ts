@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { sh } from '../../../lib/core/script.ts'
 import { call, sandbox } from '../sandbox.ts'
 
 const promote = call([
@@ -39,4 +40,14 @@ test('a peer that etcd counts twice is connected, and a peer that it counts zero
   stub('bash', `shift 7; echo '${page.join('\n')}' | "$@" >${at('read')}`)
   await run([call(['member_status', '2381', 'true'])])
   assert.equal(readFileSync(at('read'), 'utf8'), 'link a1\nlink a2\n')
+})
+
+test('the raft log counts from its second file until the first raft snapshot', async t => {
+  const { run, read, write, at } = sandbox(t)
+  await run([call(['mkdir', '-p', at('data/wal'), at('data/member/snap')])])
+  for (const [file, size] of Object.entries({ 'wal/0.wal': 0, 'wal/1.wal': 6, 'member/snap/1.snap': 0 })) {
+    write(`data/${file}`, 'abc')
+    await run([sh`untruncated_log_size ${at('data')} ${at('data/wal')} >${at('size')}`])
+    assert.equal(Number(read('size')), size)
+  }
 })
