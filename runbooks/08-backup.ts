@@ -80,7 +80,7 @@ A backup taken after an accident does not replace the good one. Each member keep
     await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
     // Only warnings, because a full disk must not block new settings or the backups of other members.
     await run.report(
-      membersOf(state, members).map(noRoomForBackup),
+      membersOf(state, members).map(member => noRoomForBackup(member)),
       retentionTooLong(membersOf(state, members)),
     )
 

@@ -133,7 +133,7 @@ async function checkCapacity({ check }: Run, state: ClusterState) {
     'Check the quota and the disk space',
     overQuota('The database is too full for a version change', size, inventoryQuota(state)),
     // Only the first advice is printed, and on a shared disk a backup needs the most space.
-    state.members.map(noRoomForBackup),
+    state.members.map(member => noRoomForBackup(member, 'run the same command again')),
     state.members.map(member => tooLittleSpace(member, size, 'a version change')),
   )
 }

@@ -19,7 +19,7 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
   await reportDiagnosis(run)
   const state = await inspect(run.cluster)
   const candidates = membersOf(state, hosts)
-  const full = await hostsWhere(candidates, noRoomForBackup)
+  const full = await hostsWhere(candidates, member => noRoomForBackup(member))
   const healthy = (await readQuorum(state)).healthy.filter(
     member => candidates.includes(member) && !full.includes(member),
   )

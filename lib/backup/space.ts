@@ -15,7 +15,8 @@ const OWN_DISK: BackupRoom = { databases: 2, spare: WAL_FILES }
 /** One database for the snapshot, one for etcd's growth, and two for a restore. A defragmentation needs less. */
 export const SHARED_DISK: BackupRoom = { databases: 4, spare: 2 * WAL_FILES }
 
-const OTHER_DISK = 'set backup.directory to a directory on a larger disk, then run:\nzx runbooks/08-backup.ts'
+const OTHER_DISK = 'set backup.directory to a directory on a larger disk, then'
+const RUN_08 = 'run:\nzx runbooks/08-backup.ts'
 
 /** The room that backups leave on this member. It depends on whether etcd writes to the same disk. */
 export const backupRoom = async (host: Host): Promise<BackupRoom> => {
@@ -49,8 +50,8 @@ const readSpace = async (member: Member) => {
   return { member, size, room, needed, available, fitting }
 }
 
-/** The next backup on this member would fail, even if it removed older backups. */
-export const noRoomForBackup = async (member: Member): Promise<Problem | undefined> => {
+/** The next backup on this member would fail, even if it removed older backups. `apply` ends the advice. */
+export const noRoomForBackup = async (member: Member, apply = RUN_08): Promise<Problem | undefined> => {
   const space = await readSpace(member)
   if (!space || space.available >= space.needed) return
   const { needed, available, room } = space
@@ -61,7 +62,7 @@ export const noRoomForBackup = async (member: Member): Promise<Problem | undefin
         room === SHARED_DISK
           ? 'etcd uses the same disk, and needs room to grow, defragment and restore'
           : 'the snapshot and its test restore exist at the same time',
-      next: `free more than ${bytes(needed - available)} on the disk of ${backupDirectory(member.cluster)}.\nOr ${OTHER_DISK}`,
+      next: `free more than ${bytes(needed - available)} on the disk of ${backupDirectory(member.cluster)}.\nOr ${OTHER_DISK} ${apply}`,
     },
   )
 }
@@ -79,6 +80,6 @@ export const retentionTooLong = async (members: Member[]): Promise<Problem | und
   const keepFewer = `set keepHourly: ${fitting - daily} and keepDaily: ${daily} under backup,\nor `
   return warning(
     `${member.name} has room for ${count(fitting, 'backup')} of ${bytes(size)}, but should keep ${keepHourly + keepDaily}. The oldest backups are removed early`,
-    { next: `${daily ? keepFewer : ''}${OTHER_DISK}` },
+    { next: `${daily ? keepFewer : ''}${OTHER_DISK} ${RUN_08}` },
   )
 }

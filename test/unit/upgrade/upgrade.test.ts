@@ -245,6 +245,8 @@ for (const [machine, message] of [
     Object.assign([...w.machines.values()][2]!, machine)
     for (const words of [[], ['--dry-run']])
       await assert.rejects(w.run(runbook, words, NEXT), { exit: 5, message })
+    // 08-backup would refuse, because the new version is not installed yet.
+    assert.match((await w.run(runbook, [], NEXT).catch(error => error)).details.next, /same command again$/)
     assert.deepEqual(w.log, [])
   })
 
