@@ -107,7 +107,8 @@ const endToEnd = (file: string, variables = {}) =>
 /** Each file reuses the previous file's cluster (`cluster_up` in lab.bash). */
 const ONE_CLUSTER = ['chain.bats', 'serving.bats', 'status.bats', 'kubernetes.bats']
 const inOneCluster = async () => {
-  for (const file of ONE_CLUSTER) await endToEnd(file, file === ONE_CLUSTER.at(-1) ? {} : { KEEP_LAB: '1' })
+  for (const file of ONE_CLUSTER)
+    await endToEnd(file, { SHARED_LAB: 'e2e-cluster', ...(file !== ONE_CLUSTER.at(-1) && { KEEP_LAB: '1' }) })
 }
 
 // Parts can run in parallel.

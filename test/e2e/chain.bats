@@ -10,7 +10,7 @@ load watch.bash
 load host-files.bash
 
 setup_file() {
-  lab_up e2e-cluster
+  lab_up "${SHARED_LAB-e2e-chain}"
   for host in $HOSTS; do start_recording_files "$host"; done
 }
 
@@ -161,7 +161,7 @@ teardown_file() {
     'client/tls.key root:root' 'peer/tls.key etcd:etcd' 'server/tls.key etcd:etcd')" ]
   [ "$(on etcd1 stat -c '%U:%G %a' /etc/etcd/etcd.yaml)" = 'root:etcd 640' ]
   [ "$(on etcd1 stat -c '%U:%G %a' /etc/systemd/system/etcd.service)" = 'root:root 644' ]
-  [ "$(on etcd1 stat -c '%U:%G %a' /var/backups/etcd/e2e-cluster)" = 'root:root 700' ]
+  [ "$(on etcd1 stat -c '%U:%G %a' "/var/backups/etcd/$LAB")" = 'root:root 700' ]
   [ "$(on lb1 stat -Lc '%U:%G %a' /etc/haproxy/etcd/check/tls.pem)" = 'root:root 600' ]
   [ "$(stat -c %a "$ROOT/test/lab/pki/$LAB")" = 700 ]
 }

@@ -10,9 +10,9 @@ lab() { "$ROOT/bin/zx" "$ROOT/test/lab/lab.ts" "$@"; }
 
 called() { export LAB=$1 LAB_KEYS=$ROOT/test/lab/keys/$1 INVENTORY=$ROOT/test/lab/$1.hosts.yaml; }
 
-# cluster_up: provides a healthy cluster with a load balancer. It reuses the previous file's cluster if possible.
+# cluster_up: provides a healthy cluster with a load balancer. With SHARED_LAB, it reuses the previous file's cluster.
 cluster_up() {
-  called e2e-cluster
+  called "${SHARED_LAB-e2e-$(basename "$BATS_TEST_FILENAME" .bats)}"
   if [ -e "$INVENTORY" ]; then lab up --name "$LAB" && runbook all --yes && return; fi
   lab_up "$LAB" && runbook all --yes
 }
