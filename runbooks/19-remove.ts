@@ -1,4 +1,5 @@
 import { basename, dirname, relative } from 'node:path'
+import type { Manifest } from '../lib/backup/manifest.ts'
 import { backUpAndFetch } from '../lib/backup/save.ts'
 import { backupTimeout } from '../lib/backup/service.ts'
 import { connectedClients } from '../lib/clients/endpoints.ts'
@@ -10,6 +11,7 @@ import { type Cluster, type Host, hostsWhere, lastLines, onAll, reachable } from
 import type { Run } from '../lib/core/run.ts'
 import { runbook } from '../lib/core/runbook.ts'
 import { sh } from '../lib/core/script.ts'
+import { removedCluster } from '../lib/diagnosis/recovery.ts'
 import { firstFailure, notice, refused, warning } from '../lib/errors/problem.ts'
 import { firewallService, noFirewall } from '../lib/firewall/service.ts'
 import * as paths from '../lib/inventory/paths.ts'
@@ -91,7 +93,8 @@ To resume an interrupted removal, run this runbook again. Until then other runbo
     const timestamp = interrupted?.timestamp ?? timestampOf(new Date())
     const needsBackup = !options.own.has('skip-backup') && members.some(member => member.hasData)
     await check('Check that the data can be renamed', members.map(dataIsMountPoint))
-    if (needsBackup && !interrupted) await check('Check that a last backup is possible', cannotBackUp(run))
+    if (needsBackup && !interrupted)
+      await check('Check that a last backup is possible', (await removedCluster(state)) ?? cannotBackUp(run))
     await confirm(run, machines)
     if (needsBackup && !interrupted) await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
 
@@ -250,7 +253,7 @@ async function keptOn(member: Host) {
   return (await member.file(backups)) ? [...rows, [member.name, 'backups', backups]] : rows
 }
 
-async function showWhatStays({ cluster, hosts, members, table, report }: Run) {
+async function showWhatStays({ cluster, hosts, members, options, table, report }: Run) {
   const rows = (await onAll(reachable(members), keptOn)).flat()
   if (localBackups(cluster).length) rows.push(['here', 'backups', relative('.', cluster.backup.fetchTo)])
   if (rows.length) table({ columns: ['host', 'keeps', 'path'], rows })
@@ -262,9 +265,14 @@ async function showWhatStays({ cluster, hosts, members, table, report }: Run) {
   const backup = await lastBackup(cluster, await memberBackups(cluster))
   const replaced = [paths.unitFile, paths.configFile, paths.environmentFile, paths.profileFile]
   const adopt = (await Promise.all(replaced.map(having))).flat().length ? ' --adopt' : ''
+  const removals = rows.flatMap(([, , path]) => path!.split('.removed-')[1] ?? [])
+  const isOlderThanData = ({ at }: Manifest) =>
+    options.own.has('skip-backup') || removals.some(timestamp => timestampOf(new Date(at)) < timestamp)
   await report(
     gone.length > 0 &&
-      warning(`Nothing was removed from ${names(gone)}. If a machine comes back, run this runbook again.`),
+      warning(`Nothing was removed from ${names(gone)}`, {
+        next: 'if a machine comes back, run:\nzx runbooks/19-remove.ts --skip-backup',
+      }),
     packaged.length > 0 &&
       warning(`Do not purge the package etcd-server on ${names(packaged)}. A purge deletes /var/lib/etcd.`),
     blocked.length > 0 &&
@@ -272,8 +280,13 @@ async function showWhatStays({ cluster, hosts, members, table, report }: Run) {
 ${paths.removalGuardFile}`),
     backup &&
       notice(`The last backup is from ${utcMinute(backup.at)}: ${describeContent(backup)}.
-To bring the cluster back, keep the inventory and the CAs, and run:
+To bring the cluster back, keep the inventory and the CAs.${gone.length ? ` Give ${names(gone)} a new machine.` : ''} Then run:
 ${RESTORE} ${backup.file} --set-up${adopt}
 zx runbooks/all.ts${adopt}`),
+    backup &&
+      isOlderThanData(backup) &&
+      warning('That backup is from before the removal, so these commands lose all later writes', {
+        next: 'to use the renamed data instead, see “Bring it back” in docs/hosts.md',
+      }),
   )
 }

@@ -153,14 +153,24 @@ const unusableData = async (state: ClusterState, members: Member[]): Promise<Pro
   })
 }
 
-/** 19-remove has removed the cluster, and no member was set up since then. */
+/** 19-remove has removed the cluster, and these members were not set up since then. It may have left out a minority. */
 export const removedCluster = async (state: ClusterState): Promise<Problem | undefined> => {
-  if (state.members.some(member => member.hasData || member.hasManagedUnit || member.restoreMarker)) return
-  const members = await hostsWhere(reachable(state.members), hasRemovedData)
+  if (state.members.some(member => member.restoreMarker)) return
+  const left = state.members.filter(member => member.hasData || member.hasManagedUnit)
+  const isLeftOut = ({ hasData, status }: Member) => hasData && !status
+  if (left.length >= quorum(state.members.length) || !left.every(isLeftOut)) return
+  const others = reachable(state.members).filter(member => !left.includes(member))
+  const members = await hostsWhere(others, hasRemovedData)
   if (!members.length) return
-  return refused(`The cluster ${state.name} was removed from ${names(members)}`, {
+  const message = `The cluster ${state.name} was removed from ${names(members)}`
+  if (left.length)
+    return refused(`${message}, but not from ${names(left)}`, {
+      next: 'finish the removal. It renames the data:\nzx runbooks/19-remove.ts --skip-backup',
+    })
+  return refused(message, {
     next: [
-      'remove it from the inventory too. Or bring it back:',
+      'remove it from the inventory too. Or bring it back from the last backup.',
+      'If the removal took no backup, first see “Bring it back” in docs/hosts.md.',
       ...(await recovery(state)),
       'zx runbooks/all.ts',
       'Or start again without the old keys:',

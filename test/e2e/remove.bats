@@ -100,8 +100,22 @@ bring_back() {
   [[ $(on lb1 ip -br -4 address) != *.100/* ]]
   fault start etcd3
   run -5 remove
+  run ! runbook status
+  [[ $output == *'but not from etcd3'*'19-remove.ts'*'--skip-backup'* ]]
   remove --skip-backup
   each test ! -e /etc/etcd
+}
+
+@test "G9: without a last backup, the guide's commands bring the later writes back from the renamed data" {
+  bring_back "$(remove)"
+  etcdctls etcd1 put /late precious
+  run -0 remove --skip-backup
+  [[ $output == *'lose all later writes'*'Bring it back'* ]]
+  cd "$BATS_TEST_TMPDIR"
+  on etcd1 cat "$(grep -o '/var/lib/etcd/etcd1\S*removed-\S*' <<<"$output" | tail -n 1)/member/snap/db" >removed.db
+  eval "$(grep '^openssl' "$ROOT/docs/hosts.md")"
+  bring_back "$(grep -A 1 '^zx .* removed.snapshot' "$ROOT/docs/hosts.md" | sed 's/$/ --adopt/')"
+  [ "$(etcdctls etcd2 get /late --print-value-only)" = precious ]
 }
 
 @test "G9: an adopted package gets its settings back, and its unit starts only with the data" {

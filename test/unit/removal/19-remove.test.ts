@@ -30,7 +30,9 @@ const running = async (backupError?: string) => {
   const disable = (m: Machine, [unit]: string[]) => void m.files.delete(`enabled ${unit}`)
   const w = await started(demo, {
     functions: {
-      run_backup: () => backupError ?? void backups.push(manifestAt(`06:1${backups.length}`)),
+      run_backup: () =>
+        backupError ??
+        void backups.push({ ...manifestAt(`06:1${backups.length}`), at: new Date().toISOString() }),
       disable_unit: disable,
       stop_and_disable: disable,
       stop_member: m => Object.assign(m, { runs: false }),
@@ -50,7 +52,9 @@ const running = async (backupError?: string) => {
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
       if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
       if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
-      if (script.endsWith("-name 'etcd3.etcd.*'")) return 'etcd3.etcd.before-1'
+      const removed = [...m.files.keys()].find(path => path.includes('.removed-'))
+      if (script.endsWith("-name 'etcd3.etcd.*'")) return `etcd3.etcd.before-1\n${removed ?? ''}`
+      if (script.includes('.removed-*')) return removed
       if (script.startsWith('connected')) return '10.9.9.9:40000'
     },
   })
@@ -58,7 +62,7 @@ const running = async (backupError?: string) => {
     w.write(name, paths.backupScript(demo), HEADER)
     w.write(name, paths.releaseDirectory(demo), '')
   }
-  return w
+  return { ...w, backups }
 }
 type World = Awaited<ReturnType<typeof running>>
 const filesOn = (w: World) => w.machines.get(ETCD3)!.files
@@ -120,6 +124,29 @@ test('a resumed removal warns if no member can save the last writes', async () =
   for (const { name } of demo.members) w.crash(name)
   await w.run(remove)
   assert.match(JSON.stringify(w.events), /The last backup may lack writes/)
+})
+
+test('the last lines warn if the renamed data is newer than the last backup', async () => {
+  const warns = async (w: World, words: string[]) => {
+    w.events.length = 0
+    await w.run(remove, words)
+    return /is from before the removal/.test(JSON.stringify(w.events))
+  }
+  assert.equal(await warns(await running(), []), false)
+  const w = await running()
+  w.backups.push(manifestAt('06:00'))
+  assert.deepEqual([await warns(w, ['--skip-backup']), await warns(w, [])], [true, true])
+})
+
+test('a member that comes back after the removal is removed, and is not started for a backup', async () => {
+  const w = await running()
+  w.crash('etcd3')
+  w.switchOff(ETCD3)
+  await w.run(remove, ['--without', 'etcd3'])
+  assert.match(JSON.stringify(w.events), /19-remove.ts --skip-backup.*Give etcd3 a new machine/)
+  w.switchOn(ETCD3)
+  await assert.rejects(w.run(remove), { exit: 5, message: /removed from etcd1, etcd2, but not from etcd3/ })
+  assert.ok(await w.run(remove, ['--skip-backup']))
 })
 
 const edit = (path: string, from: string, to: string) => (w: World) =>
