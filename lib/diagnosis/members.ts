@@ -104,6 +104,8 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
       `${name} does not serve yet: etcd is ${member.task}`,
       recovery ?? 'a restart would repeat that work. This command waits for it:\nzx runbooks/04-cluster.ts',
     )
+  // An unfinished runbook has stopped the member on purpose, and has its own finding.
+  if (unfinishedRunbook(host) && host.service.ActiveState === 'inactive') return
   if (role === 'down') yield whyDown(member, recovery)
 
   const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)

@@ -167,6 +167,11 @@ onMember(
   /member-down/,
 )
 onMember(
+  'a member that an unfinished runbook has stopped must not be started',
+  { ...service('inactive'), texts: { [paths.restoreMarker(demo, etcd2)]: '{"again":"19-remove.ts"}' } },
+  /^fail interrupted .* → zx runbooks\/19-remove.ts$/,
+)
+onMember(
   'unverified change',
   { files: { [`/var/lib/etcd-runbooks/kept/${paths.UNIT}/.paths`]: {} } },
   /^warn pending-restart .*04-cluster/,
