@@ -228,7 +228,7 @@ async function switchData(run: Run, marker: RestoreMarker, notReady: () => Probl
 
   await stopOldCluster(run, withOldData, marker, notReady)
   await exchangeData(run, withOldData, marker)
-  showOldData(run, unfinished, marker)
+  await showOldData(run, unfinished, marker)
   if (withLowerQuota.length)
     await run.ensure('Raise the quota', withLowerQuota, raisedQuota, { required: true })
   await startNewCluster(run, notStarted, marker)

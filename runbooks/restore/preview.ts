@@ -1,7 +1,8 @@
 import { newestFirst } from '../../lib/backup/manifest.ts'
 import type { Snapshot } from '../../lib/backup/snapshot.ts'
 import { restoreDemotes } from '../../lib/clients/patroni.ts'
-import type { Host } from '../../lib/core/host.ts'
+import { inspectMembers, type Member } from '../../lib/cluster/state.ts'
+import { type Host, onAll } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { notice, warning } from '../../lib/errors/problem.ts'
 import { dataPaths, oldDataPath } from '../../lib/members/replace-data.ts'
@@ -99,6 +100,7 @@ export async function showComparison(run: Run, snapshot: Snapshot, newRevision?:
 export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<string> {
   const { saved, description, now } = await compare(run, snapshot)
   const absent = leftOut(run.options).join(', ')
+  const hasOldData = (await inspectMembers(includedMembers(run))).some(member => member.hasData)
   const lines = [
     `The snapshot is ${description}.`,
     now.revision
@@ -108,17 +110,22 @@ export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<str
       now.revision === saved.revision &&
       'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
     `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
-    'The cluster loses all later writes. They stay in the old data, which is renamed.',
+    `The cluster loses all later writes.${hasOldData ? ' They stay in the old data, which is renamed.' : ''}`,
     restoreDemotes(run.cluster),
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]
   return lines.filter(Boolean).join('\n')
 }
 
-/** Shows the new names of the old data. */
-export function showOldData({ table }: Run, members: Host[], { timestamp }: RestoreMarker) {
-  const rows = members.flatMap(member =>
-    dataPaths(member).map(path => [member.name, oldDataPath(path, timestamp)]),
-  )
-  table({ columns: ['MEMBER', 'OLD DATA'], rows })
+/** Shows the new names of the old data. An empty member has none. */
+export async function showOldData({ options, table }: Run, members: Host[], { timestamp }: RestoreMarker) {
+  const renamedOn = async (member: Member) => {
+    const paths = dataPaths(member).map(path => oldDataPath(path, timestamp))
+    const found = await Promise.all(paths.map(member.file))
+    return paths
+      .filter((_, at) => found[at] || (options.dryRun && member.hasData))
+      .map(path => [member.name, path])
+  }
+  const rows = (await onAll(await inspectMembers(members), renamedOn)).flat()
+  if (rows.length) table({ columns: ['MEMBER', 'OLD DATA'], rows })
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { dataDirectory } from '../../../lib/inventory/paths.ts'
 import { shellFunctions } from '../../../lib/ssh/connection.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { killed, moments } from '../kill.ts'
@@ -47,6 +48,23 @@ test('all members get the keys of the snapshot in a new cluster, and keep their 
     assert.doesNotMatch(left, /restoring|\.restore\/|paused/)
   }
   assert.match(w.asked.join(), /^The snapshot is demo-etcd1.*etcd1, etcd2, etcd3 will be stopped/s)
+})
+
+test('a restore names only the old data that exists', async () => {
+  for (const [lost, expected] of [
+    [['etcd2'], ['etcd1', 'etcd3']],
+    [['etcd1', 'etcd2', 'etcd3'], []],
+  ] as string[][][]) {
+    const w = restorable()
+    for (const host of w.cluster.members) w.write(host.name, dataDirectory(w.cluster, host), '')
+    for (const host of w.cluster.members.filter(({ name }) => lost!.includes(name))) {
+      w.wipe(host.name)
+      w.furnish(host, false)
+    }
+    await w.restore(RESTORE)
+    assert.deepEqual(JSON.stringify(w.events).match(/(?<=\[")etcd\d(?=","[^"]+\.before-)/g) ?? [], expected)
+    assert.equal(/stay in the old data/.test(w.asked.join()), expected!.length > 0)
+  }
 })
 
 test('the NOSPACE alarm in a snapshot is disarmed if the database fits now', async () => {
