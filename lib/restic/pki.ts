@@ -28,13 +28,16 @@ const digestOf = (directory: string): string =>
       .join(''),
   )
 
-const recordFor = (cluster: ClusterSpec, directory = cluster.pki.directory): string =>
-  `${pkiRepository(cluster)!.repository} ${digestOf(directory)}\n`
+/** A copy does not count for another password, which may be wrong. The digest of the CA keys salts the password. */
+const recordFor = (cluster: ClusterSpec, directory = cluster.pki.directory): string => {
+  const { repository, passwordFile } = pkiRepository(cluster)!
+  return `${repository} ${sha256(`${digestOf(directory)} ${textOf(passwordFile)?.trim()}`)}\n`
+}
 
 const hasPkiToCopy = (cluster: ClusterSpec): boolean =>
   pkiRepository(cluster) !== undefined && filesIn(cluster.pki.directory).length > 0
 
-/** Whether keys or certificates have changed since the last copy. It does not contact the repository. */
+/** Whether keys, certificates or the password have changed since the last copy. It does not contact the repository. */
 export const isPkiCopyOutdated = (cluster: ClusterSpec): boolean =>
   hasPkiToCopy(cluster) && textOf(join(cluster.pki.directory, RECORD)) !== recordFor(cluster)
 

@@ -54,6 +54,18 @@ const readFailure = async (host: Host, service: string): Promise<string | undefi
   return LoadState === 'loaded' && Result !== 'success' ? Result : undefined
 }
 
+/** A reboot resets the result of the service. So it also counts if the newest backup was never copied. */
+const hasCopyFailed = async (host: Host, now: Date): Promise<boolean> => {
+  const { failure, copy, backup, units } = await gather({
+    failure: readFailure(host, paths.copyService),
+    copy: lastCopyOf(host),
+    backup: readBackup(host, now),
+    units: Promise.all([paths.backupService, paths.copyService].map(host.unit)),
+  })
+  const isDue = backup && backup.ageSeconds > 60 && !units.some(unit => unit.ActiveState === 'activating')
+  return Boolean(failure || (isDue && copy && copy.file !== backup.file))
+}
+
 const readUpkeep = (host: Member, now: Date) =>
   gather({
     certificates: readCertificates(host, now),
@@ -63,7 +75,7 @@ const readUpkeep = (host: Member, now: Date) =>
     backup: readBackup(host, now),
     noRoomForBackup: noRoomForBackup(host),
     backupFailed: readFailure(host, paths.backupService),
-    copyFailed: host.cluster.backup.elsewhere && readFailure(host, paths.copyService),
+    copyFailed: host.cluster.backup.elsewhere && hasCopyFailed(host, now),
     copyAgeSeconds: lastCopyOf(host).then(copy => copy && ageOf(copy, now)),
   })
 

@@ -2,10 +2,12 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { listManifests } from '../../../lib/backup/manifest.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
-import { copyState } from '../../../lib/inventory/paths.ts'
+import { copyService, copyState } from '../../../lib/inventory/paths.ts'
 import type { Elsewhere } from '../../../lib/inventory/schema/elsewhere.ts'
 import { environmentOf, requireOwnPkiPassword } from '../../../lib/restic/credentials.ts'
+import { copyPki } from '../../../lib/restic/pki.ts'
 import { createRepository, repositoryExists, restic } from '../../../lib/restic/repository.ts'
 import { manifestAt, snapshotOf } from '../backup/fixture.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
@@ -169,4 +171,35 @@ test('status warns if no member has a recent copy', async () => {
       kinds,
     )
   }
+})
+
+test('status warns about a failed copy also after a reboot, when systemd has no result', async () => {
+  const isFailed = async (copied: string, units = {}) => {
+    const etcd2 = {
+      texts: { [`${copyState}/copied`]: JSON.stringify(manifestAt(copied)) },
+      outputs: { [listManifests(demo)]: JSON.stringify(manifestAt('08:30')) },
+      units,
+    }
+    const { findings } = await statusWith({ etcd2 }, withRepository('', demo))
+    return findings.some(({ kind }) => kind === 'copy-failed')
+  }
+  assert.equal(await isFailed('07:30'), true)
+  assert.equal(await isFailed('08:30'), false)
+  assert.equal(await isFailed('07:30', { [copyService]: { ActiveState: 'activating' } }), false)
+})
+
+test('another password for the copy of the CAs is tested by the next run', async () => {
+  const directory = join(put('client-ca.key', 'key'), '..')
+  const passwordFile = put('password', 'right')
+  const { backup, pki, ...spec } = withConfig()
+  const elsewhere = fake(`[ $RESTIC_PASSWORD = right ] || { ${WRONG_PASSWORD}; }
+[ $1 != restore ] || cp ${directory}/*.key ${directory}.part`)
+  const w = simulate({
+    ...spec,
+    pki: { ...pki, directory },
+    backup: { ...backup, elsewhere: { ...elsewhere, pki: { repository: 'rest:pki', passwordFile } } },
+  })
+  assert.deepEqual([await w.run(copyPki), await w.run(copyPki)], [1, 0])
+  writeFileSync(passwordFile, 'wrong')
+  await assert.rejects(w.run(copyPki), ({ details }: Problem) => details.because === 'the password is wrong')
 })
