@@ -7,7 +7,7 @@ import { type Cluster, type Host, onAll, reachable } from '../core/host.ts'
 import { sh } from '../core/script.ts'
 import { type Problem, refused } from '../errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { balancerSsl, pair, revokedFile, startedLink } from '../inventory/paths.ts'
+import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
 import { file } from '../system/files.ts'
 import { attempt, memoize } from '../util/functions.ts'
 import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.ts'
@@ -95,13 +95,15 @@ const noOlderConnections =
   (crl: Resource): Resource =>
   async host => {
     const modified = async (path: string) => (await host.file(path))?.modified ?? 0
-    const { willChange, written, closed, started, marker } = await gather({
+    const { willChange, written, closed, started, marker, service } = await gather({
       willChange: crl(host),
       written: modified(revokedFile),
       closed: modified(CLOSED_MARKER),
       started: modified(startedLink),
       marker: host.text(CLOSED_MARKER),
+      service: host.unit(UNIT),
     })
+    if (service.MainPID === '0' && !willChange) return
     const resource = 'client connections'
     if (willChange || written >= Math.max(started, closed)) {
       const script = sh`close_connections ${CLOSED_MARKER} ${host.cluster.etcd.clientPort}`

@@ -32,6 +32,15 @@ test('each client gets a user, a role and a folder, and a rerun changes nothing'
   assert.equal(await w.run(access), 0)
 })
 
+test('a stopped member has no connections to close', async () => {
+  const { w, demo } = await site()
+  await w.run(access)
+  const stopped = w.machines.get(demo.members[1]!.machine)!
+  stopped.runs = false
+  stopped.files.delete(startedLink)
+  assert.equal(await w.run(access), 0)
+})
+
 test('permissions follow the inventory, and unmanaged users stay', async () => {
   const { w, demo, etcd } = await site()
   etcd.users.set('somebody', ['else'])
