@@ -161,14 +161,8 @@ export const resultLines = ({ paint, width }: Layout, end: Of<'end'>): string[] 
   return isLong ? [painted, rest] : [`${painted} ${rest}`.trimEnd()]
 }
 
-/** Commands to try next. They share a line if they fit, and are never wrapped. */
-export const nextLines = ({ width }: Layout, next: string[]): string[] => {
-  const joined = next.map(plain).join(' · ')
-  return hangingIndent(
-    'Next: ',
-    displayWidth(joined) <= width - 6 ? [joined].filter(Boolean) : next.map(plain),
-  )
-}
+/** Commands to try next. Each has its own line and is never wrapped, so that it can be copied. */
+export const nextLines = (next: string[]): string[] => hangingIndent('Next: ', next.map(plain))
 
 /** Round trips and times per machine. */
 export const timingTable = (timings: Of<'timing'>[]): Table => ({

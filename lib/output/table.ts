@@ -32,7 +32,9 @@ export const table = (columns: string[], rows: string[][], width = Number.POSITI
     first,
     ...rest.flatMap((cell, i) => hangingIndent(pad(names[i]!, column), wrap(cell, width - column))),
   ]
-  const isNarrow = room < Math.min(NARROWEST, widths.at(-1)! - GAP)
+  const longestWord = Math.max(0, ...body.flatMap(row => row.at(-1)!.split(' ').map(displayWidth)))
+  const needed = longestWord <= width - column ? Math.max(NARROWEST, longestWord) : NARROWEST
+  const isNarrow = room < Math.min(needed, widths.at(-1)! - GAP)
   const lines = isNarrow ? body.flatMap(block) : [head, ...body].flatMap(aligned)
   return lines.map(line => line.trimEnd())
 }

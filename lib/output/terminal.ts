@@ -29,7 +29,7 @@ import { tableLines } from './table.ts'
  *   00 01 02  ✓ nothing to change on 4 hosts       the whole run, if there is nothing to report
  *   ! message                                      a warning or a finding
  *   Done in 5.1 s: 58 changed, 9 unchanged. Report: …
- *   Next: command · command
+ *   Next: command
  *
  * Lines wrap only on a terminal, and never inside a command. An exit code other than 0 is printed once, as
  * `(exit N)`, near the end. --verbose adds every step's line, what changed where, and what hosts printed.
@@ -143,7 +143,7 @@ export const terminal = ({
     } else if (!exit && statusSummary) print(['', paint.green(`Healthy: ${plain(statusSummary)}.`)])
     else if (isExitPrinted) print(record ? [reportLine(record)] : [])
     else if (!isClean) print(['', ...resultLines(view(), event)])
-    print(nextLines(view(), next))
+    print(nextLines(next))
     if (timings.length) print(['', ...tableLines(view(), timingTable(timings))])
   }
 

@@ -35,3 +35,11 @@ test('where too little is left each row becomes a block', () => {
 test('a row that lacks cells is filled up', () => {
   assert.deepEqual(table(columns, [['etcd1']]), ['HOST   FINDING', 'etcd1'])
 })
+
+test('a path that cannot be folded also makes blocks', () => {
+  const path = 'pki/demo/access/production'
+  assert.deepEqual(table(['client', 'folder'], [['a-client-with-a-name', path]], 44), [
+    'a-client-with-a-name',
+    `  FOLDER  ${path}`,
+  ])
+})
