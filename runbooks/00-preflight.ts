@@ -69,7 +69,7 @@ firewall: off.`,
     const machines = hosts.filter(host => host === hosts.find(({ machine }) => machine === host.machine))
 
     const [state] = await Promise.all([inspect(cluster), onAll(machines, prefetch)])
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await checkHosts(run, reachable([...membersOf(state, run.members), ...run.loadBalancers]))
     await check(
       'Check that the cluster matches the inventory',

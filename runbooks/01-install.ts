@@ -45,7 +45,7 @@ This runbook restarts nothing. 04-cluster moves running members to a new version
     const { etcd, install } = cluster
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     if (!minorUpgrade) await check('Check that the members can run this version', otherMinorVersion(state))
 
     if (install.from === 'package') await installPackages(run)

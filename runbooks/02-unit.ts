@@ -31,7 +31,7 @@ With etcd.style: flags, the settings are in the unit and depend on the certifica
     const { cluster, members, check, ensure, report } = run
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check for data of another etcd', otherEtcdData(membersOf(state, members)))
 
     await ensure('Create the etcd system user', members, member => [etcdUser(member)])

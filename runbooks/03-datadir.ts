@@ -26,7 +26,7 @@ stops if a host has the data of an unmanaged etcd.`,
     const { cluster, members, check, ensure } = run
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check for data of another cluster', unmanagedData(membersOf(state, members)))
     if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
 

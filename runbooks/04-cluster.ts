@@ -124,7 +124,7 @@ async function checkMembers(run: Run) {
   const members = membersOf(state, run.members)
   const plaintext = options.own.has('plaintext')
 
-  await check('Check that no restore is running', unfinishedRestore(state, run.name))
+  await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
   await check('Check that the members can run this version', otherMinorVersion(state))
   await check(
     'Check the members and their data',

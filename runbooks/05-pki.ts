@@ -80,7 +80,10 @@ With pki.trustStore, the client CA is also added to the system trust store of ea
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
-    await check('Check that no restore is running', unfinishedRestore(await inspect(cluster), run.name))
+    await check(
+      'Check that no other runbook is unfinished',
+      unfinishedRestore(await inspect(cluster), run.name),
+    )
     await restoreMissingPki(run)
     await check('Check which CAs the hosts trust', trustProblems(run))
     if (isProvided(cluster, 'client'))

@@ -57,7 +57,7 @@ endpoints and the admin certificate.`,
     const { cluster, members, loadBalancers, check, ensure, rolling } = run
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that the members are ready for TLS', notReadyForTls(state))
     await check('Check that the database fits the quota', quotaTooSmall(state))
     await check('Check that a firewall protects the metrics port', unguardedMetricsPort(members))

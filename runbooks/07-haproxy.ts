@@ -74,7 +74,7 @@ virtualAddress, this runbook stops keepalived.`,
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     if (virtualIp) {
       await check(
         'Check that the virtual IP is free',

@@ -75,7 +75,7 @@ A backup taken after an accident does not replace the good one. Each member keep
     const { cluster, members, options, check, ensure } = run
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that etcd is installed', membersOf(state, members).map(notInstalled))
     await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
     // Only warnings, because a full disk must not block new settings or the backups of other members.

@@ -80,7 +80,7 @@ code 5, so it never upgrades or rolls back a running member.`,
     const { cluster, members, options, check, ensure, include, report } = run
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await checkMembers(run, state)
     await check('Check that the settings fit the new version', state.members.map(incompatibleSetting))
     await check('Check that no alarm is raised', raisedAlarm(state))

@@ -104,7 +104,7 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     const { cluster, options, check, connect, include } = run
 
     let state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check(
       'Check the name and version of the cluster',
       firstFailure(renamedCluster(state), severalClusters(state), otherMinorVersion(state)),

@@ -90,7 +90,10 @@ If the run is killed, the same command resumes.`,
     const changesCas = requested.length || finish || CA_KINDS.some(kind => isRotating(cluster, kind))
     const renewBefore = expired.length || !changesCas ? new Date() : undefined
 
-    await check('Check that no restore is running', unfinishedRestore(await inspect(cluster), run.name))
+    await check(
+      'Check that no other runbook is unfinished',
+      unfinishedRestore(await inspect(cluster), run.name),
+    )
     if (finish && !clientsUpdated)
       await check('Check that clients are ready for --finish', clientsNotUpdated(cluster, requested))
 

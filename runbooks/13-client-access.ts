@@ -82,7 +82,7 @@ A change of permissions does not affect an open watch until its client reconnect
     const { cluster, hosts, members, check, agree, changeLocally, ensure, rolling } = run
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check(
       'Check that members verify client certificates',
       membersOf(state, members).map(cannotVerifyClients),

@@ -63,7 +63,7 @@ It changes nothing while a member is down, joining or catching up.`,
     const oneMember = members.slice(0, 1)
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that there is no CORRUPT alarm', corruptAlarm(state, 'Not starting maintenance'))
     await check('Check that every member serves', state.members.map(notServing))
 

@@ -96,7 +96,7 @@ An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that
     if (options.own.has('from')) return writeInventory(run)
 
     const state = await inspect(cluster)
-    await check('Check that no restore is running', unfinishedRestore(state, run.name))
+    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that every member can be adopted', state.members.map(notAdoptable))
     await check('Check that the cluster matches the inventory', differsFromInventory(state))
     await check('Check for conflicting settings', conflictingSettings(state.members))

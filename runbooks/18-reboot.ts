@@ -74,7 +74,10 @@ After a complete run, the same command reboots all machines again, unless it has
   async run => {
     const { cluster, options, check, change, report } = run
 
-    await check('Check that no restore is running', unfinishedRestore(await inspect(cluster), run.name))
+    await check(
+      'Check that no other runbook is unfinished',
+      unfinishedRestore(await inspect(cluster), run.name),
+    )
     const machines = await machinesInOrder(run.hosts)
 
     // An interrupted run may not have verified its last machine.

@@ -46,7 +46,7 @@ export const quorumWouldBeLost = async (
     const cut = found.cutLinks.filter(link => !link.includes(member.name))
     return refused(`${doing}: the other members would have no quorum.`, {
       because: cut.map(([a, b]) => `${a} and ${b} cannot connect to each other`).join('\n'),
-      state: 'nothing was changed on it',
+      state: `${member.name} is unchanged`,
       next: STATUS,
     })
   }
@@ -59,7 +59,7 @@ export const quorumWouldBeLost = async (
   ]
   const otherwise = stalled.length ? STATUS : 'accept the interruption: --allow-downtime'
   return refused(`${doing}: ${causes.filter(Boolean).join(', and ')}.`, {
-    state: 'nothing was changed on it',
+    state: `${member.name} is unchanged`,
     next: down[0] ? `bring ${down[0].name} back first. To see why it is down:\n${STATUS}` : otherwise,
   })
 }
@@ -78,7 +78,7 @@ export const corruptPeer = async (state: ClusterState): Promise<Problem | undefi
 const notRestarting = ({ name, address }: Host, reason: string, details: Details): Problem =>
   refused(`Not restarting ${name}: ${reason}.`, {
     host: `${name} (${address})`,
-    state: 'nothing was changed on it',
+    state: `${name} is unchanged`,
     ...details,
   })
 

@@ -54,6 +54,7 @@ const EXCLUSIVE = [
   ['keys', 'rehearse', 'give-up', 'from-survivor'],
   ['keys', 'rehearse', 'set-up'],
   ['keys', 'without'],
+  ['keys', 'again'],
 ]
 
 /** Also verifies a snapshot file. @throws Problem exit 2 */

@@ -49,15 +49,14 @@ export async function restoreKeys(run: Run, prefix: string) {
     'Check that the backup has keys under the prefix',
     [deleted, changed, leased, unchanged].every(({ total }) => !total) &&
       failed(`The backup has no keys under ${prefix}`, {
-        because: 'it was saved after the keys were deleted, or the prefix is wrong',
+        because: 'the prefix is wrong, or the keys did not exist when the backup was saved',
         state: 'nothing was changed',
         next,
       }),
   )
 
   await showDifference(run, difference)
-  if (!deleted.total)
-    await report(warning('No deleted key to restore. The backup may be from after the accident', { next }))
+  if (!deleted.total) await report(warning('The backup has no deleted key to restore', { next }))
   if (deleted.total || changed.total) await writeKeys(run, scratch, prefix, difference, snapshot)
   await removeScratchEtcd(run, scratch)
 }
@@ -186,7 +185,7 @@ async function earlierBackup(run: Run, { member, manifest, modified }: Source) {
         ? revision < manifest.revision
         : new Date(at) < new Date(manifest?.at ?? modified),
     )
-  if (!earlier) return `if keys are missing, look for an earlier backup:\n${RESTORE} list`
+  if (!earlier) return `if keys are missing, look for another backup:\n${RESTORE} list`
   return `if keys are missing, try the earlier backup of ${utcMinute(earlier.at)}:
 zx runbooks/${restoreCommand(run, ['--snapshot', earlier.file])}`
 }

@@ -94,7 +94,7 @@ until_question() {
 @test "G6: a backup from after the deletion leads to the earlier backup, also on a stopped member" {
   runbook 08-backup --now
   run -1 runbook 09-restore --keys /billing/many/2/
-  [[ $output == *'after the keys were deleted'* ]]
+  [[ $output == *'the keys did not exist'* ]]
   read -ra words < <(grep -oE -- '--keys [^ ]+ --snapshot [^ ]+' <<<"$output")
   on etcd2 systemctl stop etcd
   runbook 09-restore "${words[@]}" --yes

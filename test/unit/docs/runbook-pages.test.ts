@@ -25,7 +25,7 @@ test('A page lists the steps of local functions, of lib and of included runbooks
   const page = (name: string) => readFileSync(new URL(`${name}.md`, PAGES), 'utf8')
   assert.match(
     page('04-cluster'),
-    /`--plaintext`.*\n1\. Check that no restore.*\. Start etcd\n.*Before: \[05 .*Next: \[06 /s,
+    /`--plaintext`.*\n1\. Check that no other runbook.*\. Start etcd\n.*Before: \[05 .*Next: \[06 /s,
   )
   assert.match(page('all'), /Run \[05-pki\].*\n6\. Run \[04-cluster\]/)
 })
