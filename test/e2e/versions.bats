@@ -48,17 +48,16 @@ by_hand() {
   wanted 3.5.16
   by_hand etcd2 3.5.16
   wanted 3.4.23
-  runbook all --yes
+  run -5 runbook all --yes
+  [[ $output == *'An upgrade is not finished'*'10-upgrade.ts'*'--back'* ]]
+  runbook 10-upgrade --back --yes
   [ "$(running)" = 'etcd Version: 3.4.23' ]
 
   by_hand etcd2 3.5.16
   wanted 3.5.16
-  runbook 01-install --limit etcd3
-  runbook 04-cluster --yes --limit etcd3 # etcd1 has no etcdctl 3.5 yet
   run -0 runbook status
   [[ $output == *'An upgrade is half done'*'zx runbooks/10-upgrade.ts'* ]]
-  runbook 01-install
-  runbook 04-cluster --yes
+  runbook 10-upgrade --yes
   [ "$(running)" = 'etcd Version: 3.5.16' ]
   nothing_lost
 }
