@@ -66,6 +66,7 @@ rest() {
   [[ $output == *'2 of 3 members serve. One more failure stops writes'* ]]
 }
 
+# bats test_tags=thorough
 @test "B4: an unreachable host is a finding, and its row comes from the member list" {
   id=$(row etcd1 | grep -oE '"id":"[0-9a-f]+"')
   fault kill etcd1

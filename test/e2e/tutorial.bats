@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Runs the runbooks in numeric order: plain http first, then the live migration to TLS.
 
+# bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load lab.bash
 load checks.bash
@@ -139,7 +140,6 @@ setup() {
   [ -n "$(each sh -c 'ls /var/backups/etcd/*/*.db 2>/dev/null || :')" ]
 }
 
-# bats test_tags=thorough
 @test 'a second run of each runbook changes and restarts nothing' {
   before=$(pids)
   for book in "$ROOT"/runbooks/0[0-8]-*.ts; do
