@@ -1,7 +1,7 @@
 import { newestFirst } from '../../lib/backup/manifest.ts'
 import type { Snapshot } from '../../lib/backup/snapshot.ts'
 import { restoreDemotes } from '../../lib/clients/patroni.ts'
-import { inspectMembers, type Member } from '../../lib/cluster/state.ts'
+import { inspectMember, inspectMembers } from '../../lib/cluster/state.ts'
 import { type Host, onAll } from '../../lib/core/host.ts'
 import type { Run } from '../../lib/core/run.ts'
 import { notice, warning } from '../../lib/errors/problem.ts'
@@ -119,13 +119,13 @@ export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<str
 
 /** Shows the new names of the old data. An empty member has none. */
 export async function showOldData({ options, table }: Run, members: Host[], { timestamp }: RestoreMarker) {
-  const renamedOn = async (member: Member) => {
+  const renamedOn = async (member: Host) => {
+    // A real run is here during the outage, so it reads only the paths.
+    const wouldRename = options.dryRun && (await inspectMember(member)).hasData
     const paths = dataPaths(member).map(path => oldDataPath(path, timestamp))
     const found = await Promise.all(paths.map(member.file))
-    return paths
-      .filter((_, at) => found[at] || (options.dryRun && member.hasData))
-      .map(path => [member.name, path])
+    return paths.filter((_, at) => found[at] || wouldRename).map(path => [member.name, path])
   }
-  const rows = (await onAll(await inspectMembers(members), renamedOn)).flat()
+  const rows = (await onAll(members, renamedOn)).flat()
   if (rows.length) table({ columns: ['MEMBER', 'OLD DATA'], rows })
 }
