@@ -1,12 +1,12 @@
-import { otherEtcdData } from '../lib/cluster/other-etcd.ts'
-import { inspect, inspectMember, type Member, membersOf } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { compare } from '../lib/core/ensure.ts'
-import { runbook } from '../lib/core/runbook.ts'
 import { notice } from '../lib/errors/problem.ts'
-import { etcdDirectory } from '../lib/inventory/paths.ts'
-import { etcdUnit, etcdUser, tlsPhaseFor } from '../lib/members/settings.ts'
-import { directory } from '../lib/system/files.ts'
+import { directory } from '../lib/resources/files.ts'
+import { compare } from '../lib/steps/ensure.ts'
+import { otherEtcdData } from './etcd/cluster/other-etcd.ts'
+import { inspect, inspectMember, type Member, membersOf } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { etcdDirectory } from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { etcdUnit, etcdUser, tlsPhaseFor } from './etcd/service/settings.ts'
 
 export default runbook(
   import.meta,

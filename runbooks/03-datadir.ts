@@ -1,10 +1,10 @@
-import { unmanagedData } from '../lib/cluster/other-etcd.ts'
-import { type ClusterState, inspect, membersOf } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { runbook } from '../lib/core/runbook.ts'
-import { lostData } from '../lib/diagnosis/recovery.ts'
 import { warning } from '../lib/errors/problem.ts'
-import { dataDirectories, etcdUser } from '../lib/members/settings.ts'
+import { unmanagedData } from './etcd/cluster/other-etcd.ts'
+import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { lostData } from './etcd/health/recovery.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { dataDirectories, etcdUser } from './etcd/service/settings.ts'
 
 export default runbook(
   import.meta,

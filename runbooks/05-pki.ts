@@ -1,34 +1,34 @@
 import { relative } from 'node:path'
-import { handOutFolders } from '../lib/clients/hand-out.ts'
-import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../lib/clients/users.ts'
-import { inspect, inspectMember, serving } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { compare, type Resource } from '../lib/core/ensure.ts'
-import { type Cluster, type Host, hostsWhere, onAll } from '../lib/core/host.ts'
-import type { Service } from '../lib/core/rolling-restart.ts'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
 import { firstFailure, notice, refused } from '../lib/errors/problem.ts'
-import { hostsOf } from '../lib/inventory/cluster.ts'
-import { balancerSsl } from '../lib/inventory/paths.ts'
-import { haproxyService, hasHaproxy } from '../lib/load-balancer/haproxy.ts'
-import { haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
-import { etcdService } from '../lib/members/etcd-service.ts'
-import { unusableCertificate } from '../lib/members/restart-checks.ts'
-import { etcdUser } from '../lib/members/settings.ts'
-import { CA_KINDS, caExists, caPaths, isManagedCa, isProvided } from '../lib/pki/ca.ts'
-import { ensureCa } from '../lib/pki/ca-lifecycle.ts'
-import { certificatesIn, day, daysLeft, inspectCertificate, sanValue } from '../lib/pki/certificate.ts'
+import { compare, type Resource } from '../lib/steps/ensure.ts'
+import { type Cluster, type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
+import type { Service } from '../lib/steps/rolling-restart.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { quote } from '../lib/util/quote.ts'
+import { listed, names } from '../lib/util/text.ts'
+import { copyPki, restoreMissingPki } from './etcd/backup/restic/pki.ts'
+import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { adminUsers, isAuthEnabled, readUsersAndRoles } from './etcd/clients/users.ts'
+import { inspect, inspectMember, serving } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { hostsOf } from './etcd/inventory/cluster.ts'
+import { balancerSsl } from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { haproxyService, hasHaproxy } from './etcd/network/haproxy.ts'
+import { haproxySettings } from './etcd/network/haproxy-config.ts'
+import { CA_KINDS, caExists, caPaths, isManagedCa, isProvided } from './etcd/pki/ca.ts'
+import { ensureCa } from './etcd/pki/ca-lifecycle.ts'
+import { certificatesIn, day, daysLeft, inspectCertificate, sanValue } from './etcd/pki/certificate.ts'
 import {
   hasCertificates,
   hostCertificates,
   installedCertificates,
   uncoveredSourceAddress,
-} from '../lib/pki/host-certificates.ts'
-import { requirePeerGuard } from '../lib/pki/peer-guard.ts'
-import { prepareCertificates } from '../lib/pki/prepare.ts'
-import { pairFor } from '../lib/pki/provided.ts'
-import { recordSerials } from '../lib/pki/serial-record.ts'
+} from './etcd/pki/host-certificates.ts'
+import { requirePeerGuard } from './etcd/pki/peer-guard.ts'
+import { prepareCertificates } from './etcd/pki/prepare.ts'
+import { pairFor } from './etcd/pki/provided.ts'
+import { recordSerials } from './etcd/pki/serial-record.ts'
 import {
   casNotLoaded,
   hasOldCa,
@@ -37,10 +37,10 @@ import {
   trustedCas,
   trustsAnotherCa,
   wantedCas,
-} from '../lib/pki/trusted-cas.ts'
-import { copyPki, restoreMissingPki } from '../lib/restic/pki.ts'
-import { quote } from '../lib/util/quote.ts'
-import { listed, names } from '../lib/util/text.ts'
+} from './etcd/pki/trusted-cas.ts'
+import { etcdService } from './etcd/service/restart.ts'
+import { unusableCertificate } from './etcd/service/restart-checks.ts'
+import { etcdUser } from './etcd/service/settings.ts'
 
 export default runbook(
   import.meta,

@@ -1,14 +1,17 @@
-import { handOutFolders } from '../lib/clients/hand-out.ts'
-import { type ClusterState, inspect, serving } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../lib/core/host.ts'
-import type { Service } from '../lib/core/rolling-restart.ts'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
-import { sh } from '../lib/core/script.ts'
-import { waitFor } from '../lib/core/wait.ts'
 import { failed, notice, type Problems, refused, stopIf } from '../lib/errors/problem.ts'
-import { bracket, url } from '../lib/inventory/formats.ts'
+import { interfaceWith } from '../lib/resources/network.ts'
+import { osPackage } from '../lib/resources/packages.ts'
+import { running, unit } from '../lib/resources/systemd.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../lib/steps/host.ts'
+import type { Service } from '../lib/steps/rolling-restart.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { sh } from '../lib/steps/script.ts'
+import { waitFor } from '../lib/steps/wait.ts'
+import { listed, names } from '../lib/util/text.ts'
+import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { type ClusterState, inspect, serving } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { bracket, url } from './etcd/inventory/formats.ts'
 import {
   haproxyUnit,
   keepalivedCheckScript,
@@ -16,24 +19,21 @@ import {
   keepalivedDropIn,
   keepalivedUnit,
   pair,
-} from '../lib/inventory/paths.ts'
-import { endDrains } from '../lib/load-balancer/drain.ts'
-import { backendsDown, configuredPort, haproxyService } from '../lib/load-balancer/haproxy.ts'
-import { checkCertificateHash, checksUseTls, haproxySettings } from '../lib/load-balancer/haproxy-config.ts'
-import { keepalivedSettings } from '../lib/load-balancer/keepalived-config.ts'
+} from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { endDrains } from './etcd/network/drain.ts'
+import { backendsDown, configuredPort, haproxyService } from './etcd/network/haproxy.ts'
+import { checkCertificateHash, checksUseTls, haproxySettings } from './etcd/network/haproxy-config.ts'
+import { keepalivedSettings } from './etcd/network/keepalived-config.ts'
 import {
   configuredVirtualIp,
   holdersLast,
   notOneHolder,
   runsKeepalived,
   virtualIpInUse,
-} from '../lib/load-balancer/virtual-ip.ts'
-import { inspectCertificate } from '../lib/pki/certificate.ts'
-import { readProvided } from '../lib/pki/provided.ts'
-import { interfaceWith } from '../lib/system/network.ts'
-import { osPackage } from '../lib/system/packages.ts'
-import { running, unit } from '../lib/system/systemd.ts'
-import { listed, names } from '../lib/util/text.ts'
+} from './etcd/network/virtual-ip.ts'
+import { inspectCertificate } from './etcd/pki/certificate.ts'
+import { readProvided } from './etcd/pki/provided.ts'
 
 export default runbook(
   import.meta,

@@ -1,33 +1,38 @@
 import { dirname } from 'node:path'
-import { missingCopyProgram } from '../lib/backup/copy.ts'
-import { newestBackupOf } from '../lib/backup/manifest.ts'
-import { backUpAndFetch, takeBackup } from '../lib/backup/save.ts'
-import { invalidSchedule } from '../lib/backup/schedule.ts'
-import { backupTimeout, renderProgram, renderService, renderTimer } from '../lib/backup/service.ts'
-import { backupRoom, noRoomForBackup, retentionTooLong } from '../lib/backup/space.ts'
-import { inspect, type Member, membersOf } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { dataTimeout } from '../lib/core/data-timeout.ts'
-import { compare } from '../lib/core/ensure.ts'
-import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
 import { refused, warning } from '../lib/errors/problem.ts'
+import { directory, file } from '../lib/resources/files.ts'
+import { serviceFile } from '../lib/resources/namespaces.ts'
+import { running, unit } from '../lib/resources/systemd.ts'
+import { compare } from '../lib/steps/ensure.ts'
+import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { missingCopyProgram } from './etcd/backup/copy.ts'
+import { newestBackupOf } from './etcd/backup/manifest.ts'
+import { copyPki } from './etcd/backup/restic/pki.ts'
+import { createRepository, repositoryExists } from './etcd/backup/restic/repository.ts'
+import {
+  copyServiceResources,
+  credentialFiles,
+  lastCopyOf,
+  noCopyService,
+} from './etcd/backup/restic/service.ts'
+import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
+import { invalidSchedule } from './etcd/backup/schedule.ts'
+import { backupTimeout, renderProgram, renderService, renderTimer } from './etcd/backup/service.ts'
+import { backupRoom, noRoomForBackup, retentionTooLong } from './etcd/backup/space.ts'
+import { inspect, type Member, membersOf } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import {
   backupDirectory,
   backupScript,
   backupService,
   backupTimer,
   copyService,
-} from '../lib/inventory/paths.ts'
-import type { Elsewhere } from '../lib/inventory/schema/elsewhere.ts'
-import { readProvided } from '../lib/pki/provided.ts'
-import { copyPki } from '../lib/restic/pki.ts'
-import { createRepository, repositoryExists } from '../lib/restic/repository.ts'
-import { copyServiceResources, credentialFiles, lastCopyOf, noCopyService } from '../lib/restic/service.ts'
-import { directory, file } from '../lib/system/files.ts'
-import { serviceFile } from '../lib/system/namespaces.ts'
-import { running, unit } from '../lib/system/systemd.ts'
+} from './etcd/inventory/paths.ts'
+import type { Elsewhere } from './etcd/inventory/schema/elsewhere.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { readProvided } from './etcd/pki/provided.ts'
 
 export default runbook(
   import.meta,

@@ -1,30 +1,37 @@
-import type { Snapshot } from '../lib/backup/snapshot.ts'
-import { handOutFolders } from '../lib/clients/hand-out.ts'
-import { staleTokens } from '../lib/clients/patroni.ts'
-import { inspect, inspectMember, inspectMembers } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import type { Host } from '../lib/core/host.ts'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
-import { sh } from '../lib/core/script.ts'
-import { reportDiagnosis } from '../lib/diagnosis/members.ts'
 import { type Problems, stopIf } from '../lib/errors/problem.ts'
-import { startupFiles, UNIT } from '../lib/inventory/paths.ts'
-import { untilHealthy } from '../lib/members/etcd-service.ts'
-import { type NewCluster, writeJson, writeMarker } from '../lib/members/marker.ts'
+import type { Host } from '../lib/steps/host.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { sh } from '../lib/steps/script.ts'
+import { RESTORE } from './etcd/backup/catalog.ts'
+import type { Snapshot } from './etcd/backup/snapshot.ts'
+import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { staleTokens } from './etcd/clients/patroni.ts'
+import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { reportDiagnosis } from './etcd/health/members.ts'
+import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { type NewCluster, writeJson, writeMarker } from './etcd/service/marker.ts'
 import {
   dataPaths,
   disableMember,
   enableMember,
   oldDataPath,
   stopMember,
-} from '../lib/members/replace-data.ts'
-import { checkCapacity, hasLowerQuota, raisedQuota } from '../lib/restore/capacity.ts'
-import { RESTORE } from '../lib/restore/catalog.ts'
-import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from '../lib/restore/checks.ts'
-import { markerFor, planNewCluster, restoreFlags } from '../lib/restore/new-cluster.ts'
-import { includedMembers, usesScratchEtcd, validateOptions } from '../lib/restore/options.ts'
-import { interruptedRestore, membersIn, notYet, type RestoreMarker } from '../lib/restore/progress.ts'
+} from './etcd/service/replace-data.ts'
+import { untilHealthy } from './etcd/service/restart.ts'
+import { checkCapacity, hasLowerQuota, raisedQuota } from './tasks/09-restore/capacity.ts'
+import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from './tasks/09-restore/checks.ts'
+import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/choose-snapshot.ts'
+import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
+import { cancelGiveUp, giveUp } from './tasks/09-restore/give-up.ts'
+import { restoreKeys } from './tasks/09-restore/keys.ts'
+import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
+import { includedMembers, usesScratchEtcd, validateOptions } from './tasks/09-restore/options.ts'
+import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
+import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
+import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
+import { prepareSetUp, setUpNewMachines, writeMissingSettings } from './tasks/09-restore/set-up.ts'
 import {
   QUICK,
   slow,
@@ -34,16 +41,9 @@ import {
   staging,
   suspectCopy,
   uploadSnapshot,
-} from '../lib/restore/staging.ts'
-import { installedEtcd, versionMismatch } from '../lib/restore/version.ts'
-import { chooseSnapshot, findSnapshot, latestBackup } from './restore/choose-snapshot.ts'
-import { snapshotOfSurvivor, uncopiedSurvivors } from './restore/from-survivor.ts'
-import { cancelGiveUp, giveUp } from './restore/give-up.ts'
-import { restoreKeys } from './restore/keys.ts'
-import { listBackups, restoreQuestion, showComparison, showOldData } from './restore/preview.ts'
-import { rehearseRestore } from './restore/rehearse.ts'
-import { prepareSetUp, setUpNewMachines, writeMissingSettings } from './restore/set-up.ts'
-import { testNewCluster } from './restore/test-cluster.ts'
+} from './tasks/09-restore/staging.ts'
+import { testNewCluster } from './tasks/09-restore/test-cluster.ts'
+import { installedEtcd, versionMismatch } from './tasks/09-restore/version.ts'
 
 // The steps of --keys, --rehearse, --set-up, --give-up and --from-survivor are in the folder restore, next to this file.
 export default runbook(

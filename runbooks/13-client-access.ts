@@ -1,4 +1,11 @@
 import { join, relative } from 'node:path'
+import { firstFailure, notice, refused, stopIf, warning } from '../lib/errors/problem.ts'
+import { textOf } from '../lib/resources/local-files.ts'
+import { compare } from '../lib/steps/ensure.ts'
+import { type Host, reachable } from '../lib/steps/host.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { listed, names } from '../lib/util/text.ts'
+import { copyPki } from './etcd/backup/restic/pki.ts'
 import {
   type ClientFolder,
   clientFolders,
@@ -9,37 +16,35 @@ import {
   revokedClients,
   serialsOfClients,
   usesGateway,
-} from '../lib/clients/access.ts'
-import { connectedClients } from '../lib/clients/endpoints.ts'
-import { ensureClientFolder, prepareClients } from '../lib/clients/folder.ts'
-import { handOutFolders } from '../lib/clients/hand-out.ts'
-import { describeClients, detectClients, remainingSteps, wouldBeLockedOut } from '../lib/clients/lockout.ts'
-import { isPasswordRejected, passwordWouldBeLogged, resetPassword } from '../lib/clients/passwords.ts'
-import { outdatedPatroni } from '../lib/clients/patroni.ts'
-import { allUsers } from '../lib/clients/user-resources.ts'
+} from './etcd/clients/access.ts'
+import { connectedClients } from './etcd/clients/endpoints.ts'
+import { ensureClientFolder, prepareClients } from './etcd/clients/folder.ts'
+import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { isPasswordRejected, passwordWouldBeLogged, resetPassword } from './etcd/clients/passwords.ts'
+import { outdatedPatroni } from './etcd/clients/patroni.ts'
 import {
   adminUsers,
   certificatesWithoutUser,
   isAuthEnabled,
   readUsersAndRoles,
-} from '../lib/clients/users.ts'
-import { inspect, type Member, membersOf, serving } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { compare } from '../lib/core/ensure.ts'
-import { type Host, reachable } from '../lib/core/host.ts'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
-import { firstFailure, notice, refused, stopIf, warning } from '../lib/errors/problem.ts'
-import type { ClusterSpec } from '../lib/inventory/cluster.ts'
-import { revokedFile } from '../lib/inventory/paths.ts'
-import { compareVersions } from '../lib/inventory/releases.ts'
-import { etcdService } from '../lib/members/etcd-service.ts'
-import { day, inspectCertificate } from '../lib/pki/certificate.ts'
-import { REVOKED, revokedButInUse, revokedLocally, revokeSerials } from '../lib/pki/revocation.ts'
-import { casNotLoaded, trustsAnotherCa } from '../lib/pki/trusted-cas.ts'
-import { copyPki } from '../lib/restic/pki.ts'
-import { textOf } from '../lib/system/local-files.ts'
-import { listed, names } from '../lib/util/text.ts'
+} from './etcd/clients/users.ts'
+import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import type { ClusterSpec } from './etcd/inventory/cluster.ts'
+import { revokedFile } from './etcd/inventory/paths.ts'
+import { compareVersions } from './etcd/inventory/releases.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { day, inspectCertificate } from './etcd/pki/certificate.ts'
+import { REVOKED, revokedButInUse, revokedLocally, revokeSerials } from './etcd/pki/revocation.ts'
+import { casNotLoaded, trustsAnotherCa } from './etcd/pki/trusted-cas.ts'
+import { etcdService } from './etcd/service/restart.ts'
+import {
+  describeClients,
+  detectClients,
+  remainingSteps,
+  wouldBeLockedOut,
+} from './tasks/13-client-access/lockout.ts'
+import { allUsers } from './tasks/13-client-access/user-resources.ts'
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }

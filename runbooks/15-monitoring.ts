@@ -1,22 +1,22 @@
 import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { schedulePeriod } from '../lib/backup/schedule.ts'
-import { handOutFolders } from '../lib/clients/hand-out.ts'
-import { quorum } from '../lib/cluster/state.ts'
-import { hostsWhere } from '../lib/core/host.ts'
-import { runbook } from '../lib/core/runbook.ts'
 import { notice, warning } from '../lib/errors/problem.ts'
-import type { ClusterSpec } from '../lib/inventory/cluster.ts'
-import { bracket } from '../lib/inventory/formats.ts'
-import { dashboard } from '../lib/monitoring/grafana.ts'
-import { HEADER } from '../lib/system/files.ts'
-import { ensureLocalFiles } from '../lib/system/local-files.ts'
+import { HEADER } from '../lib/resources/files.ts'
+import { ensureLocalFiles } from '../lib/resources/local-files.ts'
+import { hostsWhere } from '../lib/steps/host.ts'
 import { quote } from '../lib/util/quote.ts'
 import { names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import startCluster from './04-cluster.ts'
 import backup from './08-backup.ts'
+import { schedulePeriod } from './etcd/backup/schedule.ts'
+import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { quorum } from './etcd/cluster/state.ts'
+import type { ClusterSpec } from './etcd/inventory/cluster.ts'
+import { bracket } from './etcd/inventory/formats.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { dashboard } from './tasks/15-monitoring/grafana.ts'
 
 const DAY = 86_400
 
@@ -145,6 +145,6 @@ function renderAlerts(cluster: ClusterSpec, backupPeriod = DAY) {
     RENEWAL: Math.min(14, pki.leafDays / 4) * DAY,
     PERIOD: backupPeriod,
   }
-  const template = readFileSync(new URL('../lib/monitoring/alerts.yml', import.meta.url), 'utf8')
+  const template = readFileSync(new URL('./templates/alerts.yml', import.meta.url), 'utf8')
   return template.replace(/\b(CLUSTER|TARGET|MEMBERS|QUORUM|RENEWAL|PERIOD)\b/g, word => String(values[word]))
 }

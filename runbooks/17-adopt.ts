@@ -1,5 +1,38 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
+import { refused } from '../lib/errors/problem.ts'
+import { unifiedDiff } from '../lib/output/diff.ts'
+import { replaceFile, textOf, writeOnce } from '../lib/resources/local-files.ts'
+import { keyWouldBeLogged } from '../lib/ssh/sudo.ts'
+import type { Resource } from '../lib/steps/ensure.ts'
+import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
+import type { Service } from '../lib/steps/rolling-restart.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { sh } from '../lib/steps/script.ts'
+import { bytes, linesOf, names } from '../lib/util/text.ts'
+import install from './01-install.ts'
+import pki from './05-pki.ts'
+import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
+import { listEntry } from './etcd/cluster/member-list.ts'
+import { quotaTooSmall } from './etcd/cluster/quota.ts'
+import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { flagsIn, STYLES } from './etcd/config/styles.ts'
+import { recordBootstrap } from './etcd/health/recovery.ts'
+import { etcdBinaries } from './etcd/install/release.ts'
+import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
+import {
+  dataDirectory,
+  ETCD_USER,
+  guardFile,
+  restoreMarker,
+  UNIT,
+  walFilesDirectory,
+} from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { etcdService } from './etcd/service/restart.ts'
+import { dataDirectories, etcdctls, etcdUser, settingsAndUnit } from './etcd/service/settings.ts'
+import { smokeTest } from './etcd/service/smoke-test.ts'
 import {
   adoptionWarnings,
   differsFromInventory,
@@ -7,7 +40,7 @@ import {
   notAdoptable,
   nothingToAdopt,
   tlsUsage,
-} from '../lib/adopt/checks.ts'
+} from './tasks/17-adopt/checks.ts'
 import {
   certificateFiles,
   clusterAt,
@@ -17,40 +50,7 @@ import {
   peersOf,
   USE_OWN_FOLDER,
   withEntry,
-} from '../lib/adopt/inventory.ts'
-import { conflictingSettings } from '../lib/cluster/conflicting-settings.ts'
-import { listEntry } from '../lib/cluster/member-list.ts'
-import { quotaTooSmall } from '../lib/cluster/quota.ts'
-import { inspect, inspectMember, inspectMembers, type Member } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { flagsIn, STYLES } from '../lib/config/styles.ts'
-import { commandTimeoutFlag, dataTimeout } from '../lib/core/data-timeout.ts'
-import type { Resource } from '../lib/core/ensure.ts'
-import { type Host, hostsWhere, reachable } from '../lib/core/host.ts'
-import type { Service } from '../lib/core/rolling-restart.ts'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
-import { sh } from '../lib/core/script.ts'
-import { recordBootstrap } from '../lib/diagnosis/recovery.ts'
-import { refused } from '../lib/errors/problem.ts'
-import { etcdBinaries } from '../lib/install/release.ts'
-import {
-  dataDirectory,
-  ETCD_USER,
-  guardFile,
-  restoreMarker,
-  UNIT,
-  walFilesDirectory,
-} from '../lib/inventory/paths.ts'
-import { etcdService } from '../lib/members/etcd-service.ts'
-import { dataDirectories, etcdctls, etcdUser, settingsAndUnit } from '../lib/members/settings.ts'
-import { smokeTest } from '../lib/members/smoke-test.ts'
-import { unifiedDiff } from '../lib/output/diff.ts'
-import { keyWouldBeLogged } from '../lib/ssh/sudo.ts'
-import { replaceFile, textOf, writeOnce } from '../lib/system/local-files.ts'
-import { bytes, linesOf, names } from '../lib/util/text.ts'
-import install from './01-install.ts'
-import pki from './05-pki.ts'
+} from './tasks/17-adopt/inventory.ts'
 
 export default runbook(
   import.meta,

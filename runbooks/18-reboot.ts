@@ -1,21 +1,24 @@
 import { type Options, seconds } from '../lib/cli/options.ts'
-import { inspect, inspectMember } from '../lib/cluster/state.ts'
-import { unfinishedRestore } from '../lib/cluster/unfinished-restore.ts'
-import { BOOT_ID } from '../lib/core/boot.ts'
-import { dataTimeout } from '../lib/core/data-timeout.ts'
-import { type Host, hostsWhere } from '../lib/core/host.ts'
-import type { DrainedWork } from '../lib/core/rolling-restart.ts'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
-import { waitFor } from '../lib/core/wait.ts'
 import { EXIT } from '../lib/errors/exit-codes.ts'
 import { allProblems, failed, firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
-import { haproxyUnit, keepalivedUnit, rebootMarker } from '../lib/inventory/paths.ts'
-import { endDrains, undrain } from '../lib/load-balancer/drain.ts'
-import { holdsVirtualIp, notOneHolder } from '../lib/load-balancer/virtual-ip.ts'
-import { etcdService, untilHealthy } from '../lib/members/etcd-service.ts'
-import { notConnected } from '../lib/members/restart-checks.ts'
-import { cannotReboot, clientOutage, hostDown, standbysOf } from '../lib/reboot/checks.ts'
+import { pendingUpgrades } from '../lib/resources/packages.ts'
+import { byHand } from '../lib/ssh/arguments.ts'
+import { BOOT_ID } from '../lib/steps/boot.ts'
+import { type Host, hostsWhere } from '../lib/steps/host.ts'
+import type { DrainedWork } from '../lib/steps/rolling-restart.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { waitFor } from '../lib/steps/wait.ts'
+import { count, names } from '../lib/util/text.ts'
+import { inspect, inspectMember } from './etcd/cluster/state.ts'
+import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { dataTimeout } from './etcd/inventory/data-timeout.ts'
+import { haproxyUnit, keepalivedUnit, rebootMarker } from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
+import { endDrains, undrain } from './etcd/network/drain.ts'
+import { holdsVirtualIp, notOneHolder } from './etcd/network/virtual-ip.ts'
+import { etcdService, untilHealthy } from './etcd/service/restart.ts'
+import { notConnected } from './etcd/service/restart-checks.ts'
+import { cannotReboot, clientOutage, hostDown, standbysOf } from './tasks/18-reboot/checks.ts'
 import {
   hostsOn,
   machinesInOrder,
@@ -23,10 +26,7 @@ import {
   needsReboot,
   rolesOf,
   wasRebooted,
-} from '../lib/reboot/machine.ts'
-import { byHand } from '../lib/ssh/arguments.ts'
-import { pendingUpgrades } from '../lib/system/packages.ts'
-import { count, names } from '../lib/util/text.ts'
+} from './tasks/18-reboot/machine.ts'
 
 /** Seconds. */
 const REFRESH_TIMEOUT = 600

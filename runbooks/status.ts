@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Run } from '../lib/core/run.ts'
-import { runbook } from '../lib/core/runbook.ts'
 import { failed, unreachable, usage } from '../lib/errors/problem.ts'
-import { load } from '../lib/inventory/load.ts'
-import { type Status, statusTable } from '../lib/output/status-table.ts'
-import { readStatus } from '../lib/status/status.ts'
+import type { Run } from '../lib/steps/run.ts'
 import { count } from '../lib/util/text.ts'
+import { readStatus } from './etcd/health/status/status.ts'
+import { type Status, statusTable } from './etcd/health/status/table.ts'
+import { load } from './etcd/inventory/load.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 
 export default runbook(
   import.meta,

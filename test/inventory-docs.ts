@@ -1,7 +1,7 @@
 import { stringify } from 'yaml'
-import { inventory } from '../lib/inventory/schema/inventory.ts'
-import type { Key, Keys, Section } from '../lib/inventory/value-types.ts'
 import { wrap } from '../lib/util/text.ts'
+import { inventory } from '../runbooks/etcd/inventory/schema/inventory.ts'
+import type { Key, Keys, Section } from '../runbooks/etcd/inventory/value-types.ts'
 
 const HEAD = `# yaml-language-server: $schema=docs/hosts.schema.json
 #

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { optionLabel, optionsOf } from '../lib/cli/options.ts'
-import type { Runbook } from '../lib/core/run.ts'
+import type { Runbook } from '../lib/steps/run.ts'
 import { markdownTable } from './markdown.ts'
 import { stepTitles } from './step-titles.ts'
 

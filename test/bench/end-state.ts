@@ -1,6 +1,6 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { hasStartGuard } from '../../lib/config/unit.ts'
+import { hasStartGuard } from '../../runbooks/etcd/config/unit.ts'
 import { network } from '../lab/addresses.ts'
 import { diskOf } from '../lab/disk.ts'
 import { existing } from '../lab/state.ts'

@@ -3,12 +3,17 @@ import { createReadStream } from 'node:fs'
 import fc from 'fast-check'
 import minimist from 'minimist'
 import { $ } from 'zx'
-import type { TlsPhase } from '../../lib/config/etcd-yaml.ts'
-import { STYLES } from '../../lib/config/styles.ts'
-import { type ClusterSpec, type EtcdStyle, hostsOf } from '../../lib/inventory/cluster.ts'
-import { load } from '../../lib/inventory/load.ts'
-import { binary, bootstrapMarker, dataDirectory, releaseDirectory } from '../../lib/inventory/paths.ts'
 import { quote } from '../../lib/util/quote.ts'
+import type { TlsPhase } from '../../runbooks/etcd/config/etcd-yaml.ts'
+import { STYLES } from '../../runbooks/etcd/config/styles.ts'
+import { type ClusterSpec, type EtcdStyle, hostsOf } from '../../runbooks/etcd/inventory/cluster.ts'
+import { load } from '../../runbooks/etcd/inventory/load.ts'
+import {
+  binary,
+  bootstrapMarker,
+  dataDirectory,
+  releaseDirectory,
+} from '../../runbooks/etcd/inventory/paths.ts'
 import { release } from '../lab/releases.ts'
 import { anySettings } from '../unit/config/any-settings.ts'
 

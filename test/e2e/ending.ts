@@ -1,10 +1,10 @@
 import { createPublicKey } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { load } from '../../lib/inventory/load.ts'
-import { CA_KINDS } from '../../lib/pki/ca.ts'
-import { serialAndDates, signCertificate } from '../../lib/pki/issue.ts'
-import { newKey, revealKey } from '../../lib/pki/keys.ts'
-import { caSpec } from '../../lib/pki/profiles.ts'
+import { load } from '../../runbooks/etcd/inventory/load.ts'
+import { CA_KINDS } from '../../runbooks/etcd/pki/ca.ts'
+import { serialAndDates, signCertificate } from '../../runbooks/etcd/pki/issue.ts'
+import { newKey, revealKey } from '../../runbooks/etcd/pki/keys.ts'
+import { caSpec } from '../../runbooks/etcd/pki/profiles.ts'
 
 // ending.ts INVENTORY SECONDS: creates CAs that expire after this time. Their certificates expire with them.
 

@@ -117,7 +117,7 @@ offer() {
 
 @test "G7: a machine with Patroni's primary is detected, and a replica is not" {
   detected=$(for node in pg1 pg2; do
-    on $node sh <<<"$(<"$ROOT/lib/reboot/reboot.sh"); ! runs_patroni_primary || hostname -I"
+    on $node sh <<<"$(<"$ROOT/runbooks/tasks/18-reboot/reboot.sh"); ! runs_patroni_primary || hostname -I"
   done | xargs)
   [ "$detected" = "$(on pg1 patroni-node primary)" ]
 }

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { compareVersions } from '../../lib/inventory/releases.ts'
+import { compareVersions } from '../../runbooks/etcd/inventory/releases.ts'
 import type { Tested } from '../junit.ts'
 import { markdownTable } from '../markdown.ts'
 

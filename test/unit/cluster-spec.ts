@@ -1,7 +1,7 @@
-import { type TlsPhase, tlsPhaseOf } from '../../lib/config/etcd-yaml.ts'
-import { flagsIn } from '../../lib/config/styles.ts'
-import type { ClusterSpec, HostSpec } from '../../lib/inventory/cluster.ts'
-import { configFile } from '../../lib/inventory/paths.ts'
+import { type TlsPhase, tlsPhaseOf } from '../../runbooks/etcd/config/etcd-yaml.ts'
+import { flagsIn } from '../../runbooks/etcd/config/styles.ts'
+import type { ClusterSpec, HostSpec } from '../../runbooks/etcd/inventory/cluster.ts'
+import { configFile } from '../../runbooks/etcd/inventory/paths.ts'
 
 /** A member called `name` at an address; everything else is the default. */
 export const member = (name: string, address: string, rest: Partial<HostSpec> = {}): HostSpec => ({

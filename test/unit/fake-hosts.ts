@@ -1,9 +1,9 @@
-import { connectCluster } from '../../lib/core/connect.ts'
-import { factCache } from '../../lib/core/facts.ts'
 import { Problem } from '../../lib/errors/problem.ts'
-import type { ClusterSpec, HostSpec } from '../../lib/inventory/cluster.ts'
 import type { File } from '../../lib/ssh/batch.ts'
 import type { Connection, Request } from '../../lib/ssh/connection.ts'
+import { connectCluster } from '../../lib/steps/connect.ts'
+import { factCache } from '../../lib/steps/facts.ts'
+import type { ClusterSpec, HostSpec } from '../../runbooks/etcd/inventory/cluster.ts'
 
 /** An empty file that belongs to root. */
 export const FILE: File = { type: 'file', mode: '0644', owner: 'root', group: 'root', size: 0, modified: 0 }

@@ -1,9 +1,9 @@
-import { type ClusterState, inspect } from '../../lib/cluster/state.ts'
-import type { ClusterSpec } from '../../lib/inventory/cluster.ts'
-import { dataDirectory, revokedFile } from '../../lib/inventory/paths.ts'
-import { encodeCrl as listWith } from '../../lib/pki/crl.ts'
+import { sha256 } from '../../lib/resources/files.ts'
 import type { File, Unit } from '../../lib/ssh/batch.ts'
-import { sha256 } from '../../lib/system/files.ts'
+import { type ClusterState, inspect } from '../../runbooks/etcd/cluster/state.ts'
+import type { ClusterSpec } from '../../runbooks/etcd/inventory/cluster.ts'
+import { dataDirectory, revokedFile } from '../../runbooks/etcd/inventory/paths.ts'
+import { encodeCrl as listWith } from '../../runbooks/etcd/pki/crl.ts'
 import { FILE, fakeCluster } from './fake-hosts.ts'
 
 /** The answers of a fake host. Anything that is not listed does not exist. */

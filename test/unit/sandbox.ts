@@ -3,8 +3,8 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { render, type Script, sh, upload } from '../../lib/core/script.ts'
 import { shellFunctions } from '../../lib/ssh/connection.ts'
+import { render, type Script, sh, upload } from '../../lib/steps/script.ts'
 
 const me = userInfo().username
 const group = spawnSync('id', ['-gn'], { encoding: 'utf8' }).stdout.trim()

@@ -1,5 +1,5 @@
-import type { ClusterSpec, HostSpec } from '../../lib/inventory/cluster.ts'
-import * as paths from '../../lib/inventory/paths.ts'
+import type { ClusterSpec, HostSpec } from '../../runbooks/etcd/inventory/cluster.ts'
+import * as paths from '../../runbooks/etcd/inventory/paths.ts'
 import { type Machine, put, type ShellFunctions } from './simulated-machine.ts'
 
 export const QUOTA = 2e9

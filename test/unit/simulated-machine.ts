@@ -1,6 +1,6 @@
-import type { HostSpec } from '../../lib/inventory/cluster.ts'
+import { sha256 } from '../../lib/resources/files.ts'
 import type { File } from '../../lib/ssh/batch.ts'
-import { sha256 } from '../../lib/system/files.ts'
+import type { HostSpec } from '../../runbooks/etcd/inventory/cluster.ts'
 import { FILE } from './fake-hosts.ts'
 
 // The files of a simulated machine. Users and enabled units are entries too, such as `user etcd`.

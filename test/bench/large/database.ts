@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { retry } from 'zx'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
-import { url } from '../../../lib/inventory/formats.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { url } from '../../../runbooks/etcd/inventory/formats.ts'
 import { gateway, type Identity } from '../../reliability/load/gateway.ts'
 import { base64 } from '../../reliability/load/kv.ts'
 

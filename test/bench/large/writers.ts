@@ -1,6 +1,6 @@
 import { retry } from 'zx'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
-import { url } from '../../../lib/inventory/formats.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { url } from '../../../runbooks/etcd/inventory/formats.ts'
 import type { Operation } from '../../reliability/checker/history.ts'
 import { writer } from '../../reliability/load/clients.ts'
 import { gateway, type Identity } from '../../reliability/load/gateway.ts'

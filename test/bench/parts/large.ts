@@ -1,7 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { glob } from 'zx'
-import { dataDirectory } from '../../../lib/inventory/paths.ts'
 import { bytes } from '../../../lib/util/text.ts'
+import { dataDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { program, withLab } from '../../reliability/lab.ts'
 import { identityFor } from '../../reliability/load/endpoints.ts'
 import { chain, floorBackup, floorRestore, runbook } from '../commands.ts'

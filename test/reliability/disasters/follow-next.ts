@@ -1,4 +1,4 @@
-import type { Finding } from '../../../lib/output/status-table.ts'
+import type { Finding } from '../../../runbooks/etcd/health/status/table.ts'
 
 /** An error of a runbook, or a finding of status. */
 export type Advice = { message: string; next?: string }

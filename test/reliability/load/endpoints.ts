@@ -1,11 +1,11 @@
 import { statSync } from 'node:fs'
-import { type ClusterSpec, selectClusters } from '../../../lib/inventory/cluster.ts'
-import { type Scheme, url } from '../../../lib/inventory/formats.ts'
-import { load } from '../../../lib/inventory/load.ts'
-import { caPaths, loadCa, trustBundle } from '../../../lib/pki/ca.ts'
-import { issue } from '../../../lib/pki/issue.ts'
-import { revealKey } from '../../../lib/pki/keys.ts'
-import { clientSpec } from '../../../lib/pki/profiles.ts'
+import { type ClusterSpec, selectClusters } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { type Scheme, url } from '../../../runbooks/etcd/inventory/formats.ts'
+import { load } from '../../../runbooks/etcd/inventory/load.ts'
+import { caPaths, loadCa, trustBundle } from '../../../runbooks/etcd/pki/ca.ts'
+import { issue } from '../../../runbooks/etcd/pki/issue.ts'
+import { revealKey } from '../../../runbooks/etcd/pki/keys.ts'
+import { clientSpec } from '../../../runbooks/etcd/pki/profiles.ts'
 import { type Call, type CallOptions, gateway, type Identity, NotDone } from './gateway.ts'
 
 /**

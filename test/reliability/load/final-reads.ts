@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Scheme } from '../../../lib/inventory/formats.ts'
+import type { Scheme } from '../../../runbooks/etcd/inventory/formats.ts'
 import type { FinalRead, Found } from '../checker/history.ts'
 import { type Endpoint, type Endpoints, through } from './endpoints.ts'
 import { NotDone } from './gateway.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { clientCaFile, pair, peerCaFile } from '../../../lib/inventory/paths.ts'
+import { clientCaFile, pair, peerCaFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { mustRun } from '../run.ts'
 import { eventually, type Testbed } from '../testbed.ts'
 import { expire, overwrite, strangersAuthority, swapKey, withAuthority } from './bad-certificates.ts'

@@ -1,5 +1,5 @@
-import { compareVersions } from '../../../lib/inventory/releases.ts'
 import type { Event } from '../../../lib/output/events.ts'
+import { compareVersions } from '../../../runbooks/etcd/inventory/releases.ts'
 import { type Release, releasesAtHand } from '../../lab/releases.ts'
 import type { Testbed } from '../testbed.ts'
 import { archiveOf, NEXT, publish, saying, withdraw } from './downloads.ts'

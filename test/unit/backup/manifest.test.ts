@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { goodBackups, listManifests, parseManifest } from '../../../lib/backup/manifest.ts'
+import { goodBackups, listManifests, parseManifest } from '../../../runbooks/etcd/backup/manifest.ts'
 import { cluster } from '../cluster-spec.ts'
 import { host, manifestAt } from './fixture.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { invalidSchedule, schedulePeriod } from '../../../lib/backup/schedule.ts'
+import { invalidSchedule, schedulePeriod } from '../../../runbooks/etcd/backup/schedule.ts'
 import { cluster } from '../cluster-spec.ts'
 import { fakeCluster } from '../fake-hosts.ts'
 import { host } from './fixture.ts'
@@ -34,7 +34,7 @@ test('analyze_calendar also works without --iterations', () => {
   const { tool, place } = host()
   const analyze = (program: string) => {
     tool('systemd-analyze', program)
-    const script = `PATH=${place}/tools; . lib/backup/backup.sh; analyze_calendar 02:30`
+    const script = `PATH=${place}/tools; . runbooks/etcd/backup/backup.sh; analyze_calendar 02:30`
     return execFileSync('dash', ['-c', script], { encoding: 'utf8' })
   }
   assert.equal(analyze('echo "$TZ $*"'), 'UTC calendar --iterations=2 02:30\n')

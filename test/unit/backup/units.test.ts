@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { renderService, renderTimer } from '../../../lib/backup/service.ts'
+import { renderService, renderTimer } from '../../../runbooks/etcd/backup/service.ts'
 import { cluster } from '../cluster-spec.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 

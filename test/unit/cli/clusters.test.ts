@@ -3,10 +3,10 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { selectClusters } from '../../../lib/inventory/cluster.ts'
-import { load } from '../../../lib/inventory/load.ts'
 import type { Of } from '../../../lib/output/events.ts'
-import { ensureCa } from '../../../lib/pki/ca-lifecycle.ts'
+import { selectClusters } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { load } from '../../../runbooks/etcd/inventory/load.ts'
+import { ensureCa } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { localSsh } from '../ssh/local-ssh.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))

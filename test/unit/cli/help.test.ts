@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { help } from '../../../lib/cli/help.ts'
-import { main } from '../../../lib/cli/main.ts'
 import { optionsOf, parseOptions, unsupportedOptions } from '../../../lib/cli/options.ts'
+import { help } from '../../../runbooks/etcd/launcher/help.ts'
+import { main } from '../../../runbooks/etcd/launcher/main.ts'
 import status from '../../../runbooks/status.ts'
 import { runbooks } from '../../runbook-pages.ts'
 

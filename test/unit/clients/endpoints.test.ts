@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
-import { strandedClients } from '../../../lib/clients/endpoints.ts'
+import { strandedClients } from '../../../runbooks/etcd/clients/endpoints.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
 import { CLIENTS } from './programs.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { conflictingSettings } from '../../../lib/cluster/conflicting-settings.ts'
+import { conflictingSettings } from '../../../runbooks/etcd/cluster/conflicting-settings.ts'
 import { cluster } from '../cluster-spec.ts'
 import { asked } from '../fake-members.ts'
 

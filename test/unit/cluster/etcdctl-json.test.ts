@@ -6,7 +6,7 @@ import {
   parseEtcdJson,
   readEndpointStatus,
   readMemberList,
-} from '../../../lib/cluster/etcdctl-json.ts'
+} from '../../../runbooks/etcd/cluster/etcdctl-json.ts'
 
 // As etcdctl 3.4.23 and 3.5.30 print them.
 const STATUS_34 =

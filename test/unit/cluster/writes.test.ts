@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { inspect } from '../../../lib/cluster/state.ts'
-import { refusesWrites } from '../../../lib/cluster/writes.ts'
-import { dataDirectory } from '../../../lib/inventory/paths.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import maintenance from '../../../runbooks/14-maintenance.ts'
+import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
+import { refusesWrites } from '../../../runbooks/etcd/cluster/writes.ts'
+import { dataDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { started, withConfig } from '../members/started.ts'
 
 const changed = withConfig('snapshot-count: 5000')

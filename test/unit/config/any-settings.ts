@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { configProblems } from '../../../lib/inventory/etcd-keys.ts'
+import { configProblems } from '../../../runbooks/etcd/inventory/etcd-keys.ts'
 import { cluster } from '../cluster-spec.ts'
 
 type Config = Record<string, unknown>

@@ -1,7 +1,7 @@
-import type { TlsPhase } from '../../../lib/config/etcd-yaml.ts'
-import { STYLES } from '../../../lib/config/styles.ts'
-import type { ClusterSpec, EtcdStyle } from '../../../lib/inventory/cluster.ts'
-import { unitFile } from '../../../lib/inventory/paths.ts'
+import type { TlsPhase } from '../../../runbooks/etcd/config/etcd-yaml.ts'
+import { STYLES } from '../../../runbooks/etcd/config/styles.ts'
+import type { ClusterSpec, EtcdStyle } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { cluster } from '../cluster-spec.ts'
 
 export const STYLE_NAMES: EtcdStyle[] = ['file', 'env', 'flags']

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { HEADER } from '../../../lib/resources/files.ts'
 import {
   commandOf,
   environmentValue,
@@ -11,8 +12,7 @@ import {
   renderEnvironment,
   renderFlags,
   unitLines,
-} from '../../../lib/config/formats.ts'
-import { HEADER } from '../../../lib/system/files.ts'
+} from '../../../runbooks/etcd/config/formats.ts'
 import { awkward } from './any-settings.ts'
 import { input } from './fixture.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ProcessOutput } from 'zx'
-import { lastLines } from '../../../lib/core/host.ts'
+import { lastLines } from '../../../lib/steps/host.ts'
 
 test("the causes of two failed downloads survive curl's long explanation", () => {
   const explanation = 'More details here\n\ncurl failed to verify\nthe server. Please visit\nthe web page.\n'

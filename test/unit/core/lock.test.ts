@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clusterLock, takeLocks } from '../../../lib/core/lock.ts'
 import type { Connection } from '../../../lib/ssh/connection.ts'
+import { clusterLock, takeLocks } from '../../../lib/steps/lock.ts'
 
 const since = (seconds: number) => new Date(Date.now() - 1000 * seconds).toISOString()
 const NO_WAIT = { run: 0, orphan: 900 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs'
 import { test } from 'node:test'
-import { sha256 } from '../../../lib/system/files.ts'
+import { sha256 } from '../../../lib/resources/files.ts'
 import { call, mine, sandbox } from '../sandbox.ts'
 
 const put = (path: string, text: string) => call(['put_file', path, ...mine('0640'), sha256(text)], text)

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { inspect } from '../../../lib/cluster/state.ts'
-import { type CutLink, failureTolerance } from '../../../lib/diagnosis/quorum.ts'
-import { quorumWouldBeLost } from '../../../lib/members/restart-checks.ts'
+import { type CutLink, failureTolerance } from '../../../runbooks/etcd/cluster/quorum.ts'
+import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
+import { quorumWouldBeLost } from '../../../runbooks/etcd/service/restart-checks.ts'
 import { clusterWith, NO_SSH, statusWith } from '../status/fixture.ts'
 
 for (const [up, voters, cut, tolerance] of [

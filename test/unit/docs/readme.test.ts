@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { read } from '../../../lib/inventory/load.ts'
 import { EVENT_SCHEMA } from '../../../lib/output/events.ts'
+import { read } from '../../../runbooks/etcd/inventory/load.ts'
 import { ROOT } from '../../lab/paths.ts'
 import { PICTURE, picture, readEvents } from '../../readme-picture.ts'
 

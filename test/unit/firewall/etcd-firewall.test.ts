@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { FIREWALL_SCRIPT } from '../../../lib/firewall/firewall.ts'
+import { FIREWALL_SCRIPT } from '../../../runbooks/etcd/network/firewall/firewall.ts'
 import { sandbox } from '../sandbox.ts'
 
 // Rules one a line, as `ufw show added` shows them; the same words with another comment are the same rule.

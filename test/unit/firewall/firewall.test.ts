@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Problem, unreachable } from '../../../lib/errors/problem.ts'
-import { unguardedMetricsPort } from '../../../lib/firewall/firewall.ts'
-import { dataDirectory, firewallRules } from '../../../lib/inventory/paths.ts'
 import preflight from '../../../runbooks/00-preflight.ts'
+import { dataDirectory, firewallRules } from '../../../runbooks/etcd/inventory/paths.ts'
+import { unguardedMetricsPort } from '../../../runbooks/etcd/network/firewall/firewall.ts'
 import { type Answers, inventory, simulateServices } from '../load-balancer/fixture.ts'
 import type { More } from '../simulation.ts'
 

@@ -1,9 +1,14 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
-import { type OpenPort, openPorts, PRINT_SSH, sshPorts } from '../../../lib/firewall/open-ports.ts'
-import { renderNftables, renderUfw } from '../../../lib/firewall/rules.ts'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import {
+  type OpenPort,
+  openPorts,
+  PRINT_SSH,
+  sshPorts,
+} from '../../../runbooks/etcd/network/firewall/open-ports.ts'
+import { renderNftables, renderUfw } from '../../../runbooks/etcd/network/firewall/rules.ts'
 import { cluster, loadBalancer, member } from '../cluster-spec.ts'
 
 const VIRTUAL = { virtualAddress: { address: '10.0.0.20', prefix: 32, routerId: 20 } }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { EtcdStyle } from '../../../lib/inventory/cluster.ts'
-import { configProblems, keysOf } from '../../../lib/inventory/etcd-keys.ts'
+import type { EtcdStyle } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { configProblems, keysOf } from '../../../runbooks/etcd/inventory/etcd-keys.ts'
 import { loaded, withMembers } from './helper.ts'
 
 const { etcd } = loaded(withMembers('a: 10.0.0.1'))[0]!

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isInNetwork } from '../../../lib/inventory/formats.ts'
+import { isInNetwork } from '../../../runbooks/etcd/inventory/formats.ts'
 
 test('an address is in a network around it, of its own family, and in itself', () => {
   assert.equal(isInNetwork('10.0.0.1', '10.0.0.1'), true)

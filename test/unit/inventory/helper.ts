@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { Problem } from '../../../lib/errors/problem.ts'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
-import { read } from '../../../lib/inventory/load.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { read } from '../../../runbooks/etcd/inventory/load.ts'
 
 /** Loads a text as if it were ./hosts.yaml. */
 export const loaded = (text: string): ClusterSpec[] => read(text, 'hosts.yaml')

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { Problem } from '../../../lib/errors/problem.ts'
-import { expectedSha256, SHA256SUMS } from '../../../lib/install/checksums.ts'
-import { checkVersion, compareVersions, minor, supports } from '../../../lib/inventory/releases.ts'
+import { expectedSha256, SHA256SUMS } from '../../../runbooks/etcd/install/checksums.ts'
+import { checkVersion, compareVersions, minor, supports } from '../../../runbooks/etcd/inventory/releases.ts'
 import { loaded, withLines } from './helper.ts'
 
 test('the newest patch releases have no warning', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { limitHosts, selectClusters } from '../../../lib/inventory/cluster.ts'
+import { limitHosts, selectClusters } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { loaded, usageError, withLines } from './helper.ts'
 
 const one = loaded(withLines('loadBalancers: { lb1: 10.0.0.21 }'))

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { version } from '../../../lib/cli/help.ts'
+import { version } from '../../../runbooks/etcd/launcher/help.ts'
 import { runbooks } from '../../runbook-pages.ts'
 
 const cwd = fileURLToPath(new URL('../../../', import.meta.url))

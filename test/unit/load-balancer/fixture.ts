@@ -1,7 +1,12 @@
 import type { Problem } from '../../../lib/errors/problem.ts'
-import type { ClusterSpec, HostSpec } from '../../../lib/inventory/cluster.ts'
-import { balancerSsl, configFile, keepalivedConfig, unitFile } from '../../../lib/inventory/paths.ts'
-import { HEADER } from '../../../lib/system/files.ts'
+import { HEADER } from '../../../lib/resources/files.ts'
+import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import {
+  balancerSsl,
+  configFile,
+  keepalivedConfig,
+  unitFile,
+} from '../../../runbooks/etcd/inventory/paths.ts'
 import { fakeCluster } from '../fake-hosts.ts'
 import { loaded } from '../inventory/helper.ts'
 import { type More, simulate } from '../simulation.ts'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unreachable } from '../../../lib/errors/problem.ts'
-import { renderKeepalived } from '../../../lib/load-balancer/keepalived-config.ts'
-import { holdersLast, notOneHolder } from '../../../lib/load-balancer/virtual-ip.ts'
-import { MANAGED } from '../../../lib/system/files.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
+import { renderKeepalived } from '../../../runbooks/etcd/network/keepalived-config.ts'
+import { holdersLast, notOneHolder } from '../../../runbooks/etcd/network/virtual-ip.ts'
 import { type Answers, answering, hasKeepalived, holdsVirtualIp, inventory } from './fixture.ts'
 
 const ETH0 = '2: eth0    inet 10.0.0.21/24 brd 10.0.0.255 scope global eth0'

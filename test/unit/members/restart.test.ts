@@ -1,10 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clientCaFile, pair } from '../../../lib/inventory/paths.ts'
-import { leaderLast, transferLeadership } from '../../../lib/members/etcd-service.ts'
-import { notConnected, quorumWouldBeLost, unusableCertificate } from '../../../lib/members/restart-checks.ts'
-import { issue } from '../../../lib/pki/issue.ts'
 import { names } from '../../../lib/util/text.ts'
+import { clientCaFile, pair } from '../../../runbooks/etcd/inventory/paths.ts'
+import { issue } from '../../../runbooks/etcd/pki/issue.ts'
+import { leaderLast, transferLeadership } from '../../../runbooks/etcd/service/restart.ts'
+import {
+  notConnected,
+  quorumWouldBeLost,
+  unusableCertificate,
+} from '../../../runbooks/etcd/service/restart-checks.ts'
 import { clusterOf } from '../cluster-spec.ts'
 import { type Answers, asked, listOf, serving } from '../fake-members.ts'
 import { authority, later, NOW, spec } from '../pki/fixtures.ts'

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sha256 } from '../../../lib/resources/files.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
+import unit from '../../../runbooks/02-unit.ts'
 import {
   clientScheme,
   peerScheme,
   TLS_PHASES,
   type TlsPhase,
   tlsPhaseOf,
-} from '../../../lib/config/etcd-yaml.ts'
-import { flagsIn } from '../../../lib/config/styles.ts'
-import { compare } from '../../../lib/core/ensure.ts'
-import type { ClusterSpec, EtcdStyle } from '../../../lib/inventory/cluster.ts'
-import { clientCaFile, pair, startedLink, unitFile } from '../../../lib/inventory/paths.ts'
-import { missingCertificates } from '../../../lib/members/prerequisites.ts'
-import { etcdUnit, settingsAndUnit, tlsPhaseFor } from '../../../lib/members/settings.ts'
-import { sha256 } from '../../../lib/system/files.ts'
-import unit from '../../../runbooks/02-unit.ts'
+} from '../../../runbooks/etcd/config/etcd-yaml.ts'
+import { flagsIn } from '../../../runbooks/etcd/config/styles.ts'
+import type { ClusterSpec, EtcdStyle } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { clientCaFile, pair, startedLink, unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
+import { missingCertificates } from '../../../runbooks/etcd/service/prerequisites.ts'
+import { etcdUnit, settingsAndUnit, tlsPhaseFor } from '../../../runbooks/etcd/service/settings.ts'
 import { cluster } from '../cluster-spec.ts'
 import { STYLE_NAMES, written } from '../config/fixture.ts'
 import { type Answers, asked, withData } from '../fake-members.ts'

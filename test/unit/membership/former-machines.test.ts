@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { pair, revokedFile } from '../../../lib/inventory/paths.ts'
-import { inspectCertificate } from '../../../lib/pki/certificate.ts'
-import { decodeCrl } from '../../../lib/pki/crl.ts'
 import pki from '../../../runbooks/05-pki.ts'
+import { pair, revokedFile } from '../../../runbooks/etcd/inventory/paths.ts'
+import { inspectCertificate } from '../../../runbooks/etcd/pki/certificate.ts'
+import { decodeCrl } from '../../../runbooks/etcd/pki/crl.ts'
 import { restorable } from '../restore/restorable.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 

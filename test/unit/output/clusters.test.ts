@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clusterLines, sharedTerminal } from '../../../lib/output/clusters.ts'
 import type { ClusterRow, Event } from '../../../lib/output/events.ts'
 import { layout } from '../../../lib/output/screen.ts'
-import type { MemberRow } from '../../../lib/output/status-table.ts'
+import type { MemberRow } from '../../../runbooks/etcd/health/status/table.ts'
+import { clusterLines, sharedTerminal } from '../../../runbooks/etcd/launcher/clusters-table.ts'
 
 const row = (cluster: string, rest: Partial<ClusterRow> = {}): ClusterRow => ({
   cluster,

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { sharedTerminal } from '../../../lib/output/clusters.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import { canRewrite, wantsColor } from '../../../lib/output/screen.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
 import { displayWidth } from '../../../lib/util/text.ts'
+import { sharedTerminal } from '../../../runbooks/etcd/launcher/clusters-table.ts'
 import { progress, step, stepEnd } from './recorded.ts'
 
 /** A screen that understands what the live line uses: newline, carriage return, cursor up, erase below. */

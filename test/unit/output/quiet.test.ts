@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sharedTerminal } from '../../../lib/output/clusters.ts'
 import { type Event, emitter, quietly } from '../../../lib/output/events.ts'
+import { sharedTerminal } from '../../../runbooks/etcd/launcher/clusters-table.ts'
 
 const plan: Event = { event: 'note', message: 'the plan' }
 const end: Event = { event: 'end', exit: 0, changed: 1, failed: 0, hosts: 1, ms: 1, ok: 0 }

@@ -2,10 +2,16 @@ import assert from 'node:assert/strict'
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { KeyAlgorithm } from '../../../lib/inventory/cluster.ts'
-import { daysLeft, inspectCertificate, san, sansOf, splitPem } from '../../../lib/pki/certificate.ts'
-import { issue, serialAndDates, signCertificate } from '../../../lib/pki/issue.ts'
-import { algorithmOf, type KeyPair, newKey } from '../../../lib/pki/keys.ts'
+import type { KeyAlgorithm } from '../../../runbooks/etcd/inventory/cluster.ts'
+import {
+  daysLeft,
+  inspectCertificate,
+  san,
+  sansOf,
+  splitPem,
+} from '../../../runbooks/etcd/pki/certificate.ts'
+import { issue, serialAndDates, signCertificate } from '../../../runbooks/etcd/pki/issue.ts'
+import { algorithmOf, type KeyPair, newKey } from '../../../runbooks/etcd/pki/keys.ts'
 import { authority, later, NOW, spec } from './fixtures.ts'
 import { certificateFolder, openssl } from './openssl.ts'
 

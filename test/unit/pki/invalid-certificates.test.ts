@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
-import { prepareCertificates } from '../../../lib/pki/prepare.ts'
+import { prepareCertificates } from '../../../runbooks/etcd/pki/prepare.ts'
 import { NO_PROMPTS } from './fixtures.ts'
 import { type CertificateFolder, openssl, providedCertificates } from './openssl.ts'
 

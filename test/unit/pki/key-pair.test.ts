@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { test } from 'node:test'
-import { render } from '../../../lib/core/script.ts'
-import { keyPair } from '../../../lib/pki/host-certificates.ts'
-import { newKey } from '../../../lib/pki/keys.ts'
+import { render } from '../../../lib/steps/script.ts'
+import { keyPair } from '../../../runbooks/etcd/pki/host-certificates.ts'
+import { newKey } from '../../../runbooks/etcd/pki/keys.ts'
 import { call, mine, sandbox } from '../sandbox.ts'
 import { cluster, memberWith, uploadsOf } from './fixtures.ts'
 

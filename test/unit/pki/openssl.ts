@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 import { cluster } from './fixtures.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
-import { peerGuard, requirePeerGuard } from '../../../lib/pki/peer-guard.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { peerGuard, requirePeerGuard } from '../../../runbooks/etcd/pki/peer-guard.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
 const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {

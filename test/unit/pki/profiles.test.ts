@@ -1,9 +1,15 @@
 import assert from 'node:assert/strict'
 import { createPublicKey } from 'node:crypto'
 import { test } from 'node:test'
-import { sansOf } from '../../../lib/pki/certificate.ts'
-import { newKey } from '../../../lib/pki/keys.ts'
-import { caSpec, clientSpec, HAPROXY_USER, peerSpec, serverSpec } from '../../../lib/pki/profiles.ts'
+import { sansOf } from '../../../runbooks/etcd/pki/certificate.ts'
+import { newKey } from '../../../runbooks/etcd/pki/keys.ts'
+import {
+  caSpec,
+  clientSpec,
+  HAPROXY_USER,
+  peerSpec,
+  serverSpec,
+} from '../../../runbooks/etcd/pki/profiles.ts'
 import { cluster, host } from './fixtures.ts'
 
 const demo = cluster('/tmp')

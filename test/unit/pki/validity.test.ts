@@ -1,10 +1,14 @@
 import assert from 'node:assert/strict'
 import { createPublicKey } from 'node:crypto'
 import { test } from 'node:test'
-import { type CertificateSpec, certificatesIn, readableCertificates } from '../../../lib/pki/certificate.ts'
-import { issue, serialAndDates, signCertificate } from '../../../lib/pki/issue.ts'
-import { newKey } from '../../../lib/pki/keys.ts'
-import { faultsOf, whyReissue } from '../../../lib/pki/validity.ts'
+import {
+  type CertificateSpec,
+  certificatesIn,
+  readableCertificates,
+} from '../../../runbooks/etcd/pki/certificate.ts'
+import { issue, serialAndDates, signCertificate } from '../../../runbooks/etcd/pki/issue.ts'
+import { newKey } from '../../../runbooks/etcd/pki/keys.ts'
+import { faultsOf, whyReissue } from '../../../runbooks/etcd/pki/validity.ts'
 import { authority, later, NOW, spec } from './fixtures.ts'
 
 const ca = await authority()

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
-import { inspect } from '../../../lib/cluster/state.ts'
-import type { ClusterSpec, HostSpec } from '../../../lib/inventory/cluster.ts'
-import { type Finding, findingsOn } from '../../../lib/preflight/findings.ts'
 import type { Unit } from '../../../lib/ssh/batch.ts'
 import type { Clock } from '../../../lib/ssh/connection.ts'
+import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
+import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { type Finding, findingsOn } from '../../../runbooks/tasks/00-preflight/findings.ts'
 import { cluster as demo, loadBalancer } from '../cluster-spec.ts'
 import { fakeCluster } from '../fake-hosts.ts'
 

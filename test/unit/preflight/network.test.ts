@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
-import { sh } from '../../../lib/core/script.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { sandbox } from '../sandbox.ts'
 import { brief, cluster, onlyFinding } from './machines.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sh } from '../../../lib/core/script.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { sandbox } from '../sandbox.ts'
 
 const WITHOUT_APT = sh`command() { [ "$2" = dnf ]; }`

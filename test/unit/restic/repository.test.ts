@@ -2,13 +2,17 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { listManifests } from '../../../lib/backup/manifest.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
-import { copyService, copyState } from '../../../lib/inventory/paths.ts'
-import type { Elsewhere } from '../../../lib/inventory/schema/elsewhere.ts'
-import { environmentOf, requireOwnPkiPassword } from '../../../lib/restic/credentials.ts'
-import { copyPki } from '../../../lib/restic/pki.ts'
-import { createRepository, repositoryExists, restic } from '../../../lib/restic/repository.ts'
+import { listManifests } from '../../../runbooks/etcd/backup/manifest.ts'
+import { environmentOf, requireOwnPkiPassword } from '../../../runbooks/etcd/backup/restic/credentials.ts'
+import { copyPki } from '../../../runbooks/etcd/backup/restic/pki.ts'
+import {
+  createRepository,
+  repositoryExists,
+  restic,
+} from '../../../runbooks/etcd/backup/restic/repository.ts'
+import { copyService, copyState } from '../../../runbooks/etcd/inventory/paths.ts'
+import type { Elsewhere } from '../../../runbooks/etcd/inventory/schema/elsewhere.ts'
 import { manifestAt, snapshotOf } from '../backup/fixture.ts'
 import { loaded, withLines } from '../inventory/helper.ts'
 import { CHAIN, PLAINTEXT, withConfig } from '../members/started.ts'

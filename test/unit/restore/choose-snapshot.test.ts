@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { Manifest } from '../../../lib/backup/manifest.ts'
 import type { Problem } from '../../../lib/errors/problem.ts'
+import type { Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { restorable } from './restorable.ts'
 

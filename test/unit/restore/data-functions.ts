@@ -1,4 +1,4 @@
-import { isInDirectory } from '../../../lib/inventory/paths.ts'
+import { isInDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import type { Machine } from '../simulated-machine.ts'
 import type { More } from '../simulation.ts'
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type Marker, parseMarker, timestampOf } from '../../../lib/members/marker.ts'
-import { sameHashes } from '../../../lib/restore/checks.ts'
+import { type Marker, parseMarker, timestampOf } from '../../../runbooks/etcd/service/marker.ts'
+import { sameHashes } from '../../../runbooks/tasks/09-restore/checks.ts'
 
 const marker: Marker = {
   format: 1,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restoreMarker } from '../../../lib/inventory/paths.ts'
+import { restoreMarker } from '../../../runbooks/etcd/inventory/paths.ts'
 import { runbooks } from '../../runbook-pages.ts'
 import { cluster } from '../cluster-spec.ts'
 import { simulate } from '../simulation.ts'

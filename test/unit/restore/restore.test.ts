@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dataDirectory } from '../../../lib/inventory/paths.ts'
 import { shellFunctions } from '../../../lib/ssh/connection.ts'
+import { dataDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { killed, moments } from '../kill.ts'
 import { Killed } from '../simulation.ts'

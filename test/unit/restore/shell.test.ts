@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { sh } from '../../../lib/core/script.ts'
-import { sha256 } from '../../../lib/system/files.ts'
+import { sha256 } from '../../../lib/resources/files.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { withChecksum } from '../backup/fixture.ts'
 import { call, sandbox } from '../sandbox.ts'
 

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { balancerSsl, clientCaFile, configFile, pair, peerCaFile } from '../../../lib/inventory/paths.ts'
-import { permissionRules } from '../../../lib/status/cis-benchmark.ts'
+import { permissionRules } from '../../../runbooks/etcd/health/status/cis-benchmark.ts'
+import {
+  balancerSsl,
+  clientCaFile,
+  configFile,
+  pair,
+  peerCaFile,
+} from '../../../runbooks/etcd/inventory/paths.ts'
 import { config, demo, type Hosts, statusWith, TLS } from './fixture.ts'
 
 const violations = async (hosts: Hosts, spec = demo) =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { test } from 'node:test'
-import * as paths from '../../../lib/inventory/paths.ts'
+import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
 import { manifestAt } from '../backup/fixture.ts'
 import { authority } from '../pki/fixtures.ts'
 import {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { memberTable } from '../../../lib/status/rows.ts'
-import { readStatus } from '../../../lib/status/status.ts'
+import { memberTable } from '../../../runbooks/etcd/health/status/rows.ts'
+import { readStatus } from '../../../runbooks/etcd/health/status/status.ts'
 import { clusterWith, DOWN, demo, entry, type Hosts, NO_SSH, onAllMembers, statusWith } from './fixture.ts'
 
 const NO_LEADER = { status: { leaderId: '0' }, list: false } as const

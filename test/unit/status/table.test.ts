@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { layout } from '../../../lib/output/screen.ts'
-import { type MemberRow, statusTable } from '../../../lib/output/status-table.ts'
 import { tableLines } from '../../../lib/output/table.ts'
 import { ago, bytes, listed } from '../../../lib/util/text.ts'
+import { type MemberRow, statusTable } from '../../../runbooks/etcd/health/status/table.ts'
 
 const row = (rest: Partial<MemberRow>): MemberRow => ({
   member: 'etcd1',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { keepalivedConfig } from '../../../lib/inventory/paths.ts'
-import { MANAGED } from '../../../lib/system/files.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
+import { keepalivedConfig } from '../../../runbooks/etcd/inventory/paths.ts'
 import { demo, type Hosts, lb1, NO_SSH, statusWith } from './fixture.ts'
 
 const two = { ...demo, loadBalancers: [lb1, { ...lb1, name: 'lb2', machine: 'lb2', address: '10.0.0.22' }] }

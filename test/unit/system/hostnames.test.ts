@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ClusterSpec } from '../../../lib/inventory/cluster.ts'
-import { hostsEntries } from '../../../lib/system/hostnames.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { hostsEntries } from '../../../runbooks/etcd/network/hostnames.ts'
 import { fakeCluster } from '../fake-hosts.ts'
 import { loaded } from '../inventory/helper.ts'
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { readdirSync, statSync } from 'node:fs'
 import { test } from 'node:test'
-import type { Host } from '../../../lib/core/host.ts'
-import { block, sha256 } from '../../../lib/system/files.ts'
+import { block, sha256 } from '../../../lib/resources/files.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import { call, mine, sandbox } from '../sandbox.ts'
 
 const put = (path: string, text: string, mode = '0640') =>

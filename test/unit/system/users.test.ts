@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { user } from '../../../lib/system/users.ts'
+import { user } from '../../../lib/resources/users.ts'
 import { cluster } from '../cluster-spec.ts'
 import { fakeCluster } from '../fake-hosts.ts'
 

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Run, Runbook } from '../../../lib/core/run.ts'
-import { etcdBinaries } from '../../../lib/install/release.ts'
-import { configFile, startedLink, UNIT } from '../../../lib/inventory/paths.ts'
-import { memberSettings } from '../../../lib/members/settings.ts'
-import { running } from '../../../lib/system/systemd.ts'
+import { running } from '../../../lib/resources/systemd.ts'
+import type { Run, Runbook } from '../../../lib/steps/run.ts'
+import startCluster from '../../../runbooks/04-cluster.ts'
+import upgrade from '../../../runbooks/10-upgrade.ts'
+import { etcdBinaries } from '../../../runbooks/etcd/install/release.ts'
+import { configFile, startedLink, UNIT } from '../../../runbooks/etcd/inventory/paths.ts'
+import { memberSettings } from '../../../runbooks/etcd/service/settings.ts'
 import {
   incompatibleSetting,
   passwordsAtRisk,
   unsupportedVersionChange,
   v2Keys,
-} from '../../../lib/upgrade/checks.ts'
-import { frequentSnapshots } from '../../../lib/upgrade/raft-snapshot.ts'
-import startCluster from '../../../runbooks/04-cluster.ts'
-import upgrade from '../../../runbooks/10-upgrade.ts'
+} from '../../../runbooks/tasks/10-upgrade/checks.ts'
+import { frequentSnapshots } from '../../../runbooks/tasks/10-upgrade/raft-snapshot.ts'
 import { cluster } from '../cluster-spec.ts'
 import { asked, serving } from '../fake-members.ts'
 import { killedRuns } from '../kill.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Finding } from '../../../../lib/output/status-table.ts'
+import type { Finding } from '../../../../runbooks/etcd/health/status/table.ts'
 import type { Passed } from '../../case.ts'
 import { endOf, errorOf, mustRun, outputOf, startRun } from '../../run.ts'
 import { eventually, shell, type Testbed } from '../../testbed.ts'

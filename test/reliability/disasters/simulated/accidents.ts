@@ -1,5 +1,5 @@
-import { dataDirectory, isInDirectory, walFilesDirectory } from '../../../../lib/inventory/paths.ts'
-import type { Finding } from '../../../../lib/output/status-table.ts'
+import type { Finding } from '../../../../runbooks/etcd/health/status/table.ts'
+import { dataDirectory, isInDirectory, walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import type { Hosts } from './hosts.ts'
 import type { Data, Node } from './raft.ts'
 

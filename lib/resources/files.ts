@@ -1,0 +1,195 @@
+import { createHash } from 'node:crypto'
+import { basename } from 'node:path'
+import { refused } from '../errors/problem.ts'
+import { unifiedDiff } from '../output/diff.ts'
+import type { Resource } from '../steps/ensure.ts'
+import type { Host } from '../steps/host.ts'
+import { sh, upload } from '../steps/script.ts'
+
+/** Every managed file contains this text. */
+export const MANAGED = 'Managed by etcd-runbooks'
+/** The first line of files that people read. */
+export const HEADER = `# ${MANAGED}. A change made here is undone by the next run.`
+export const UNITS = '/etc/systemd/system/'
+
+export type Attributes = { owner: string; group: string; mode: string }
+
+const attributes = ({ owner = 'root', group = owner, mode = '0644' }: Partial<Attributes>): Attributes => ({
+  owner,
+  group,
+  mode,
+})
+
+/** `mode 0644 -> 0640, owner root -> etcd`; empty if nothing differs. */
+export const difference = (wanted: Attributes, found: Attributes): string =>
+  (['mode', 'owner', 'group'] as const)
+    .filter(key => wanted[key] !== found[key])
+    .map(key => `${key} ${found[key]} -> ${wanted[key]}`)
+    .join(', ')
+
+/** In lowercase hex, as sha256sum prints it. */
+export const sha256 = (text: string | Buffer): string => createHash('sha256').update(text).digest('hex')
+
+type FileOptions = Partial<Attributes> & {
+  /** Returns the part of the text that a running service reads. It restarts only if that part changes. */
+  effective?: (text: string) => string
+  /** Identifies a managed file that cannot contain a comment. */
+  marker?: string
+  /** A command that must accept the new file before it replaces the old file. */
+  checkedBy?: string
+  /** The package that ships this file. Its unchanged version is replaced without --adopt, and kept as .before. */
+  from?: string
+  /** Also show the diff of a new file. */
+  shown?: boolean
+  /** Show only checksums. */
+  secret?: boolean
+}
+
+/** For `effective`: every change of the text needs a restart. */
+export const whole = (text: string): string => text
+
+/** Whether a configuration file is unchanged since the package `name` installed it. */
+export const isAsPackaged = async (host: Host, path: string, name: string): Promise<boolean> =>
+  (await host.output(`if command -v dpkg-query; then
+  dpkg-query -W -f '\${Conffiles}\\n' ${name} | grep "^ ${path} $(md5sum <${path} | cut -c1-32)"
+else
+  ! rpm -V ${name} | grep " ${path}$"
+fi`)) !== undefined
+
+/** A file, replaced atomically. An unmanaged file is refused. With --adopt it is replaced, and kept as .before. */
+export const file =
+  (path: string, content: string | Buffer, options: FileOptions = {}): Resource =>
+  async host => {
+    const text = String(content)
+    const { effective, marker = MANAGED, checkedBy, from, shown, secret } = options
+    const wanted = attributes(options)
+    const words = [path, wanted.mode, wanted.owner, wanted.group]
+    const sum = sha256(content)
+    const resource = `file ${path}`
+    const found = await host.file(path)
+    if (found?.type === 'file' && found.sha256 === sum) {
+      const how = difference(wanted, found)
+      return how ? { resource, how, script: sh`set_attributes ${words}` } : undefined
+    }
+    const before = found && !secret ? ((await host.text(path)) ?? '') : ''
+    const isManaged = !found || (found.type === 'file' && (secret || before.includes(marker)))
+    const isMasked = path.startsWith(UNITS) && found?.target === '/dev/null'
+    // An unmanaged file that is not world-readable can hold secrets in any format.
+    const isHidden = secret || (!isManaged && !/[4-7]$/.test(found.mode))
+    const diff = isHidden ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
+    const unmanaged =
+      isManaged || (from && (await isAsPackaged(host, path, from)))
+        ? undefined
+        : unmanagedFile(host, `${path} ${isMasked ? 'is masked' : 'was not written by these runbooks'}`, diff)
+    return {
+      resource,
+      how: !found ? 'create' : isManaged ? 'update' : 'replace',
+      diff: found || shown ? diff : undefined,
+      unmanaged,
+      script: sh`
+        ${isManaged ? [] : sh`keep_before ${path}`}
+        ${checkedBy ? sh`checked_by ${checkedBy.split(' ')}` : []}
+        put_file ${words} ${sum} ${upload(content)}`,
+      daemonReload: path.startsWith(UNITS),
+      restarts: effective && (!found || effective(before) !== effective(text)),
+    }
+  }
+
+const unmanagedFile = (host: Host, message: string, output?: string) =>
+  refused(`${message}, on ${host.name}`, {
+    host: `${host.name} (${host.address})`,
+    output,
+    state: 'it was not changed',
+    next: 'move it away, or add --adopt to replace it and keep a copy as .before',
+  })
+
+/** Removes a managed file. An unmanaged file stays. */
+export const noFile =
+  (path: string, { restarts = false } = {}): Resource =>
+  async host => {
+    const text = await host.text(path)
+    if (!text?.includes(MANAGED)) return
+    const isUnit = path.startsWith(UNITS) && path.endsWith('.service')
+    return {
+      resource: `file ${path}`,
+      how: 'remove',
+      diff: isUnit || text.startsWith('#!/bin/') ? undefined : unifiedDiff(text, ''),
+      script: sh`
+        ${isUnit ? sh`disable_unit --now ${basename(path)}` : []}
+        remove_file ${path}`,
+      daemonReload: path.startsWith(UNITS),
+      restarts,
+    }
+  }
+
+/** A directory. What is in it is never touched. */
+export const directory =
+  (path: string, options: Partial<Attributes> = {}): Resource =>
+  async host => {
+    const wanted = attributes({ mode: '0755', ...options })
+    const found = await host.file(path)
+    if (found && found.type !== 'directory')
+      throw refused(`${path} on ${host.name} is a ${found.type}, not a directory`, {
+        because: found.target && `it points to ${found.target}, which may be on a disk that is not mounted`,
+        state: 'it was not changed',
+        next: 'move it aside by hand, then run this again',
+      })
+    const how = found ? difference(wanted, found) : 'create'
+    if (!how) return
+    return {
+      resource: `directory ${path}`,
+      how,
+      script: sh`make_directory ${path} ${wanted.mode} ${wanted.owner} ${wanted.group}`,
+    }
+  }
+
+/** A symbolic link, switched by one rename. */
+export const link =
+  (path: string, target: string): Resource =>
+  async host => {
+    const found = await host.file(path)
+    if (found?.type === 'link' && found.target === target) return
+    const put = sh`put_link ${path} ${target}`
+    const resource = `link ${path}`
+    if (!found) return { resource, how: `create, to ${target}`, script: put }
+    if (found.type === 'link') return { resource, how: `${found.target} -> ${target}`, script: put }
+    return {
+      resource,
+      how: `replace by a link to ${target}`,
+      unmanaged: unmanagedFile(host, `${path} is a ${found.type} that these runbooks did not put there`),
+      script: sh`
+        keep_before ${path}
+        ${put}`,
+    }
+  }
+
+/** A marked block in an unmanaged file. Without `lines`, the block is removed. The rest of the file stays byte for byte. */
+export const block =
+  (path: string, name: string, lines: string[]): Resource =>
+  async host => {
+    const [found, text = ''] = await Promise.all([host.file(path), host.text(path)])
+    if (!lines.length && !text.includes(`# BEGIN ${name}\n`)) return
+    if (found && found.type !== 'file')
+      throw refused(`${path} on ${host.name} is a ${found.type}, and a block can only be added to a file`, {
+        state: 'it was not changed',
+        next: 'put a plain file in its place by hand',
+      })
+    const [begin, end] = [`# BEGIN ${name}`, `# END ${name}`]
+    const present = text ? text.replace(/\n$/, '').split('\n') : []
+    // A BEGIN line without an END line is not a block: the lines below it may be unmanaged.
+    const last = present.findIndex((line, at) => line === end && present.lastIndexOf(begin, at) >= 0)
+    const [from, to] =
+      last < 0 ? [present.length, present.length] : [present.lastIndexOf(begin, last), last + 1]
+    const wanted = lines.length ? [begin, ...lines, end] : []
+    if (present.slice(from, to).join('\n') === wanted.join('\n')) return
+    return {
+      resource: `block ${name} in ${path}`,
+      how: last < 0 ? 'add the block' : `${lines.length ? 'update' : 'remove'} the block`,
+      diff: unifiedDiff(text, `${present.toSpliced(from, to - from, ...wanted).join('\n')}\n`),
+      script: sh`put_block ${path} ${begin} ${end} ${upload(wanted.map(line => `${line}\n`).join(''))}`,
+    }
+  }
+
+/** Whether the file has the header of these runbooks. */
+export const isManaged = async (host: Host, path: string): Promise<boolean> =>
+  (await host.text(path))?.includes(MANAGED) === true

@@ -1,0 +1,99 @@
+import { randomBytes } from 'node:crypto'
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { basename, dirname, join, relative } from 'node:path'
+import { type Details, failed, Problem, usage } from '../errors/problem.ts'
+import { unifiedDiff } from '../output/diff.ts'
+import type { Run } from '../steps/run.ts'
+
+/** The problem for a local file that cannot be read. Rethrows errors that are not from the file system. */
+export const unreadable = (error: unknown, path: string, details: Details): Problem => {
+  const { code } = error as NodeJS.ErrnoException
+  if (error instanceof Problem || !code) throw error
+  return usage(`${path} ${code === 'ENOENT' ? 'is missing' : `cannot be read (${code})`}`, details)
+}
+
+/** Whether only the owner can access a file or directory. */
+export const isPrivate = (path: string): boolean => (statSync(path).mode & 0o077) === 0
+
+/** @throws Problem exit 2 if other users can read this secret file */
+export const requirePrivate = (path: string, because: string): void => {
+  if (isPrivate(path)) return
+  const mode = (statSync(path).mode & 0o777).toString(8).padStart(4, '0')
+  throw usage(`${path} can be read by others (mode ${mode})`, { because, next: `chmod 600 ${path}` })
+}
+
+/** Undefined if the file does not exist. */
+export const textOf = (path: string): string | undefined =>
+  existsSync(path) ? readFileSync(path, 'utf8') : undefined
+
+/** A timestamped path for the old version of a file or directory. */
+export const backupPath = (path: string): string =>
+  `${path}.before-${new Date().toISOString().replace(/[-:.]/g, '')}`
+
+/** Calls fsync(2) on a file or directory. */
+export const sync = (path: string): void => {
+  const handle = openSync(path, 'r')
+  try {
+    fsyncSync(handle)
+  } finally {
+    closeSync(handle)
+  }
+}
+
+/** Writes a file atomically and durably. */
+export const replaceFile = (path: string, content: string | Buffer, mode: number): void => {
+  const part = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString('hex')}.part`)
+  try {
+    writeFileSync(part, content, { flag: 'wx', mode })
+    sync(part)
+    renameSync(part, path)
+  } finally {
+    rmSync(part, { force: true })
+    sync(dirname(path))
+  }
+}
+
+/** Like `replaceFile`, but keeps an existing file. The cluster lock prevents a race between runs. */
+export const writeOnce = (path: string, content: string | Buffer, mode: number): void => {
+  if (!existsSync(path)) replaceFile(path, content, mode)
+}
+
+/** A step that writes local files, given by name, if they differ. A dry run shows the diff. */
+export const ensureLocalFiles = async (
+  run: Run,
+  title: string,
+  folder: string,
+  texts: Record<string, string>,
+) => {
+  const shown = relative(run.cluster.inventory.directory, folder)
+  const before = (name: string) => textOf(join(folder, name))
+  const changed = Object.entries(texts).filter(([name, text]) => before(name) !== text)
+  const notes = changed.map(([name, text]) => {
+    const old = before(name)
+    const change = old === undefined ? { how: 'create' } : { how: 'update', diff: unifiedDiff(old, text) }
+    return { host: 'here', what: `file ${shown}/${name}`, ...change }
+  })
+  const write = () => {
+    try {
+      mkdirSync(folder, { recursive: true })
+      for (const [name, text] of changed) replaceFile(join(folder, name), text, 0o644)
+    } catch (error) {
+      throw failed(`${folder} cannot be written`, {
+        because: (error as Error).message,
+        next: 'make it writable and run this again',
+      })
+    }
+  }
+  if (changed.length) await run.changeLocally(title, write, { notes })
+}

@@ -1,0 +1,139 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { refused } from '../../../lib/errors/problem.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { count } from '../../../lib/util/text.ts'
+import { restoreCommand } from '../../tasks/09-restore/options.ts'
+import { queryEndpoint } from '../cluster/endpoint.ts'
+import { type ClusterState, inspect, inspectMember, leader, serving } from '../cluster/state.ts'
+import { backupsOn, type Manifest, newestFirst, parseManifest } from './manifest.ts'
+import { copiesElsewhere } from './restic/copies.ts'
+import type { Snapshot } from './snapshot.ts'
+
+// Finds the backups of a cluster, picks the latest, and compares backups with the running cluster.
+
+export const RESTORE = 'zx runbooks/09-restore.ts --snapshot'
+
+/** A backup on a member, in the restic repository, or else on this machine. */
+export type Backup = { manifest: Manifest; member?: Host; resticId?: string }
+
+/** With `member` or `resticId`, `path` exists only after the snapshot is fetched from there. */
+export type Source = Snapshot & Partial<Backup>
+
+/** A backup as a snapshot that is not fetched yet. */
+export const sourceOf = (cluster: Cluster, backup: Backup): Source => {
+  const { file, size, sha256, at } = backup.manifest
+  return { ...backup, path: join(cluster.backup.fetchTo, file), size, sha256, modified: new Date(at) }
+}
+
+/** The good backups on all reachable members. */
+export const memberBackups = async ({ members }: Cluster, read = backupsOn) => {
+  const backupsOf = async (member: Host) => (await read(member)).map(manifest => ({ member, manifest }))
+  return (await onAll(reachable(members), backupsOf)).flat()
+}
+
+/** Backups in backup.fetchTo on this machine. */
+export const localBackups = ({ name, backup: { fetchTo } }: Cluster): Manifest[] =>
+  (attempt(() => readdirSync(fetchTo)) ?? [])
+    .filter(file => file.endsWith('.json'))
+    .flatMap(file => attempt(() => parseManifest(readFileSync(join(fetchTo, file), 'utf8'))) ?? [])
+    .filter(({ cluster, file }) => cluster === name && existsSync(join(fetchTo, file)))
+
+/** Where backups are apart from the members, for messages. */
+export const otherPlaces = ({ backup: { fetchTo, elsewhere } }: Cluster): string =>
+  elsewhere ? `${fetchTo} or ${elsewhere.repository}` : fetchTo
+
+/** Also works for a member without a leader. 0 if the member does not answer. */
+export const revisionOf = async (host: Host): Promise<number> =>
+  (await inspectMember(host)).status?.revision ?? Number((await queryEndpoint(host)).status?.revision ?? 0)
+
+export type Content = { revision?: number; keys?: number }
+
+/** What the leader holds, or else the member with the highest revision. Empty if no member answers. */
+export const currentContent = async (cluster: Cluster): Promise<Content> => {
+  const leading = leader(await inspect(cluster))
+  const hosts = leading ? [leading] : reachable(cluster.members)
+  const revisions = await onAll(hosts, revisionOf)
+  const revision = Math.max(0, ...revisions)
+  if (!revision) return {}
+  // The response counts all keys despite the limit. A serializable read needs no quorum.
+  const countKeys = sh`etcdctl get '' --prefix --keys-only --limit=1 --consistency=s -w json`
+  const response = await hosts[revisions.indexOf(revision)]!.output(countKeys)
+  return { revision, keys: attempt(() => JSON.parse(response ?? '').count ?? 0) }
+}
+
+const highestFirst = (a: Manifest, b: Manifest) => b.revision - a.revision || newestFirst(a, b)
+
+/**
+ * The highest revision of the current cluster. Time cannot decide, because a partitioned member keeps saving old data.
+ * Without a backup of the running cluster, the current cluster is the one whose backups started last.
+ */
+export const pickLatest = <One extends Pick<Backup, 'manifest'>>(
+  { lists }: ClusterState,
+  backups: One[],
+): One | undefined => {
+  const oldestFirst = backups.toSorted((a, b) => newestFirst(b.manifest, a.manifest))
+  const ids = [...new Set(oldestFirst.map(({ manifest }) => manifest.clusterId))]
+  const id = ids.findLast(id => lists.some(running => running.id === id)) ?? ids.at(-1)
+  return backups
+    .filter(({ manifest }) => manifest.clusterId === id)
+    .toSorted((a, b) => highestFirst(a.manifest, b.manifest))[0]
+}
+
+/** `2026-11-21 10:00 UTC` */
+export const utcMinute = (time: Date | string): string =>
+  `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+
+/** `revision 7, 3 keys` */
+export const describeContent = ({ revision, keys }: Content): string =>
+  `revision ${revision ?? 'unknown'}, ${keys === undefined ? 'number of keys unknown' : count(keys, 'key')}`
+
+/** What a restore would change: `+20 keys, -3 revisions`. */
+export const difference = (snapshot: Content, now: Content): string => {
+  const change = (noun: string, to?: number, from?: number) =>
+    to === undefined || from === undefined ? [] : [`${to > from ? '+' : ''}${count(to - from, noun)}`]
+  const changes = [
+    ...change('key', snapshot.keys, now.keys),
+    ...change('revision', snapshot.revision, now.revision),
+  ]
+  return changes.join(', ') || 'unknown'
+}
+
+/** Refuses `latest` when another backup is probably the right one. Only the operator can decide that. */
+export const doubtAboutLatest = async (run: Run, latest: Manifest) => {
+  const { cluster } = run
+  const refuse = (message: string, other: Manifest) =>
+    refused(message, {
+      because: `${latest.file} has ${describeContent(latest)}. ${other.file} has ${describeContent(other)}`,
+      next: `Compare the backups, then restore one by its name:\n${RESTORE} list\nzx runbooks/${restoreCommand(run, ['--snapshot', other.file])}`,
+    })
+  const local = localBackups(cluster)
+  const copies = (await copiesElsewhere(cluster)).copies.map(({ manifest }) => manifest)
+  const all = [
+    ...(await memberBackups(cluster)).map(({ manifest }) => manifest),
+    ...local,
+    ...copies,
+  ].toSorted(highestFirst)
+  const { keys = Number.POSITIVE_INFINITY, revision, clusterId } = latest
+  // If the restore would change nothing, one missing key is suspicious. Otherwise half of the keys are.
+  const changesNothing =
+    serving(await inspect(cluster)).length > 0 && (await currentContent(cluster)).revision === revision
+  const fuller = all.find(
+    other =>
+      (other.clusterId === clusterId ? other.revision < revision : keys === 0) &&
+      (other.keys ?? 0) > (changesNothing ? keys : 2 * keys),
+  )
+  if (fuller) return refuse('The latest backup was taken after keys were deleted', fuller)
+  const higher = all.find(
+    other =>
+      (local.includes(other) || copies.includes(other)) &&
+      other.clusterId === clusterId &&
+      other.revision > revision,
+  )
+  if (!higher) return
+  const place = local.includes(higher) ? 'This machine' : 'The restic repository'
+  return refuse(`${place} has a backup with a higher revision than the members have`, higher)
+}

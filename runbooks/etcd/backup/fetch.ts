@@ -1,0 +1,99 @@
+import {
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { failed } from '../../../lib/errors/problem.ts'
+import type { Emit } from '../../../lib/output/events.ts'
+import { progressMeter } from '../../../lib/output/meter.ts'
+import { replaceFile } from '../../../lib/resources/local-files.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { dataTimeout } from '../inventory/data-timeout.ts'
+import { backupDirectory } from '../inventory/paths.ts'
+import type { Manifest } from './manifest.ts'
+import { type Snapshot, snapshotHash } from './snapshot.ts'
+
+/** Where a snapshot comes from. `name` labels the progress bar, `place` is like `on etcd1`, and `ifDamaged` is advice. */
+type Sender = {
+  name: string
+  place: string
+  ifDamaged: string
+  send: (write: (bytes: Buffer) => void) => Promise<unknown>
+}
+
+const requireSpace = (directory: string, { file, size }: Manifest, place: string): void => {
+  const { bavail, bsize } = statfsSync(directory)
+  if (bavail * bsize >= size) return
+  throw failed(`${directory} has no room for ${file}`, {
+    because: `the snapshot has ${size} bytes, and ${bavail * bsize} bytes are free`,
+    state: `the snapshot is good and stays ${place}`,
+    next: 'free some space or change backup.fetchTo in the inventory, then run the same command again',
+  })
+}
+
+/**
+ * Copies a snapshot to `backup.fetchTo` on this machine, and verifies it on the way. The file gets its name only after
+ * it matches the manifest. The manifest is written last.
+ * @throws Problem exit 1 if the disk is too full, or if the copy differs
+ */
+export const receiveBackup = async (
+  cluster: ClusterSpec,
+  manifest: Manifest,
+  emit: Emit,
+  { name, place, ifDamaged, send }: Sender,
+): Promise<Snapshot> => {
+  const directory = cluster.backup.fetchTo
+  mkdirSync(directory, { recursive: true, mode: 0o700 })
+  requireSpace(directory, manifest, place)
+  const path = join(directory, manifest.file)
+  const part = `${path}.part`
+  rmSync(part, { force: true })
+  const handle = openSync(part, 'wx', 0o600)
+  const { size, sha256 } = manifest
+  const hash = snapshotHash(size)
+  const showProgress = progressMeter(emit, name, 'fetch', size)
+  let received = 0
+  const write = (bytes: Buffer) => {
+    hash.update(bytes)
+    writeFileSync(handle, bytes)
+    received += bytes.length
+    showProgress(received)
+  }
+  try {
+    await send(write)
+    if (hash.digest() !== sha256)
+      throw failed(`The copy of ${manifest.file} is damaged`, {
+        because: received === size ? 'its checksum does not match' : `${received} of ${size} bytes arrived`,
+        state: `the copy was deleted. The snapshot stays ${place}`,
+        next: ifDamaged,
+      })
+    fsyncSync(handle)
+    renameSync(part, path)
+  } finally {
+    closeSync(handle)
+    rmSync(part, { force: true })
+  }
+  replaceFile(path.replace(/db$/, 'json'), `${JSON.stringify(manifest)}\n`, 0o600)
+  return { path, size, sha256, modified: new Date(manifest.at), manifest }
+}
+
+/** `receiveBackup` for a file on a member. */
+export const fetchBackup = (
+  host: Host,
+  manifest: Manifest,
+  emit: Emit,
+  from = `${backupDirectory(host.cluster)}/${manifest.file}`,
+): Promise<Snapshot> =>
+  receiveBackup(host.cluster, manifest, emit, {
+    name: host.name,
+    place: `on ${manifest.member}`,
+    ifDamaged: `run the same command again. If it fails again, check the disk of ${host.name}`,
+    send: stdout => host.$({ ...dataTimeout(host.cluster), stdout })`cat ${from}`,
+  })

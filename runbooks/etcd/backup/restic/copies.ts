@@ -1,0 +1,71 @@
+import { failed, type Problem, toProblem, warning } from '../../../../lib/errors/problem.ts'
+import type { FactCache } from '../../../../lib/steps/facts.ts'
+import type { Cluster } from '../../../../lib/steps/host.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
+import { dataTimeout } from '../../inventory/data-timeout.ts'
+import { receiveBackup } from '../fetch.ts'
+import { goodBackups, type Manifest } from '../manifest.ts'
+import { restic, resticSnapshots } from './repository.ts'
+
+/** A backup in the repository that a member has read back. */
+type Copy = { resticId: string; manifest: Manifest }
+type Listing = { copies: Copy[]; problem?: Problem }
+
+/** The manifest is in a tag, as base64, so one request lists all copies. */
+const copiesIn = ({ id, tags }: { id: string; tags: string[] }): Copy[] =>
+  tags
+    .flatMap(tag => goodBackups(String(Buffer.from(tag.replace('manifest=', ''), 'base64'))))
+    .map(manifest => ({ resticId: id, manifest }))
+
+const list = async (cluster: Cluster): Promise<Listing> => {
+  const { elsewhere } = cluster.backup
+  try {
+    const found = elsewhere ? await resticSnapshots(cluster, elsewhere, 'verified') : []
+    return { copies: found.flatMap(copiesIn) }
+  } catch (error) {
+    return { copies: [], problem: toProblem(error) }
+  }
+}
+
+const listings = new WeakMap<FactCache, Promise<Listing>>()
+
+/** The copies in `backup.elsewhere`, read once in a run. It never throws, so other backups stay usable. */
+export const copiesElsewhere = (cluster: Cluster): Promise<Listing> => {
+  if (!listings.has(cluster.facts)) listings.set(cluster.facts, list(cluster))
+  return listings.get(cluster.facts)!
+}
+
+/** A warning if the repository cannot be read. */
+export const unlistedCopies = async (cluster: Cluster): Promise<Problem | undefined> => {
+  const { problem } = await copiesElsewhere(cluster)
+  if (!problem) return
+  const { output, because = output, next } = problem.details
+  const lines = [`${problem.message}, so the copies are left out`, because]
+  return warning(lines.filter(Boolean).join('\n'), { next })
+}
+
+/** The step that downloads a copy to `backup.fetchTo`, and verifies it. Other backups need no step. */
+export const fetchFromRepository = async (
+  run: Run,
+  { resticId, manifest }: Partial<Copy>,
+  { inDryRun = false } = {},
+): Promise<void> => {
+  if (!resticId || !manifest) return
+  const { cluster, emit } = run
+  const words = ['dump', '--no-lock', resticId, `/${manifest.file}`]
+  const chooseAnother = 'choose another backup:\nzx runbooks/09-restore.ts --snapshot list'
+  const send = (stdout: (bytes: Buffer) => void) =>
+    restic(cluster.backup.elsewhere!, words, { ...dataTimeout(cluster), stdout }).catch(error => {
+      const { details } = toProblem(error)
+      throw failed(`Cannot fetch ${manifest.file} from the restic repository`, {
+        ...details,
+        next: `${details.next}\nOr ${chooseAnother}`,
+      })
+    })
+  const source = { name: 'restic', place: 'in the repository', ifDamaged: chooseAnother, send }
+  await run.changeLocally(
+    'Fetch the backup from the restic repository',
+    () => receiveBackup(cluster, manifest, emit, source),
+    { ...dataTimeout(cluster), required: true, temporary: inDryRun },
+  )
+}

@@ -1,0 +1,90 @@
+import { readFileSync } from 'node:fs'
+import { usage } from '../../../../lib/errors/problem.ts'
+import { requirePrivate, unreadable } from '../../../../lib/resources/local-files.ts'
+import { Secret } from '../../../../lib/util/secret.ts'
+import type { ClusterSpec } from '../../inventory/cluster.ts'
+import { type Elsewhere, sftpDestination } from '../../inventory/schema/elsewhere.ts'
+
+const NAMED = 'backup.elsewhere in the inventory names it'
+
+const readFile = (path: string, { isSecret = true } = {}): string => {
+  try {
+    if (isSecret) requirePrivate(path, 'it gives access to the restic repository')
+    const text = readFileSync(path, 'utf8').trim()
+    if (!text) throw usage(`${path} is empty`, { because: NAMED, next: 'see docs/restic.md, “Set up”' })
+    return text
+  } catch (error) {
+    throw unreadable(error, path, { because: NAMED, next: 'put the file there, or correct the path' })
+  }
+}
+
+/** These variables would override the inventory. */
+const RESERVED = /^RESTIC_(REPOSITORY|PASSWORD)/
+
+const variablesIn = (path: string): [string, string][] =>
+  readFile(path)
+    .split('\n')
+    .map(line => line.trim())
+    .filter(line => line && !line.startsWith('#'))
+    .map(line => {
+      const [, name, , value = ''] = /^(?:export +)?([A-Za-z_]\w*)=(["']?)(.*)\2$/.exec(line) ?? []
+      if (!name)
+        throw usage(`${path} has a line that is not NAME=value`, { next: 'correct or remove that line' })
+      if (RESERVED.test(name))
+        throw usage(`${path} sets ${name}`, { next: 'remove that line. backup.elsewhere has this setting' })
+      return [name, value]
+    })
+
+/** The variables that open a repository. @throws Problem exit 2 */
+export const environmentOf = ({
+  repository,
+  passwordFile,
+  environmentFile,
+}: Elsewhere): [string, Secret][] => {
+  const own = Object.fromEntries(environmentFile ? variablesIn(environmentFile) : [])
+  // restic before 0.16.1 reads these two only from the URL.
+  const { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWORD: password = '' } = own
+  const login = user ? `${encodeURIComponent(user)}:${encodeURIComponent(password)}@` : ''
+  return Object.entries({
+    ...own,
+    RESTIC_REPOSITORY: repository.replace(/(?<=^rest:https?:\/\/)/, login),
+    RESTIC_PASSWORD: readFile(passwordFile),
+  }).map(([name, value]) => [name, new Secret(value)])
+}
+
+/** The ssh key and the host keys of an SFTP repository. @throws Problem exit 2 */
+export const sshKeysOf = ({ repository, identityFile, knownHostsFile }: Elsewhere) =>
+  sftpDestination(repository)
+    ? {
+        identity: new Secret(`${readFile(identityFile!)}\n`),
+        knownHosts: new Secret(`${readFile(knownHostsFile!, { isSecret: false })}\n`),
+      }
+    : undefined
+
+/** restic's global flags. Without a cache, every read comes from the repository. */
+export const flagsOf = ({ repository, identityFile, knownHostsFile }: Elsewhere): string[] => {
+  const destination = sftpDestination(repository)
+  if (!destination) return ['--no-cache']
+  const options = [
+    `IdentityFile="${identityFile}"`,
+    `UserKnownHostsFile="${knownHostsFile}"`,
+    ...['IdentitiesOnly=yes', 'StrictHostKeyChecking=yes', 'UpdateHostKeys=no', 'BatchMode=yes'],
+    ...['ConnectTimeout=15', 'ServerAliveInterval=15'],
+  ]
+  const command = `ssh ${options.map(option => `'-o${option}'`).join(' ')} -s ${destination} sftp`
+  // restic parses the value of --option as CSV.
+  return ['--no-cache', `--option="sftp.command=${command.replaceAll('"', '""')}"`]
+}
+
+/** The settings of the repository for `pki.directory`, if there is one. */
+export const pkiRepository = ({ backup: { elsewhere } }: ClusterSpec): Elsewhere | undefined =>
+  elsewhere?.pki && { ...elsewhere, ...elsewhere.pki }
+
+/** @throws Problem exit 2 if the members' password would also decrypt the CA keys */
+export const requireOwnPkiPassword = ({ passwordFile, pki }: Elsewhere): void => {
+  if (pki && readFile(pki.passwordFile) === readFile(passwordFile))
+    throw usage('backup.elsewhere.pki needs its own password', {
+      because: 'every member has the password of the snapshots, and could read the CA keys',
+      next: 'set backup.elsewhere.pki.passwordFile to a file with another password',
+    })
+}

@@ -1,0 +1,116 @@
+import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { failed, toProblem } from '../../../../lib/errors/problem.ts'
+import { sha256 } from '../../../../lib/resources/files.ts'
+import { replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
+import type { ClusterSpec } from '../../inventory/cluster.ts'
+import { dataTimeout } from '../../inventory/data-timeout.ts'
+import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
+import { createRepository, restic, resticSnapshots } from './repository.ts'
+
+// Copies pki.directory to backup.elsewhere.pki, and back. No host takes part, and no copy is ever removed.
+
+/** A file in the directory. It has the repository and the digest of the last verified copy. */
+const RECORD = '.copied'
+
+const filesIn = (directory: string): string[] =>
+  (existsSync(directory) ? readdirSync(directory, { recursive: true, encoding: 'utf8' }) : [])
+    .filter(path => lstatSync(join(directory, path)).isFile())
+    .sort()
+
+/** Covers only the files that a run cannot write again. */
+const digestOf = (directory: string): string =>
+  sha256(
+    filesIn(directory)
+      .filter(path => /\.(crt|key|pem)$|^password$/.test(basename(path)))
+      .map(path => `${sha256(readFileSync(join(directory, path)))} ${path}\n`)
+      .join(''),
+  )
+
+/** A copy does not count for another password, which may be wrong. The digest of the CA keys salts the password. */
+const recordFor = (cluster: ClusterSpec, directory = cluster.pki.directory): string => {
+  const { repository, passwordFile } = pkiRepository(cluster)!
+  return `${repository} ${sha256(`${digestOf(directory)} ${textOf(passwordFile)?.trim()}`)}\n`
+}
+
+const hasPkiToCopy = (cluster: ClusterSpec): boolean =>
+  pkiRepository(cluster) !== undefined && filesIn(cluster.pki.directory).length > 0
+
+/** Whether keys, certificates or the password have changed since the last copy. It does not contact the repository. */
+export const isPkiCopyOutdated = (cluster: ClusterSpec): boolean =>
+  hasPkiToCopy(cluster) && textOf(join(cluster.pki.directory, RECORD)) !== recordFor(cluster)
+
+/** Downloads a copy next to the directory, and removes the download after `use`. */
+const withDownload = async <T>(
+  cluster: ClusterSpec,
+  id: string,
+  use: (download: string) => T,
+): Promise<T> => {
+  const download = `${cluster.pki.directory}.part`
+  const remove = () => rmSync(download, { recursive: true, force: true })
+  remove()
+  mkdirSync(download, { recursive: true, mode: 0o700 })
+  const words = ['restore', '--no-lock', id, `--target=${download}`]
+  return restic(pkiRepository(cluster)!, words, dataTimeout(cluster))
+    .then(() => use(download))
+    .finally(remove)
+}
+
+const uploadAndReadBack = async (cluster: ClusterSpec): Promise<void> => {
+  const { directory } = cluster.pki
+  const [settings, record] = [pkiRepository(cluster)!, recordFor(cluster)]
+  requireOwnPkiPassword(cluster.backup.elsewhere!)
+  await createRepository(settings)
+  const words = ['backup', '--json', `--tag=cluster=${cluster.name},pki`, `--exclude=${RECORD}`, '.']
+  const output = await restic(settings, words, { ...dataTimeout(cluster), cwd: directory })
+  const [, id = ''] = /"snapshot_id":"(\w+)"/.exec(output) ?? []
+  if ((await withDownload(cluster, id, download => recordFor(cluster, download))) !== record)
+    throw failed(`The copy of ${directory} differs from the directory`)
+  replaceFile(join(directory, RECORD), record, 0o600)
+}
+
+/** Ends a run that can create keys. With `ifLost`, it also checks that the repository still has a copy. */
+export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> => {
+  const { cluster } = run
+  if (run.isIncluded || !hasPkiToCopy(cluster)) return
+  const isLost = async () =>
+    ifLost && !(await resticSnapshots(cluster, pkiRepository(cluster)!, 'pki')).length
+  if (!isPkiCopyOutdated(cluster) && !(await isLost())) return
+  const copy = () =>
+    uploadAndReadBack(cluster).catch(error => {
+      const { message, details } = toProblem(error)
+      // The same command could rotate a CA a second time.
+      throw failed(message, {
+        ...details,
+        state: `all other steps are done, but ${cluster.pki.directory} has no current copy`,
+        next: 'check backup.elsewhere.pki and fix the cause, then run:\nzx runbooks/08-backup.ts',
+      })
+    })
+  await run.changeLocally('Copy the CAs to restic, and read them back', copy)
+}
+
+/** Restores a missing or empty directory from its newest copy. New CAs would cut off every client. */
+export const restoreMissingPki = async (run: Run): Promise<void> => {
+  const { cluster } = run
+  const { directory } = cluster.pki
+  const settings = pkiRepository(cluster)
+  if (!settings || (existsSync(directory) && readdirSync(directory).length)) return
+  const copies = resticSnapshots(cluster, settings, 'pki')
+  await run.check(
+    'Look for a copy of the CAs',
+    copies.then(() => undefined),
+  )
+  const [newest] = await copies
+  if (!newest) return
+  const moveIn = (download: string) => {
+    for (const path of filesIn(download)) sync(join(download, path))
+    replaceFile(join(download, RECORD), recordFor(cluster, download), 0o600)
+    renameSync(download, directory)
+  }
+  await run.changeLocally(
+    `Restore the CAs from their copy of ${newest.time.slice(0, 10)}`,
+    () => withDownload(cluster, newest.id, moveIn),
+    { required: true },
+  )
+}

@@ -1,0 +1,132 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { failed, Problem } from '../../../../lib/errors/problem.ts'
+import { limiter } from '../../../../lib/util/functions.ts'
+import { linesOf } from '../../../../lib/util/text.ts'
+import type { ClusterSpec } from '../../inventory/cluster.ts'
+import { dataTimeout } from '../../inventory/data-timeout.ts'
+import type { Elsewhere } from '../../inventory/schema/elsewhere.ts'
+import { environmentOf, flagsOf } from './credentials.ts'
+
+// Runs restic on the operator's machine, so a repository can be read when no host is left.
+
+/** Seconds for a first answer. restic itself retries for up to 15 minutes. */
+export const OPEN_TIMEOUT = 30
+
+const AGAIN = 'then run the same command again'
+const CHECK_ACCESS = `check backup.elsewhere and this machine's connection to the server, ${AGAIN}`
+/** restic before 0.17 exits with 1 after every error. Each backend has its own text. */
+const MISSING =
+  /(open config file|Stat\(<config).*(does(n't| not) exist|no such file or directory|not ?found)/i
+const DENIED = /signature we calculated|Access Key Id you provided|Access Denied|401 Unauthorized/i
+const DAMAGED = /ciphertext verification failed|invalid data returned|not found in (repository|index)|<data\//
+
+const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile }: Elsewhere) => {
+  if (/wrong password/.test(errors))
+    return { because: 'the password is wrong', next: `correct ${passwordFile}, ${AGAIN}` }
+  if (DENIED.test(errors))
+    return {
+      because: 'the server refuses the credentials',
+      next: `correct ${environmentFile ?? 'backup.elsewhere.environmentFile'}, ${AGAIN}`,
+    }
+  if (/Host key verification failed/.test(errors))
+    return {
+      because: "the server's host key is unknown or has changed",
+      next: `verify the host key and put it in ${knownHostsFile}, ${AGAIN}`,
+    }
+  if (DAMAGED.test(errors))
+    return {
+      because: 'stored data is damaged or unreadable',
+      next: 'see docs/restic.md, “Repair a repository”',
+    }
+  // restic 0.14 can exit before it prints the error of ssh.
+  if (/unable to start the sftp session/.test(errors))
+    return { because: 'ssh cannot connect, or the ssh key or the host key is wrong', next: CHECK_ACCESS }
+  return { kind: MISSING.test(errors) ? 'no-repository' : undefined, next: CHECK_ACCESS }
+}
+
+type Options = { timeout: number; onTimeout: string; cwd?: string; stdout?: (bytes: Buffer) => void }
+
+/** Runs restic, and returns its output unless `stdout` takes it. `timeout` is in seconds. @throws Problem exit 1 or 2 */
+export const restic = async (settings: Elsewhere, words: string[], options: Options): Promise<string> => {
+  const chunks: Buffer[] = []
+  const { timeout, onTimeout, cwd, stdout = bytes => chunks.push(bytes) } = options
+  const env = Object.fromEntries([
+    ['GOGC', '20'], // A download of 300 MB then needs 115 MB of memory, not 160 MB.
+    ...Object.entries(process.env).filter(([name]) => !name.startsWith('RESTIC_')),
+    ...environmentOf(settings).map(([name, value]) => [name, String(value.reveal())]),
+  ])
+  // In its own process group, restic survives the first Ctrl-C, and its ssh ends with it.
+  const child = spawn('restic', [...words, ...flagsOf(settings)], {
+    env,
+    cwd,
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
+  await once(child, 'spawn').catch(({ code }) => {
+    const fault = code === 'ENOENT' ? 'is not installed' : `cannot start (${code})`
+    throw failed(`restic ${fault} on this machine`, {
+      because: 'backup.elsewhere needs restic 0.14 or newer',
+      next: `install restic, ${AGAIN}. On Debian:\nsudo apt-get install restic`,
+    })
+  })
+  const kill = () => {
+    if (child.exitCode === null && !child.signalCode) process.kill(-child.pid!, 'SIGKILL')
+  }
+  const deadline = AbortSignal.timeout(timeout * 1000)
+  deadline.addEventListener('abort', kill)
+  process.once('exit', kill)
+  let errors = ''
+  child.stderr.on('data', text => {
+    errors += text
+    // restic 0.18 keeps retrying after these answers of an S3 server.
+    if (words[0] === 'cat' && (MISSING.test(errors) || DENIED.test(errors))) kill()
+  })
+  const closed = once(child, 'close')
+  try {
+    for await (const bytes of child.stdout) stdout(bytes)
+    await closed
+  } finally {
+    kill()
+    process.off('exit', kill)
+  }
+  if (child.exitCode === 0) return String(Buffer.concat(chunks))
+  throw failed(`Cannot use the restic repository ${settings.repository}`, {
+    output: linesOf(errors.replaceAll('\r', '')).slice(-5).join('\n') || undefined,
+    state: 'the data and the local backups are unchanged',
+    ...(deadline.aborted
+      ? { because: `restic did not finish within ${timeout} s`, next: onTimeout }
+      : explain(errors, settings)),
+  })
+}
+
+const QUICK = { timeout: OPEN_TIMEOUT, onTimeout: CHECK_ACCESS }
+
+/** @throws Problem exit 1 if the server does not answer, or if the password is wrong */
+export const repositoryExists = async (settings: Elsewhere): Promise<boolean> => {
+  try {
+    await restic(settings, ['cat', 'config', '--no-lock'], QUICK)
+    return true
+  } catch (error) {
+    if (error instanceof Problem && error.kind === 'no-repository') return false
+    throw error
+  }
+}
+
+const oneAtATime = limiter(1)
+
+/** Creates a missing repository. Members never do this, because two `restic init` at the same time damage it. */
+export const createRepository = (settings: Elsewhere): Promise<void> =>
+  oneAtATime(async () => {
+    if (!(await repositoryExists(settings))) await restic(settings, ['init'], QUICK)
+  })
+
+type ResticSnapshot = { id: string; time: string; tags: string[] }
+
+/** The cluster's restic snapshots with this tag, the newest first. A missing repository has none. */
+export const resticSnapshots = async (cluster: ClusterSpec, settings: Elsewhere, tag: string) => {
+  if (!(await repositoryExists(settings))) return []
+  const words = ['snapshots', '--json', '--no-lock', `--tag=cluster=${cluster.name},${tag}`]
+  const found: ResticSnapshot[] = JSON.parse(await restic(settings, words, dataTimeout(cluster))) ?? []
+  return found.sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
+}

@@ -1,0 +1,41 @@
+import { failed, type Problem } from '../../../lib/errors/problem.ts'
+import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+
+/** Periods in seconds of the schedules that every systemd accepts (systemd.time(7), "Calendar events"). */
+const PERIODS = new Map([
+  ['minutely', 60],
+  ['hourly', 3600],
+  ['daily', 86_400],
+  ['weekly', 604_800],
+])
+
+const analyzeSchedule = async (host: Host): Promise<string | undefined> => {
+  const { schedule } = host.cluster.backup
+  return PERIODS.has(schedule) ? undefined : host.output(sh`analyze_calendar ${schedule}`)
+}
+
+/** A timer with an invalid schedule would stop the backups that run today. */
+export const invalidSchedule = async (host: Host): Promise<Problem | undefined> => {
+  const output = await analyzeSchedule(host)
+  if (!output || output.includes('Normalized form')) return
+  return failed(
+    `backup.schedule: systemd on ${host.name} does not accept \`${host.cluster.backup.schedule}\``,
+    {
+      output: output.trim(),
+      state: 'nothing was changed. An existing timer keeps its schedule',
+      next: 'use a form such as hourly, daily or *-*-* 02:30 (man systemd.time). Test it with systemd-analyze calendar',
+    },
+  )
+}
+
+const periodOn = async (host: Host): Promise<number | undefined> => {
+  const output = (await analyzeSchedule(host)) ?? ''
+  const times = output.matchAll(/(?:Next elapse|Iter\. #2|Iteration #2): \w+ (\S+) (\S+) UTC/g)
+  const [first, second] = [...times].map(([, day, time]) => Date.parse(`${day}T${time}Z`))
+  return first && second ? (second - first) / 1000 : PERIODS.get(host.cluster.backup.schedule)
+}
+
+/** Seconds between two scheduled backups. Undefined if the schedule does not repeat, or if no member can compute it. */
+export const schedulePeriod = async (members: Host[]): Promise<number | undefined> =>
+  (await onAll(reachable(members), periodOn)).find(Boolean)

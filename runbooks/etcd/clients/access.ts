@@ -1,0 +1,106 @@
+import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { sync } from '../../../lib/resources/local-files.ts'
+import { listed } from '../../../lib/util/text.ts'
+import type { Access, ClusterSpec } from '../inventory/cluster.ts'
+import { PROGRAMS } from '../inventory/schema/inventory.ts'
+import { REVOKED, serialsIn } from '../pki/revocation.ts'
+
+// The clients that the inventory lists under `access`.
+
+/** A client, and its files as absolute paths on the operator's machine. */
+export type ClientFolder = {
+  user: string
+  access: Access
+  program?: (typeof PROGRAMS)[number]
+  path: string
+  ca: string
+  certificate: string
+  key: string
+}
+
+/** The last arguments of `etcdctl role grant-permission`. */
+export type Permission = { type: string; range: string[] }
+
+export const clientNames = ({ access = {} }: ClusterSpec): string[] => Object.keys(access)
+
+/** Whether the client uses etcd's HTTP gateway. It then needs a password, and a certificate without a common name. */
+export const usesGateway = ({ patroni, apisix }: Access): boolean => Boolean(patroni ?? apisix)
+
+/** A user has one role: root, or a role with the user's name. */
+export const roleOf = (user: string, { all }: Access): string => (all ? 'root' : user)
+
+/** One permission for each prefix. Its range ends with the next character: `/a/` to `/a0`. */
+export const permissionsFor = ({ read, write }: Access): Permission[] =>
+  [...new Set([...read, ...write])].map(prefix => ({
+    type: write.includes(prefix) ? 'readwrite' : 'read',
+    range: [prefix, prefix.replace(/.$/, last => String.fromCharCode(last.charCodeAt(0) + 1))],
+  }))
+
+/** Completes the sentence "The client may …". */
+export const describeAccess = ({ all, read, write }: Access): string => {
+  if (all) return 'do everything'
+  const parts = [write.length && `read and write ${listed(write)}`, read.length && `read ${listed(read)}`]
+  return parts.filter(Boolean).join(', ') || 'do nothing'
+}
+
+const accessDirectory = ({ pki }: ClusterSpec) => join(pki.directory, 'access')
+const revokedDirectory = ({ pki }: ClusterSpec) => join(pki.directory, REVOKED)
+
+/** The folder of each client, in pki/<cluster>/access. */
+export const clientFolders = (cluster: ClusterSpec): ClientFolder[] =>
+  Object.entries(cluster.access ?? {}).map(([user, access]) => {
+    const path = join(accessDirectory(cluster), user)
+    return {
+      user,
+      access,
+      program: PROGRAMS.find(program => access[program]),
+      path,
+      ca: join(path, 'ca.crt'),
+      certificate: join(path, `${user}.crt`),
+      key: join(path, `${user}.key`),
+    }
+  })
+
+/** Leaves out unfinished folders, whose names start with a dot. */
+const foldersIn = (directory: string): string[] =>
+  (existsSync(directory) ? readdirSync(directory, { withFileTypes: true }) : [])
+    .filter(entry => entry.isDirectory() && !entry.name.startsWith('.'))
+    .map(entry => entry.name)
+
+/** A replaced folder also counts, because its certificate is still valid. */
+const ownerOf = (folder: string): string => folder.replace(/\.before-\w+$/, '')
+
+/** The paths of the client's replaced folders, the oldest first. */
+export const previousFolders = ({ user, path }: ClientFolder): string[] =>
+  foldersIn(dirname(path))
+    .filter(name => name !== user && ownerOf(name) === user)
+    .sort()
+    .map(name => join(dirname(path), name))
+
+const unlistedOwners = (cluster: ClusterSpec, directory: string): string[] =>
+  [...new Set(foldersIn(directory).map(ownerOf))].filter(name => !clientNames(cluster).includes(name))
+
+/** Clients that were removed from the inventory, and are not revoked yet. */
+export const removedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, accessDirectory(cluster))
+
+/** Clients that were removed from the inventory, and whose folders are in pki/<cluster>/revoked. */
+export const revokedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, revokedDirectory(cluster))
+
+const foldersOf = (cluster: ClusterSpec, clients: string[]): string[] =>
+  foldersIn(accessDirectory(cluster)).filter(folder => clients.includes(ownerOf(folder)))
+
+/** Serial numbers of the certificates that `moveToRevoked` would move. */
+export const serialsOfClients = (cluster: ClusterSpec, clients: string[]): string[] =>
+  foldersOf(cluster, clients).flatMap(folder => serialsIn(cluster, join('access', folder)))
+
+/** Moves all folders of these clients to pki/<cluster>/revoked. */
+export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {
+  const [from, to] = [accessDirectory(cluster), revokedDirectory(cluster)]
+  for (const folder of foldersOf(cluster, clients)) {
+    mkdirSync(join(to, ownerOf(folder)), { recursive: true, mode: 0o700 })
+    renameSync(join(from, folder), join(to, ownerOf(folder), `${folder}.${Date.now()}`))
+  }
+  sync(from)
+  sync(to)
+}

@@ -1,0 +1,180 @@
+import { randomBytes } from 'node:crypto'
+import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { basename, dirname, join, relative } from 'node:path'
+import { failed, usage } from '../../../lib/errors/problem.ts'
+import { backupPath, isPrivate, sync, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { Secret } from '../../../lib/util/secret.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { caExists, caPaths, isProvided, loadCa } from '../pki/ca.ts'
+import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
+import { issuedPair, providedPair } from '../pki/host-certificates.ts'
+import {
+  isLocked,
+  type KeyPair,
+  openKey,
+  type PassphraseOptions,
+  type PassphrasePrompt,
+  revealKey,
+} from '../pki/keys.ts'
+import { prepareCertificates } from '../pki/prepare.ts'
+import { clientSpec, gatewayClientSpec, needOfClient } from '../pki/profiles.ts'
+import { clientPair, type Pair } from '../pki/provided.ts'
+import { revokedLocally } from '../pki/revocation.ts'
+import { wantedCas } from '../pki/trusted-cas.ts'
+import { type ClientFolder, clientFolders, previousFolders, usesGateway } from './access.ts'
+import { configurationFiles } from './configuration.ts'
+import { passwordOf } from './passwords.ts'
+
+/** A client's certificate and key in `pki.from`. Undefined if the runbooks issue client certificates. */
+const providedClientPair = (cluster: ClusterSpec, { user, access }: ClientFolder): Pair | undefined => {
+  if (!isProvided(cluster, 'client')) return
+  const pair = clientPair(cluster, needOfClient(user))
+  const { shown, certificates } = pair.file
+  const facts = inspectCertificate(certificates.join(''))
+  if (!facts || !cluster.authentication) return pair
+  if (usesGateway(access) && facts.commonName)
+    throw usage(`${shown} has a common name`, {
+      because: `${user} uses etcd’s HTTP gateway, which rejects a common name when authentication is on`,
+      next: `reissue the certificate with the subject /O=${user}`,
+    })
+  if (!usesGateway(access) && facts.commonName !== user)
+    throw usage(`${shown} has the common name ${facts.commonName ?? '(none)'}, not ${user}`, {
+      because: 'etcd uses the common name as the user name',
+      next: `reissue the certificate with the common name ${user}, or rename the client and its files`,
+    })
+  return pair
+}
+
+/** Checks that the clients can get a certificate, and unlocks the CA's key. @throws Problem exit 2 */
+export const prepareClients = async (
+  cluster: ClusterSpec,
+  options: PassphraseOptions,
+  prompts: PassphrasePrompt,
+) => {
+  const ca = isProvided(cluster, 'client') ? undefined : caPaths(cluster, 'client')
+  if (ca && !caExists(ca))
+    throw usage(`${cluster.pki.directory} has no client CA`, {
+      because: 'a client needs a certificate from the CA that the members trust',
+      next: 'copy this directory from the machine that set up the cluster. If the cluster has no CA yet:\nzx runbooks/05-pki.ts',
+    })
+  const pairs = clientFolders(cluster).flatMap(folder => providedClientPair(cluster, folder) ?? [])
+  const revoked = revokedLocally(cluster)
+  for (const { file, key } of pairs) {
+    if (key && isLocked(key.text))
+      throw usage(`${key.shown} is locked with a passphrase`, {
+        because: 'a client program cannot ask for a passphrase, and the runbooks do not remove it',
+        next: `replace the key with an unlocked copy:\nopenssl pkey -in ${key.path} -out unlocked.key && chmod 600 unlocked.key`,
+      })
+    if (revoked.includes(file.certificates[0]?.serialNumber ?? ''))
+      throw usage(`${file.shown} is revoked`, { next: 'replace the file with a new certificate' })
+  }
+  await prepareCertificates(cluster, options, prompts, { only: pairs })
+  if (ca) loadCa(ca, new Date())
+}
+
+/** All files except the certificate and its key, by name. A missing password is generated. */
+const textsOf = (cluster: ClusterSpec, folder: ClientFolder): Record<string, string> => {
+  const password = usesGateway(folder.access)
+    ? String(passwordOf(folder)?.reveal() ?? randomBytes(24).toString('hex'))
+    : undefined
+  return {
+    [basename(folder.ca)]: wantedCas(cluster, 'client'),
+    ...(password && { password: `${password}\n` }),
+    ...configurationFiles(cluster, folder, password),
+  }
+}
+
+const outdatedFile = ({ path }: ClientFolder, texts: Record<string, string>): string | undefined =>
+  Object.keys(texts).find(name => textOf(join(path, name)) !== texts[name])
+
+/** Unlike `folderChange`, this ignores the certificate, so it needs no CA key. */
+export const hasOutdatedFile = (cluster: ClusterSpec, folder: ClientFolder): boolean =>
+  attempt(() => outdatedFile(folder, textsOf(cluster, folder))) !== undefined
+
+/** A step that creates, renews or repairs a client's folder. There is no step if the folder is up to date. */
+export const ensureClientFolder = async ({ cluster, changeLocally }: Run, folder: ClientFolder) => {
+  const change = folderChange(cluster, folder)
+  if (!change) return
+  const what = `folder ${relative(cluster.inventory.directory, folder.path)}`
+  await changeLocally(`Write the folder of ${folder.user}`, change.work, {
+    notes: [{ host: 'here', what, how: change.how }],
+  })
+}
+
+/** Why a folder must be written, and the function that writes it. Undefined if the folder is up to date. */
+export const folderChange = (cluster: ClusterSpec, folder: ClientFolder) => {
+  const given = providedClientPair(cluster, folder)
+  const specOf = usesGateway(folder.access) ? gatewayClientSpec : clientSpec
+  const source = given
+    ? providedPair(given)
+    : issuedPair(cluster, 'client', specOf(cluster, folder.user), { revoked: revokedLocally(cluster) })
+  const texts = textsOf(cluster, folder)
+  const write = (how: string, keep?: KeyPair) => {
+    const work = async () => {
+      const { certificate, key } = keep ?? (await source.make())
+      replaceFolder(folder.path, {
+        ...texts,
+        [folder.certificate]: certificate,
+        [folder.key]: revealKey(key),
+      })
+    }
+    return { how, work }
+  }
+
+  const reason = source.why(textOf(folder.certificate))
+  if (reason) return write(reason)
+  const current = attempt(() => readPair(folder))
+  if (!current) return write('the private key is missing or does not match')
+
+  const outdated = outdatedFile(folder, texts)
+  if (outdated) return write(`${outdated} is out of date`, current)
+  const paths = [folder.path, folder.key, ...Object.keys(texts).map(name => join(folder.path, name))]
+  if (!paths.every(isPrivate)) return write('other users can read its files', current)
+}
+
+const readPair = (folder: ClientFolder): KeyPair | undefined => {
+  const certificate = readFileSync(folder.certificate, 'utf8')
+  const key = openKey(new Secret(readFileSync(folder.key)))
+  return certificatesIn(certificate)[0]?.checkPrivateKey(key) ? { certificate, key } : undefined
+}
+
+/** A replaced folder has this marker file until a run has reported the change. So a killed run loses no report. */
+const UNREPORTED = '.unreported'
+
+/** The paths of the replaced folders with that marker file. The client probably has the first. */
+export const unreportedVersions = (folder: ClientFolder): string[] =>
+  previousFolders(folder).filter(path => existsSync(join(path, UNREPORTED)))
+
+/** Removes the marker files. */
+export const markReported = (folder: ClientFolder): void => {
+  for (const path of unreportedVersions(folder)) rmSync(join(path, UNREPORTED))
+}
+
+/** Swaps whole folders, so a certificate is never next to the wrong key. After a kill, the next run creates a missing folder. */
+const replaceFolder = (folder: string, files: Record<string, string | Buffer>): void => {
+  const parent = dirname(folder)
+  const staged = join(parent, `.${basename(folder)}.part`)
+  try {
+    rmSync(staged, { recursive: true, force: true })
+    mkdirSync(staged, { recursive: true, mode: 0o700 })
+    chmodSync(staged, 0o700)
+    // The inventory is often in git, and the key must not be.
+    for (const [path, content] of Object.entries({ ...files, '.gitignore': '*\n' }))
+      writeOnce(join(staged, basename(path)), content, 0o600)
+    if (existsSync(folder)) {
+      chmodSync(folder, 0o700)
+      writeOnce(join(folder, UNREPORTED), '', 0o600)
+      renameSync(folder, backupPath(folder))
+    }
+    renameSync(staged, folder)
+    sync(parent)
+  } catch (error) {
+    throw failed(`${folder} cannot be written`, {
+      because: (error as Error).message,
+      state: `the previous folder is unchanged, or renamed to ${basename(folder)}.before-<time>`,
+      next: `make ${parent} writable, then run the same command again`,
+    })
+  }
+}

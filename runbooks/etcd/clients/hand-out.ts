@@ -1,0 +1,162 @@
+import { existsSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import {
+  firstFailure,
+  type Problem,
+  refused,
+  toProblem,
+  usage,
+  warning,
+} from '../../../lib/errors/problem.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { unlistedMembers } from '../cluster/member-list.ts'
+import { inspect, serving } from '../cluster/state.ts'
+import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
+import { configuredPort } from '../network/haproxy.ts'
+import { configuredVirtualIp } from '../network/virtual-ip.ts'
+import { casNotLoaded, trustsAnotherCa } from '../pki/trusted-cas.ts'
+import { type ClientFolder, clientFolders } from './access.ts'
+import {
+  ensureClientFolder,
+  folderChange,
+  hasOutdatedFile,
+  markReported,
+  prepareClients,
+  unreportedVersions,
+} from './folder.ts'
+
+const ALL = 'zx runbooks/all.ts'
+
+/**
+ * Ends a run: updates the existing client folders, and names each folder that its client needs again.
+ * It does nothing in an included runbook, and reads no host while the folders are up to date.
+ */
+export const handOutFolders = async (run: Run): Promise<void> => {
+  if (run.isIncluded) return
+  const folders = clientFolders(run.cluster).filter(
+    folder => existsSync(folder.path) || unreportedVersions(folder).length,
+  )
+  if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
+
+  // A folder is missing if a run was killed, and --confirm then skipped its step.
+  const written = folders.filter(({ path }) => existsSync(path))
+  const steps = written.map(stepsForClient)
+  for (const next of new Set(steps.filter(Boolean))) {
+    const alike = written.filter((_, at) => steps[at] === next)
+    await run.report(warning(`Hand out ${folderNames(run.cluster, alike)} again`, { next }))
+  }
+  for (const folder of written) markReported(folder)
+}
+
+/** The paths of folders, relative to the inventory. */
+export const folderNames = ({ inventory }: ClusterSpec, folders: ClientFolder[]): string =>
+  listed(folders.map(({ path }) => relative(inventory.directory, path)))
+
+/** Writes the folders that differ. If they cannot be written or would not work yet, it warns and returns false. */
+export const updateFolders = async (run: Run, folders: ClientFolder[]): Promise<boolean> => {
+  const { cluster, options, report } = run
+  const cannotIssue = await prepareClients(cluster, {}, NO_PROMPT).then(() => undefined, toProblem)
+  const outdated = folders.filter(folder => (cannotIssue ? hasOutdatedFile : folderChange)(cluster, folder))
+  if (!outdated.length) return true
+
+  const obstacle = cannotIssue ?? (options.dryRun ? undefined : await notApplied(cluster))
+  if (obstacle)
+    await report(
+      warning(`Cannot update ${folderNames(cluster, outdated)} yet: ${obstacle.message}`, obstacle.details),
+    )
+  else for (const folder of outdated) await ensureClientFolder(run, folder)
+  return !obstacle
+}
+
+/** Some runbooks, such as a restore, must work without the CA key. The others have already unlocked it. */
+const NO_PROMPT = {
+  secret: () => Promise.reject(usage('this runbook does not unlock the CA key', { next: ALL })),
+}
+
+/** A folder is written from the inventory, and a single runbook applies only a part of the inventory. */
+const notApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
+  const state = await inspect(cluster)
+  return firstFailure(
+    !serving(state).length && refused('no member is serving', { next: 'zx runbooks/status.ts' }),
+    unlistedMembers(state).length > 0 &&
+      refused('the members differ from the inventory', { next: 'zx runbooks/11-members.ts' }),
+    hostsOf(cluster).map(host => [trustsAnotherCa(host), casNotLoaded(host, ALL)]),
+    reachable(cluster.loadBalancers).map(hasOtherEndpoint),
+  )
+}
+
+const hasOtherEndpoint = async (host: Host) => {
+  const { haproxy, virtualAddress } = host.cluster
+  const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
+  // A new load balancer must not delay a restore or a TLS migration.
+  if (!port || (port === haproxy.port && virtualIp === virtualAddress?.address)) return
+  return refused(`${host.name} does not listen at the address and port in the inventory`, { next: ALL })
+}
+
+/** What differs from the client's version of the folder. */
+type Changes = {
+  ca: boolean
+  certificate: boolean
+  endpointsIn: (file: string) => boolean
+}
+
+const INSTALL = 'Install the certificate files on each node, as README.md shows.'
+
+// A password is left out: it works only after 13-client-access has set it and switched authentication on.
+const STEPS: Record<
+  NonNullable<ClientFolder['program']> | 'other',
+  (changes: Changes) => (string | false)[]
+> = {
+  // Patroni reads its TLS files for each connection. A reload does not apply its endpoints (patroni/dcs/etcd.py).
+  patroni: ({ ca, certificate, endpointsIn }) => [
+    (ca || certificate) && `${INSTALL} Patroni loads them without a restart.`,
+    endpointsIn('patroni.yml') &&
+      'Copy etcd3.hosts from patroni.yml to each node. Restart Patroni only if it cannot reach etcd: it finds new members automatically.',
+  ],
+  apisix: ({ ca, certificate, endpointsIn }) =>
+    thenRestart('APISIX on one node at a time', [
+      (ca || certificate) && INSTALL,
+      endpointsIn('config.yaml') && 'Copy deployment.etcd.host from config.yaml to each node.',
+    ]),
+  kubernetes: ({ ca, certificate, endpointsIn }) => {
+    const [members, loadBalancers] = [endpointsIn('kube-apiserver.flags'), endpointsIn('README.md')]
+    return [
+      (ca || certificate) && INSTALL,
+      members && 'Copy --etcd-servers from kube-apiserver.flags to each node.',
+      loadBalancers && 'If kube-apiserver uses the load balancers, set --etcd-servers as README.md shows.',
+      (ca || members || loadBalancers) &&
+        'Restart kube-apiserver on one node at a time. For a static pod:\ncrictl stop $(crictl ps -q --name kube-apiserver)',
+      (members || loadBalancers) &&
+        'With kubeadm, also change etcd.external.endpoints, or an upgrade restores the old endpoints:\nkubectl -n kube-system edit configmap kubeadm-config',
+    ]
+  },
+  other: ({ ca, certificate, endpointsIn }) =>
+    thenRestart('the program', [
+      (ca || certificate) && 'Give the program the certificate, its key and ca.crt.',
+      endpointsIn('etcdctl.env') && 'Give the program the endpoints from etcdctl.env.',
+    ]),
+}
+
+const thenRestart = (what: string, steps: (string | false)[]) => [
+  ...steps,
+  steps.some(Boolean) && `Restart ${what}.`,
+]
+
+/** One step on each line. Empty if the client can keep its files. */
+const stepsForClient = (folder: ClientFolder): string => {
+  const [old] = unreportedVersions(folder)
+  if (!old) return ''
+  const matches = (path: string, file: string, part: RegExp) =>
+    textOf(join(path, file))?.match(part)?.sort().join()
+  const differs = (file: string, part = /.+/gs) =>
+    matches(old, file, part) !== matches(folder.path, file, part)
+  const steps = STEPS[folder.program ?? 'other']({
+    ca: differs('ca.crt'),
+    certificate: differs(`${folder.user}.crt`),
+    endpointsIn: file => differs(file, /[\w.:[\]-]+:\d+/g),
+  })
+  return steps.filter(Boolean).join('\n')
+}

@@ -1,0 +1,58 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { failed, refused } from '../../../lib/errors/problem.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { type Script, sh, upload } from '../../../lib/steps/script.ts'
+import { Secret } from '../../../lib/util/secret.ts'
+import { type ClientFolder, previousFolders, roleOf } from './access.ts'
+
+// Clients of the HTTP gateway log in with a password. The file `password` in their folder is its only source.
+
+/** Undefined if the client has no password yet. @throws Problem exit 5 if the password has whitespace */
+export const passwordOf = (folder: ClientFolder): Secret | undefined => {
+  // A killed run can leave only the previous folder.
+  const file = join((!existsSync(folder.path) && previousFolders(folder).at(-1)) || folder.path, 'password')
+  const password = textOf(file)?.trim()
+  if (!password) return
+  if (!/\s/.test(password)) return new Secret(password)
+  throw refused(`The password in ${file} has a space or a line break`, {
+    because: 'etcdctl would set only its first word',
+    next: 'correct the file, then run the same command again',
+  })
+}
+
+/** Check this before a password is sent to a member. */
+export const passwordWouldBeLogged = (member: Host) =>
+  member.sudoLogs?.input &&
+  refused(`sudo on ${member.name} would write client passwords to its I/O log`, {
+    state: 'no password was sent, and no user was changed',
+    next: disableSudoLog(member),
+  })
+
+/** Reads the file when the command runs, because a dry run writes no folder. */
+const uploadPassword = (folder: ClientFolder): Script =>
+  upload(() => {
+    const password = passwordOf(folder)
+    if (password) return password.reveal()
+    throw failed(`${folder.user} has no password, because its folder was not written`, {
+      next: 'run the same command again, and do not skip that step',
+    })
+  })
+
+/** Creates a user with the password from its folder. */
+export const addUser = (folder: ClientFolder): Script => sh`add_user ${folder.user} ${uploadPassword(folder)}`
+
+/** Creates an existing user again: `etcdctl user passwd` has no effect on a user without a password. */
+export const resetPassword = (folder: ClientFolder): Script => sh`
+  etcdctl user delete ${folder.user}
+  ${addUser(folder)}
+  etcdctl user grant-role ${folder.user} ${roleOf(folder.user, folder.access)}`
+
+/** Whether etcd rejects the login. Always false while authentication is off: etcd then checks no password. */
+export const isPasswordRejected = async (member: Host, folder: ClientFolder): Promise<boolean> => {
+  const password = upload(passwordOf(folder)?.reveal() ?? 'unknown')
+  const { stdout } = await member.$`login_error ${folder.user} ${password}`
+  return /authentication failed|no password user/.test(stdout)
+}

@@ -1,0 +1,173 @@
+import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { linesOf, listed } from '../../../lib/util/text.ts'
+import { hostIn } from '../cluster/member-list.ts'
+import { type ClusterState, inspectMember, type Member, serving } from '../cluster/state.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { isAtLeast, supports } from '../inventory/releases.ts'
+import { isAuthEnabled } from './users.ts'
+
+// The state of Patroni, read from its keys: NAMESPACE/SCOPE/{initialize,config,leader,members/NAME}.
+
+const DEFAULT_NAMESPACE = '/service/'
+
+/** The first release of each series that repeats a lease renewal after a lost token or `Unavailable` (Patroni #3580, #3562). */
+const RENEWAL_FIX = ['3.3.9', '4.0.8', '4.1.1']
+
+/** One PostgreSQL cluster. */
+export type Patroni = {
+  /** Namespace and scope: `/service/main/`. */
+  prefix: string
+  isPaused: boolean
+  hasLeader: boolean
+  /** Seconds. */
+  retryTimeout: number
+  /** The nodes that have reached etcd within Patroni's `ttl`. */
+  nodes: { name: string; address: string; version: string; isPaused: boolean }[]
+}
+
+type Value = { pause?: unknown; retry_timeout?: unknown; version?: string; api_url?: string }
+
+/** The prefixes of Patroni clusters among these keys. `leader` expires during an outage, but `config` stays. */
+export const patroniPrefixes = (keys: string[]): string[] => {
+  const all = new Set(keys)
+  return [...all]
+    .flatMap(key => /^(.*\/)initialize$/.exec(key)?.[1] ?? [])
+    .filter(prefix => all.has(`${prefix}config`) || all.has(`${prefix}leader`))
+}
+
+/** @throws Problem exit 1 if etcd does not answer */
+export const readPatroni = async (member: Host, prefix: string): Promise<Patroni> => {
+  const { etcdctl } = await inspectMember(member)
+  const json = await member.output(sh`${etcdctl} get --prefix ${prefix} -w json || read_failed etcdctl`)
+  const { kvs = [] }: { kvs?: { key: string; value?: string }[] } = JSON.parse(json!)
+  const decode = (base64 = '') => Buffer.from(base64, 'base64').toString()
+  const values = new Map<string, Value | undefined>(
+    kvs.map(({ key, value }) => [decode(key).slice(prefix.length), attempt(() => JSON.parse(decode(value)))]),
+  )
+  return {
+    prefix,
+    isPaused: values.get('config')?.pause === true,
+    hasLeader: values.has('leader'),
+    retryTimeout: Number(values.get('config')?.retry_timeout ?? 10),
+    nodes: [...values].flatMap(([key, node]) => {
+      const [, name] = /^members\/(.+)/.exec(key) ?? []
+      const address = attempt(() => hostIn(node?.api_url ?? '')) ?? ''
+      return name
+        ? { name, address, version: node?.version ?? 'of unknown version', isPaused: node?.pause === true }
+        : []
+    }),
+  }
+}
+
+const listedNamespaces = ({ access = {} }: ClusterSpec) =>
+  Object.values(access).flatMap(({ patroni }) => patroni ?? [])
+
+/** Reads only the inventory's namespaces and the default, so it is fast in a large database. Undefined if that fails. */
+export const patroniInKnownNamespaces = async (member: Host): Promise<Patroni[] | undefined> => {
+  const { etcdctl } = await inspectMember(member)
+  const namespaces = [...new Set([DEFAULT_NAMESPACE, ...listedNamespaces(member.cluster)])]
+  const keys = await Promise.all(
+    namespaces.map(prefix => member.output(sh`${etcdctl} get --keys-only --prefix ${prefix}`)),
+  )
+  if (keys.includes(undefined)) return
+  return Promise.all(patroniPrefixes(linesOf(keys.join('\n'))).map(prefix => readPatroni(member, prefix)))
+}
+
+/** Whether a failed request can demote the primary. A pause counts once every node has confirmed it. */
+export const canDemote = ({ isPaused, hasLeader, nodes }: Patroni): boolean =>
+  (hasLeader || nodes.length > 0) && !(isPaused && nodes.every(node => node.isPaused))
+
+/** The advice to pause these clusters, as the end of `next`. */
+export const pauseAdvice = (clusters: Patroni[]): string =>
+  `PostgreSQL stays writable during the pause, but has no automatic failover. On a node of ${clusters.map(({ prefix }) => prefix).join(', and of ')}:
+patronictl pause --wait`
+
+const outdatedNodes = ({ nodes }: Patroni) => nodes.filter(({ version }) => !isAtLeast(version, RENEWAL_FIX))
+
+/** `Patroni 3.0.2 (/service/main/)` */
+const describeOutdated = (patroni: Patroni) =>
+  `Patroni ${listed([...new Set(outdatedNodes(patroni).map(({ version }) => version))])} (${patroni.prefix})`
+
+const servingVersions = (state: ClusterState) => serving(state).map(({ status }) => status!.version)
+
+/** The planned or running etcd version that needs a token to renew a lease, if any. */
+const strictVersion = (state: ClusterState) =>
+  [state.etcd.version, ...servingVersions(state)].find(version => supports(version, 'authenticatedKeepAlive'))
+
+const UPGRADE = `upgrade Patroni (fixed in ${listed(RENEWAL_FIX)})`
+const UPGRADE_OR_PAUSE = `${UPGRADE}. Until then, pause Patroni before you restart or reboot a member`
+
+/** A warning for a cluster where authentication is on, or is about to be switched on. */
+export const outdatedPatroni = (
+  state: ClusterState,
+  clients: { patroni?: Patroni }[],
+): Problem | undefined => {
+  const version = strictVersion(state)
+  const outdated = clients
+    .flatMap(({ patroni }) => patroni ?? [])
+    .filter(patroni => outdatedNodes(patroni).length)
+  if (!version || !outdated.length) return
+  return warning(
+    `With authentication on, ${listed(outdated.map(describeOutdated))} can demote PostgreSQL when a member with etcd ${version} restarts`,
+    { next: UPGRADE_OR_PAUSE },
+  )
+}
+
+/** The known reason why a stop fails a lease renewal of these outdated clusters, if any. */
+const whyOutdatedFails = async (member: Member, clusters: Patroni[]) => {
+  const version = strictVersion(member.cluster)
+  if (version && (await isAuthEnabled(member)))
+    return `etcd ${version} needs a valid token to renew a lease. The next member may reject the token, and this Patroni does not log in again`
+  // etcd closes one listen address at a time, each within its ReqTimeout. Its gateway may depend on the first address.
+  const seconds = 5 + (2 * Number((member.unmanaged ?? member).settings?.['election-timeout'] ?? 1000)) / 1000
+  if (clusters.some(({ retryTimeout }) => retryTimeout <= seconds))
+    return `a stopping member can fail requests for ${seconds} s, which uses up Patroni's retry_timeout. This Patroni does not try another member`
+}
+
+/** Refuses to stop serving members if that can demote PostgreSQL: see docs/clients.md. `allowDowntime` only warns. */
+export const demotionRisk = async (
+  state: ClusterState,
+  allowDowntime: boolean,
+): Promise<Problem | undefined> => {
+  const [member] = serving(state)
+  if (!member) return
+  const clusters = await patroniInKnownNamespaces(member)
+  // The restart may be the cure for a cluster that cannot answer.
+  if (!clusters) return warning(`Cannot list the keys on ${member.name} to look for Patroni`)
+  const oldEtcd = servingVersions(state).find(version => !supports(version, 'gracefulStop'))
+  const atRisk = clusters.filter(patroni => canDemote(patroni) && (oldEtcd || outdatedNodes(patroni).length))
+  if (!atRisk.length) return
+
+  const described = atRisk.map(oldEtcd ? ({ prefix }) => `Patroni (${prefix})` : describeOutdated)
+  const message = `${listed(described)} can demote PostgreSQL when a member stops`
+  const because = oldEtcd
+    ? `etcd ${oldEtcd} aborts open requests when it stops (fixed in 3.5.18). Patroni does not repeat an aborted lease renewal`
+    : await whyOutdatedFails(member, atRisk)
+  if (!because) return warning(`In rare cases, ${message}`, { next: UPGRADE_OR_PAUSE })
+  if (allowDowntime) return warning(message)
+  return refused(message, {
+    because,
+    state: 'this step has not stopped a member',
+    next: `${oldEtcd ? '' : `${UPGRADE}, `}accept a demotion with --allow-downtime, or pause Patroni.
+${pauseAdvice(atRisk)}
+Then run the same command again. Afterwards, when patronictl list shows a leader:
+patronictl resume --wait`,
+  })
+}
+
+/** A line for the question before a restore. The cluster may be down, so only the inventory is read. */
+export const restoreDemotes = (cluster: ClusterSpec): string | false =>
+  listedNamespaces(cluster).length > 0 &&
+  'If the restored data has authentication on, PostgreSQL becomes read-only until you restart Patroni.'
+
+/** A warning after a restore, which resets the raft index. etcd waits for the index in a token before it checks the token. */
+export const staleTokens = async (member: Host): Promise<Problem | undefined> => {
+  if (!listedNamespaces(member.cluster).length || !(await isAuthEnabled(member))) return
+  return warning('Restart Patroni now, or PostgreSQL stays read-only', {
+    because: 'etcd does not answer requests with a token from before the restore',
+    next: 'on each PostgreSQL node, the last primary first:\nsystemctl restart patroni',
+  })
+}

@@ -1,0 +1,55 @@
+import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { onAll, reachable } from '../../../lib/steps/host.ts'
+import { execWords, unitLines } from '../config/formats.ts'
+import { UNIT } from '../inventory/paths.ts'
+import type { Member } from './state.ts'
+
+/** Prints the variables that systemd passes to every service, and the drop-ins of etcd.service. */
+const OVERRIDES = `systemctl show -p Environment
+for file in /etc/systemd/system/${UNIT}.d/*.conf /run/systemd/system/${UNIT}.d/*.conf \\
+  /usr/lib/systemd/system/${UNIT}.d/*.conf /etc/systemd/system/service.d/*.conf; do
+  [ ! -f "$file" ] || { printf '== %s\\n' "$file"; cat "$file"; }
+done`
+
+const overridesIn = (output = '') => {
+  const [environment = '', ...dropIns] = output.split(/^== /m)
+  return [
+    ...dropIns.flatMap(dropIn => {
+      const [where = '', ...text] = dropIn.split('\n')
+      return unitLines(text.join('\n')).map(line => ({ where, line }))
+    }),
+    ...execWords(environment.trim().replace(/^Environment=/, ''))
+      .filter(variable => variable.startsWith('ETCD_'))
+      .map(variable => ({ where: 'the environment of systemd itself', line: `Environment=${variable}` })),
+  ].filter(({ line }) => /^(ExecStart=|EnvironmentFile=.|(Pass)?Environment=.*\bETCD_)/.test(line))
+}
+
+const conflictsOn = async ({ name, address, cluster, unmanaged, output }: Member) => {
+  const overrides = overridesIn(await output(OVERRIDES))
+  // With a configuration file, etcd ignores all variables.
+  const conflicts = overrides.filter(
+    ({ line }) => cluster.etcd.style !== 'file' || line.startsWith('ExecStart='),
+  )
+  if (conflicts[0])
+    return refused(`${name} has conflicting settings in ${conflicts[0].where}`, {
+      host: `${name} (${address})`,
+      output: conflicts.map(({ where, line }) => `${where}: ${line}`).join('\n'),
+      because: conflicts[0].line.startsWith('ExecStart=')
+        ? 'that line replaces the managed command line'
+        : 'etcd reads these variables too, and does not start if a setting is both a flag and a variable',
+      // Without that line, an unmanaged etcd could restart with another data directory.
+      next: unmanaged
+        ? `copy that line into the unit before you remove it, then run the same command again:\nsystemctl edit --full ${UNIT}`
+        : 'move that setting to etcd.config in the inventory, then run the same command again',
+    })
+  if (unmanaged) return []
+  return overrides.map(({ where, line }) =>
+    warning(`${name}: etcd ignores “${line}” in ${where}, because it has a configuration file`, {
+      next: 'move that setting to etcd.config in the inventory',
+    }),
+  )
+}
+
+/** systemd passes settings to etcd that are not in the inventory. Settings that etcd ignores are only warnings. */
+export const conflictingSettings = async (members: Member[]): Promise<Problem[]> =>
+  (await onAll(reachable(members), conflictsOn)).flat()

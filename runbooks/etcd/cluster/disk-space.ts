@@ -1,0 +1,88 @@
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { byHand } from '../../../lib/ssh/arguments.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { bytes, linesOf } from '../../../lib/util/text.ts'
+import { backupDirectory, dataDirectory, etcdDirectory, walDirectory } from '../inventory/paths.ts'
+
+/** Bytes for the current and the next write-ahead log file. etcd preallocates both (wal.SegmentSizeBytes). */
+export const WAL_FILES = 128_000_000
+
+export type Directory = {
+  path: string
+  content: 'data' | 'WAL' | 'binaries' | 'backups' | 'settings' | 'packages'
+}
+export type Mount = { device: string; mountPoint: string; type: string; options: string[] }
+/** `free` is in bytes. `inodes` is undefined if the file system has no fixed number of them. */
+export type Volume = Directory & Mount & { free: number; inodes?: number }
+
+/** The directories that the runbooks write to. */
+export const directoriesOf = (host: Host): Directory[] => {
+  if (host.role === 'loadBalancer') return [{ content: 'packages', path: '/var/lib' }]
+  const { install } = host.cluster
+  const wal = walDirectory(host.cluster, host)
+  return [
+    { content: 'data', path: dataDirectory(host.cluster, host) },
+    ...(wal ? [{ content: 'WAL' as const, path: wal }] : []),
+    { content: 'binaries', path: install.from === 'package' ? '/usr/bin' : install.directory },
+    { content: 'backups', path: backupDirectory(host.cluster) },
+    { content: 'settings', path: etcdDirectory },
+  ]
+}
+
+/** etcd itself writes to this directory. */
+export const isData = ({ content }: Directory): boolean => content === 'data' || content === 'WAL'
+
+/** Both files have the format of fstab(5), with octal escapes. */
+export const readMounts = async (host: Host, path: '/proc/mounts' | '/etc/fstab'): Promise<Mount[]> =>
+  linesOf(await host.text(path)).flatMap(line => {
+    const [device = '', escaped = '', type = '', options = ''] = line.trim().split(/\s+/)
+    if (device.startsWith('#') || !escaped.startsWith('/')) return []
+    const mountPoint = escaped.replace(/\\(\d{3})/g, (_, octal) => String.fromCharCode(Number(`0o${octal}`)))
+    return { device, mountPoint, type, options: options.split(',') }
+  })
+
+/** The file system of each directory that df(1) reports. A member's data directory comes first. */
+export const volumesOf = async (host: Host, directories = directoriesOf(host)): Promise<Volume[]> => {
+  const [df, mounts] = await Promise.all([
+    host.output(sh`free_space ${directories.map(({ path }) => path)} || read_failed df`),
+    readMounts(host, '/proc/mounts'),
+  ])
+  const [, ...lines] = linesOf(df)
+  return directories.flatMap((directory, at) => {
+    const [, kilobytes, allInodes, freeInodes, target] = lines[at]?.match(/(\d+) +(\S+) +(\S+) +(.+)/) ?? []
+    // The last mount hides earlier mounts on the same point.
+    const mount = mounts.findLast(({ mountPoint }) => mountPoint === target)
+    const inodes = Number(allInodes) ? Number(freeInodes) : undefined
+    return mount ? { ...directory, ...mount, free: Number(kilobytes) * 1024, inodes } : []
+  })
+}
+
+/** The file system with this content. */
+export const volumeWith = async (host: Host, content: Directory['content']): Promise<Volume | undefined> =>
+  (await volumesOf(host)).find(volume => volume.content === content)
+
+/** A member has no room for `size` more bytes of data and two log files. `work` is a noun, such as `the restore`. */
+export const tooLittleSpace = async (
+  host: Host,
+  size: number,
+  work: string,
+): Promise<Problem | undefined> => {
+  // Only these directories, because a hung mount for backups must not block a repair.
+  const [data, wal] = await volumesOf(host, directoriesOf(host).filter(isData))
+  const refuse = ({ free, mountPoint }: Volume, needed: number) => {
+    if (free >= needed) return
+    return refused(
+      `${host.name} has ${bytes(free)} free on ${mountPoint}, but ${work} needs ${bytes(needed)}`,
+      {
+        because: 'etcd stops when its disk is full',
+        next: `free more than ${bytes(needed - free)} or enlarge the disk, then run the same command again. To find large directories:
+${byHand(host, `du -xh -t 100M ${mountPoint}`)}
+If it lists ${host.cluster.backup.directory}, move that directory to another disk on each member.
+Set directory: NEW_PATH under backup, and run the same command again. Then update the backup timer:
+zx runbooks/08-backup.ts`,
+      },
+    )
+  }
+  return (data && refuse(data, size + WAL_FILES)) ?? (wal && refuse(wal, WAL_FILES))
+}

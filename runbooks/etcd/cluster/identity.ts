@@ -1,0 +1,101 @@
+import { isIP } from 'node:net'
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
+import { interfaceWith } from '../../../lib/resources/network.ts'
+import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { names } from '../../../lib/util/text.ts'
+import { withoutTimestamp } from './bootstrap-token.ts'
+import type { MemberList } from './etcdctl-json.ts'
+import { hostIn, listEntry } from './member-list.ts'
+import { type ClusterState, type Member, quorum } from './state.ts'
+
+// Checks that the cluster on the hosts is the cluster in the inventory.
+
+/** A member was set up under another cluster name. Certificates and backups depend on that name. */
+export const renamedCluster = ({ members, name, etcd }: ClusterState): Problem | undefined => {
+  for (const member of members) {
+    const isManaged = Object.values(member.settingsTexts).some(text => text?.includes(MANAGED))
+    const token = withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token)
+    if (!member.hasData || !isManaged || token === etcd.token) continue
+    return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {
+      host: `${member.name} (${member.address})`,
+      because: 'its initial-cluster-token differs. The token is the cluster name, unless etcd.token is set',
+      next: `correct the cluster name or the addresses in the inventory.
+To rename the cluster to ${name}, set etcd.token: ${token} and rename its folder in pki/`,
+    })
+  }
+}
+
+const configuredPeerAddress = ({ settings }: Member): string => {
+  const [url = ''] = (settings?.['initial-advertise-peer-urls'] ?? '').split(',')
+  return attempt(() => hostIn(url)) ?? ''
+}
+
+/** A majority no longer has the addresses in the member list. Only a cluster with quorum can change that list. */
+const lostPeerAddresses = async ({ members }: ClusterState): Promise<Problem | undefined> => {
+  const moved = await hostsWhere(members, async member => {
+    const old = configuredPeerAddress(member)
+    if (!member.hasData || member.status || !isIP(old) || old === member.peerAddress) return false
+    return !(await interfaceWith(member, old))
+  })
+  if (moved.length < quorum(members.length)) return
+  const commands = await onAll(moved, async member => {
+    const device = (await interfaceWith(member, member.peerAddress)) ?? 'eth0'
+    return `ip address add ${configuredPeerAddress(member)}/24 dev ${device}   # on ${member.name}`
+  })
+  return refused(`${names(moved)} lost the peer addresses that are in the member list`, {
+    because: 'the cluster needs quorum at the old addresses before its members can move',
+    next: [
+      'add each old address again, on an interface that the other members reach:',
+      ...commands,
+      'then move the members, and remove the old addresses afterwards:',
+      'zx runbooks/11-members.ts',
+    ].join('\n'),
+  })
+}
+
+const isIn = (list: MemberList, { status }: Member): boolean =>
+  list.members.some(({ id }) => id === status?.id)
+
+/** The members do not form one cluster: they report different cluster IDs, or lost their peer addresses. */
+export const severalClusters = async (state: ClusterState): Promise<Problem | undefined> => {
+  if (new Set(state.lists.map(({ id }) => id)).size < 2) return lostPeerAddresses(state)
+  return refused('The members belong to different clusters', {
+    output: state.lists
+      .map(list => `cluster ${list.id}: ${names(state.members.filter(member => isIn(list, member)))}`)
+      .join('\n'),
+    next: `find the right cluster with etcdctl member list.
+Save the other cluster with etcdctl snapshot save. Only then rename its data directories`,
+  })
+}
+
+/** Like `severalClusters`, or the member list differs from the inventory. */
+export const differentMembers = async (state: ClusterState): Promise<Problem | undefined> => {
+  const { members } = state
+  const [list] = state.lists
+  const split = await severalClusters(state)
+  if (split || !list) return split
+  const output = list.members
+    .map(({ name, id, peerUrls }) => `${id} ${name || '(not started)'} ${peerUrls.join()}`)
+    .join('\n')
+
+  // With DNS discovery, an entry has a number as its name until the member starts.
+  const isNew = members.some(member => member.isBootstrapping)
+  const started = list.members.filter(({ name, clientUrls }) => name && (!isNew || clientUrls.length))
+  const unlisted = started.filter(({ name }) => !members.some(member => member.name === name))
+  if (unlisted.length)
+    return refused(`The cluster has a member ${names(unlisted)} that the inventory does not list`, {
+      output,
+      next: 'add it to the inventory, or remove it from the cluster:\nzx runbooks/11-members.ts',
+    })
+
+  const outside = members.filter(member =>
+    member.status ? !isIn(list, member) : member.hasData && !member.isBootstrapping && !listEntry(member),
+  )
+  if (outside.length)
+    return refused(`${names(outside)} is not a member of the cluster that the inventory describes`, {
+      output,
+      next: 'zx runbooks/11-members.ts   # renames its data directory, and adds it as an empty member',
+    })
+}

@@ -1,0 +1,44 @@
+import type { Host } from '../../../lib/steps/host.ts'
+import type { HostSpec } from '../inventory/cluster.ts'
+import { bracket, url } from '../inventory/formats.ts'
+import type { ListedMember } from './etcdctl-json.ts'
+import type { ClusterState, Member } from './state.ts'
+
+// Matches etcd's member list with the hosts of the inventory.
+
+/** A member's client URL for `etcdctl_at`, which chooses between http and https on the host. */
+export const clientUrl = ({ address, cluster }: Host): string => url('http', address, cluster.etcd.clientPort)
+
+/** `10.0.0.11:2380` */
+export const peerEndpoint = ({ cluster, peerAddress }: Host): string =>
+  `${bracket(peerAddress)}:${cluster.etcd.peerPort}`
+
+/** Whether an entry has this peer endpoint, with any scheme. */
+export const hasPeerEndpoint = (endpoint: string, { peerUrls }: ListedMember): boolean =>
+  peerUrls.some(url => url.endsWith(`//${endpoint}`))
+
+/** A member's entry. Before its first start an entry has no name, and is found by its peer URL. */
+export const listEntry = (
+  member: Member,
+  entries = member.cluster.lists[0]?.members ?? [],
+): ListedMember | undefined =>
+  entries.find(({ name }) => name === member.name) ??
+  entries.find(entry => hasPeerEndpoint(peerEndpoint(member), entry))
+
+/** Members of the cluster that the inventory does not list. */
+export const unlistedMembers = ({ lists, members }: ClusterState): ListedMember[] =>
+  (lists[0]?.members ?? []).filter(entry => !members.some(member => listEntry(member, [entry])))
+
+/** The host name or address in a URL, without brackets. */
+export const hostIn = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
+
+/** The host of an unlisted member, with the ssh settings of `like`. Undefined if the member never started. */
+export const hostAt = (
+  like: HostSpec,
+  { name, clientUrls: [url] }: Pick<ListedMember, 'name' | 'clientUrls'>,
+): HostSpec | undefined => {
+  if (!name || !url) return undefined
+  const address = hostIn(url)
+  const machine = `${address}:${like.ssh.port ?? 22}`
+  return { ...like, name, address, peerAddress: address, machine, ssh: { ...like.ssh, host: address } }
+}

@@ -1,0 +1,70 @@
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesAfter } from '../../../lib/util/text.ts'
+import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
+
+/** What etcd reports about a member that has a leader. IDs are in hex. */
+export type MemberStatus = {
+  id: string
+  version: string
+  isLeader: boolean
+  isLearner: boolean
+  /** The raft index that the member has applied. */
+  applied: number
+  revision: number
+  /** The revision of the last compaction. */
+  compacted: number
+  /** Bytes: the database file, the part of it that is in use, and its limit. */
+  size: number
+  used: number
+  quota: number
+  /** The IDs of the connected peers. */
+  links: string[]
+  /** Only the leader is asked for it, because etcdctl is slow to start. */
+  list?: MemberList
+}
+
+/** Reads the status from the metrics port, which needs no certificate. Undefined if etcd is down or has no leader. */
+export const statusFromMetrics = async (host: Host): Promise<MemberStatus | undefined> => {
+  const { metricsPort } = host.cluster.etcd
+  const page = await host.output(sh`member_status ${metricsPort} etcdctl member list -w json`)
+  const values = (key: string) => linesAfter(page, `${key} `)
+  const number = (key: string) => Number(values(key)[0])
+  if (number('hasLeader') !== 1) return
+  return {
+    id: values('id')[0] ?? '',
+    version: values('version')[0] ?? '',
+    isLeader: number('isLeader') === 1,
+    isLearner: number('isLearner') === 1,
+    applied: number('applied'),
+    revision: number('revision'),
+    compacted: number('compacted'),
+    size: number('size'),
+    used: number('used'),
+    quota: number('quota'),
+    links: values('link'),
+    list: readMemberList(page),
+  }
+}
+
+/** Reads the status of an unmanaged member, which may have no metrics port. All its peers count as connected. */
+export const statusFromEtcdctl = async (host: Host, etcdctl: string[]): Promise<MemberStatus | undefined> => {
+  const output = await host.output(sh`${etcdctl} endpoint status -w json && ${etcdctl} member list -w json`)
+  const own = readEndpointStatus(output)
+  const list = readMemberList(output)
+  if (!own || !list || own.leaderId === '0') return
+  return {
+    id: own.memberId,
+    version: own.version,
+    isLeader: own.leaderId === own.memberId,
+    isLearner: own.isLearner,
+    applied: own.raftAppliedIndex,
+    revision: Number(own.revision),
+    compacted: 0,
+    size: own.dbSize,
+    used: own.dbSizeInUse,
+    quota: 0,
+    links: list.members.map(({ id }) => id),
+    list,
+  }
+}

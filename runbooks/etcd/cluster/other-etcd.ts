@@ -1,0 +1,176 @@
+import { firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { byHand } from '../../../lib/ssh/arguments.ts'
+import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { commandLine } from '../../../lib/util/quote.ts'
+import { linesAfter, names } from '../../../lib/util/text.ts'
+import { runsWithoutData } from '../health/data.ts'
+import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
+import type { Member } from './state.ts'
+
+// Checks for the data and processes of an etcd that these runbooks did not set up.
+
+/** Parses the output of `find_etcd_data`. */
+export const parseOtherEtcd = (output = '') => {
+  const after = (prefix: string) => linesAfter(output, prefix)
+  const members = after('{').map((line): { name?: string; clientURLs?: string[] } =>
+    Object(attempt(() => JSON.parse(`{${line}`))),
+  )
+  return {
+    directories: after('other '),
+    names: [...new Set(members.flatMap(({ name }) => name || []))].sort(),
+    clientUrls: members.flatMap(({ clientURLs = [] }) => clientURLs),
+    /** `3.5` */
+    version: after('clusterVersion').at(-1),
+    etcdctl: after('etcdctl ')[0] ?? 'etcdctl',
+    /** The certificate options for etcdctl. */
+    tls: after('tls '),
+  }
+}
+type OtherEtcd = ReturnType<typeof parseOtherEtcd>
+
+const otherEtcdOn = async (member: Member): Promise<OtherEtcd | undefined> => {
+  if (member.hasData) return
+  const other = parseOtherEtcd(await member.output(sh`find_etcd_data ${member.cluster.etcd.dataBase}`))
+  // A running etcd can have its data in a directory that the search misses.
+  if (other.directories.length || (member.isActive && !runsWithoutData(member))) return other
+}
+
+/** Undefined if the other etcd has no unit. */
+const startCommand = async (member: Member): Promise<string | undefined> => {
+  const [replaced, start] = [`${unitFile}.before`, `systemctl start ${UNIT}`]
+  if (member.hasManagedUnit)
+    return (
+      (await member.file(replaced)) && `mv ${replaced} ${unitFile} && systemctl daemon-reload && ${start}`
+    )
+  return member.service.LoadState === 'loaded' ? start : undefined
+}
+
+/** Advice that keeps the keys of the other etcd. The safest choice is first. */
+const migrationAdvice = async (members: Member[], { directories, clientUrls, etcdctl, tls }: OtherEtcd) => {
+  const first = members[0]!
+  const onEach = (...commands: string[]) => `  ${commands.join(' && ')}   # on ${names(members)}`
+  const rename = directories.map(path => commandLine(['mv', `${path}/member`, `${path}/member.old`]))
+  const start = await startCommand(first)
+  const advice: string[] = []
+  if (first.service.ActiveState?.startsWith('activ'))
+    advice.push(
+      'adopt it with its members, data and certificates:',
+      `  zx runbooks/17-adopt.ts --from ${first.address} --hosts adopted/hosts.yaml`,
+      'or, if 17-adopt already wrote this inventory:',
+      '  zx runbooks/17-adopt.ts',
+      'or move its keys to a new cluster.',
+    )
+  else if (start) advice.push('start it again:', onEach(start))
+  else return ['if you need the data, start its etcd and run this again. Otherwise:', onEach(...rename)]
+
+  const url =
+    clientUrls.find(url => url.includes(`//${first.address}:`)) ?? clientUrls[0] ?? 'http://127.0.0.1:2379'
+  const connect = [
+    'env',
+    'ETCDCTL_API=3',
+    etcdctl,
+    `--endpoints=${url}`,
+    ...(url.startsWith('https:') ? tls : []),
+  ]
+  advice.push(
+    'Stop its clients, so that no write is missed. Then save a snapshot:',
+    `  ${byHand(first, `${commandLine(connect)} snapshot save /root/old-etcd.db`)}`,
+    `  ${byHand(first, 'cat /root/old-etcd.db >old-etcd.db')}`,
+    'Stop it and rename its data. If you do not need the data, start here:',
+    onEach(`systemctl disable --now ${UNIT}`, ...rename),
+  )
+  // A restore would replace the keys of the managed cluster.
+  if (first.cluster.members.some(member => member.hasData && !member.isBootstrapping))
+    return [...advice, 'Then run this again']
+  return [
+    ...advice,
+    'Bootstrap the new cluster, and restore the snapshot:',
+    '  zx runbooks/all.ts --adopt',
+    '  zx runbooks/09-restore.ts --snapshot old-etcd.db --foreign',
+  ]
+}
+
+/** An empty member's host has etcd data in another directory. --adopt does not override this check. */
+export const otherEtcdData = async (members: Member[]): Promise<Problem | undefined> => {
+  const affected = await hostsWhere(reachable(members), otherEtcdOn)
+  const other = affected[0] && (await otherEtcdOn(affected[0]))
+  if (!other) return
+  const { directories, version } = other
+  const configured = affected[0]!.settings?.['data-dir']
+  if (configured && directories.includes(configured))
+    return refused(`${names(affected)}: the inventory names another data directory`, {
+      because: `the data is in ${configured}, and etcd would start without it`,
+      next: "correct etcd.dataBase, or the member's name, in the inventory",
+    })
+  const what = directories.length
+    ? `${directories.join(' and ')} holds the data of another etcd`
+    : `${UNIT} runs an etcd whose data is somewhere else`
+  const owners = other.names.length ? ` of ${other.names.join(', ')}` : ''
+  return refused(`${names(affected)}: ${what}`, {
+    because: `a new member must not start next to the data${owners}${version ? `, version ${version}` : ''}`,
+    next: (await migrationAdvice(affected, other)).join('\n'),
+  })
+}
+
+const dataWithoutSettings = (member: Member): Problem | undefined => {
+  const { name, settings } = member
+  const directory = dataDirectory(member.cluster, member)
+  if (!member.hasData || member.isBootstrapping) return
+  if (settings?.name === name && settings['data-dir'] === directory) return
+  return refused(`${directory} on ${name} holds the data of an etcd that these runbooks did not set up`, {
+    host: `${name} (${member.address})`,
+    because: settings
+      ? `the settings have name ${settings.name}, data-dir ${settings['data-dir']}`
+      : 'the host has no settings for this data',
+    state: 'it was neither changed nor started',
+    next: `if you need the data, start its etcd and run etcdctl snapshot save. Otherwise:
+mv ${directory} ${directory}.old   # on ${name}`,
+  })
+}
+
+/** Like `otherEtcdData`, or the member's own data directory does not match its settings. */
+export const unmanagedData = (members: Member[]): Promise<Problem | undefined> =>
+  firstFailure(otherEtcdData(members), members.map(dataWithoutSettings))
+
+/** Paths that reveal the etcd of a Kubernetes distribution. */
+export const KUBERNETES_ETCD_PATHS: Record<string, string> = {
+  '/etc/kubernetes/manifests/etcd.yaml': 'kubeadm runs an etcd here as a static pod',
+  '/var/lib/rancher/k3s/server/db/etcd': 'k3s has an etcd of its own here',
+  '/var/lib/rancher/rke2/server/db/etcd': 'rke2 has an etcd of its own here',
+}
+
+/** Prints the host's network namespace, then `PID NAMESPACE PROGRAM CGROUP` for each etcd outside of etcd.service. */
+const PROCESSES = `readlink /proc/self/ns/net
+for comm in /proc/[0-9]*/comm; do
+  read -r name <"$comm" && [ "$name" = etcd ] || continue
+  of=\${comm%/comm}
+  cgroup=$(tail -n 1 "$of/cgroup")
+  case $cgroup in *:/system.slice/${UNIT}) ;; *) echo "\${of#/proc/} $(readlink "$of/ns/net") $(readlink "$of/exe") $cgroup" ;; esac
+done`
+
+/** The etcd processes outside of etcd.service. `isHere` is false in another network namespace, such as a container's. */
+export const otherProcesses = async (host: Host) => {
+  const [output = '', { MainPID }] = await Promise.all([host.output(PROCESSES), host.unit(UNIT)])
+  const [hostNetwork, ...processes] = output.split('\n')
+  return processes.flatMap(line => {
+    const [pid = '', network, program, cgroup = ''] = line.split(' ')
+    // If the host is a container, the cgroup of etcd.service has a longer path.
+    if (pid === MainPID) return []
+    const what = [`pid ${pid}`, program, cgroup.split('/').at(-1)].filter(Boolean).join(', ')
+    return [{ pid, what, isHere: network === hostNetwork }]
+  })
+}
+
+/** Another etcd runs in the host's network namespace. */
+export const otherEtcdProcess = async (host: Host): Promise<Problem[]> =>
+  (await otherProcesses(host))
+    .filter(({ isHere }) => isHere)
+    .map(({ pid, what }) =>
+      refused(`${host.name}: another etcd runs there (${what})`, {
+        because: 'these runbooks did not set it up, and clients may depend on it',
+        next: `systemctl status ${pid}   # on ${host.name}
+Use another machine for this member, or run etcdctl snapshot save before you remove that etcd`,
+      }),
+    )

@@ -1,0 +1,80 @@
+import { gather } from '../../../lib/steps/facts.ts'
+import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
+import { hostIn, listEntry, peerEndpoint } from './member-list.ts'
+import { type ClusterState, type Member, quorum, serving } from './state.ts'
+import { isStalled } from './writes.ts'
+
+/** The names of two members that cannot exchange raft messages. */
+export type CutLink = [string, string]
+
+/** Which members can vote together. */
+export type Quorum = {
+  /** The number of voting members, including those that the inventory does not list. */
+  voters: number
+  /** Voting members that commit writes. */
+  healthy: Member[]
+  /** Voting members that report a leader, but commit nothing. */
+  stalled: Member[]
+  cutLinks: CutLink[]
+}
+
+/** `10.0.0.11/2380`. Peers use the member list, which can differ from the inventory. */
+const target = (member: Member): string => {
+  const url = listEntry(member)?.peerUrls[0] ?? `http://${peerEndpoint(member)}`
+  return `${hostIn(url)}/${new URL(url).port}`
+}
+
+/** Opens new connections, because etcd's metrics still show a link long after it has started to drop packets. */
+const blockedPeers = async (member: Member, members: Member[]): Promise<Member[]> => {
+  const peers = members.filter(peer => peer !== member)
+  const lines = linesOf(await member.output(sh`probe_ports ${peers.map(target)}`))
+  const is = (peer: Member, result: string) => lines.includes(`${target(peer)} ${result}`)
+  return peers.filter(peer => is(peer, 'filtered') || (peer.isActive && is(peer, 'refused')))
+}
+
+/** A proxy or a bad certificate leaves the port open. Only etcd's metrics show such a fault. */
+const lacksStream = (from: Member, to: Member): boolean =>
+  from.cluster.lists.length === 1 && !!from.status && !!to.status && !from.status.links.includes(to.status.id)
+
+/** One direction is enough for raft: a member pulls a stream from its peer, and can also post messages to it. */
+const cutLinksOf = async (state: ClusterState): Promise<CutLink[]> => {
+  const members = reachable(state.members)
+  const blocked = await onAll(members, member => blockedPeers(member, members))
+  const fails = (from: Member, to: Member) =>
+    blocked[members.indexOf(from)]!.includes(to) || lacksStream(from, to)
+  return members.flatMap((a, at) =>
+    members.slice(at + 1).flatMap((b): CutLink[] => (fails(a, b) && fails(b, a) ? [[a.name, b.name]] : [])),
+  )
+}
+
+/** Tests each member with a raft entry, and each link with a connection. */
+export const readQuorum = async (state: ClusterState): Promise<Quorum> => {
+  const { stalled, cutLinks } = await gather({
+    stalled: hostsWhere(serving(state), isStalled),
+    cutLinks: cutLinksOf(state),
+  })
+  const voters = (state.lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? state.members).length
+  return { voters, stalled, cutLinks, healthy: serving(state).filter(member => !stalled.includes(member)) }
+}
+
+/** The members that `name` has no link with. */
+export const cutOffFrom = (name: string, { cutLinks }: Pick<Quorum, 'cutLinks'>): string[] =>
+  cutLinks.flatMap(([a, b]) => (a === name ? b : b === name ? a : []))
+
+type Topology = Pick<Quorum, 'voters' | 'cutLinks'>
+
+/** Whether one of these members has links with enough of the others to be their leader (Raft paper, section 5.2). */
+export const formQuorum = (members: { name: string }[], topology: Topology): boolean =>
+  members.some(
+    leader =>
+      members.filter(({ name }) => !cutOffFrom(leader.name, topology).includes(name)).length >=
+      quorum(topology.voters),
+  )
+
+/** How many of these members may fail in the worst case. It is -1 if they have no quorum now. */
+export const failureTolerance = (members: { name: string }[], topology: Topology): number =>
+  formQuorum(members, topology)
+    ? 1 + Math.min(...members.map((_, at) => failureTolerance(members.toSpliced(at, 1), topology)))
+    : -1

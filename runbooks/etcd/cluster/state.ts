@@ -1,0 +1,169 @@
+import { MANAGED } from '../../../lib/resources/files.ts'
+import type { Unit } from '../../../lib/ssh/batch.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import { type Cluster, type Host, onAll } from '../../../lib/steps/host.ts'
+import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { type Flags, type TlsPhase, tlsPhaseOf } from '../config/etcd-yaml.ts'
+import { flagsIn, styleIn } from '../config/styles.ts'
+import type { EtcdStyle } from '../inventory/cluster.ts'
+import * as paths from '../inventory/paths.ts'
+import { type MemberList, readMemberList } from './etcdctl-json.ts'
+import { type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
+import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
+
+/** What is on a member's host. On an unreachable host everything is false or empty, so check `unreachable` first. */
+type Facts = {
+  /** The properties of etcd.service. */
+  service: Unit
+  /** systemd calls etcd active once it has joined a cluster with quorum. */
+  isActive: boolean
+  /** etcd runs, but may still wait for its peers. */
+  hasProcess: boolean
+  /** A run was killed during this member's restart. The next rolling restart verifies the change, or rolls it back. */
+  hasUnverifiedChange: boolean
+  /** The inventory's version of etcd is installed. */
+  isInstalled: boolean
+  /** These runbooks wrote etcd.service. */
+  hasManagedUnit: boolean
+  hasData: boolean
+  /** With a write-ahead log, a member knows its cluster. */
+  hasWal: boolean
+  /** The cluster has not formed yet, so its data has no value. */
+  isBootstrapping: boolean
+  /** The texts of the marker files next to the data directory. */
+  bootstrapMarker?: string
+  restoreMarker?: string
+  /** The texts of the configuration file, the environment file and the unit, by path. */
+  settingsTexts: Record<string, string | undefined>
+  /** The settings in these files, as flags. */
+  settings?: Flags
+  style?: EtcdStyle
+  tlsPhase?: TlsPhase
+  /** Undefined if etcd is down or has no leader. */
+  status?: MemberStatus
+  /** Only in 17-adopt: the etcd that these runbooks do not manage yet. */
+  unmanaged?: UnmanagedProcess
+  /** The command that asks this member on its host. It differs from plain `etcdctl` only for an unmanaged member. */
+  etcdctl: string[]
+}
+
+/** A host with its facts. The facts throw after the next change: then call `inspect` again. */
+export type Member = Omit<Host, 'cluster'> & Facts & { cluster: ClusterState }
+
+/** A cluster at one moment. Compare members by identity only within one state. */
+export type ClusterState = Omit<Cluster, 'members'> & {
+  members: Member[]
+  /** The member list of each leader. Empty without quorum. More than one list can mean a split cluster. */
+  lists: MemberList[]
+}
+
+const UNKNOWN: Facts = {
+  service: {},
+  isActive: false,
+  hasProcess: false,
+  hasUnverifiedChange: false,
+  isInstalled: false,
+  hasManagedUnit: false,
+  hasData: false,
+  hasWal: false,
+  isBootstrapping: false,
+  settingsTexts: {},
+  etcdctl: ['etcdctl'],
+}
+const SETTINGS_FILES = [paths.configFile, paths.environmentFile, paths.unitFile]
+
+const readFacts = async (host: Host): Promise<Facts> => {
+  const { cluster } = host
+  const unmanaged = await unmanagedProcess(host)
+  const etcdctl = unmanaged ? unmanagedEtcdctl(host, unmanaged) : ['etcdctl']
+  const { binary, data, wal, texts, ...facts } = await gather({
+    service: host.unit(paths.UNIT),
+    hasUnverifiedChange: hasUnverifiedChange(host, paths.UNIT),
+    binary: host.file(paths.binary(cluster, 'etcd')),
+    data: host.file(`${paths.dataDirectory(cluster, host)}/member`),
+    wal: host.file(paths.walFilesDirectory(cluster, host)),
+    bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
+    restoreMarker: host.text(paths.restoreMarker(cluster, host)),
+    texts: Promise.all(SETTINGS_FILES.map(host.text)),
+    status: unmanaged ? statusFromEtcdctl(host, etcdctl) : statusFromMetrics(host),
+  })
+  // The files of another etcd are not the settings of a future member.
+  const own = texts.map(text => ((data && !unmanaged) || text?.includes(MANAGED) ? text : undefined))
+  const settingsTexts = Object.fromEntries(SETTINGS_FILES.map((path, at) => [path, own[at]]))
+  const settings = flagsIn(settingsTexts)
+  const { ActiveState = 'inactive', SubState } = facts.service
+  return {
+    ...facts,
+    isActive: ActiveState === 'active',
+    hasProcess: !['inactive', 'failed'].includes(ActiveState) && SubState !== 'auto-restart',
+    isInstalled: /[1357]/.test(binary?.mode ?? ''),
+    hasManagedUnit: settingsTexts[paths.unitFile]?.includes(MANAGED) === true,
+    hasData: data !== undefined,
+    hasWal: wal !== undefined,
+    isBootstrapping: facts.bootstrapMarker !== undefined,
+    settingsTexts,
+    settings,
+    style: styleIn(settingsTexts),
+    tlsPhase: tlsPhaseOf(settings),
+    unmanaged,
+    etcdctl,
+  }
+}
+
+const readMember = async (host: Host, state: ClusterState): Promise<Member> => {
+  const key = `member ${host.name} on ${host.machine}, adopting: ${host.cluster.adopting}`
+  const facts = host.unreachable ? UNKNOWN : await state.facts.derive(key, () => readFacts(host))
+  return state.facts.attach({ ...host, cluster: state }, facts)
+}
+
+/** Reads all members, each with one script. If nothing was changed since the last call, no host is asked again. */
+export const inspect = async (cluster: Cluster): Promise<ClusterState> => {
+  const state: ClusterState = { ...cluster, members: [], lists: [] }
+  state.members = await onAll(cluster.members, host => readMember(host, state))
+  state.lists = state.members.flatMap(member => member.status?.list ?? [])
+  // The leader may be unreachable, or not in the inventory.
+  const [follower] = state.lists.length ? [] : serving(state)
+  const list = follower && readMemberList(await follower.output(sh`${follower.etcdctl} member list -w json`))
+  if (list) state.lists = [list]
+  return state
+}
+
+/** The current state of these hosts. It also reads hosts that the inventory does not list as members. */
+export const inspectMembers = async (hosts: Host[]): Promise<Member[]> => {
+  if (!hosts[0]) return []
+  const state = await inspect(hosts[0].cluster)
+  return onAll(hosts, host => membersOf(state, [host])[0] ?? readMember(host, state))
+}
+
+/** The current state of one host. `member.cluster` has the state of the other members. */
+export const inspectMember = async (host: Host): Promise<Member> => (await inspectMembers([host]))[0]!
+
+/** Whether this host is a member that `inspect` has read. */
+export const isMember = (host: Host): host is Member => 'hasData' in host
+
+/** The members of `state` on these hosts. */
+export const membersOf = ({ members }: ClusterState, hosts: Host[]): Member[] =>
+  hosts.flatMap(host => members.filter(({ name, machine }) => name === host.name && machine === host.machine))
+
+/** Voting members that have a leader. */
+export const serving = ({ members }: ClusterState): Member[] =>
+  members.filter(member => member.status?.isLearner === false)
+
+/** Undefined without quorum, or if the leader is unreachable or not in the inventory. */
+export const leader = (state: ClusterState): Member | undefined =>
+  serving(state).find(member => member.status?.isLeader)
+
+/** The votes needed for a majority of `size` members (etcd FAQ, "What is failure tolerance?"). */
+export const quorum = (size: number): number => Math.floor(size / 2) + 1
+
+/** etcd is not active, and no interrupted restart is the cause. */
+export const isStopped = (member: Member): boolean => !member.isActive && !member.hasUnverifiedChange
+
+/** The member belongs to a cluster that has formed, so its data must not be lost. */
+export const isEstablished = (member: Member): boolean =>
+  (member.hasData || member.isActive) && !member.isBootstrapping
+
+/** The work of an etcd that is still starting, such as `loading its database`. Undefined if etcd only waits, or is not starting. */
+export const startupTask = async ({ output, cluster }: Host): Promise<string | undefined> =>
+  (await output(sh`startup_task ${paths.UNIT} ${cluster.etcd.metricsPort}`)) || undefined

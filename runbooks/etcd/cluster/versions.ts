@@ -1,0 +1,69 @@
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { compareVersions, minor } from '../inventory/releases.ts'
+import { type ClusterState, type Member, serving } from './state.ts'
+
+/** The newest running version of each minor version, in ascending order. */
+export const runningVersions = ({ members }: ClusterState): string[] => {
+  const all = members.flatMap(({ status }) => status?.version ?? []).sort(compareVersions)
+  return all.filter((version, at) => minor(version) !== minor(all[at + 1] ?? ''))
+}
+
+/**
+ * The values to suggest if no member runs the minor version of etcd.version. A mixed cluster allows both of its minor
+ * versions, because it uses the older protocol until its last member is upgraded (etcd docs, "Upgrade").
+ */
+export const suggestedVersions = (state: ClusterState): string | undefined => {
+  const running = runningVersions(state)
+  if (running.length && !running.map(minor).includes(minor(state.etcd.version))) return running.join(' or ')
+}
+
+/** Whether the members run more than one minor version. */
+export const isMixed = (state: ClusterState): boolean => runningVersions(state).length > 1
+
+/** For a mixed cluster: which member runs which version, and how to finish or roll back the upgrade. */
+export const unfinishedUpgrade = (state: ClusterState): { what: string; next: string } | undefined => {
+  const [older, newer] = runningVersions(state)
+  if (!older || !newer) return
+  const membersOn = (version: string) => {
+    const names = serving(state)
+      .filter(({ status }) => minor(status!.version) === minor(version))
+      .map(({ name }) => name)
+    return `${listed(names)} ${names.length > 1 ? 'run' : 'runs'} etcd ${version}`
+  }
+  return {
+    what: `${membersOn(newer)}, ${membersOn(older)}`,
+    next: `To finish, set etcd.version to ${newer} and run:
+zx runbooks/10-upgrade.ts
+To roll back, set etcd.version to ${older} and run:
+zx runbooks/10-upgrade.ts --back`,
+  }
+}
+
+/** In a mixed cluster, the inventory's settings would change the minor version of these members. Only 10-upgrade may. */
+export const wouldEndUpgrade = (state: ClusterState, members: Member[]): Problem | undefined => {
+  const upgrade = unfinishedUpgrade(state)
+  const differs = ({ status }: Member) => status && minor(status.version) !== minor(state.etcd.version)
+  if (!upgrade || !members.some(differs)) return
+  return refused(`An upgrade is not finished: ${upgrade.what}`, {
+    because: 'only 10-upgrade changes the minor version of a running member',
+    state: 'running members keep their version and settings',
+    next: upgrade.next,
+  })
+}
+
+/** The inventory names a minor version that no member runs. Only 10-upgrade may apply it. */
+export const otherMinorVersion = (state: ClusterState): Problem | undefined => {
+  const wanted = state.etcd.version
+  const allowed = suggestedVersions(state)
+  const [member] = serving(state)
+  if (!allowed || !member) return
+  const running = member.status!.version
+  const isUpgrade = compareVersions(running, wanted) < 0
+  return refused(`${member.name} runs etcd ${running}; ${wanted} is another minor version`, {
+    because: isUpgrade
+      ? 'a minor upgrade needs its own checks'
+      : `once all members run ${minor(running)}, an older minor version does not start with their data`,
+    next: `zx runbooks/10-upgrade.ts${isUpgrade ? '' : ' --back'}\nor set etcd.version to ${allowed} in the inventory`,
+  })
+}

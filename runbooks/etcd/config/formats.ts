@@ -1,0 +1,170 @@
+import { createRequire } from 'node:module'
+import { HEADER } from '../../../lib/resources/files.ts'
+import { attempt, memoize } from '../../../lib/util/functions.ts'
+import { SECTION_FLAGS } from '../inventory/etcd-keys.ts'
+import { typeOf } from '../inventory/etcd-values.ts'
+import { BOOTSTRAP_ONLY, type Flags, type Settings, type SettingsInput, settingsOf } from './etcd-yaml.ts'
+
+const require = createRequire(import.meta.url)
+/** Loaded on first use, to keep --help fast. */
+const yaml = (): typeof import('yaml') => require('yaml')
+
+const UNITS: [unit: string, nanoseconds: number][] = [
+  ['h', 3600e9],
+  ['m', 60e9],
+  ['s', 1e9],
+  ['ms', 1e6],
+  ['us', 1e3],
+]
+
+/** A number of nanoseconds in Go's notation, in the largest unit that divides it: 90e9 → `90s` (Go, time.ParseDuration). */
+export const goDuration = (nanoseconds: number): string => {
+  const [unit, size] = UNITS.find(([, size]) => nanoseconds % size === 0) ?? ['ns', 1]
+  return nanoseconds === 0 ? '0s' : `${nanoseconds / size}${unit}`
+}
+
+/** `1m30s` → 90e9. Undefined if the text is not a duration. */
+export const nanoseconds = (text: string): number | undefined => {
+  const parts = [...text.matchAll(/([\d.]+)(h|ms|m|us|s)/g)]
+  return text && parts.map(([part]) => part).join('') === text
+    ? parts.reduce((sum, [, number, unit]) => sum + Number(number) * new Map(UNITS).get(unit!)!, 0)
+    : undefined
+}
+
+const flagValue = (value: unknown): string => (Array.isArray(value) ? value.join() : String(value))
+
+/** Converts the settings of etcd.yaml to flags. Nested keys without a flag are left out. */
+export const flagsOf = (settings: Settings): Flags =>
+  Object.fromEntries(
+    Object.entries(settings).flatMap(([key, value]) => {
+      const flags = Object.hasOwn(SECTION_FLAGS, key) && SECTION_FLAGS[key]
+      if (flags)
+        return Object.entries(Object(value)).flatMap(([inner, content]) =>
+          flags[inner] ? [[flags[inner], flagValue(content)]] : [],
+        )
+      const isTime = typeof value === 'number' && typeOf(key) === 'duration'
+      // The key experimental-snapshot-catch-up-entries is spelled differently as a flag.
+      return [[key.replace('catch-up', 'catchup'), isTime ? goDuration(value) : flagValue(value)]]
+    }),
+  )
+
+/** Sorted JSON without the bootstrap keys. If it is unchanged, etcd needs no restart. */
+export const canonical = (settings: object): string =>
+  JSON.stringify(settings, (_, value: unknown) =>
+    value instanceof Object && !Array.isArray(value)
+      ? Object.fromEntries(
+          Object.entries(value)
+            .filter(([key]) => !BOOTSTRAP_ONLY.test(key))
+            .sort(([a], [b]) => (a < b ? -1 : 1)),
+        )
+      : value,
+  )
+
+const NOTE = `${HEADER}\n# Put your own settings under etcd.config in the inventory.`
+
+const groupsOf = (input: SettingsInput, lines: (values: Record<string, unknown>) => string): string =>
+  settingsOf(input)
+    .map(({ comment, values }) => `\n${comment && `# ${comment}\n`}${lines(values)}`)
+    .join('')
+
+/** Converts JSON to YAML. etcd's parser mixes YAML 1.1 and 1.2, so strings are quoted if either version needs it. */
+export const asYaml = memoize((json): string => {
+  const { Document, visit } = yaml()
+  const document = new Document(JSON.parse(json), { version: '1.1' })
+  visit(document, {
+    Scalar: (_, node) => {
+      if (typeof node.value === 'string' && /^0o[0-7]+$/.test(node.value)) node.type = 'QUOTE_DOUBLE'
+    },
+  })
+  return document.toString({ lineWidth: 0 })
+})
+
+/** The complete etcd.yaml of a member, for `etcd.style: file`. */
+export const renderConfig = (input: SettingsInput): string =>
+  `${NOTE}\n${groupsOf(input, values => asYaml(JSON.stringify(values)))}`
+
+/** Parses etcd.yaml. Undefined if the text is not a YAML mapping. */
+export const parseConfig = memoize((text): Readonly<Settings> | undefined => {
+  const value = attempt((): unknown => yaml().parse(text, { logLevel: 'error', maxAliasCount: 0 }))
+  return value instanceof Object && !Array.isArray(value) ? (value as Settings) : undefined
+})
+
+/** Quotes a value for an EnvironmentFile (systemd.exec(5)). */
+export const environmentValue = (value: string): string => `"${value.replace(/["\\`$]/g, '\\$&')}"`
+
+/** The complete /etc/default/etcd of a member, for `etcd.style: env` (etcd docs, "Configuration options"). */
+export const renderEnvironment = (input: SettingsInput): string =>
+  `${NOTE}\n${groupsOf(input, values =>
+    Object.entries(flagsOf(values))
+      .map(([flag, value]) => `ETCD_${flag.toUpperCase().replaceAll('-', '_')}=${environmentValue(value)}\n`)
+      .join(''),
+  )}`
+
+/** Removes quotes. `escaped` matches the escapes that apply inside double quotes. */
+const unquoted = (word: string, escaped: RegExp): string =>
+  // A quoted part, an escaped character, or a run of other characters.
+  word.replace(
+    /"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)|([^\s"'\\]+)/gs,
+    (_, double?: string, single?: string, character?: string, rest?: string) =>
+      double?.replace(escaped, '$1') ?? single ?? character ?? rest ?? '',
+  )
+
+/** Parses the ETCD_ variables of an EnvironmentFile. */
+export const readEnvironment = (text: string): Flags =>
+  Object.fromEntries(
+    text.split('\n').flatMap(line => {
+      const [, name, value = ''] = /^\s*ETCD_(\w+)\s*=\s*(.*?)\s*$/.exec(line) ?? []
+      return name ? [[name.toLowerCase().replaceAll('_', '-'), unquoted(value, /\\(["\\`$])/g)]] : []
+    }),
+  )
+
+/** Quotes a word without control characters for ExecStart (systemd.service(5), "Command lines"). */
+export const execWord = (word: string): string => {
+  const literal = word.replace(/[%$]/g, '$&$&')
+  return /^[\w@%+=:,./$*-]+$/.test(literal) ? literal : `"${literal.replace(/["\\]/g, '\\$&')}"`
+}
+
+/** Splits and unquotes an ExecStart line. */
+export const execWords = (line: string): string[] =>
+  [...line.matchAll(/(?:"(?:[^"\\]|\\.)*"|'[^']*'|\\.|[^\s"'\\])+/gs)].map(([word]) =>
+    unquoted(word, /\\(.)/gs).replace(/%%|\$\$/g, pair => pair[0]!),
+  )
+
+/** The quoted flags of a member, for `etcd.style: flags`. */
+export const renderFlags = (input: SettingsInput): string[] =>
+  settingsOf(input).flatMap(({ values }) =>
+    Object.entries(flagsOf(values)).map(([flag, value]) => execWord(`--${flag}=${value}`)),
+  )
+
+/** The flags of a command line: Go takes one dash or two, and the value after `=` or as the next word. */
+export const readFlags = (command: readonly string[]): Flags => {
+  const flags: Flags = {}
+  for (let at = 1; at < command.length; at++) {
+    const [, flag, value] = /^--?([a-z0-9-]+)(?:=(.*))?$/s.exec(command[at]!) ?? []
+    if (!flag) continue
+    const next = command[at + 1]
+    const takesNext = value === undefined && next !== undefined && !next.startsWith('-')
+    flags[flag] = value ?? (takesNext ? next : 'true')
+    if (takesNext) at++
+  }
+  return flags
+}
+
+/** The lines of a unit as systemd joins them, without comments (systemd.syntax(7)). */
+export const unitLines = memoize((text): readonly string[] =>
+  text
+    .replaceAll('\r\n', '\n')
+    .split('\n')
+    .filter(line => !/^\s*[#;]/.test(line))
+    .join('\n')
+    .replace(/\s*\\\n\s*/g, ' ')
+    .split('\n')
+    .map(line => line.trim().replace(/\s*=\s*/, '='))
+    .filter(Boolean),
+)
+
+/** The words of a unit's ExecStart. Empty if there is none. */
+export const commandOf = memoize((unit): readonly string[] => {
+  const line = unitLines(unit).findLast(line => line.startsWith('ExecStart='))
+  return line ? execWords(line.slice('ExecStart='.length)) : []
+})

@@ -1,0 +1,139 @@
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { type ClusterState, leader, type Member, quorum, serving } from '../cluster/state.ts'
+import { isStalled } from '../cluster/writes.ts'
+import { dataDirectory, UNIT } from '../inventory/paths.ts'
+
+// The condition of one member's data.
+
+/** Why etcd cannot run on a member's files, as words that follow “etcd1 has”. */
+export type DataFault =
+  | 'no write-ahead log'
+  | 'a corrupt write-ahead log'
+  | 'a corrupt database'
+  | 'data that was set back in time'
+
+const LAST_START = `journalctl -u ${UNIT} -n 200 -o cat --no-pager |
+  grep -E '^panic: |"level":"(panic|fatal)"|cluster ID mismatch|ready to serve client requests' | tail -n 2`
+
+// Only errors about the content of a file. A full disk or a wrong owner is not a reason to replace data.
+const CORRUPT_WAL =
+  /wal(pb)?: (crc mismatch|max entry size|file not found|snapshot (not found|mismatch)|slice bounds)|proto: (illegal|wrong)|cannot use none as id|state\.commit \d+ is out of range/
+const CORRUPT_DATABASE =
+  /invalid database|checksum error|file size too small|invalid (freelist )?page|freepages: failed|Page expected to be|failed to find database snapshot file/
+
+/** The fatal error of the last start, or the line that shows its success. A panic repeats a log entry without its cause. */
+const lastStart = async (member: Member): Promise<string> => {
+  const [last = '', previous = ''] = ((await member.output(LAST_START)) ?? '').split('\n').reverse()
+  return previous.includes(`"msg":"${last.replace('panic: ', '')}"`) ? previous : last
+}
+
+/** Undefined until etcd has loaded its data. It needs no leader. */
+const loadedRevision = ({ output, cluster }: Member) =>
+  output(sh`metrics ${cluster.etcd.metricsPort} 's/^etcd_debugging_mvcc_current_revision //p'`)
+
+/** The fault that etcd found at its last start. If the unit is stopped, the files may have been repaired since. */
+export const lastDataFault = async (member: Member): Promise<DataFault | undefined> => {
+  if (!member.hasData || member.isActive || member.isBootstrapping) return
+  if (!member.hasWal) return 'no write-ahead log'
+  const [error, revision] = await Promise.all([lastStart(member), loadedRevision(member)])
+  // A member of another cluster may hold the only copy of its keys. Revision 1 means that it was started empty.
+  if (error.includes('cluster ID mismatch')) return revision === '1' ? 'no write-ahead log' : undefined
+  // Only the current leader knows what the member has acknowledged. Without a leader, the member starts and votes.
+  if (/tocommit\(\d+\) is out of range/.test(error))
+    return serving(member.cluster).length ? 'data that was set back in time' : undefined
+  if (revision) return
+  if (CORRUPT_DATABASE.test(error)) return 'a corrupt database'
+  if (CORRUPT_WAL.test(error)) return 'a corrupt write-ahead log'
+}
+
+/** Why etcd cannot start with the files that the member has now. A stopped unit first gets another try. */
+export const dataFault = async (member: Member): Promise<DataFault | undefined> =>
+  !member.hasWal || ['activating', 'failed'].includes(member.service.ActiveState ?? '')
+    ? lastDataFault(member)
+    : undefined
+
+/** The members whose database can become a snapshot. That needs no write-ahead log. */
+export const survivorsOf = ({ members }: ClusterState): Promise<Member[]> =>
+  hostsWhere(
+    members,
+    async member => member.hasData && (await lastDataFault(member)) !== 'a corrupt database',
+  )
+
+/** The data directory was deleted while etcd runs. etcd serves from its open files for a while. */
+export const runsWithoutData = (member: Member): boolean =>
+  !member.hasData &&
+  member.isActive &&
+  member.settings?.['data-dir'] === dataDirectory(member.cluster, member) &&
+  member.hasManagedUnit
+
+/** A majority was set back in time and has elected a leader. Only this member has the lost writes. */
+export const isAheadOfLeader = async (member: Member): Promise<boolean> => {
+  const leading = leader(member.cluster)
+  if (!leading || !member.status || member.cluster.lists.length > 1) return false
+  // Members are not read at the same instant, so a healthy follower can also have a higher revision.
+  const { revision, id } = member.status
+  const isHigher = revision > leading.status!.revision
+  if (!isHigher) return false
+  if (await isStalled(member)) return !(await isStalled(leading))
+  // Once the leader's log is longer, the member follows again. But a later linearizable read must see its revision.
+  const reply = await leading.output(sh`${leading.etcdctl} get health --keys-only -w json`)
+  return leading.status!.links.includes(id) && Number(/"revision":(\d+)/.exec(reply ?? '')?.[1]) < revision
+}
+
+/** A single member elects itself immediately, unless `member add` has raised its quorum to two. */
+export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
+  member.cluster.members.length === 1 &&
+  member.hasWal &&
+  !member.status &&
+  !member.isBootstrapping &&
+  !member.hasUnverifiedChange &&
+  Boolean(await loadedRevision(member))
+
+/** A command for the operator. Afterwards, 11-members adds the member again. */
+export const setDataAside = (host: Host, suffix: string): string => {
+  const data = dataDirectory(host.cluster, host)
+  return `systemctl stop etcd && mv ${data} ${data}.${suffix}   # on ${host.name}`
+}
+
+const majoritySetBack = (member: Member): Problem => {
+  const { cluster, name, status } = member
+  const revisions = `revision ${status!.revision}, but the leader has only ${leader(cluster)!.status!.revision}`
+  return refused(`${name} has ${revisions}. A majority of the members was set back in time`, {
+    kind: 'member-down',
+    next: `keep the data of ${name}, and discard the writes since the other members were set back:
+zx runbooks/09-restore.ts --from-survivor
+or keep the data of the leader, and discard the writes that only ${name} has:
+${setDataAside(member, 'newer')}
+zx runbooks/11-members.ts`,
+  })
+}
+
+/** The member cannot rejoin with its data. For a stopped member without quorum, `lostData` has the advice instead. */
+export const mustBeReplaced = async (member: Member): Promise<Problem | undefined> => {
+  const { cluster, name } = member
+  if (member.restoreMarker !== undefined) return
+  const intact = serving(cluster).filter(other => other !== member && other.hasData)
+  const canJoin = intact.length >= quorum(cluster.members.length)
+  const details = {
+    kind: 'member-down',
+    next: canJoin
+      ? `zx runbooks/11-members.ts   # replaces ${name}; it gets all keys from the other members`
+      : `save the keys now, because etcd will soon exit:
+zx runbooks/08-backup.ts --now --limit ${name}
+then restore that backup. This discards later writes:
+zx runbooks/09-restore.ts --snapshot latest`,
+  }
+  if (runsWithoutData(member))
+    return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, details)
+  if (await isAheadOfLeader(member)) return majoritySetBack(member)
+  if (await waitsForUnlistedPeer(member))
+    return refused(`${name} has no leader. It waits for a member that the inventory does not list`, {
+      kind: 'member-down',
+      next: `if that member exists, start it. If it was added by mistake and has never started, this keeps all keys:
+zx runbooks/09-restore.ts --from-survivor`,
+    })
+  const fault = canJoin && (await dataFault(member))
+  if (fault) return refused(`${name} cannot start: it has ${fault}`, details)
+}

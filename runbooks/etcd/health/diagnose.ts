@@ -1,0 +1,94 @@
+import { gather } from '../../../lib/steps/facts.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { queryEndpoint } from '../cluster/endpoint.ts'
+import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
+import { clientUrl, listEntry } from '../cluster/member-list.ts'
+import { readQuorum } from '../cluster/quorum.ts'
+import { type ClusterState, type Member, startupTask } from '../cluster/state.ts'
+import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
+import { isStalled } from '../cluster/writes.ts'
+import * as paths from '../inventory/paths.ts'
+import { loadedCas } from '../pki/trusted-cas.ts'
+import { mustBeReplaced, survivorsOf } from './data.ts'
+import { lostData, nothingToJoin, removedCluster } from './recovery.ts'
+
+// Reads the condition of the members. The plain functions in members.ts turn it into findings.
+
+export type Diagnosis = Awaited<ReturnType<typeof diagnose>>
+export type MemberDiagnosis = Diagnosis['members'][number]
+
+const readHealthPage = async ({ output, address, cluster: { etcd } }: Host): Promise<boolean | undefined> => {
+  const pages = await output(sh`health_pages ${address} ${etcd.clientPort} ${etcd.metricsPort}`)
+  const [, health] = /"health": ?"?(true|false)/.exec(pages ?? '') ?? []
+  return health ? health === 'true' : undefined
+}
+
+const readLastError = async (host: Host): Promise<string | undefined> =>
+  (await host.output(sh`last_errors ${paths.UNIT}`))?.split('\n').at(-1) || undefined
+
+/** `unknown`: etcd runs, but etcdctl cannot query it. A health page or a TLS error proves that it runs. */
+const roleOf = (status?: EndpointStatus, healthy?: boolean, error = '') => {
+  if (!status) return healthy !== undefined || /tls: |x509: |client preface/.test(error) ? 'unknown' : 'down'
+  if (status.isLearner) return 'learner'
+  if (status.leaderId === '0') return 'no leader'
+  return status.leaderId === status.memberId ? 'leader' : 'follower'
+}
+
+/** During a restore, an empty data directory is not a loss. */
+const isRestoring = ({ members }: Member['cluster']): boolean => members.some(unfinishedRunbook)
+
+const diagnoseMember = async (host: Member) => {
+  const { endpoint, ...facts } = await gather({
+    endpoint: queryEndpoint(host),
+    hasAdminCertificate: host.text(paths.pair('client').certificate).then(Boolean),
+    hasUnloadedCas: loadedCas(host).then(Boolean),
+    // A member that keeps crashing also loads for a moment.
+    task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
+    lostWal: mustBeReplaced(host),
+  })
+  const { status, scheme, error } = endpoint
+  const healthy = scheme ? endpoint.healthy : await readHealthPage(host)
+  const role = roleOf(status, healthy, error)
+  const isVoting = role === 'leader' || role === 'follower'
+  return {
+    ...facts,
+    host,
+    name: host.name,
+    role,
+    isVoting,
+    status,
+    scheme,
+    /** Whether a linearizable read works. */
+    healthy,
+    /** The error of etcdctl. */
+    error,
+    loggedError: scheme ? undefined : await readLastError(host),
+    isStalled: (isVoting || host.status?.isLearner === false) && (await isStalled(host)),
+    needsRestart: (host.hasUnverifiedChange && !facts.task) || facts.hasUnloadedCas,
+    lostData:
+      role === 'down' && !isRestoring(host.cluster) ? await lostData(host.cluster, [host]) : undefined,
+  } as const
+}
+
+/** A member that ssh does not reach commits a raft entry for one of its peers. */
+const servesWithoutSsh = async (member: Member): Promise<boolean> => {
+  const entry = listEntry(member)
+  if (!member.unreachable || !entry || entry.isLearner) return false
+  const peer = member.cluster.members.find(({ status }) => status?.links.includes(entry.id))
+  const request = sh`etcdctl_at ${clientUrl(member)} --command-timeout=2s alarm list >/dev/null && echo serves`
+  return (await peer?.output(request)) === 'serves'
+}
+
+/** The one diagnosis for status, restarts, backups and restores. `members` has only the reachable members. */
+export const diagnose = (state: ClusterState) =>
+  gather({
+    state,
+    members: onAll(reachable(state.members), diagnoseMember),
+    quorum: readQuorum(state),
+    removed: removedCluster(state),
+    survivors: survivorsOf(state),
+    servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
+    /** The commands to run if lost disks have cost the cluster its quorum. */
+    recovery: isRestoring(state) ? undefined : nothingToJoin(state).then(problem => problem?.details.next),
+  })

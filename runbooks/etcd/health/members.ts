@@ -1,0 +1,190 @@
+import { warning } from '../../../lib/errors/problem.ts'
+import { byHand } from '../../../lib/ssh/arguments.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { count, listed, names } from '../../../lib/util/text.ts'
+import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
+import { inspect, type Member } from '../cluster/state.ts'
+import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
+import { clientCaFile } from '../inventory/paths.ts'
+import type { Diagnosis, MemberDiagnosis } from './diagnose.ts'
+import { diagnose } from './diagnose.ts'
+import { type Findings, fail, onEach, showLog, unreachableHost, warn } from './finding.ts'
+import type { Finding } from './status/table.ts'
+
+const STATUS = 'zx runbooks/status.ts'
+
+/** What keeps members from serving. Causes come before their effects. */
+export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
+  const { state, members, quorum, removed } = diagnosis
+  if (removed) return [fail('member-down', removed.message, removed.details.next)]
+  const cuts = ({ name }: MemberDiagnosis) => cutOffFrom(name, quorum).length
+  const mostIsolatedFirst = members.toSorted((a, b) => cuts(b) - cuts(a))
+  // A hung disk blocks the replacement of other members. A member without a leader is stalled only as an effect.
+  const rank = ({ isVoting, isStalled, role }: MemberDiagnosis) =>
+    isVoting && isStalled ? 0 : role === 'down' ? 1 : 2
+  const causesFirst = members.toSorted((a, b) => rank(a) - rank(b))
+  return [
+    ...onEach(members, unfinishedRun),
+    ...onEach(state.members, member => unreachableMember(member, diagnosis)),
+    ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
+    ...onEach(causesFirst, member => memberHealth(member, diagnosis)),
+  ]
+}
+
+/** Prints the urgent findings of status as warnings. A healthy cluster needs only the fast part of the diagnosis. */
+export const reportDiagnosis = async ({ cluster, report }: Run): Promise<void> => {
+  const state = await inspect(cluster)
+  if (!state.members.some(member => member.hasData)) return
+  // A removal stops members on purpose.
+  if (state.members.some(member => unfinishedRunbook(member) === '19-remove.ts')) return
+  const { healthy, cutLinks } = await readQuorum(state)
+  if (healthy.length === state.members.length && !cutLinks.length) return
+  const urgent = memberFindings(await diagnose(state)).filter(({ level }) => level === 'fail')
+  await report(urgent.map(({ message }) => warning(message)))
+}
+
+/** An alarm makes every member unhealthy, and has its own finding. */
+const failsReads = ({ scheme, healthy, status }: MemberDiagnosis) =>
+  scheme && healthy === false && !status?.errors.length
+
+/** Whether a member counts towards quorum now. */
+export const isServing = (member: MemberDiagnosis): boolean =>
+  member.isVoting
+    ? !member.isStalled && !failsReads(member)
+    : member.role === 'unknown' && member.healthy === true && !member.isStalled
+
+function* unreachableMember(
+  member: Member,
+  { state, members, servingWithoutSsh, survivors }: Diagnosis,
+): Findings {
+  const [finding] = unreachableHost(member)
+  if (!finding) return
+  if (servingWithoutSsh.includes(member)) {
+    const message = `${finding.message}. Its etcd still serves`
+    return yield { ...finding, message, next: `repair ssh on ${member.name}, then run:\n${STATUS}` }
+  }
+  const away = state.members.filter(({ unreachable }) => unreachable)
+  const hasLostQuorum = !members.some(isServing) && members.length <= away.length
+  // A member with a hung disk still reports a leader, and its database cannot be copied.
+  const needsSurvivor = hasLostQuorum && survivors.length > 0 && !members.some(({ host }) => host.status)
+  const ifGone = needsSurvivor
+    ? `Only if ${names(away)} can never come back (the last writes may be lost):
+zx runbooks/09-restore.ts --from-survivor --without ${away.map(({ name }) => name)}`
+    : `If it is gone for good, give ${member.name} a new machine in the inventory, and run:
+${members.some(isServing) ? 'zx runbooks/11-members.ts' : STATUS}`
+  yield { ...finding, next: `${finding.next}\n${ifGone}` }
+}
+
+function* cutLinks({ name }: MemberDiagnosis, { state, quorum }: Diagnosis): Findings {
+  const peers = cutOffFrom(name, quorum)
+  if (!peers.length) return
+  yield fail(
+    'peer-disconnected',
+    `${name} is not connected to ${listed(peers)}`,
+    `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:\n${STATUS}`,
+  )
+}
+
+/** A restore or a replacement that was interrupted. */
+function* unfinishedRun({ host, name }: MemberDiagnosis): Findings {
+  const command = unfinishedRunbook(host)
+  if (!command) return
+  const message = `${command.replace(/\.ts.*/, '')} is not finished on ${name}. Do not change or start this member`
+  yield fail('interrupted', message, `zx runbooks/${command}`)
+}
+
+/** Why a member does not serve, and restarts after crashes. */
+function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findings {
+  const { host, name, role } = member
+  const loss = member.lostWal ?? member.lostData
+  if (loss) return yield fail('member-down', loss.message, loss.details.next)
+  if (member.task)
+    return yield fail(
+      'member-down',
+      `${name} does not serve yet: etcd is ${member.task}`,
+      recovery ?? 'a restart would repeat that work. This command waits for it:\nzx runbooks/04-cluster.ts',
+    )
+  // An unfinished runbook has stopped the member on purpose, and has its own finding.
+  if (unfinishedRunbook(host) && host.service.ActiveState === 'inactive') return
+  if (role === 'down') yield whyDown(member, recovery)
+
+  const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)
+  if (role === 'unknown' && !lacksLeader && !member.isStalled) yield whyUnknown(member, recovery)
+  else if (lacksLeader)
+    yield fail(
+      'no-leader',
+      `${name} has no leader. It serves no writes and no linearizable reads`,
+      recovery ?? showLog(host),
+    )
+  else if (role === 'learner')
+    yield warn('learner', `${name} is a learner (non-voting member)`, 'zx runbooks/11-members.ts')
+  else if (member.isStalled)
+    yield fail(
+      'stalled',
+      `${name} answers, but cannot commit writes. Check its disk and its connection to the leader`,
+      `${showLog(host)}\nIf the disk has failed, give ${name} an empty disk, and run:\nzx runbooks/11-members.ts`,
+    )
+  else if (failsReads(member))
+    yield fail('unhealthy', `${name} answers, but a linearizable read fails`, showLog(host))
+
+  const restarts = Number(host.service.NRestarts)
+  if (restarts && role !== 'down')
+    yield warn(
+      'restarts',
+      `systemd has restarted etcd on ${name} ${count(restarts, 'time')} after a failure`,
+      byHand(host, 'journalctl -u etcd -p warning -n 20 --no-pager'),
+    )
+}
+
+/** After a start, etcd serves its client port only once it has a leader. */
+const isWaitingForQuorum = ({ role, host }: MemberDiagnosis): boolean =>
+  role === 'unknown' && !host.status && host.service.ActiveState === 'activating'
+
+const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?: string): Finding => {
+  const down = (
+    why: string,
+    next = `${showLog(host)}\nFix the cause, then start it:\nzx runbooks/04-cluster.ts`,
+  ) => fail('member-down', `${name} does not answer: ${why}`, recovery ?? next)
+  const { ActiveState = 'inactive', Result, NRestarts } = host.service
+  if (ActiveState === 'inactive') return down('etcd.service is not running', 'zx runbooks/04-cluster.ts')
+  if (ActiveState === 'failed')
+    return down(loggedError ? `etcd crashed: ${loggedError}` : `etcd.service failed (${Result})`)
+  if (ActiveState === 'activating') {
+    const isCrashing = loggedError && (Number(NRestarts) > 0 || Result !== 'success')
+    return down(
+      isCrashing ? `etcd keeps crashing: ${loggedError}` : 'etcd.service is starting and has not joined yet',
+    )
+  }
+  if (ActiveState === 'active' && error) return down(error.split('\n').at(-1)!)
+  return down(`etcd.service is ${ActiveState}, but its client port does not respond`)
+}
+
+const whyUnknown = (member: MemberDiagnosis, recovery?: string): Finding => {
+  const { host, name, error } = member
+  const unknown = (why: string, next = recovery ?? 'zx runbooks/05-pki.ts') =>
+    fail('member-unasked', `${name} runs, but ${why}`, next)
+  if (!host.hasManagedUnit)
+    return unknown('it is unmanaged and cannot be queried', 'zx runbooks/00-preflight.ts --dry-run')
+  // The health page is read a moment after etcdctl has run.
+  if (!error)
+    return unknown(
+      `its client port ${host.cluster.etcd.clientPort} was closed. It may be starting`,
+      recovery ?? STATUS,
+    )
+  if (error.includes('no etcdctl')) return unknown(error, 'zx runbooks/01-install.ts')
+
+  // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
+  const closed = error.includes('client preface') ? 'it closes the connection' : undefined
+  const [, alert = closed] = /remote error: tls: ([^"\\\n]+)/.exec(error) ?? []
+  if (alert && member.hasUnloadedCas)
+    return unknown(
+      `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,
+      `zx runbooks/05-pki.ts   # restarts ${name}`,
+    )
+  if (alert) return unknown(`rejects the admin certificate: ${alert}`)
+
+  const [, reason] = /(?:x509|tls): (?!failed to verify)([^"\\\n]+)/.exec(error) ?? []
+  if (reason) return unknown(`etcdctl rejects its certificate: ${reason}`)
+  if (!member.hasAdminCertificate) return unknown('its host has no admin certificate')
+  return unknown(`cannot be queried: ${error.split('\n').at(-1)}`)
+}

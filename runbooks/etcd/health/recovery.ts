@@ -1,0 +1,238 @@
+import { existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { replaceFile } from '../../../lib/resources/local-files.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { names } from '../../../lib/util/text.ts'
+import { localBackups, pickLatest } from '../backup/catalog.ts'
+import { copiesElsewhere } from '../backup/restic/copies.ts'
+import { listEntry } from '../cluster/member-list.ts'
+import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
+import { hasCertificates } from '../pki/host-certificates.ts'
+import { tlsPhaseFor } from '../service/settings.ts'
+import { dataFault, survivorsOf } from './data.ts'
+
+// Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
+
+/** A marker file next to the fetched backups, and next to the CAs, which operators share. It survives the loss of all hosts. */
+const RECORD = 'bootstrapped'
+
+/** Records on this machine that the cluster exists. @throws Problem exit 1 */
+export const recordBootstrap = ({ name, backup, pki }: ClusterSpec): void => {
+  const text = `The cluster ${name} was bootstrapped. This file stops an empty cluster from replacing it.\n`
+  try {
+    mkdirSync(backup.fetchTo, { recursive: true, mode: 0o700 })
+    replaceFile(join(backup.fetchTo, RECORD), text, 0o600)
+    if (existsSync(pki.directory)) replaceFile(join(pki.directory, RECORD), text, 0o600)
+  } catch (error) {
+    throw failed(`Cannot record on this machine that the cluster ${name} exists`, {
+      because: (error as Error).message,
+      state: 'all members are running',
+      next: 'make that directory writable, then run the same command again',
+    })
+  }
+}
+
+const localTrace = ({ name, backup, pki }: ClusterSpec): string | undefined => {
+  const files = attempt(() => readdirSync(backup.fetchTo)) ?? []
+  const file = files.find(file => file === RECORD || (file.startsWith(`${name}-`) && file.endsWith('.db')))
+  const path = file ? join(backup.fetchTo, file) : join(pki.directory, RECORD)
+  return existsSync(path) ? `this machine has ${path}` : undefined
+}
+
+const hasBackups = (host: Host) => host.output(sh`ls -d ${backupDirectory(host.cluster)}/*.db 2>/dev/null`)
+const hasRenamedData = (host: Host) =>
+  host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.before-*/member 2>/dev/null`)
+const hasRemovedData = (host: Host) =>
+  host.output(sh`ls -d ${dataDirectory(host.cluster, host)}.removed-*/member 2>/dev/null`)
+
+/** Evidence that the cluster has existed. Certificates prove nothing: 05-pki installs them before the first start. */
+const tracesOf = async (state: ClusterState): Promise<string[]> => {
+  const members = reachable(state.members)
+  const found = await gather({
+    'there are backups': hostsWhere(members, hasBackups),
+    'there is renamed data': hostsWhere(members, hasRenamedData),
+    'there is data of a removed cluster': hostsWhere(members, hasRemovedData),
+    // A bootstrap writes its marker file before the settings, and removes it after the cluster has formed.
+    'there are member settings': members.filter(member => member.tlsPhase && !member.isBootstrapping),
+  })
+  const { copies } = await copiesElsewhere(state)
+  return Object.entries(found)
+    .flatMap(([what, hosts]) => (hosts.length ? `${what} on ${names(hosts)}` : []))
+    .concat(localTrace(state) ?? [])
+    .concat(copies.length ? `there are backups in ${state.backup.elsewhere!.repository}` : [])
+}
+
+/** Without a write-ahead log, etcd would start as a new member. */
+export const isEmpty = (member: Member): boolean => !member.unreachable && !member.hasWal && !member.isActive
+
+/** All members get a marker file before any member starts. A member that lacks it later has lost its disk. */
+const canResumeBootstrap = ({ members }: ClusterState): boolean => {
+  const hasStarted = members.some(member => member.hasWal)
+  const lacksMarker = members.some(member => isEmpty(member) && !member.isBootstrapping)
+  return members.some(member => member.isBootstrapping) && !(hasStarted && lacksMarker)
+}
+
+const option = (flag: string, hosts: Host[]): string =>
+  hosts.length ? ` ${flag} ${hosts.map(({ name }) => name)}` : ''
+
+/** The commands that prepare new disks and machines for a restore. */
+const preparation = async (state: ClusterState): Promise<string[]> => {
+  const empty = state.members.filter(isEmpty)
+  const neededOn = await gather({
+    '01-install': empty.filter(member => !member.isInstalled),
+    '02-unit': empty.filter(member => !member.settingsTexts[unitFile]),
+    '03-datadir': hostsWhere(empty, async member => !(await member.file(dataDirectory(state, member)))),
+    '05-pki': hostsWhere(
+      empty,
+      async member => tlsPhaseFor(member) !== 'plain' && !(await hasCertificates(member)),
+    ),
+  })
+  const limit = empty.length < state.members.length ? option('--limit', empty) : ''
+  return Object.entries(neededOn).flatMap(([name, hosts]) =>
+    hosts.length ? `zx runbooks/${name}.ts${limit}` : [],
+  )
+}
+
+/** The value for --snapshot. `latest` does not find the backups on this machine. */
+const bestBackup = async (state: ClusterState): Promise<string> => {
+  if ((await hostsWhere(reachable(state.members), hasBackups)).length) return 'latest'
+  const local = localBackups(state).map(manifest => ({ manifest }))
+  const { copies, problem } = await copiesElsewhere(state)
+  const best = pickLatest(state, [...local, ...copies])
+  if (best && local.includes(best)) return best.manifest.file
+  return best || problem ? 'latest' : 'FILE'
+}
+
+/** The commands that recover the most data. */
+const recovery = async (state: ClusterState): Promise<string[]> => {
+  const { members } = state
+  const intact = await hostsWhere(members, async member => member.hasWal && !(await dataFault(member)))
+  const stopped = intact.filter(member => !member.hasProcess)
+  const start = `zx runbooks/04-cluster.ts${option('--limit', intact)}`
+  const replace = 'zx runbooks/11-members.ts'
+  // etcd adds no member while a voting member is down.
+  if (serving(state).length) return stopped.some(member => listEntry(member)) ? [start, replace] : [replace]
+  if (intact.length >= quorum(members.length)) {
+    const reconnect = `${names(intact)} have all keys, but no leader. Repair their connections on port ${state.etcd.peerPort}, then run:`
+    return [stopped.length ? start : reconnect, replace]
+  }
+
+  const away = members.filter(member => member.unreachable)
+  const hasSurvivor = (await survivorsOf(state)).length > 0
+  const source = hasSurvivor ? '--from-survivor' : `--snapshot ${await bestBackup(state)}`
+  const command = `zx runbooks/09-restore.ts ${source}${option('--without', away)}`
+  // A single runbook, such as 03 for a new disk, may work without the CA keys.
+  const before = await preparation(state)
+  const restore = before.length > 1 ? [`${command} --set-up`] : [...before, command]
+  if (!away.length) return restore
+  return [
+    `first bring back ${names(away)}, which may have the newest data, and run:`,
+    'zx runbooks/status.ts',
+    ...(hasSurvivor || 2 * away.length < members.length
+      ? [`only if ${names(away)} can never come back:`, ...restore]
+      : ['if a machine can never come back, put a new machine under its name in the inventory']),
+  ]
+}
+
+/** Some of `members` have files that etcd cannot start with. */
+const unusableData = async (state: ClusterState, members: Member[]): Promise<Problem | undefined> => {
+  const faults = await onAll(members, dataFault)
+  const sentences = members.flatMap(({ name }, at) =>
+    faults[at] ? `${name} cannot start: it has ${faults[at]}` : [],
+  )
+  if (!sentences.length) return
+  return refused(sentences.join('. '), {
+    state: 'no data was changed',
+    next: (await recovery(state)).join('\n'),
+  })
+}
+
+/** 19-remove has removed the cluster, and these members were not set up since then. It may have left out a minority. */
+export const removedCluster = async (state: ClusterState): Promise<Problem | undefined> => {
+  if (state.members.some(member => member.restoreMarker)) return
+  const left = state.members.filter(member => member.hasData || member.hasManagedUnit)
+  const isLeftOut = ({ hasData, status }: Member) => hasData && !status
+  if (left.length >= quorum(state.members.length) || !left.every(isLeftOut)) return
+  const others = reachable(state.members).filter(member => !left.includes(member))
+  const members = await hostsWhere(others, hasRemovedData)
+  if (!members.length) return
+  const message = `The cluster ${state.name} was removed from ${names(members)}`
+  if (left.length)
+    return refused(`${message}, but not from ${names(left)}`, {
+      next: 'finish the removal. It renames the data:\nzx runbooks/19-remove.ts --skip-backup',
+    })
+  return refused(message, {
+    next: [
+      'remove it from the inventory too. Or bring it back from the last backup.',
+      'If the removal took no backup, first see “Bring it back” in docs/hosts.md.',
+      ...(await recovery(state)),
+      'zx runbooks/all.ts',
+      'Or start again without the old keys:',
+      'zx runbooks/all.ts --new-cluster',
+    ].join('\n'),
+  })
+}
+
+/** Some of `members` have no usable data, but their cluster has existed. `next` has the commands that recover it. */
+export const lostData = async (
+  state: ClusterState,
+  members = state.members,
+): Promise<Problem | undefined> => {
+  const empty = members.filter(isEmpty)
+  if (!empty.length) return unusableData(state, members)
+  const withData = state.members.filter(member => member.hasData && !member.isBootstrapping)
+  const traces = withData.length || canResumeBootstrap(state) ? [] : await tracesOf(state)
+  if (!withData.length && !traces.length) return
+  if (serving(state).length && state.lists.length && !empty.some(member => listEntry(member)))
+    return refused(`${names(empty)} must first join the running cluster ${state.name}`, {
+      state: 'no empty member was started',
+      next: 'zx runbooks/11-members.ts',
+    })
+  const what = empty.every(member => member.hasData) ? 'write-ahead log' : 'data'
+  const survivors = withData.filter(member => !empty.includes(member))
+  const evidence = survivors.length
+    ? `already exists on ${names(survivors)}`
+    : `${state.name} has existed before`
+  return refused(
+    `${names(empty)} ${empty.length > 1 ? 'have' : 'has'} no ${what}, but the cluster ${evidence}`,
+    {
+      because: traces.join('; ') || 'starting an empty member could lose acknowledged writes',
+      state: 'no empty member was started',
+      next: [
+        'if the data was only moved or its disk is not mounted, put it back. Otherwise:',
+        ...(await recovery(state)),
+      ].join('\n'),
+    },
+  )
+}
+
+/** Every member is reachable and has no data, so a new cluster cannot run next to the old cluster. */
+export const isAllEmpty = ({ members }: ClusterState): boolean =>
+  members.every(member => isEmpty(member) && !member.hasData)
+
+/** A bootstrap is next, but the repository cannot be read. It may have the only evidence of an earlier cluster. */
+export const uncheckedRepository = async (state: ClusterState): Promise<Problem | undefined> => {
+  if (!isAllEmpty(state) || canResumeBootstrap(state)) return
+  const { problem } = await copiesElsewhere(state)
+  if (!problem) return
+  return refused(problem.message, {
+    ...problem.details,
+    state: `no empty member was started, because the repository may have backups of ${state.name}`,
+  })
+}
+
+/** Empty members cannot join while no member serves. */
+export const nothingToJoin = async (state: ClusterState): Promise<Problem | undefined> =>
+  serving(state).length ? undefined : lostData(state)
+
+/** Members without data must join a serving cluster before they can start. */
+export const mustJoinFirst = async (state: ClusterState): Promise<Problem | undefined> => {
+  const empty = state.members.filter(member => !member.hasData)
+  return serving(state).length ? lostData(state, empty) : undefined
+}

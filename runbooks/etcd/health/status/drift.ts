@@ -1,0 +1,94 @@
+import { listed, names } from '../../../../lib/util/text.ts'
+import { quorum } from '../../cluster/state.ts'
+import { suggestedVersions, unfinishedUpgrade } from '../../cluster/versions.ts'
+import { setDataAside } from '../data.ts'
+import { type Findings, fail, warn } from '../finding.ts'
+import type { ClusterReading, MemberReading } from './read.ts'
+
+// Findings where the running cluster differs from the inventory.
+
+const MEMBERS = 'zx runbooks/11-members.ts'
+const CLUSTER = 'zx runbooks/04-cluster.ts'
+
+const endSplit = (members: MemberReading[], majority: number): string => {
+  const ids = members.flatMap(({ status }) => status?.clusterId ?? [])
+  const kept = ids.find(id => ids.filter(other => other === id).length >= majority)
+  if (!kept)
+    return 'find out which cluster the clients use, then replace the other members. No runbook decides this'
+  const others = members.filter(({ status }) => status && status.clusterId !== kept)
+  return [
+    `to keep the cluster of the majority, and discard the keys that are only on ${names(others)}:`,
+    ...others.map(({ host }) => setDataAside(host, 'split')),
+    MEMBERS,
+  ].join('\n')
+}
+
+/** A split cluster, or a member list that differs from the inventory. */
+export function* membership({ state, members }: ClusterReading): Findings {
+  const { size } = new Set(members.flatMap(({ status }) => status?.clusterId ?? []))
+  if (size > 1) {
+    const each = members.flatMap(({ name, status }) => (status ? `${name} to ${status.clusterId}` : []))
+    const next = endSplit(members, quorum(state.members.length))
+    yield fail('split-clusters', `The members belong to ${size} different clusters: ${each.join(', ')}`, next)
+    return
+  }
+
+  const entries = state.lists[0]?.members
+  if (!entries) return
+  for (const { name, peerUrls } of entries)
+    if (!name)
+      yield warn(
+        'unstarted-member',
+        `A member was added at ${peerUrls} and has never started`,
+        `${MEMBERS}   # starts it, or removes it if the inventory does not list it`,
+      )
+    else if (!state.members.some(member => member.name === name))
+      yield fail(
+        'unknown-member',
+        `The cluster has a member ${name} (${peerUrls}) that the inventory does not list`,
+        `add it to the inventory, or remove it from the cluster:\n${MEMBERS}`,
+      )
+
+  for (const { name } of state.members) {
+    // An entry has no name before its first start, so it may be this member.
+    if (entries.some(entry => !entry.name || entry.name === name)) continue
+    const message = `${name} is in the inventory, but is not a member of the cluster`
+    const next = `remove it from the inventory, or add it as an empty member:\n${MEMBERS}`
+    yield { ...fail('missing-member', message, next), host: name }
+  }
+}
+
+/** Members that run another version of etcd than the inventory has. */
+export function* versions({ state, members }: ClusterReading): Findings {
+  const wanted = state.etcd.version
+  if (members.every(({ status }) => !status || status.version === wanted)) return
+  const upgrade = unfinishedUpgrade(state)
+  const instead = suggestedVersions(state)
+  const running = members.flatMap(({ name, status }) => (status ? `${name} runs ${status.version}` : []))
+  const next = instead
+    ? `set etcd.version to ${instead}, or plan the change:\nzx runbooks/10-upgrade.ts --dry-run`
+    : 'zx runbooks/all.ts --dry-run'
+  if (upgrade) yield warn('version', `An upgrade is half done: ${upgrade.what}`, upgrade.next)
+  else yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, next)
+}
+
+const usesPlaintext = ({ scheme, host }: MemberReading): boolean =>
+  scheme === 'http' || /(^|,)http:/.test(host.settings?.['listen-client-urls'] ?? '')
+
+/** Work that earlier runs have left. */
+export function* unfinishedSetup({ members }: ClusterReading): Findings {
+  const outdated = names(members.filter(member => member.needsRestart))
+  if (outdated)
+    yield warn('pending-restart', `${outdated} must restart to load a changed configuration`, CLUSTER)
+
+  const marked = names(members.filter(({ host, role }) => host.isBootstrapping && role !== 'down'))
+  if (marked) yield warn('bootstrap-mark', `The bootstrap marker file is still on ${marked}`, CLUSTER)
+
+  const plaintext = names(members.filter(usesPlaintext))
+  if (plaintext)
+    yield warn(
+      'plain-http',
+      `${plaintext} answered in plain http. Any client that reaches the port can read and write all keys`,
+      'zx runbooks/05-pki.ts && zx runbooks/06-tls.ts',
+    )
+}

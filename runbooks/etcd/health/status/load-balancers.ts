@@ -1,0 +1,48 @@
+import { type Findings, fail, showLog, warn } from '../finding.ts'
+import type { ClusterReading, LoadBalancerReading, MemberReading } from './read.ts'
+
+const SET_UP = 'zx runbooks/07-haproxy.ts'
+
+/** HAProxy must run, and keepalived must be ready to take over the virtual IP. */
+export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
+  const { host, name, virtualIp } = balancer
+  if (!balancer.isConfigured) {
+    yield warn('balancer-not-set-up', `${name} does not balance this cluster yet`, SET_UP)
+    return
+  }
+  if (!balancer.runsHaproxy)
+    yield fail('balancer-down', `HAProxy on ${name} is not running`, showLog(host, 'haproxy'))
+
+  const wanted = host.cluster.virtualAddress?.address
+  if (virtualIp && !wanted)
+    yield warn(
+      'virtual-address-left',
+      `${name} still offers ${virtualIp}, which is not in the inventory`,
+      `add virtualAddress to the inventory again, or remove the virtual IP:\n${SET_UP}`,
+    )
+  else if (virtualIp !== wanted)
+    yield warn('virtual-address-not-set-up', `keepalived on ${name} is not set up for ${wanted}`, SET_UP)
+  else if (wanted && balancer.keepalived.ActiveState !== 'active')
+    yield fail(
+      'keepalived-down',
+      `keepalived on ${name} is not running, so it cannot take over ${wanted}`,
+      showLog(host, 'keepalived'),
+    )
+}
+
+/** A member serves, but a working load balancer sends it no clients. */
+export function* backendDown({ name, isVoting }: MemberReading, { loadBalancers }: ClusterReading): Findings {
+  for (const { host, isConfigured, runsHaproxy, backends } of loadBalancers) {
+    const state = isVoting && isConfigured && runsHaproxy && backends.get(name)
+    const message = `${name} serves, but gets no clients from ${host.name}`
+    if (state === 'DOWN')
+      yield fail('backend-down', `${message}: the health check fails`, showLog(host, 'haproxy'))
+    if (state === 'DRAIN') yield warn('backend-drained', `${message}: it is drained`, SET_UP)
+  }
+}
+
+/** Exactly one load balancer must hold the virtual IP. */
+export function* virtualIpHolders({ virtualIpProblem: problem }: ClusterReading): Findings {
+  if (problem)
+    yield fail('virtual-address', `${problem.message}: ${problem.details.because}`, problem.details.next)
+}

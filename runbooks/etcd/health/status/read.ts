@@ -1,0 +1,126 @@
+import { gather } from '../../../../lib/steps/facts.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { attempt } from '../../../../lib/util/functions.ts'
+import { backupsOn, type Manifest } from '../../backup/manifest.ts'
+import { isPkiCopyOutdated } from '../../backup/restic/pki.ts'
+import { lastCopyOf } from '../../backup/restic/service.ts'
+import { schedulePeriod } from '../../backup/schedule.ts'
+import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
+import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
+import { inspect, type Member } from '../../cluster/state.ts'
+import { DEFAULT_QUOTA } from '../../config/etcd-yaml.ts'
+import * as paths from '../../inventory/paths.ts'
+import { backends, haproxyService, hasHaproxy } from '../../network/haproxy.ts'
+import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
+import { diagnose } from '../diagnose.ts'
+import { divergedMember } from '../hashes.ts'
+import { readCertificates } from './certificates.ts'
+import { readProtectedFiles } from './cis-benchmark.ts'
+
+// Adds certificates, backups and load balancers to the diagnosis. All findings are plain functions of these readings.
+
+export type MemberReading = ClusterReading['members'][number]
+export type LoadBalancerReading = Awaited<ReturnType<typeof readLoadBalancer>>
+export type ClusterReading = Awaited<ReturnType<typeof readCluster>>
+
+/** The database size in bytes at which a member refuses writes. 0 means the default (etcd docs, "Space quota"). */
+export const quotaOf = ({ settings }: Member): number =>
+  Number(settings?.['quota-backend-bytes']) || DEFAULT_QUOTA
+
+const ageOf = ({ at }: Manifest, now: Date): number =>
+  Math.max(0, Math.round((now.getTime() - Date.parse(at)) / 1000))
+
+/** The newest good backup on a member. */
+export const readBackup = async (host: Host, now: Date) => {
+  const [newest] = await backupsOn(host)
+  if (!newest) return
+  const { file, restored } = newest
+  return { file, ageSeconds: ageOf(newest, now), restored }
+}
+
+const readDiskPercent = async (host: Host): Promise<number | undefined> => {
+  const table = await host.output(sh`df -Pk ${paths.dataDirectory(host.cluster, host)}`)
+  const [, percent] = /(\d+)%/.exec(table ?? '') ?? []
+  return percent ? Number(percent) : undefined
+}
+
+/** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
+const SLOW_FSYNCS = `journalctl -u ${paths.UNIT} --since -15min -n 5000 -o cat | grep -c 'slow fdatasync'`
+
+/** systemd's result, if the last run of a service failed. */
+const readFailure = async (host: Host, service: string): Promise<string | undefined> => {
+  const { LoadState, Result } = await host.unit(service)
+  return LoadState === 'loaded' && Result !== 'success' ? Result : undefined
+}
+
+/** A reboot resets the result of the service. So it also counts if the newest backup was never copied. */
+const hasCopyFailed = async (host: Host, now: Date): Promise<boolean> => {
+  const { failure, copy, backup, units } = await gather({
+    failure: readFailure(host, paths.copyService),
+    copy: lastCopyOf(host),
+    backup: readBackup(host, now),
+    units: Promise.all([paths.backupService, paths.copyService].map(host.unit)),
+  })
+  const isDue = backup && backup.ageSeconds > 60 && !units.some(unit => unit.ActiveState === 'activating')
+  return Boolean(failure || (isDue && copy && copy.file !== backup.file))
+}
+
+const readUpkeep = (host: Member, now: Date) =>
+  gather({
+    certificates: readCertificates(host, now),
+    files: readProtectedFiles(host),
+    slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
+    diskUsed: readDiskPercent(host),
+    backup: readBackup(host, now),
+    noRoomForBackup: noRoomForBackup(host),
+    backupFailed: readFailure(host, paths.backupService),
+    copyFailed: host.cluster.backup.elsewhere && hasCopyFailed(host, now),
+    copyAgeSeconds: lastCopyOf(host).then(copy => copy && ageOf(copy, now)),
+  })
+
+const readLoadBalancer = (host: Host, now: Date) =>
+  gather({
+    host,
+    name: host.name,
+    certificates: readCertificates(host, now),
+    files: readProtectedFiles(host),
+    isConfigured: hasHaproxy(host),
+    runsHaproxy: haproxyService.isRunning(host),
+    backends: backends(host),
+    keepalived: host.unit('keepalived.service'),
+    virtualIp: configuredVirtualIp(host),
+    holdsVirtualIp: holdsVirtualIp(host),
+  })
+
+/** Reads all reachable hosts. `state.members` and `state.loadBalancers` also have the unreachable hosts. */
+export const readCluster = async (cluster: Cluster, now: Date) => {
+  const state = await inspect(cluster)
+  const { diagnosis, upkeep, ...facts } = await gather({
+    diagnosis: diagnose(state),
+    upkeep: onAll(reachable(state.members), host => readUpkeep(host, now)),
+    loadBalancers: onAll(reachable(state.loadBalancers), host => readLoadBalancer(host, now)),
+    // A very recent backup can have writes from after the members were read.
+    earlierBackups: onAll(reachable(state.members), backupsOn).then(all =>
+      all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
+    ),
+    retentionProblem: retentionTooLong(state.members),
+    // The user who runs status may have no access to the keys.
+    isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
+    backupPeriod: schedulePeriod(state.members),
+    virtualIpProblem: state.virtualAddress && notOneHolder(state),
+  })
+  // Every member reports all alarms of the cluster. The ID is 0 if etcd names no member.
+  const errors = diagnosis.members.flatMap(({ status }) => status?.errors ?? [])
+  const alarms = readAlarms(errors).map(({ member, alarm }) => ({ id: hexId(member), type: alarm }))
+  return {
+    ...facts,
+    ...diagnosis,
+    members: diagnosis.members.map((member, at) => ({ ...member, ...upkeep[at]! })),
+    alarms,
+    diverged: await divergedMember(
+      state,
+      alarms.some(({ id, type }) => type === 'CORRUPT' && id === '0'),
+    ),
+  }
+}

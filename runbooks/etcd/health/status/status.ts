@@ -1,0 +1,86 @@
+import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
+import { hostsOf } from '../../inventory/cluster.ts'
+import { type Findings, onEach, unreachableHost } from '../finding.ts'
+import { memberFindings } from '../members.ts'
+import { expiringCertificates, unfinishedRotation } from './certificates.ts'
+import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
+import { membership, unfinishedSetup, versions } from './drift.ts'
+import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
+import { type ClusterReading, readCluster } from './read.ts'
+import { loadBalancerRow, memberRow } from './rows.ts'
+import {
+  alarms,
+  backupSpace,
+  clusterSetBack,
+  databaseSize,
+  differentData,
+  failedBackup,
+  fullDisk,
+  missingBackup,
+  missingCopy,
+  raftLag,
+  slowDisk,
+} from './storage.ts'
+import { summarize } from './summary.ts'
+import type { Finding, Status } from './table.ts'
+
+/** All findings. Urgent findings come first, and causes come before their effects. */
+const findingsIn = (cluster: ClusterReading): Finding[] => {
+  const { state, members, loadBalancers } = cluster
+  const each = <One extends { name: string }>(
+    hosts: One[],
+    find: (host: One, cluster: ClusterReading) => Findings,
+  ) => onEach(hosts, host => find(host, cluster))
+  const all = [
+    ...memberFindings(cluster),
+    ...alarms(cluster),
+    ...differentData(cluster),
+    ...membership(cluster),
+    ...clusterSetBack(cluster),
+    ...each(state.loadBalancers, unreachableHost),
+    ...each(loadBalancers, loadBalancerHealth),
+    ...each(members, backendDown),
+    ...virtualIpHolders(cluster),
+    ...each([...members, ...loadBalancers], expiringCertificates),
+    ...each([...members, ...loadBalancers], insecureFiles),
+    ...each(members, insecurePorts),
+    ...databaseSize(cluster),
+    ...each(members, raftLag),
+    ...each(members, slowDisk),
+    ...each(members, fullDisk),
+    ...unfinishedRotation(members),
+    ...versions(cluster),
+    ...unfinishedSetup(cluster),
+    ...backupSpace(cluster),
+    ...each(members, failedBackup),
+    ...missingBackup(cluster),
+    ...missingCopy(cluster),
+  ]
+  return [...all.filter(({ level }) => level === 'fail'), ...all.filter(({ level }) => level === 'warn')]
+}
+
+/** Starts again without a host that becomes unreachable during the read. The other hosts' answers are cached. */
+const readReachable = async (cluster: Cluster, now: Date): Promise<ClusterReading> => {
+  const hosts = reachable(hostsOf(cluster))
+  return readCluster(cluster, now).catch(error => {
+    if (hosts.some(host => host.unreachable)) return readReachable(cluster, now)
+    throw error
+  })
+}
+
+/** Reads and judges the whole cluster. Rows and findings of hosts that are not `shown` are left out. */
+export const readStatus = async (cluster: Cluster, shown = hostsOf(cluster), now = new Date()) => {
+  const reading = await readReachable(cluster, now)
+  const isShown = ({ name }: { name: string }) => shown.some(host => host.name === name)
+  const findings = findingsIn(reading).filter(({ host }) => !host || isShown({ name: host }))
+  const isDown = reading.members.every(({ role }) => role === 'down')
+  const isDegraded = findings.some(({ level }) => level === 'fail')
+  const health: Status['health'] = isDown ? 'down' : isDegraded ? 'degraded' : 'healthy'
+  return {
+    health,
+    summary: summarize(reading),
+    members: reading.state.members.filter(isShown).map(host => memberRow(host, reading)),
+    loadBalancers: cluster.loadBalancers.filter(isShown).map(host => loadBalancerRow(host, reading)),
+    findings,
+  }
+}

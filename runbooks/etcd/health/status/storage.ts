@@ -1,0 +1,178 @@
+import { byHand } from '../../../../lib/ssh/arguments.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
+import { listEntry } from '../../cluster/member-list.ts'
+import { isFragmented, raiseQuota } from '../../cluster/quota.ts'
+import { setDataAside } from '../data.ts'
+import { type Findings, fail, showLog, warn } from '../finding.ts'
+import { isServing } from '../members.ts'
+import { type ClusterReading, type MemberReading, quotaOf } from './read.ts'
+
+// Findings about alarms, the database, the raft log, the disk and backups.
+
+const MAINTENANCE = 'zx runbooks/14-maintenance.ts'
+/** Raft entries. A smaller lag can come from reading the members at different times. */
+const MAX_LAG = 1000
+/** At this gap etcd answers "too many requests" (etcd server, maxGapBetweenApplyAndCommitIndex). */
+const MAX_UNAPPLIED = 5000
+
+const repairCorruption = (member?: Host): string => {
+  if (!member)
+    return 'etcdctls endpoint hashkv -w table --command-timeout=5m   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
+  return `${setDataAside(member, 'corrupt')}
+etcdctls alarm disarm   # on any other member
+zx runbooks/11-members.ts   # brings ${member.name} back`
+}
+
+/** Corruption that etcd has not detected. */
+export function* differentData(cluster: ClusterReading): Findings {
+  const member = cluster.diverged
+  if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
+  const message = `The data of ${member.name} differs from the other members. Do not restart them: they could receive its data`
+  const next = `${setDataAside(member, 'corrupt')}\nzx runbooks/11-members.ts   # brings ${member.name} back`
+  yield { ...fail('different-data', message, next), host: member.name }
+}
+
+/** One finding for each type of alarm (etcd docs, "Space quota" and "Data corruption"). */
+export function* alarms(cluster: ClusterReading): Findings {
+  const memberWith = (id: string) =>
+    cluster.members.find(({ status }) => status?.memberId === id)?.host ??
+    cluster.state.members.find(member => listEntry(member)?.id === id)
+
+  for (const type of new Set(cluster.alarms.map(alarm => alarm.type))) {
+    const ids = [
+      ...new Set(cluster.alarms.flatMap(alarm => (alarm.type === type && alarm.id !== '0' ? alarm.id : []))),
+    ]
+    // The periodic corruption check raises its alarm without a member ID.
+    const suspect = type === 'CORRUPT' && !ids.length ? cluster.diverged : ids.map(memberWith).find(Boolean)
+    const source = listed(ids.map(id => memberWith(id)?.name ?? `member ${id}`)) || suspect?.name
+    const alarm = (effect: string, next: string) =>
+      fail(
+        `alarm-${type.toLowerCase()}`,
+        `Alarm ${type} by ${source ?? 'an unknown member'}: ${effect}`,
+        next,
+      )
+
+    if (type === 'NOSPACE')
+      yield alarm('the database is over its space quota. etcd accepts only reads and deletes', MAINTENANCE)
+    else if (type === 'CORRUPT')
+      yield alarm('its data differs from the other members. etcd refuses writes', repairCorruption(suspect))
+    else yield alarm('etcd has raised an alarm', 'etcdctls alarm list   # on a member')
+  }
+}
+
+/** Fragmentation, and the fullest database. It is urgent above 95 % of the quota, as in etcd's own alerts. */
+export function* databaseSize({ members, alarms }: ClusterReading): Findings {
+  if (alarms.some(({ type }) => type === 'NOSPACE')) return
+  const databases = members.flatMap(({ name, host, status }) =>
+    status ? { name, size: status.dbSize, used: status.dbSizeInUse, quota: quotaOf(host) } : [],
+  )
+  const [fullest] = databases.toSorted((a, b) => b.size / b.quota - a.size / a.quota)
+  if (fullest && fullest.size / fullest.quota > 0.8) {
+    const { name, size, quota } = fullest
+    const percent = (100 * size) / quota
+    const message = `The database on ${name} fills ${Math.round(percent)} % of its quota (${bytes(size)} of ${bytes(quota)}). Writes stop at 100 %`
+    const next = `${MAINTENANCE}\nif that frees too little, ${raiseQuota(size)}, and run:\nzx runbooks/04-cluster.ts`
+    yield { ...(percent > 95 ? fail : warn)('quota', message, next), host: name }
+  }
+  const fragmented = names(databases.filter(isFragmented))
+  if (fragmented) yield warn('fragmentation', `The database on ${fragmented} is fragmented`, MAINTENANCE)
+}
+
+/** A member that receives or applies the raft log too slowly. */
+export function* raftLag({ host, name, status }: MemberReading, { members }: ClusterReading): Findings {
+  if (!status) return
+  const next = byHand(host, "journalctl -u etcd -n 200 --no-pager | grep -E 'took too long|slow'")
+  const unapplied = status.raftIndex - status.raftAppliedIndex
+  const lag = Math.max(...members.map(other => other.status?.raftIndex ?? 0)) - status.raftIndex
+  if (unapplied >= MAX_UNAPPLIED)
+    yield fail('apply-lag', `${name} has ${unapplied} unapplied raft entries, and refuses requests`, next)
+  else if (lag >= MAX_LAG) yield warn('raft-lag', `${name} is ${lag} raft entries behind`, next)
+}
+
+/** Repeated fsyncs that take as long as the default election timeout. */
+export function* slowDisk({ host, name, slowFsyncs }: MemberReading): Findings {
+  if (slowFsyncs < 3) return
+  const message = `${count(slowFsyncs, 'fsync')} on ${name} took over 1 s in the last 15 minutes. Slow disk syncs cause leader elections`
+  yield warn(
+    'slow-disk',
+    message,
+    `stop other work on the disk of ${host.cluster.etcd.dataBase}, or give etcd its own SSD`,
+  )
+}
+
+/** A data disk that is 90 % full. It is urgent from 97 %. */
+export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings {
+  if (diskUsed < 90) return
+  const message = `The file system with etcd's data on ${name} is ${diskUsed} % full`
+  yield (diskUsed < 97 ? warn : fail)('disk', message, byHand(host, `df -h ${host.cluster.etcd.dataBase}`))
+}
+
+/** A disk is too small for the retention. It is urgent if the next backup does not fit. */
+export function* backupSpace({ members, retentionProblem }: ClusterReading): Findings {
+  for (const { name, noRoomForBackup: problem } of members)
+    if (problem) yield { ...fail('backup-space', problem.message, problem.details.next), host: name }
+  if (retentionProblem)
+    yield warn('backup-retention', retentionProblem.message, retentionProblem.details.next)
+}
+
+/** The last run of a member's backup service failed. */
+export function* failedBackup({ host, name, backupFailed: result }: MemberReading): Findings {
+  if (result)
+    yield warn('backup-failed', `The last backup on ${name} failed (${result})`, showLog(host, 'etcd-backup'))
+}
+
+/** Revisions only grow within one cluster ID. So a backup with a higher revision proves that writes are lost. */
+export function* clusterSetBack({ members, earlierBackups }: ClusterReading): Findings {
+  const status = members.find(member => member.role === 'leader' && isServing(member))?.status
+  if (!status) return
+  const [backup] = earlierBackups
+    .filter(({ clusterId, revision }) => clusterId === status.clusterId && revision > Number(status.revision))
+    .sort((a, b) => b.revision - a.revision)
+  if (!backup) return
+  yield fail(
+    'cluster-set-back',
+    `The cluster was set back in time. It has revision ${status.revision}, but a backup on ${backup.member} has ${backup.revision}`,
+    `restore that backup, and discard the writes since the cluster was set back:
+zx runbooks/09-restore.ts --snapshot ${backup.file}
+or keep the current data, and move the backups with a higher revision off the members`,
+  )
+}
+
+/** One recent backup on any member is enough. */
+export function* missingBackup({ state, members, backupPeriod }: ClusterReading): Findings {
+  if (!members.length) return
+  const [newest] = members
+    .flatMap(({ name, backup }) => (backup ? { name, age: backup.ageSeconds } : []))
+    .sort((a, b) => a.age - b.age)
+  const next = 'zx runbooks/08-backup.ts --now'
+  const scope = members.length < state.members.length ? 'on the reachable members' : 'yet'
+  if (!newest) yield warn('no-backup', `There is no good backup ${scope}`, next)
+  else if (backupPeriod && newest.age > 2 * backupPeriod)
+    yield warn(
+      'old-backup',
+      `The newest good backup is from ${ago(newest.age)}, on ${newest.name}. At least two backups were missed`,
+      next,
+    )
+}
+
+/** Findings about backup.elsewhere. One recent copy from any member is enough. */
+export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }: ClusterReading): Findings {
+  if (!state.backup.elsewhere || !members.length) return
+  for (const { host, name, copyFailed } of members)
+    if (copyFailed) {
+      const message = `The last copy to restic failed on ${name}`
+      yield { ...warn('copy-failed', message, showLog(host, 'etcd-backup-copy')), host: name }
+    }
+  const [age] = members.flatMap(member => member.copyAgeSeconds ?? []).sort((a, b) => a - b)
+  const next = 'zx runbooks/08-backup.ts --now'
+  if (age === undefined) yield warn('no-copy', 'No reachable member has copied a backup to restic', next)
+  else if (backupPeriod && age > 2 * backupPeriod)
+    yield warn(
+      'old-copy',
+      `The newest copy in restic is from ${ago(age)}. At least two copies were missed`,
+      next,
+    )
+  if (isPkiCopyOutdated)
+    yield warn('old-pki-copy', `${state.pki.directory} has no current copy`, 'zx runbooks/08-backup.ts')
+}

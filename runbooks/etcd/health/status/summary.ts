@@ -1,0 +1,50 @@
+import { count, listed } from '../../../../lib/util/text.ts'
+import { unlistedMembers } from '../../cluster/member-list.ts'
+import { failureTolerance } from '../../cluster/quorum.ts'
+import { type ClusterState, quorum } from '../../cluster/state.ts'
+import { isServing } from '../members.ts'
+import type { ClusterReading } from './read.ts'
+
+const isConnected = ({ members }: ClusterState, id = ''): boolean =>
+  members.some(({ status }) => status?.links.includes(id))
+
+/** How many members serve, and how many may fail (etcd FAQ, "What is failure tolerance?"). */
+const availability = (cluster: ClusterReading): string => {
+  const { state, members, alarms, servingWithoutSsh } = cluster
+  if (!members.length) return 'No member is reachable from here, so the state of the cluster is unknown'
+  const { size } = new Set(members.flatMap(({ status }) => status?.clusterId ?? []))
+  if (size > 1) return `The members form ${size} different clusters, so clients may see different keys`
+  const { voters } = cluster.quorum
+  const unlisted = unlistedMembers(state).filter(
+    ({ id, isLearner }) =>
+      !isLearner && isConnected(state, id) && !members.some(({ status }) => status?.memberId === id),
+  )
+  const up = [...members.filter(isServing), ...servingWithoutSsh, ...unlisted]
+  const serving = up.length
+  const unknown = members.filter(({ role, healthy }) => role === 'unknown' && healthy === undefined).length
+  const needed = quorum(voters)
+  const serve = `${serving} of ${voters} members serve${serving === 1 ? 's' : ''}`
+
+  if (unknown) return `${serving ? `${serve}. ` : ''}${count(unknown, 'running member')} cannot be queried`
+  // Without a leader there is no member list, and a mistaken `member add` may have raised the quorum.
+  if (!serving && voters === 1) return 'No member serves'
+  if (!serving) return `No member serves. Quorum needs ${needed} of ${voters}`
+  if (serving < needed) return `Only ${serve}. Quorum needs ${needed}, so the cluster accepts no writes`
+  if (alarms.length)
+    return `${serve} reads. The alarm ${listed([...new Set(alarms.map(({ type }) => type))])} stops writes`
+  if (cluster.diverged) return `${serve}, but ${cluster.diverged.name} has different data`
+  if (voters === 1) return `${serve}. If it fails, writes stop`
+  if (serving === needed) return `${serve}. One more failure stops writes`
+  const tolerance = failureTolerance(up, cluster.quorum)
+  if (tolerance < 1) return `${serve}, but some are not connected to each other. One failure may stop writes`
+  return `${serve}. The cluster tolerates ${count(tolerance, 'failure')}`
+}
+
+/** The last line of a status. */
+export const summarize = (cluster: ClusterReading): string => {
+  const { loadBalancers } = cluster
+  const sentences = [availability(cluster)]
+  const [holder, second] = loadBalancers.filter(({ holdsVirtualIp }) => holdsVirtualIp)
+  if (holder && !second) sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
+  return sentences.join('. ')
+}

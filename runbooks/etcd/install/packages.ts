@@ -1,0 +1,101 @@
+import { refused } from '../../../lib/errors/problem.ts'
+import { directory, file, HEADER } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
+import { guardDirectory, guardFile, manifestFile, program, UNIT, unitFile } from '../inventory/paths.ts'
+import { releaseOf } from '../inventory/releases.ts'
+import { BINARIES, matchesManifest } from './manifest.ts'
+
+/** Versions are the distribution's full versions, such as `3.4.23-4+b4`. */
+type Package = {
+  name: string
+  installed?: string
+  isHeld: boolean
+  /** Newest first. Once the right version is installed, the package lists are not read. */
+  versions: string[]
+  /** The version that matches the inventory. The installed version comes first. */
+  wanted?: string
+}
+
+/** The words of all lines that start with `prefix`, without the prefix. */
+const rows = (output: string | undefined, prefix: string): string[][] =>
+  linesOf(output).flatMap(line =>
+    line.startsWith(`${prefix} `) ? [line.slice(prefix.length).trim().split(/ +/)] : [],
+  )
+
+/** Asks apt or dnf about etcd's packages. Without one of them, `manager` is undefined. Downloads nothing. */
+export const readPackages = async (host: Host) => {
+  const { etcd, install } = host.cluster
+  const matches = (version = '') =>
+    install.packageVersion ? version === install.packageVersion : releaseOf(version) === etcd.version
+  const debs = install.packages.length ? install.packages : ['etcd-server', 'etcd-client']
+  const rpms = install.packages.length ? install.packages : ['etcd']
+
+  const status = await host.output(sh`installed_packages ${debs.join(' ')} ${rpms.join(' ')}`)
+  const manager = rows(status, 'manager')[0]?.[0]
+  const read = async (name: string): Promise<Package> => {
+    const [installed, dpkgStatus] = rows(status, `installed ${name}`)[0] ?? []
+    const offered = matches(installed) ? '' : await host.output(sh`available_versions ${manager!} ${name}`)
+    const versions = [...new Set([rows(offered, `available ${name}`), installed ?? []].flat(2))]
+    const isHeld = dpkgStatus?.startsWith('h') ?? linesOf(status).includes(`locked ${name}`)
+    return { name, installed, isHeld, versions, wanted: [installed, ...versions].find(matches) }
+  }
+  return {
+    host,
+    manager,
+    /** These runbooks refreshed the package lists in the last ten minutes. */
+    isRefreshed: linesOf(status).includes('refreshed'),
+    packages: manager ? await Promise.all((manager === 'apt' ? debs : rpms).map(read)) : [],
+  }
+}
+
+/** The package's unit would bootstrap a single-member cluster, at installation and at each boot. Write this first. */
+export const blockedPackageUnit: Resource[] = [
+  directory(guardDirectory),
+  file(
+    guardFile,
+    `${HEADER}
+# Keeps the unit of the distribution's package from starting.
+[Unit]
+ConditionPathExists=${unitFile}
+`,
+  ),
+]
+
+/** The packages of `etcd.version`, held against unattended upgrades. @throws Problem exit 5 if the host has no such version */
+export const etcdPackages: Resource = async host => {
+  const { version } = host.cluster.etcd
+  const manifest = manifestFile(host.cluster)
+  const { packages, isIntact, recorded } = await gather({
+    packages: readPackages(host).then(found => found.packages),
+    isIntact: matchesManifest(host, '/usr/bin', manifest),
+    recorded: host.text(manifest),
+  })
+  const missing = packages.find(({ wanted }) => !wanted)
+  if (missing)
+    throw refused(`The package lists on ${host.name} have no ${missing.name} for etcd ${version}`, {
+      state: 'nothing was installed',
+      next: 'zx runbooks/01-install.ts',
+    })
+
+  const specs = packages.map(({ name, wanted }) => `${name}=${wanted}`)
+  const change = (how: string, mode = 'install') => ({
+    resource: 'packages of etcd',
+    how,
+    script: sh`
+      keep_also ${UNIT} ${BINARIES.map(program)}
+      install_packages ${manifest} ${version} ${UNIT} ${mode} ${specs}`,
+    restarts: true,
+    timeout: 600,
+  })
+  const from = [...new Set(packages.map(({ installed }) => installed ?? 'none'))].join() || 'none'
+  const to = [...new Set(packages.map(({ wanted }) => wanted))].join()
+  if (from === 'none') return change(`install ${to}`)
+  if (from !== to) return change(`${from} -> ${to}`)
+  if (recorded === undefined) return change(`adopt and hold ${from}`)
+  if (!isIntact) return change('reinstall: the binaries were modified', 'reinstall')
+  if (packages.some(({ isHeld }) => !isHeld)) return { ...change(`hold ${from}`), restarts: false }
+}

@@ -1,0 +1,106 @@
+import { isNode } from 'yaml'
+import { usage } from '../../../lib/errors/problem.ts'
+
+/** Offsets in the inventory's text. The end is exclusive. */
+type Range = [start: number, end: number]
+
+/** An inventory that is being read. */
+export type Source = {
+  /** The file name for messages. */
+  name: string
+  directory: string
+  text: string
+  /** The positions of keys and scalar values, by `pathKey`. */
+  ranges: Map<string, { key: Range; value: Range }>
+  errors: { range: Range; message: string }[]
+}
+
+// Control characters from the file must not reach the terminal.
+const sanitize = (text: string) => text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, c => (c === '\t' ? ' ' : '·'))
+
+/** A value for a message: in backticks, and at most 60 characters. */
+export const quoted = (value: unknown): string => {
+  const text = sanitize(String(value))
+  return `\`${text.length > 60 ? `${text.slice(0, 60)}…` : text}\``
+}
+
+/** The keys that lead to a value. A number is a list index. */
+export type Path = (string | number)[]
+
+/** The name of a path in messages: `etcd2`, `etcd.clientPort`, `cluster demo`. */
+export const label = (path: Path): string => {
+  const [top, cluster, first, ...rest] = path.filter(part => typeof part === 'string')
+  if (!top) return 'the inventory'
+  if (!first) return cluster ? `cluster ${cluster}` : `\`${top}\``
+  return (/^(members|loadBalancers)$/.test(first) && rest.length ? rest : [first, ...rest]).join('.')
+}
+
+/** The key of a path in `Source.ranges`. */
+export const pathKey = (path: Path) => path.join('\0')
+
+/** The position of a YAML node. */
+export const rangeOf = (node: unknown): Range => {
+  const [start, end] = (isNode(node) && node.range) || [0, 1]
+  return [start, end]
+}
+
+export type Location = { source: Source; path: Path }
+
+/** Whether the file sets a key. Otherwise its value is a default. */
+export const has = ({ source, path }: Location): boolean => source.ranges.has(pathKey(path))
+
+/** The position of a key or its value. A missing key gets the position of its parent. */
+const rangeAt = ({ source, path }: Location, part: 'key' | 'value'): Range =>
+  source.ranges.get(pathKey(path))?.[part] ??
+  (path.length ? rangeAt({ source, path: path.slice(0, -1) }, part) : [0, 1])
+
+/** Records an error at a value, or at its key. */
+export const addError = (location: Location, message: string, part: 'key' | 'value' = 'value') =>
+  void location.source.errors.push({ range: rangeAt(location, part), message })
+
+/** Line and column of an offset, counted from 1. */
+export const position = (text: string, offset: number): [line: number, column: number] => {
+  const lines = text.slice(0, offset).split('\n')
+  return [lines.length, lines.at(-1)!.length + 1]
+}
+
+/** `hosts.yaml:7:9: …`, which editors and terminals show as a link. */
+const withPosition = ({ name, text }: Source, start: number, message: string): string =>
+  `${name}:${position(text, start).join(':')}: ${sanitize(message)}`
+
+/** A warning with its file, line and column. */
+export const warningAt = (location: Location, message: string): string =>
+  withPosition(location.source, rangeAt(location, 'value')[0], message)
+
+const WIDTH = 110
+
+/** Two lines of the file, with carets below the error. */
+const excerpt = (text: string, [start, end]: Range): string[] => {
+  const [line, column] = position(text, start)
+  const lines = text.split(/\r?\n/, line)
+  const from = Math.max(0, column - WIDTH + 20)
+  const numbered = (number: number) =>
+    `${String(number).padStart(4)} | ${sanitize(lines[number - 1]!).slice(from, from + WIDTH)}`.trimEnd()
+  const carets = Math.min(end - start, lines.at(-1)!.length - column + 1, WIDTH - column + 1 + from)
+  return [
+    ...(line > 1 ? [numbered(line - 1)] : []),
+    numbered(line),
+    `     | ${' '.repeat(column - 1 - from)}${'^'.repeat(Math.max(1, carets))}`,
+  ]
+}
+
+const MAX_ERRORS = 10
+
+/** @throws Problem exit 2 with the first errors in the order of the file, if there are errors */
+export const throwIfInvalid = (source: Source): void => {
+  const sorted = source.errors.toSorted((a, b) => a.range[0] - b.range[0])
+  const distinct = [...new Map(sorted.map(one => [`${one.range[0]} ${one.message}`, one])).values()]
+  if (!distinct.length) return
+  const messages = distinct
+    .slice(0, MAX_ERRORS)
+    .map(({ range, message }) =>
+      [withPosition(source, range[0], message), ...excerpt(source.text, range)].join('\n'),
+    )
+  if (distinct.length > MAX_ERRORS) messages.push(`… and ${distinct.length - MAX_ERRORS} more.`)
+  throw usage(messages.join('\n'), { state: 'no host was contacted', next: 'Keys: hosts.example.yaml' })
+}

@@ -1,0 +1,215 @@
+import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
+import { addError, type Location, label, quoted } from './errors.ts'
+
+/** The type of a value in the inventory. */
+export type ValueType<T> = {
+  /** The expected value, for messages: `a path`. */
+  expected: string
+  /** JSON Schema (draft-07), for editors. */
+  json: Record<string, unknown>
+  /** Returns the value with its defaults. Errors are collected in `location.source`. */
+  read: (value: unknown, location: Location) => T
+}
+
+const child = (location: Location, name: string | number): Location => ({
+  ...location,
+  path: [...location.path, name],
+})
+
+/** A key of the inventory. The docs, the JSON Schema, the validation and the types all come from it. */
+export type Key = {
+  /** The description for operators. */
+  about: string
+  type: ValueType<unknown>
+  /** In the form that the inventory uses. */
+  default?: unknown
+  /** Shown as a comment in hosts.example.yaml, instead of a default. */
+  example?: unknown
+  required?: true
+}
+export type Keys = Record<string, Key>
+
+/** Records an error. The result is never used, because loading then fails. */
+const invalid = (location: Location, error: string): never => {
+  addError(location, `${label(location.path)} ${error}`)
+  return undefined as never
+}
+
+/** A string, number or boolean. */
+const scalar = <T>(
+  expected: string,
+  json: ValueType<T>['json'],
+  validate: (value: unknown) => string | undefined,
+  normalize = (value: T, _directory: string): T => value,
+): ValueType<T> => ({
+  expected,
+  json,
+  read: (value, location) => {
+    if (value === null || value === '')
+      return invalid(location, `has no value. Write ${expected}, or remove the key`)
+    if (typeof value === 'object') return invalid(location, `is a list or a map. Write ${expected}`)
+    const error = validate(value)
+    return error
+      ? invalid(location, `${quoted(value)} ${error}`)
+      : normalize(value as T, location.source.directory)
+  },
+})
+
+/** Returns an error that continues the value, such as `is not a URL`. Undefined for a valid value. */
+export type Validator = (text: string) => string | undefined
+
+/** A string. `normalize` gets a valid value and the inventory's directory. */
+export const text = (
+  expected: string,
+  validator: Validator | RegExp = () => undefined,
+  normalize?: (text: string, directory: string) => string,
+): ValueType<string> => {
+  const pattern = validator instanceof RegExp && { pattern: validator.source }
+  const validate =
+    validator instanceof RegExp
+      ? (text: string) => (validator.test(text) ? undefined : `is not ${expected}`)
+      : validator
+  return scalar(
+    expected,
+    { type: 'string', ...pattern },
+    value => {
+      if (typeof value !== 'string') return `is read as a ${typeof value}. Put it in quotes`
+      return /\p{Cc}/u.test(value) ? 'has a control character. Remove it' : validate(value)
+    },
+    normalize,
+  )
+}
+
+const oneOf = <T>(
+  expected: string,
+  json: ValueType<T>['json'],
+  is: (value: unknown) => boolean,
+): ValueType<T> => scalar(expected, json, value => (is(value) ? undefined : `is not ${expected}`))
+
+export const choice = <const W extends string>(...words: W[]) =>
+  oneOf<W>(`one of ${words.join(', ')}`, { enum: words }, value => words.includes(value as W))
+
+/** Only true and false: YAML 1.2 reads yes, no, on and off as strings. */
+export const boolean = oneOf<boolean>(
+  'true or false',
+  { type: 'boolean' },
+  value => typeof value === 'boolean',
+)
+
+/** An integer between `from` and `to`, inclusive. */
+export const integer = (expected: string, from: number, to: number) =>
+  oneOf<number>(
+    `${expected}, a whole number from ${from} to ${to}`,
+    { type: 'integer', minimum: from, maximum: to },
+    value => typeof value === 'number' && value >= from && value <= to,
+  )
+
+/** A list. A single value counts as a list with one item. */
+export const list = <T>(item: ValueType<T>): ValueType<T[]> => ({
+  expected: 'a list',
+  json: { type: 'array', items: item.json },
+  read: (value, location) => {
+    if (value === null) return invalid(location, 'has no value. Write a list, or remove the key')
+    const items = Array.isArray(value) ? value : [value]
+    return items.map((one, index) => item.read(one, child(location, index)))
+  },
+})
+
+const isMap = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
+/** A map whose keys are validated elsewhere. `null` counts as empty. */
+export const anyMap: ValueType<Record<string, unknown>> = {
+  expected: 'a map of keys and values',
+  json: { type: ['object', 'null'] },
+  read: (value, location) =>
+    value === null || isMap(value) ? (value ?? {}) : invalid(location, 'must be a map of keys and values'),
+}
+
+/** A map from names of the operator's choice to values of one type. */
+export const mapOf = <T>(
+  what: string,
+  validator: Validator,
+  type: ValueType<T>,
+): ValueType<Record<string, T>> => ({
+  expected: 'a map',
+  json: { type: ['object', 'null'], additionalProperties: type.json },
+  read: (value, location) => {
+    if (value !== null && !isMap(value))
+      return invalid(location, `must be a map: one line \`${what}: …\` each`)
+    const entries = Object.entries(value ?? {}).map(([name, one]) => {
+      const error = validator(name)
+      const entry = child(location, name)
+      if (error) addError(entry, `the ${what} ${quoted(name)} ${error}`, 'key')
+      return [name, type.read(one, entry)]
+    })
+    return Object.fromEntries(entries)
+  },
+})
+
+type AlwaysSet<K extends Keys> = {
+  [P in keyof K]: K[P] extends { default: unknown } | { required: true } ? P : never
+}[keyof K]
+type Read<K extends Keys> = { [P in keyof K]: ReturnType<K[P]['type']['read']> }
+/** Keys without a default are optional. The mapped types keep "go to definition" working. */
+type Values<K extends Keys> = Read<Pick<K, AlwaysSet<K>>> & Partial<Read<Omit<K, AlwaysSet<K>>>>
+export type Section<K extends Keys> = ValueType<Values<K>> & { keys: K }
+
+const unknownKey = (name: string, keys: Keys): string => {
+  const parent = Object.keys(keys).find(key => {
+    const { type } = keys[key]!
+    return 'keys' in type && Object.hasOwn(type.keys as Keys, name)
+  })
+  return parent ? `; it belongs under \`${parent}\`` : didYouMean(name, Object.keys(keys), 'valid keys')
+}
+
+const jsonOf = ({ about, type, default: value }: Key) => ({
+  ...type.json,
+  description: about,
+  ...(value !== undefined && typeof value !== 'object' && { default: value }),
+})
+
+/** A map with known keys. */
+export const section = <K extends Keys>(keys: K): Section<K> => {
+  const all = Object.entries(keys)
+  const required = all.filter(([, key]) => key.required).map(([name]) => name)
+  return {
+    expected: anyMap.expected,
+    keys,
+    json: {
+      type: required.length ? 'object' : ['object', 'null'],
+      properties: Object.fromEntries(all.map(([name, key]) => [name, jsonOf(key)])),
+      additionalProperties: false,
+      ...(required.length && { required }),
+    },
+    read: (value, location) => {
+      const given = anyMap.read(value, location)
+      // The error is already recorded.
+      if (!given) return given
+      const unknown = Object.keys(given).filter(name => !Object.hasOwn(keys, name))
+      for (const name of unknown) {
+        const message = `${label(location.path)} has the unknown key ${quoted(name)}${unknownKey(name, keys)}`
+        addError(child(location, name), message, 'key')
+      }
+      const values = all.flatMap(([name, key]) => {
+        const one = Object.hasOwn(given, name) ? given[name] : key.default
+        if (one !== undefined) return [[name, key.type.read(one, child(location, name))]]
+        // Do not report a misspelled key as missing, too.
+        if (key.required && !unknown.length) invalid(location, `has no \`${name}\`. Add ${key.type.expected}`)
+        return []
+      })
+      return Object.fromEntries(values)
+    },
+  }
+}
+
+/** A section that can also be written as only the value of `key`. */
+export const shorthand = <K extends Keys>(key: keyof K & string, full: Section<K>): Section<K> => ({
+  ...full,
+  json: { anyOf: [jsonOf(full.keys[key]!), full.json] },
+  read: (value, location) => {
+    if (Array.isArray(value) && full.keys[key]!.type.json['type'] !== 'array')
+      return invalid(location, `is a list. Write one ${key}, IPv6 without brackets`)
+    return full.read(value === null || isMap(value) ? value : { [key]: value }, location)
+  },
+})

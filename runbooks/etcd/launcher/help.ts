@@ -1,0 +1,58 @@
+import { readFileSync } from 'node:fs'
+import { GROUPS, optionLabel, optionsOf } from '../../../lib/cli/options.ts'
+import type { Runbook } from '../../../lib/steps/run.ts'
+import { hangingIndent, wrap } from '../../../lib/util/text.ts'
+
+const SCREEN = { columns: 80, rows: 24 }
+
+const EXIT_CODES = '0 done, 1 failed, 2 usage, 3 unreachable, 4 locked, 5 refused, 10 changes'
+
+type Option = [option: string, description: string]
+
+const describedLines = (options: Option[]): string[] => {
+  const labels = options.map(([option]) => `  ${optionLabel(option).replace(/^--/, '    --')}  `)
+  const column = Math.max(...labels.map(({ length }) => length))
+  return options.flatMap(([, description], at) =>
+    hangingIndent(labels[at]!.padEnd(column), wrap(description, SCREEN.columns - column)),
+  )
+}
+
+const groupedLines = (options: Option[]): string[] =>
+  Object.entries(GROUPS).flatMap(([heading, group]) => {
+    const labels = options.flatMap(([option]) => (option in group ? optionLabel(option) : []))
+    if (!labels.length) return []
+    const line = `  ${`${heading}:`.padEnd(9)}${labels.join('  ')}`
+    // A full line has no room for short options and values.
+    return line.length <= SCREEN.columns ? line : line.replace(/-\w, |(?<=\w) \w\S*/g, '')
+  })
+
+/** The text of `--help`. It describes as many options as fit on one screen, and names the other options by group. */
+export const help = (runbook: Runbook): string => {
+  const { name, summary, examples, exitCodes = EXIT_CODES } = runbook
+  const options = optionsOf(runbook)
+  const lines = (described: number, exampleCount = 3) => [
+    `Usage: zx runbooks/${name}.ts [options]`,
+    `${summary}.`,
+    '',
+    'Examples:',
+    ...examples
+      .map(example => `  ${example}`)
+      .filter(line => line.length <= SCREEN.columns)
+      .slice(0, exampleCount),
+    '',
+    'Options:',
+    ...describedLines(options.slice(0, described)),
+    ...groupedLines(options.slice(described)),
+    '',
+    `Exit: ${exitCodes}`,
+    `Details and all options: docs/runbooks/${name}.md`,
+  ]
+  const own = Object.keys(runbook.options ?? {}).length
+  let described = options.length
+  while (described > own && lines(described).length > SCREEN.rows) described--
+  return lines(described, lines(described).length > SCREEN.rows ? 2 : 3).join('\n')
+}
+
+/** The text of `--version`. */
+export const version = (): string =>
+  `etcd-runbooks ${JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')).version}`

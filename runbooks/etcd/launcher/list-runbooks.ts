@@ -1,0 +1,33 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { basename, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { argv } from 'zx'
+import { nearest } from '../../../lib/errors/did-you-mean.ts'
+
+// bin/zx runs this if it gets no script, or a script that does not exist.
+
+const root = fileURLToPath(new URL('../../..', import.meta.url))
+const files = readdirSync(`${root}/runbooks`).filter(file => file.endsWith('.ts'))
+const names = [...new Set(['all', 'status', ...files.map(file => basename(file, '.ts'))])]
+const commandOf = (name: string) => `zx ${relative('.', `${root}/runbooks/${name}.ts`)}`
+
+/** Reads the source, because an import would fail for all runbooks if one of them has an error. */
+const summaryOf = (name: string): string =>
+  /\bsummary: (['"])(.+?)\1,/.exec(readFileSync(`${root}/runbooks/${name}.ts`, 'utf8'))?.[2] ?? ''
+
+/** The runbook whose name starts with this word, or is similar to it. */
+const closestRunbook = (word: string) => {
+  const near = nearest(word, [...names, ...names.map(name => name.replace(/^\d+-/, ''))])
+  return names.find(name => name.startsWith(word)) ?? names.find(name => near && name.endsWith(near))
+}
+
+const [missing] = argv._.map(String)
+const print = missing === undefined ? console.log : console.error
+if (missing !== undefined) {
+  process.exitCode = 2
+  const meant = closestRunbook(basename(missing, '.ts'))
+  print(`There is no script ${missing}${meant ? `; did you mean: ${commandOf(meant)}` : ''} (exit 2)\n`)
+}
+const column = Math.max(...names.map(name => commandOf(name).length)) + 2
+for (const name of names) print(commandOf(name).padEnd(column) + summaryOf(name))
+print('\nAdd --help to a runbook for its examples and options.')

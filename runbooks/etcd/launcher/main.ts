@@ -1,0 +1,39 @@
+import { infoOption, type Options, parseOptions } from '../../../lib/cli/options.ts'
+import { EXIT, type ExitCode } from '../../../lib/errors/exit-codes.ts'
+import { toProblem } from '../../../lib/errors/problem.ts'
+import { emitter, jsonLines } from '../../../lib/output/events.ts'
+import { terminal } from '../../../lib/output/terminal.ts'
+import type { Runbook } from '../../../lib/steps/run.ts'
+import { selectClusters } from '../inventory/cluster.ts'
+import { load } from '../inventory/load.ts'
+import { help, version } from './help.ts'
+import { prepare, runOnCluster } from './run-cluster.ts'
+import { runOnClusters } from './run-clusters.ts'
+
+/** Runs a runbook with these command-line arguments. Returns the exit code. */
+export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode> => {
+  // `… | head` closes the pipe. That must not end a rolling restart.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+  const info = infoOption(words)
+  if (info) {
+    console.log(info === 'help' ? help(runbook) : version())
+    return EXIT.done
+  }
+  let options: Options | undefined
+  try {
+    options = parseOptions(words, runbook)
+    const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
+    const run = { runbook, options, words, login: {}, records: 50 + clusters.length }
+    const [cluster, another] = clusters
+    if (!cluster || another) return await runOnClusters(run, clusters)
+    await prepare(runbook, cluster, options)
+    return (await runOnCluster(run, cluster)).exit
+  } catch (error) {
+    const { exit, message, details } = toProblem(error)
+    const shown = words.includes('--json') ? jsonLines(process.stdout) : terminal({ stream: process.stderr })
+    const emit = emitter([shown], options)
+    emit({ event: 'error', exit, message, details: { state: 'no host was contacted', ...details } })
+    emit({ event: 'end', exit, changed: 0, failed: 1, hosts: 0, ms: 0, ok: 0 })
+    return exit
+  }
+}

@@ -1,0 +1,89 @@
+import { failed } from '../../../lib/errors/problem.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { DrainedWork } from '../../../lib/steps/rolling-restart.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
+import { haproxySocket } from '../inventory/paths.ts'
+import { backends, hasHaproxy } from './haproxy.ts'
+
+/** Seconds. HAProxy needs two health checks, one second apart. */
+const RISE_TIMEOUT = 5
+
+type Named = { name: string }
+
+/** `states` is empty for an unmanaged HAProxy. A drain needs a client for HAProxy's socket. */
+export const readDrains = async (host: Host) => {
+  const { isManaged, client, states } = await gather({
+    isManaged: hasHaproxy(host),
+    client: host.output('socket_client'),
+    states: backends(host),
+  })
+  return { canDrain: Boolean(client), states: isManaged ? states : new Map<string, string>() }
+}
+
+const setState = (member: string, state: 'drain' | 'ready') =>
+  sh`haproxy_command ${haproxySocket} ${`set server etcd/${member} state ${state}`}`
+
+/**
+ * HAProxy sends new connections to other members, if it has any. Call it inside a step that changes hosts.
+ * `disconnect` also closes the open connections, with their requests.
+ */
+export const drain = (cluster: Cluster, { name }: Named, { disconnect = false } = {}) =>
+  onAll(reachable(cluster.loadBalancers), async host => {
+    const { canDrain, states } = await readDrains(host)
+    const hasOther = [...states].some(([other, state]) => other !== name && state === 'UP')
+    if (!canDrain || !hasOther || states.get(name) !== 'UP') return
+    await host.change`
+      ${setState(name, 'drain')}
+      ${disconnect ? sh`haproxy_command ${haproxySocket} ${`shutdown sessions server etcd/${name}`}` : []}`
+  })
+
+/**
+ * Ends a drain, and waits until HAProxy sends clients to the member.
+ * A timeout is only a warning, because HAProxy gets a new address or port later, from 07-haproxy.
+ */
+export const undrain = ({ cluster, report }: Run, { name }: Named) =>
+  onAll(reachable(cluster.loadBalancers), async host => {
+    const { canDrain, states } = await readDrains(host)
+    const state = states.get(name)
+    // HAProxy shows a drained member as DOWN while its health check fails.
+    if (canDrain && (state === 'DRAIN' || state === 'DOWN')) await host.change`${setState(name, 'ready')}`
+    if (state === 'DOWN') await report(waitFor(cluster, () => stillDown(host, name), RISE_TIMEOUT))
+  })
+
+const stillDown = async (host: Host, member: string) =>
+  (await backends(host)).get(member) === 'DOWN' &&
+  failed(`HAProxy on ${host.name} sends no clients to ${member} yet`, { next: 'zx runbooks/status.ts' })
+
+/** Drains the member while `work` runs, or until it calls `endDrain`. The drain also ends after a failure. */
+export const whileDrained = async (
+  run: Run,
+  member: Named,
+  { disconnect }: { disconnect: boolean },
+  work: DrainedWork,
+) => {
+  let ended: Promise<unknown> | undefined
+  const endDrain = () => (ended ??= undrain(run, member))
+  try {
+    await drain(run.cluster, member, { disconnect })
+    await work(endDrain)
+  } catch (error) {
+    // A second error must not hide the first.
+    await endDrain().catch(() => {})
+    throw error
+  }
+  await endDrain()
+}
+
+/** The steps that end the drains of a killed run. */
+export const endDrains = async ({ cluster, loadBalancers, change }: Run): Promise<void> => {
+  for (const { name } of cluster.members) {
+    const draining = await hostsWhere(reachable(loadBalancers), async host => {
+      const { canDrain, states } = await readDrains(host)
+      return canDrain && states.get(name) === 'DRAIN'
+    })
+    await change(`Send clients to ${name} again`, draining, host => host.change`${setState(name, 'ready')}`)
+  }
+}

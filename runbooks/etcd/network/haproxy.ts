@@ -1,0 +1,74 @@
+import { failed, warning } from '../../../lib/errors/problem.ts'
+import { isManaged, MANAGED } from '../../../lib/resources/files.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Service } from '../../../lib/steps/rolling-restart.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
+import {
+  haproxyConfig,
+  haproxyDropIn,
+  haproxySocket,
+  haproxyUnit,
+  keepalivedCheckScript,
+} from '../inventory/paths.ts'
+import { holdersLast } from './virtual-ip.ts'
+
+/** Whether the host has a managed haproxy.cfg. */
+export const hasHaproxy = (host: Host): Promise<boolean> => isManaged(host, haproxyConfig)
+
+/** The client port in a managed haproxy.cfg. */
+export const configuredPort = async (host: Host): Promise<number | undefined> => {
+  const config = (await host.text(haproxyConfig)) ?? ''
+  const port = config.includes(MANAGED) && /^ +bind (?:\*|::):(\d+)/m.exec(config)?.[1]
+  return port ? Number(port) : undefined
+}
+
+/** Each member's state by name: `UP`, `DOWN`, `DRAIN`, or `INI` before its first check. Empty without an answer. */
+export const backends = async (host: Host): Promise<Map<string, string>> => {
+  const { haproxy, etcd, members } = host.cluster
+  const servers = members.map(({ name, address }) => `${name}/${address}`)
+  const lines = await host.output(
+    sh`haproxy_backends ${haproxy.statsPort} ${haproxySocket} ${etcd.clientPort} ${servers}`,
+  )
+  return new Map(
+    [...(lines ?? '').matchAll(/^(\S+) (\w+)/gm)].map(([, name = '', state = '']) => [name, state]),
+  )
+}
+
+/** A started HAProxy keeps crashing, or has no majority of the members up. A minority that is down is a warning. */
+export const backendsDown = async (host: Host) => {
+  const { isConfigured, service, states } = await gather({
+    isConfigured: hasHaproxy(host),
+    service: host.unit(haproxyUnit),
+    states: backends(host),
+  })
+  const { ActiveState = 'inactive' } = service
+  if (!isConfigured || ['inactive', 'failed'].includes(ActiveState)) return
+  const notServing = (output: string) =>
+    failed(`HAProxy on ${host.name} does not serve the cluster`, {
+      output,
+      state: 'HAProxy continues to check the members',
+      next: `zx runbooks/status.ts\njournalctl -u haproxy   # on ${host.name}`,
+    })
+  if (ActiveState !== 'active') return notServing(`${haproxyUnit} does not stay up (${ActiveState})`)
+  const down = [...states].filter(([, state]) => state !== 'UP')
+  if (states.size && states.size - down.length <= host.cluster.members.length / 2)
+    return notServing(down.map(([member, state]) => `${member}: ${state}`).join('\n'))
+  return down
+    .filter(([, state]) => state !== 'INI')
+    .map(([member, state]) => warning(`HAProxy on ${host.name} sees ${member} ${state.toLowerCase()}`))
+}
+
+/** How HAProxy reloads. Open connections stay with the old worker until they close. */
+export const haproxyService: Service = {
+  verb: 'Reload HAProxy on',
+  unit: haproxyUnit,
+  files: [haproxyConfig, keepalivedCheckScript, haproxyDropIn],
+  isRunning: async host => (await host.unit(haproxyUnit)).ActiveState === 'active',
+  order: holdersLast,
+  restart: () => sh`
+    reload_haproxy ${haproxyUnit} ${haproxyConfig}
+    wait_ready ${haproxyUnit}`,
+  unavailable: host => waitFor(host.cluster, () => backendsDown(host)),
+}

@@ -1,0 +1,36 @@
+import { isIP } from 'node:net'
+import { block, file } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { hostsOf } from '../inventory/cluster.ts'
+
+/** The host name, now and after a reboot (hostname(5)). */
+export const hostname = (name: string): Resource[] => [
+  file('/etc/hostname', `${name}\n`, { marker: '' }),
+  async host => {
+    const now = (await host.text('/proc/sys/kernel/hostname'))?.trim()
+    if (now === name) return
+    return { resource: 'host name', how: `${now} -> ${name}`, script: sh`set_hostname ${name}` }
+  },
+]
+
+const hostsBlock = (cluster: string, lines: string[]) =>
+  block('/etc/hosts', `etcd-runbooks ${cluster}`, lines)
+
+/** /etc/hosts without the cluster's block. */
+export const noHostsEntries: Resource = host => hostsBlock(host.cluster.name, [])(host)
+
+/** The cluster's names as a marked block in /etc/hosts: `address name.domain name` for every host (hosts(5)). */
+export const hostsEntries = ({ cluster }: Host): Resource[] => {
+  const names = new Map<string, Set<string>>()
+  for (const { address, name, hostname = name } of hostsOf(cluster)) {
+    // A DNS name has no address to list.
+    if (!isIP(address)) continue
+    const full = cluster.domain ? [`${name}.${cluster.domain}`] : []
+    // Several names of one address share a line.
+    names.set(address, new Set([...(names.get(address) ?? []), ...full, name, hostname]))
+  }
+  const lines = [...names].map(([address, words]) => [address, ...words].join(' '))
+  return lines.length ? [hostsBlock(cluster.name, lines)] : []
+}

@@ -1,0 +1,198 @@
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Attributes, difference, MANAGED } from '../../../lib/resources/files.ts'
+import { sourceTowards } from '../../../lib/resources/network.ts'
+import { group } from '../../../lib/resources/users.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh, upload } from '../../../lib/steps/script.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { balancerSsl, configFile, ETCD_USER, environmentFile, pair, unitFile } from '../inventory/paths.ts'
+import { type CaKind, caExists, caPaths, loadCa } from './ca.ts'
+import {
+  type CertificateSpec,
+  covers,
+  inspectCertificate,
+  isIssuedBefore,
+  pemOf,
+  san,
+} from './certificate.ts'
+import { type KeyPair, openKey, revealKey } from './keys.ts'
+import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
+import { type Pair, pairFor } from './provided.ts'
+import { revocationList, revokedOnMembers } from './revocation.ts'
+import { systemTrust } from './trusted-cas.ts'
+import { whyReissue } from './validity.ts'
+
+/** The certificates and keys that a host needs. Certificates issued before `renewBefore` are reissued. */
+export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<Resource[]> => {
+  const { cluster } = host
+  const { adminGroup } = cluster
+  // A machine that left and joins again still has its revoked certificates.
+  const { revoked, sources, advertised } = await gather({
+    revoked: revokedOnMembers(cluster),
+    sources: host.role === 'member' ? sourceAddresses(host) : [],
+    advertised: host.role === 'member' ? advertisedAddresses(host) : [],
+  })
+
+  const source = (use: Use, spec: CertificateSpec): Source => {
+    const external = pairFor(cluster, use, host)
+    if (!external)
+      return issuedPair(cluster, use === 'peer' ? 'peer' : 'client', spec, { renewBefore, revoked })
+    if (!revoked.includes(external.file.certificates[0]!.serialNumber)) return providedPair(external)
+    throw refused(`${external.file.shown} is revoked, so ${host.name} cannot use it`, {
+      state: 'the certificate was not installed',
+      next: 'replace the file with a new certificate for a new key, then run this again',
+    })
+  }
+
+  if (host.role !== 'member') {
+    const check = source('check', clientSpec(cluster, HAPROXY_USER))
+    return [keyPair(balancerSsl.pairDirectory, check, { joined: true }), systemTrust]
+  }
+  const server = source('server', serverSpec(cluster, host, advertised))
+  const peer = source('peer', peerSpec(cluster, host, [...sources, ...advertised]))
+  const admin = source('admin', clientSpec(cluster, ADMIN_USER))
+  return [
+    keyPair(pair('server').directory, server, { owner: ETCD_USER }),
+    keyPair(pair('peer').directory, peer, { owner: ETCD_USER }),
+    revocationList,
+    systemTrust,
+    ...(adminGroup ? [group(adminGroup)] : []),
+    keyPair(pair('client').directory, admin, { group: adminGroup, mode: adminGroup ? '0640' : '0600' }),
+  ]
+}
+
+/** Where a certificate and its key come from. */
+type Source = {
+  /** Why the installed certificate (PEM, undefined if missing) must be replaced. Undefined if it can stay. */
+  why: (installed: string | undefined) => string | undefined
+  make: () => Promise<KeyPair>
+}
+
+/** A certificate that these runbooks issue. `revoked` contains serial numbers. */
+export const issuedPair = (
+  cluster: ClusterSpec,
+  kind: CaKind,
+  spec: CertificateSpec,
+  { renewBefore, revoked }: { renewBefore?: Date; revoked?: string[] } = {},
+): Source => {
+  const files = caPaths(cluster, kind)
+  return {
+    why: installed => {
+      const facts = inspectCertificate(installed ?? '')
+      if (facts && revoked?.includes(facts.serial)) return 'it is revoked'
+      if (!caExists(files)) return 'its CA does not exist yet'
+      if (facts && renewBefore && isIssuedBefore(facts, renewBefore)) return 'all certificates are renewed'
+      return whyReissue(spec, installed, loadCa(files, new Date()).certificate, new Date())
+    },
+    make: async () => {
+      const { issue } = await import('./issue.ts')
+      return issue(spec, loadCa(files, new Date()), new Date())
+    },
+  }
+}
+
+/** A certificate from `pki.from`. `prepareCertificates` has verified it and unlocked its key. */
+export const providedPair = ({ file: { certificates, shown }, key }: Pair): Source => ({
+  why: installed => {
+    if (installed === undefined) return 'there is none yet'
+    return installed.trim() === pemOf(certificates).trim() ? undefined : `it differs from ${shown}`
+  },
+  make: async () => ({ certificate: pemOf(certificates), key: openKey(key!.text) }),
+})
+
+/** Whether a certificate and its key match the checksums that `put_pair` wrote. */
+export const isIntact = async (host: Host, directory: string, keyName = 'tls.key'): Promise<boolean> => {
+  const [recorded = '', ...found] = await Promise.all([
+    host.text(`${directory}/.sums`),
+    ...['tls.crt', keyName].map(
+      async name => `${(await host.file(`${directory}/${name}`))?.sha256}  ${name}`,
+    ),
+  ])
+  return found.every(line => recorded.split('\n').includes(line))
+}
+
+/** A certificate and its key, replaced together: `directory` is a symbolic link. `joined` writes one file for HAProxy. */
+export const keyPair =
+  (
+    directory: string,
+    { why, make }: Source,
+    options: Partial<Attributes> & { joined?: boolean } = {},
+  ): Resource =>
+  async host => {
+    const { owner = 'root', group = owner, mode = '0600', joined = false } = options
+    const keyName = joined ? 'tls.pem' : 'tls.key'
+    const keyPath = `${directory}/${keyName}`
+    const resource = `pair ${directory}`
+    const { installed, intact } = await gather({
+      installed: host.text(`${directory}/tls.crt`),
+      intact: isIntact(host, directory, keyName),
+    })
+    const reason = why(installed) ?? (intact ? undefined : 'its files were modified')
+    if (!reason) {
+      const how = difference({ mode, owner, group }, (await host.file(keyPath))!)
+      const script = sh`set_attributes ${keyPath} ${mode} ${owner} ${group}`
+      return how ? { resource, how: `key ${how}`, script } : undefined
+    }
+    let made: Promise<KeyPair> | undefined
+    const makeOnce = () => {
+      made ??= make()
+      return made
+    }
+    const certificate = upload(async () => (await makeOnce()).certificate)
+    const key = upload(async () => revealKey((await makeOnce()).key))
+    const version = crypto.randomUUID().slice(0, 8)
+    return {
+      resource,
+      how: installed === undefined ? 'create' : `replace: ${reason}`,
+      script: sh`put_pair ${directory} ${version} ${mode} ${owner} ${group} ${joined ? 'joined' : 'split'} ${certificate} ${key}`,
+    }
+  }
+
+/** The source addresses of a member's connections to its peers. */
+const sourceAddresses = async (host: Host): Promise<string[]> => {
+  const peers = host.cluster.members.filter(({ machine }) => machine !== host.machine)
+  const sources = await Promise.all(peers.map(({ peerAddress }) => sourceTowards(host, peerAddress)))
+  return [...new Set(sources.flatMap(source => source ?? []))].sort()
+}
+
+/** The addresses in a member's current settings. A member that moves still uses them until it restarts. */
+export const advertisedAddresses = async (host: Host): Promise<string[]> =>
+  (await Promise.all([configFile, environmentFile, unitFile].map(host.text)))
+    .flatMap(
+      text => (text?.includes(MANAGED) && text.match(/advertise[-_](?:client|peer)[-_]urls\b.*/gi)) || [],
+    )
+    .flatMap(line => [...line.matchAll(/\/\/(?:\[([^\]]+)\]|([^:/\s]+)):\d/g)])
+    .map(([, ip6, other]) => (ip6 ?? other)!)
+
+/** A peer certificate in `pki.from` lacks a source address, which peers verify (etcd docs, "Transport security model"). */
+export const uncoveredSourceAddress = async (host: Host): Promise<Problem | undefined> => {
+  const file = pairFor(host.cluster, 'peer', host)?.file
+  const leaf = file?.certificates[0]
+  if (!leaf || host.unreachable) return
+  const missing = (await sourceAddresses(host)).filter(source => !covers(leaf, san(source)))
+  if (!missing.length) return
+  return refused(`${host.name}: its peer certificate ${file.shown} does not cover ${missing.join(', ')}`, {
+    because: `${host.name} connects to its peers from there, so they would refuse the certificate`,
+    state: 'no certificate was changed',
+    next: `reissue it with ${missing.join(' ')} added, and replace the file`,
+  })
+}
+
+/** The certificates on a host as PEM, by their use. Undefined if missing. */
+export const installedCertificates = async (host: Host): Promise<Record<string, string | undefined>> => {
+  if (host.unreachable) return {}
+  if (host.role !== 'member') return { check: await host.text(`${balancerSsl.pairDirectory}/tls.crt`) }
+  return gather({
+    server: host.text(pair('server').certificate),
+    peer: host.text(pair('peer').certificate),
+    admin: host.text(pair('client').certificate),
+  })
+}
+
+/** Whether a member has all three certificates. They are not verified. */
+export const hasCertificates = async (host: Host): Promise<boolean> => {
+  const paths = [pair('server'), pair('peer'), pair('client')].map(({ certificate }) => certificate)
+  return !host.unreachable && (await Promise.all(paths.map(host.file))).every(Boolean)
+}

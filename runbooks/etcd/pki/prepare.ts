@@ -1,0 +1,159 @@
+import type { KeyObject, X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { Problem, usage } from '../../../lib/errors/problem.ts'
+import { isPrivate } from '../../../lib/resources/local-files.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { CA_KINDS, caExists, caPaths, isCaExpired, isProvided, loadCa, readCaKey } from './ca.ts'
+import { covers, day, daysLeft, nameOf, sanValue } from './certificate.ts'
+import { isLocked, keyIn, type PassphraseOptions, type PassphrasePrompt, unlock } from './keys.ts'
+import type { Need } from './profiles.ts'
+import { keyNames, type Pair, type Provided, type ProvidedFile, readProvided } from './provided.ts'
+import { caFault, type Fault, faultsOf } from './validity.ts'
+
+/**
+ * Unlocks keys in memory, and verifies the CAs and the certificates in `pki.from`. With `only`, it verifies these pairs.
+ * @throws Problem exit 2, which lists all problems
+ */
+export const prepareCertificates = async (
+  cluster: ClusterSpec,
+  options: PassphraseOptions,
+  prompts: PassphrasePrompt,
+  { only, allowExpiredCa = false }: { only?: Pair[]; allowExpiredCa?: boolean } = {},
+): Promise<void> => {
+  const now = new Date()
+  const provided = readProvided(cluster)
+  const pairs = only ?? provided?.pairs ?? []
+  const signing = CA_KINDS.map(kind => caPaths(cluster, kind))
+    .filter(({ given, key }) => given || existsSync(key))
+    .map(readCaKey)
+  await unlock([...signing, ...pairs.flatMap(({ key }) => key ?? [])], cluster, options, prompts)
+  if (!only) checkSigningCas(cluster, now, allowExpiredCa)
+  if (!provided) return
+  const problems = [...(only ? [] : provided.missing), ...problemsWith(provided, pairs, now)]
+  if (problems.length) throw combine(problems, provided.shown)
+  cluster.warnings.push(...warningsFor(pairs, now))
+}
+
+const checkSigningCas = (cluster: ClusterSpec, now: Date, allowExpired: boolean): void => {
+  for (const kind of CA_KINDS) {
+    const files = caPaths(cluster, kind)
+    if (isProvided(cluster, kind) || !caExists(files)) continue
+    if (allowExpired && isCaExpired(cluster, kind, now)) continue
+    const { facts } = loadCa(files, now)
+    if (daysLeft(facts, now) < cluster.pki.leafDays)
+      cluster.warnings.push(
+        `${files.certificate} expires on ${day(facts.notAfter)}. Its certificates expire with it, before pki.leafDays are over`,
+      )
+  }
+}
+
+const combine = (problems: Problem[], directory: string): Problem => {
+  if (problems.length === 1) return problems[0]!
+  const lines = problems.map(
+    ({ message, details }) =>
+      `  ${message}\n    ${details.because}\n    → ${details.next?.replaceAll('\n', '\n      ')}`,
+  )
+  return usage([`${problems.length} problems with the certificates in ${directory}:`, ...lines].join('\n'))
+}
+
+const problemOf = ({ shown }: ProvidedFile, { what, ...details }: Fault): Problem =>
+  usage(`${shown} ${what}`, details)
+
+/** All problems of the CAs in `pki.from` and of these pairs, without duplicates. */
+export const problemsWith = (provided: Provided, pairs: Pair[], now: Date): Problem[] => {
+  // One certificate may have several uses, and must fit all of them.
+  const files = [...new Set(pairs.map(({ file }) => file))]
+  const problems = [
+    ...Object.values(provided.cas).flatMap(file => {
+      if (!file.certificates.length) return notPem(file)
+      const fault = file.certificates.map(one => caFault(one, now)).find(Boolean)
+      return fault ? problemOf(file, fault) : []
+    }),
+    ...files.flatMap(file => pairProblems(file, pairs, provided, now)),
+  ]
+  return [...new Map(problems.map(problem => [problem.message, problem])).values()]
+}
+
+/** A binary file is usually DER or PKCS#12. Both start with an ASN.1 sequence. */
+const notPem = (file: ProvidedFile): Problem => {
+  const isBinary = file.text.reveal()[0] === 0x30
+  return problemOf(file, {
+    what: `is not PEM${isBinary ? ' but binary' : ', or damaged'}`,
+    because: 'PEM is needed: text that begins with -----BEGIN CERTIFICATE-----',
+    next: isBinary
+      ? `openssl x509 -inform DER -in ${file.path} -out new.pem\nor, for a .p12 file:\nopenssl pkcs12 -in ${file.path} -nodes -out new.pem`
+      : `see what it is: head -c 80 ${file.path}; copy it again from its source`,
+  })
+}
+
+const pairProblems = (file: ProvidedFile, all: Pair[], provided: Provided, now: Date): Problem[] => {
+  const [leaf] = file.certificates
+  if (!leaf) return [notPem(file)]
+  const pairs = all.filter(pair => pair.file === file)
+  const needs = pairs.map(({ need }) => need)
+  const key = keyOf(pairs[0]!)
+  const caFiles = new Set(needs.flatMap(({ kind }) => provided.cas[kind] ?? []))
+  const faults = [...caFiles]
+    .filter(({ certificates }) => certificates.length)
+    .flatMap(({ certificates: cas }) =>
+      faultsOf(file.certificates, {
+        cas,
+        key: key instanceof Problem ? undefined : key,
+        purposes: [...new Set(needs.flatMap(({ purposes }) => purposes))],
+        sans: [...new Set(needs.flatMap(({ sans }) => sans))],
+        now,
+      }),
+    )
+  return [
+    ...[...faults, ...needs.flatMap(need => needFaults(leaf, need))].map(fault => problemOf(file, fault)),
+    ...(key instanceof Problem ? [key] : []),
+  ]
+}
+
+/** The key of a pair, or why it cannot be used. */
+const keyOf = ({ file, key }: Pair): KeyObject | Problem => {
+  if (!key)
+    return problemOf(file, {
+      what: 'has no private key file',
+      because: 'the host needs the key to present the certificate',
+      next: `put the key there as ${keyNames(file.name).slice(0, 2).join(' or ')}`,
+    })
+  try {
+    return keyIn(key)
+  } catch (error) {
+    return error as Problem
+  }
+}
+
+const needFaults = (leaf: X509Certificate, { use, oneOf }: Need): Fault[] => {
+  const faults: Fault[] = []
+  if (oneOf.length && !oneOf.some(san => covers(leaf, san)))
+    faults.push({
+      what: `covers neither ${oneOf.map(sanValue).join(' nor ')}`,
+      because: 'backups connect to the local member',
+      next: `reissue it with ${sanValue(oneOf[0]!)} as well`,
+    })
+  if ((use === 'server' || use === 'check') && /^CN=root$/m.test(leaf.subject))
+    faults.push({
+      what: 'has the common name root, which is the admin user',
+      because: `with authentication on, ${use === 'check' ? 'a load balancer' : 'calls through etcd’s gateway'} would have all permissions`,
+      next: 'reissue it under another name',
+    })
+  return faults
+}
+
+/** Warns of certificates that expire within 30 days, and of keys that other users can read. */
+export const warningsFor = (pairs: Pair[], now: Date): string[] => {
+  const expiring = pairs.flatMap(({ file }) => {
+    const { validTo, issuer } = file.certificates[0]!
+    const left = daysLeft({ notAfter: new Date(validTo) }, now)
+    if (left < 0 || left >= 30) return []
+    return `${file.shown} expires on ${day(validTo)}. Get a new certificate from ${nameOf(issuer)}, replace the file, and run 05-pki again`
+  })
+  const open = pairs.flatMap(({ key }) =>
+    key && !isLocked(key.text) && !isPrivate(key.path)
+      ? `${key.shown} can be read by others on this machine: chmod 600 ${key.path}`
+      : [],
+  )
+  return [...new Set([...expiring, ...open])]
+}

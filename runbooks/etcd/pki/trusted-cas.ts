@@ -1,0 +1,144 @@
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { directory, file, whole } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
+import { sh, upload } from '../../../lib/steps/script.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import * as paths from '../inventory/paths.ts'
+import { type CaKind, caPaths, isProvided, trustBundle } from './ca.ts'
+import { pemOf, readableCertificates, splitPem } from './certificate.ts'
+import { readProvided } from './provided.ts'
+
+/** The CAs that hosts should trust, as PEM. Reads no private key. */
+export const wantedCas = (cluster: ClusterSpec, kind: CaKind): string =>
+  isProvided(cluster, kind)
+    ? pemOf(readProvided(cluster)?.cas[kind]?.certificates ?? [])
+    : trustBundle(caPaths(cluster, kind))
+
+/** The paths of a host's CA files. A load balancer has no peer CA. */
+export const caFilesOn = ({ role }: Host): [kind: CaKind, path: string][] =>
+  role === 'member'
+    ? [
+        ['client', paths.clientCaFile],
+        ['peer', paths.peerCaFile],
+      ]
+    : [['client', paths.balancerSsl.ca]]
+
+/** Compares each CA file of a host with the inventory. The lists contain PEM texts. Empty for an unreachable host. */
+export const readCaFiles = (host: Host) =>
+  Promise.all(
+    (host.unreachable ? [] : caFilesOn(host)).map(async ([kind, path]) => {
+      const found = readableCertificates((await host.text(path)) ?? '').map(String)
+      const wanted = readableCertificates(wantedCas(host.cluster, kind)).map(String)
+      const missing = wanted.filter(ca => !found.includes(ca))
+      return { kind, path, found, wanted, missing, old: found.filter(ca => !wanted.includes(ca)) }
+    }),
+  )
+
+/** Whether a host trusts a CA that the inventory no longer has. Without `kind`, both kinds count. */
+export const hasOldCa = async (host: Host, kind?: CaKind): Promise<boolean> =>
+  (await readCaFiles(host)).some(one => one.old.length > 0 && (!kind || one.kind === kind))
+
+/** The CA files of a host. With `keepOld`, CAs are only added. */
+export const trustedCas = async (host: Host, { keepOld }: { keepOld: boolean }): Promise<Resource[]> => [
+  ...(host.role === 'member'
+    ? [directory(paths.etcdDirectory), directory(paths.sslDirectory)]
+    : [directory('/etc/haproxy'), directory(paths.balancerSsl.directory)]),
+  ...(await readCaFiles(host)).map(({ path, found, wanted, missing, old }) => {
+    // A different order alone must not cause a restart.
+    const isCurrent = !missing.length && (keepOld || !old.length)
+    const cas = new Set(isCurrent ? found : [...wanted, ...(keepOld ? old : [])])
+    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', effective: whole })
+  }),
+]
+
+/** Whether a CA file that etcd uses has changed since etcd started. */
+export const hasNewerCas = async (host: Host): Promise<boolean> => {
+  const caFiles = [paths.clientCaFile, paths.peerCaFile]
+  const { started, files, settings } = await gather({
+    started: host.file(paths.startedLink),
+    files: Promise.all(caFiles.map(host.file)),
+    settings: Promise.all([paths.configFile, paths.environmentFile, paths.unitFile].map(host.text)),
+  })
+  const newer = caFiles
+    .flatMap((path, at) => (settings.join().includes(path) && files[at]) || [])
+    .filter(({ modified }) => started && modified > started.modified)
+  if (!newer.length) return false
+  // A time in the future means that the clock was set back. No restart would fix that.
+  const now = (Date.now() + (await host.clock()).offsetMs) / 1000
+  return newer.some(({ modified }) => modified <= now)
+}
+
+/** A running member has loaded its CA files. etcd reads them only at startup. */
+export const loadedCas: Resource = async host => {
+  if (!(await hasNewerCas(host)) || (await host.unit(paths.UNIT)).ActiveState !== 'active') return
+  return { resource: 'service', how: 'restart: it has not loaded its CAs yet', restarts: true }
+}
+
+/** Whether a member may still run with other CAs than its files contain. */
+export const mayRunWithOldCas = async (host: Host): Promise<boolean> =>
+  (await Promise.all([hasUnverifiedChange(host, paths.UNIT), loadedCas(host)])).some(Boolean)
+
+/** A host would refuse certificates from a new CA. New and unreachable hosts pass. `next` is the advice. */
+export const casNotLoaded = async (host: Host, next?: string): Promise<Problem | undefined> => {
+  if (host.unreachable) return
+  const lacksCa = (await readCaFiles(host)).some(({ found, missing }) => found.length && missing.length)
+  if (!lacksCa && !(host.role === 'member' && (await mayRunWithOldCas(host)))) return
+  return refused(`${host.name} has not loaded every CA that the inventory has`, {
+    because: 'it would refuse certificates from a new CA',
+    state: 'no certificate was changed',
+    next,
+  })
+}
+
+/** A host trusts none of the inventory's CAs. Usually the real PKI directory is on another operator's machine. */
+export const trustsAnotherCa = async (host: Host): Promise<Problem | undefined> => {
+  const { cluster } = host
+  const unknown = (await readCaFiles(host)).find(
+    ({ found, old }) => old.length && old.length === found.length,
+  )
+  if (!unknown) return
+  const { kind, path, wanted } = unknown
+  const { given, certificate } = caPaths(cluster, kind)
+  const external = readProvided(cluster)?.cas[kind]?.shown ?? (given ? certificate : undefined)
+  const { directory } = cluster.pki
+  return refused(
+    wanted.length
+      ? `${host.name} trusts another ${kind} CA than ${external ?? `the CA in ${directory}`}`
+      : `${host.name} already trusts a ${kind} CA, but ${directory} has none`,
+    {
+      because: 'members and clients would refuse certificates from another CA',
+      state: 'no certificate was changed',
+      next: external
+        ? `use the CA that ${host.name} trusts. To replace that CA, first make every client trust both. Then append ${path} of ${host.name} to ${external}, and run this again (docs/certificates.md, “Another CA”)`
+        : `copy the directory from the machine that set up this cluster to ${directory}\nIf no copy exists, see docs/certificates.md, “Replace lost CA keys”`,
+    },
+  )
+}
+
+/** The client CA is in the system trust store if `pki.trustStore` is set, and is removed from it otherwise. */
+export const systemTrust: Resource = host =>
+  trustStoreWith(host, host.cluster.pki.trustStore ? splitPem(wantedCas(host.cluster, 'client')) : [])
+
+/** The system trust store without the cluster's CAs. */
+export const noSystemTrust: Resource = host => trustStoreWith(host, [])
+
+const trustStoreWith = async (host: Host, wanted: string[]): ReturnType<Resource> => {
+  const name = `etcd-runbooks-${host.cluster.name}`
+  const output = (await host.output(sh`read_trust_store ${name}`)) ?? ''
+  const found = splitPem(output)
+  if (String(found) === String(wanted) && !/^unfinished$/m.test(output)) return
+  if (/^none$/m.test(output))
+    throw refused(`${host.name} has no system trust store`, {
+      because: 'pki.trustStore needs update-ca-certificates or update-ca-trust',
+      state: 'no certificate was changed on it',
+      next: 'install the package ca-certificates there, or set pki.trustStore: false',
+    })
+  return {
+    resource: `trust store ${name}`,
+    how: wanted.length ? (found.length ? 'update' : 'add') : 'remove',
+    script: sh`update_trust_store ${name} ${wanted.map(ca => upload(`${ca}\n`))}`,
+  }
+}

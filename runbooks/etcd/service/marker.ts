@@ -1,0 +1,71 @@
+import { sha256 } from '../../../lib/resources/files.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { type Script, sh, upload } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import type { Member } from '../cluster/state.ts'
+import { restoreMarker } from '../inventory/paths.ts'
+
+// While 09-restore or 11-members replaces a member's data, a marker file next to the data directory records the progress.
+// Any operator can resume from it. Until it is gone, other runbooks refuse to change the cluster.
+
+/** The cluster that `etcdutl snapshot restore` creates. It must be the same on all members. */
+export type NewCluster = {
+  /** Of the snapshot. */
+  sha256: string
+  token: string
+  /** `etcd1=https://10.0.0.11:2380,…` */
+  initialCluster: string
+  /** Added to the snapshot's revision, if this version of etcd can do that. */
+  bump: number
+}
+
+/** One line of JSON. The last marker stays as a record, in `restoredMarker`. */
+export type Marker = {
+  format: 1
+  /** The command to run again, without `zx runbooks/`. */
+  again: string
+  /** `stopping`: the old data may still be in place. `exchanged`: the old data is renamed. `giving-up`: rollback. */
+  stage: 'stopping' | 'exchanged' | 'giving-up'
+  /** The end of the old data's new name. */
+  timestamp: string
+  /** Only in a restore. Without it the member joins the running cluster with an empty data directory. */
+  newCluster?: NewCluster
+  /** The revision at which the restored cluster starts. */
+  revision?: number
+  /** After `--snapshot latest`: the id of the backup's cluster. Its later backups hold writes that the restore discarded. */
+  replacedClusterId?: string
+}
+
+/** Validates parsed JSON. */
+export const isNewCluster = (value: unknown): value is NewCluster => {
+  const { sha256, token, initialCluster, bump } = Object(value)
+  return /^[0-9a-f]{64}$/.test(sha256) && token && initialCluster && Number.isSafeInteger(bump)
+}
+
+/** Undefined if the text is not a valid marker. */
+export const parseMarker = (json = ''): Marker | undefined => {
+  const found: Marker | undefined = attempt(() => JSON.parse(json))
+  const isValid =
+    found?.format === 1 &&
+    ['stopping', 'exchanged', 'giving-up'].includes(found.stage) &&
+    // It becomes part of a path.
+    /^\d{8}T\d{6}Z$/.test(found.timestamp) &&
+    (found.newCluster === undefined || isNewCluster(found.newCluster))
+  return isValid ? found : undefined
+}
+
+/** Undefined unless the member's data is being replaced. */
+export const markerOf = (member: Member): Marker | undefined => parseMarker(member.restoreMarker)
+
+/** `20261121T100000Z` */
+export const timestampOf = (date: Date): string => `${date.toISOString().slice(0, 19).replace(/[-:]/g, '')}Z`
+
+/** Writes one line of JSON atomically. Only root can read the file. */
+export const writeJson = (path: string, value: object): Script => {
+  const text = `${JSON.stringify(value)}\n`
+  return sh`put_file ${path} 0600 root root ${sha256(text)} ${upload(text)}`
+}
+
+/** Creates or replaces the marker file. */
+export const writeMarker = (host: Host, marker: Marker): Script =>
+  writeJson(restoreMarker(host.cluster, host), marker)

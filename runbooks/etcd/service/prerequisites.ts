@@ -1,0 +1,49 @@
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import type { Member } from '../cluster/state.ts'
+import { ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
+import { hasCertificates } from '../pki/host-certificates.ts'
+import { etcdUser, tlsPhaseFor } from './settings.ts'
+
+/** What a member needs before it can start, and the runbook that provides it. */
+export const missingPrerequisite = async (
+  member: Member,
+): Promise<{ what: string; runbook: string } | undefined> => {
+  const { version, style } = member.cluster.etcd
+  // With flags, 04-cluster writes the unit.
+  if (style !== 'flags' && member.settingsTexts[unitFile] === undefined)
+    return { what: `it has no ${UNIT} yet`, runbook: '02-unit' }
+  if (await etcdUser(member)(member)) return { what: `it has no user ${ETCD_USER} yet`, runbook: '02-unit' }
+  if (!member.isInstalled) return { what: `etcd ${version} is not installed on it`, runbook: '01-install' }
+}
+
+/** A stopped member lacks its unit, user or binary. */
+export const notReady = async (member: Member): Promise<Problem | undefined> => {
+  const missing = !member.isActive && (await missingPrerequisite(member))
+  if (!missing) return
+  return refused(`${member.name} is not ready to start etcd`, {
+    because: missing.what,
+    state: 'nothing was started',
+    next: `zx runbooks/${missing.runbook}.ts\nor run all runbooks in order:\nzx runbooks/all.ts`,
+  })
+}
+
+/** A member must use TLS and has no certificates, or `plaintext` would turn its TLS off. */
+export const missingCertificates = async (
+  members: Member[],
+  plaintext = false,
+): Promise<Problem | undefined> => {
+  const secure = reachable(members).filter(member => tlsPhaseFor(member, plaintext) !== 'plain')
+  if (plaintext && secure[0])
+    return refused(`${secure[0].name} already uses TLS, and --plaintext cannot turn it off`, {
+      next: 'zx runbooks/04-cluster.ts',
+    })
+  const [first] = await hostsWhere(secure, async member => !(await hasCertificates(member)))
+  if (!first) return
+  return refused(`${first.name} has no certificates yet`, {
+    because: 'members use TLS by default',
+    next: `zx runbooks/05-pki.ts   # run this first
+or start without TLS, and migrate later with 06-tls:
+zx runbooks/04-cluster.ts --plaintext`,
+  })
+}

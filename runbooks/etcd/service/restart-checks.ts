@@ -1,0 +1,147 @@
+import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { names } from '../../../lib/util/text.ts'
+import { formQuorum, readQuorum } from '../cluster/quorum.ts'
+import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
+import { corruptAlarm, isStalled } from '../cluster/writes.ts'
+import { mustBeReplaced } from '../health/data.ts'
+import { divergedMember } from '../health/hashes.ts'
+import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
+import { readableCertificates } from '../pki/certificate.ts'
+import { isIntact } from '../pki/host-certificates.ts'
+import { faultsOf } from '../pki/validity.ts'
+
+const STATUS = 'zx runbooks/status.ts'
+
+/** The cluster needs this member, or the member would not start again. */
+export const cannotRestart = (member: Member, allowDowntime = false): Promise<Problem | undefined> => {
+  const usesTls = (member.tlsPhase ?? 'plain') !== 'plain'
+  return firstFailure(
+    quorumWouldBeLost(member, allowDowntime),
+    member.status && [hungDisk(member), corruptAlarm(member.cluster, `Not restarting ${member.name}`)],
+    missingBinary(member),
+    usesTls && [missingRevocationList(member), unusableCertificate(member)],
+    mustBeReplaced(member),
+  )
+}
+
+/** The other healthy members have no quorum. A member that does not serve may always stop. `doing` starts the message. */
+export const quorumWouldBeLost = async (
+  member: Member,
+  allowDowntime = false,
+  doing = `Not restarting ${member.name}`,
+): Promise<Problem | undefined> => {
+  const { cluster } = member
+  const up = serving(cluster)
+  if (!up.includes(member)) return
+  // Members that ssh does not reach, or that the inventory does not list, count as down.
+  const found = await readQuorum(cluster)
+  const size = found.voters
+  const others = found.healthy.filter(other => other !== member)
+  if (formQuorum(others, found) || (size <= 2 && allowDowntime)) return
+
+  const left = others.length
+  if (left >= quorum(size)) {
+    const cut = found.cutLinks.filter(link => !link.includes(member.name))
+    return refused(`${doing}: the other members would have no quorum.`, {
+      because: cut.map(([a, b]) => `${a} and ${b} cannot connect to each other`).join('\n'),
+      state: `${member.name} is unchanged`,
+      next: STATUS,
+    })
+  }
+  const stalled = found.stalled.filter(other => other !== member)
+  const down = cluster.members.filter(other => !up.includes(other))
+  const causes = [
+    down.length && `${names(down)} ${down.length > 1 ? 'are' : 'is'} down`,
+    stalled.length && `${names(stalled)} cannot commit writes`,
+    `without ${member.name} only ${left} of ${size} members would be left (${quorum(size)} needed)`,
+  ]
+  const otherwise = stalled.length ? STATUS : 'accept the interruption: --allow-downtime'
+  return refused(`${doing}: ${causes.filter(Boolean).join(', and ')}.`, {
+    state: `${member.name} is unchanged`,
+    next: down[0] ? `bring ${down[0].name} back first. To see why it is down:\n${STATUS}` : otherwise,
+  })
+}
+
+/** A corrupt leader sends its database to a member that must catch up. */
+export const corruptPeer = async (state: ClusterState): Promise<Problem | undefined> => {
+  const member = await divergedMember(state)
+  if (!member) return
+  return refused(`Not restarting any member: the data of ${member.name} differs from the other members.`, {
+    because: `${member.name} could become the leader, and copy its data to other members`,
+    state: 'no member was restarted',
+    next: STATUS,
+  })
+}
+
+const notRestarting = ({ name, address }: Host, reason: string, details: Details): Problem =>
+  refused(`Not restarting ${name}: ${reason}.`, {
+    host: `${name} (${address})`,
+    state: `${name} is unchanged`,
+    ...details,
+  })
+
+const hungDisk = async (member: Member) => {
+  // An unverified change may be the cause, and its rollback needs a restart.
+  if (member.hasUnverifiedChange || !(await isStalled(member))) return
+  return notRestarting(member, `${member.name} cannot commit writes`, {
+    because: 'its disk may hang, and then etcd cannot start again',
+    next: STATUS,
+  })
+}
+
+const missingBinary = (member: Member) => {
+  const { etcd, install } = member.cluster
+  // A package is installed as a part of the restart.
+  if (member.isInstalled || install.from === 'package') return
+  return notRestarting(member, `etcd ${etcd.version} is not installed on it`, {
+    next: 'zx runbooks/01-install.ts',
+  })
+}
+
+const missingRevocationList = async (member: Member) => {
+  if (!member.settings?.['client-crl-file'] || (await member.file(revokedFile))) return
+  return notRestarting(member, 'its list of revoked certificates is missing', {
+    because: 'without this list, etcd refuses all clients',
+    next: 'zx runbooks/13-client-access.ts',
+  })
+}
+
+const unusablePair = async (host: Host, name: 'server' | 'peer', now: Date) => {
+  const { certificate, cas, intact } = await gather({
+    certificate: host.text(pair(name).certificate),
+    cas: host.text(name === 'server' ? clientCaFile : peerCaFile),
+    intact: isIntact(host, pair(name).directory),
+  })
+  if (certificate === undefined) return
+  const [fault] = faultsOf(readableCertificates(certificate), {
+    cas: readableCertificates(cas ?? ''),
+    purposes: [],
+    now,
+  })
+  if (!fault && intact) return
+  return notRestarting(
+    host,
+    `its ${name} certificate ${fault?.what ?? 'or key was changed after the installation'}`,
+    {
+      because: fault?.because ?? 'etcd does not start if a certificate and its key do not match',
+      next: `zx runbooks/05-pki.ts   # reissues the certificate
+If 05-pki printed this error, first run it without the new CA in the inventory`,
+    },
+  )
+}
+
+/** The installed server or peer certificate is expired, damaged, or not signed by an installed CA. */
+export const unusableCertificate = (host: Host, now = new Date()): Promise<Problem | undefined> =>
+  firstFailure(unusablePair(host, 'server', now), unusablePair(host, 'peer', now))
+
+/** A restarted member can answer clients before it is connected to all peers. The next restart would then lose quorum. */
+export const notConnected = (member: Member): Problem | undefined => {
+  if (!member.status) return refused(`${member.name} has no leader yet`)
+  const reaches = (from: Member, to: Member) => from.status!.links.includes(to.status!.id)
+  const peer = serving(member.cluster).find(
+    other => other !== member && !(reaches(member, other) && reaches(other, member)),
+  )
+  return peer && refused(`${member.name} and ${peer.name} cannot connect to each other`)
+}

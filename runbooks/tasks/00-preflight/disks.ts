@@ -1,0 +1,198 @@
+import { dirname } from 'node:path'
+import { notice, type Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { bytes, linesOf } from '../../../lib/util/text.ts'
+import {
+  directoriesOf,
+  isData,
+  type Mount,
+  readMounts,
+  type Volume,
+  volumesOf,
+} from '../../etcd/cluster/disk-space.ts'
+import { isMember, type Member } from '../../etcd/cluster/state.ts'
+import { dataDirectory, isInDirectory } from '../../etcd/inventory/paths.ts'
+
+const MB = 1_000_000
+const MIN_INODES = 1000
+const IN_MEMORY = ['tmpfs', 'ramfs']
+const REMOTE = ['nfs', 'nfs4', 'cifs', 'smb3', '9p', 'ceph', 'fuse.sshfs', 'fuse.glusterfs']
+
+/** Free bytes for a new installation. etcd keeps six WAL files of 64 MB (max-wals, SegmentSizeBytes). */
+export const MIN_FREE = {
+  data: 1000 * MB,
+  WAL: 500 * MB,
+  binaries: 250 * MB,
+  backups: 0,
+  settings: 10 * MB,
+  packages: 100 * MB,
+}
+
+/** The `kind` of the findings that take effect at the next boot. */
+export const NEXT_BOOT = 'next-boot'
+
+/** Checks the file systems that the runbooks write to. */
+export const diskProblems = (host: Host): Problems => [
+  volumeProblems(host),
+  isMember(host) && [linkedData(host), manualMounts(host)],
+  mountedHostsFile(host),
+]
+
+const volumeProblems = async (host: Host) => {
+  const [volumes, fstab, mounts] = await Promise.all([
+    volumesOf(host),
+    readMounts(host, '/etc/fstab'),
+    readMounts(host, '/proc/mounts'),
+  ])
+  const mounted = ['/', ...mounts.map(({ mountPoint }) => mountPoint)]
+  const unmounted = fstab.map(({ mountPoint }) => mountPoint).filter(path => !mounted.includes(path))
+  return volumes.map(volume => {
+    const problem = wrongMountOptions(host, volume) ?? unsafeForData(host, volume, unmounted)
+    return problem?.level === 'fail'
+      ? problem
+      : [problem, wrongBootOptions(volume, fstab), lowSpace(host, volume)]
+  })
+}
+
+const wrongMountOptions = (host: Host, { content, mountPoint, options }: Volume) => {
+  if (options.includes('ro'))
+    return refused(`${mountPoint} is mounted read-only`, {
+      because: `the ${content} cannot be written, and the cause may be a disk error`,
+      next: `dmesg | tail   # on ${host.name}\nif the disk is healthy:\nmount -o remount,rw ${mountPoint}`,
+    })
+  if (content === 'binaries' && options.includes('noexec'))
+    return refused(`${mountPoint} is mounted noexec`, {
+      because: 'etcd would be installed there, and could not start',
+      next: `mount -o remount,exec ${mountPoint}   # on ${host.name}; or set install.directory to another disk`,
+    })
+}
+
+const wrongBootOptions = (volume: Volume, fstab: Mount[]) => {
+  const fatal = isData(volume) ? 'ro' : volume.content === 'binaries' && 'noexec'
+  const entry = fstab.findLast(({ mountPoint }) => mountPoint === volume.mountPoint)
+  if (!fatal || !entry?.options.includes(fatal)) return
+  return warning(`/etc/fstab mounts ${volume.mountPoint} with the option ${fatal}`, {
+    kind: NEXT_BOOT,
+    because: 'etcd would not start after a reboot',
+    next: `remove ${fatal} from that line of /etc/fstab`,
+  })
+}
+
+const manualMounts = async (member: Member) =>
+  linesOf(await member.output(sh`manual_mounts ${directoriesOf(member).map(({ path }) => path)}`)).map(path =>
+    warning(`${path} is mounted, but is not in /etc/fstab`, {
+      kind: NEXT_BOOT,
+      because: "etcd's files on it would be missing after a reboot",
+      next: `findmnt -o UUID,TARGET,FSTYPE ${path}   # on ${member.name}; add this disk to /etc/fstab`,
+    }),
+  )
+
+const unsafeForData = (host: Host, volume: Volume, unmounted: string[]) => {
+  if (!isMember(host) || !isData(volume)) return
+  const { path, content, mountPoint, type } = volume
+  // A refusal would keep the operator from repairing an existing member.
+  const problem = host.hasData ? warning : refused
+  const missing = unmounted.find(parent => isInDirectory(path, parent))
+  if (missing)
+    return problem(`nothing is mounted on ${missing}`, {
+      kind: NEXT_BOOT,
+      because: `/etc/fstab lists a disk there, and mounting it later would hide etcd's ${content}`,
+      next: `mount ${missing}   # on ${host.name}; or remove its line from /etc/fstab`,
+    })
+  if (IN_MEMORY.includes(type))
+    return problem(`etcd's ${content} would be in memory (${type} at ${mountPoint})`, {
+      kind: NEXT_BOOT,
+      because: "a reboot would erase the member's identity and its acknowledged writes",
+      next: 'set etcd.dataBase (or etcd.walBase) to a directory on a disk',
+    })
+  if (content === 'data' && mountPoint === path)
+    return problem(`its data directory ${path} is a mount point`, {
+      because: 'a restore must rename this directory, and a mount point cannot be renamed',
+      next: host.hasData
+        ? `on one member at a time: stop etcd, mount that disk on ${dirname(path)}, move its files into ${path}, and run 03-datadir and 04-cluster`
+        : `mount that disk on ${dirname(path)} instead`,
+    })
+  if (REMOTE.includes(type))
+    return warning(`etcd's ${content} would be on ${type}`, {
+      because: 'each write waits for another machine, and file locks and fsync may be unreliable',
+      next: 'set etcd.dataBase to a directory on a local disk',
+    })
+  if (type === 'overlay')
+    return notice(`etcd's ${content} is on overlay`, {
+      because: 'the data is lost when the container is recreated',
+      next: `mount a volume at ${host.cluster.etcd.dataBase}, unless this is a test`,
+    })
+}
+
+const lowSpace = (host: Host, { path, content, mountPoint, free, inodes }: Volume) => {
+  const member = isMember(host) ? host : undefined
+  const exists = content === 'binaries' ? member?.isInstalled : member?.hasData
+  const message = `${bytes(free)} free for the ${content}`
+  const next = `df -h ${mountPoint}   # on ${host.name}; free some space, or mount a disk for ${path}`
+  if (!exists && free < MIN_FREE[content])
+    return refused(message, { because: `${mountPoint} needs at least ${bytes(MIN_FREE[content])}`, next })
+  if (inodes !== undefined && inodes < MIN_INODES)
+    return (exists ? warning : refused)(`${inodes} inodes free for the ${content}`, {
+      because: `${mountPoint} can hold only a few more files`,
+      next: `df -i ${mountPoint}   # on ${host.name}; remove small files there`,
+    })
+  // A restore or a backup copies the whole database twice. 08-backup checks the room for the retention.
+  const reserve = 2 * (member?.status?.size ?? 0) + 64 * MB
+  if (['data', 'backups'].includes(content) && free < reserve)
+    return warning(message, {
+      because: `${mountPoint} needs ${bytes(reserve)}, for twice the database and the next WAL file`,
+      next,
+    })
+}
+
+const linkedData = (member: Member) =>
+  [{ path: member.cluster.etcd.dataBase }, ...directoriesOf(member).filter(isData)].map(async ({ path }) => {
+    const file = await member.file(path)
+    if (file?.type !== 'link') return
+    return refused(`${path} is a link to ${file.target}`, {
+      because: 'if the disk behind the link is missing, etcd starts without its data',
+      next: `mount that disk on ${path} instead, or set etcd.dataBase (or etcd.walBase) to ${file.target}`,
+    })
+  })
+
+const mountedHostsFile = async (host: Host) => {
+  const mounts = await readMounts(host, '/proc/mounts')
+  if (!host.cluster.hostsFile || !mounts.some(({ mountPoint }) => mountPoint === '/etc/hosts')) return
+  return refused('/etc/hosts is a mount point', {
+    because: 'the container runtime writes this file, and it cannot be replaced from inside',
+    next: "set hostsFile: false in the inventory, and add the names to the container's definition",
+  })
+}
+
+const WRITES = 20
+/** The 99th percentile of WAL fsyncs should be below 10 ms (etcd FAQ, "Performance"). */
+const SLOW_MS = 10
+
+/** The test would compete with a running etcd, so it skips members with data. */
+const testFsync = async (member: Member) =>
+  member.hasData
+    ? undefined
+    : member.output(sh`test_fsync ${dataDirectory(member.cluster, member)} ${WRITES} || :`)
+
+/** The mean time of an fsync in ms. Undefined if the test did not run. It writes, so do not call it in a dry run. */
+export const fsyncMs = async (member: Member): Promise<number | undefined> => {
+  const seconds = (await testFsync(member))?.match(/copied, (\S+) s/)?.[1]
+  return seconds ? (Number(seconds) * 1000) / WRITES : undefined
+}
+
+/** The data disk of a new member is slow or not writable. It writes, so do not call it in a dry run. */
+export const fsyncProblem = async (member: Member): Promise<Problem | undefined> => {
+  const [output, ms = 0, [data]] = await Promise.all([testFsync(member), fsyncMs(member), volumesOf(member)])
+  if (!output || data?.options.includes('ro')) return
+  if (!output.endsWith('synced'))
+    return refused(`cannot write to the disk of ${member.cluster.etcd.dataBase}`, {
+      because: linesOf(output)[0]!.replace(/.*: */, ''),
+      next: `dmesg | tail   # on ${member.name}; or set etcd.dataBase to a directory on another disk`,
+    })
+  if (ms <= SLOW_MS) return
+  return warning(`an fsync takes ${Math.round(ms)} ms`, {
+    because: `etcd needs less than ${SLOW_MS} ms, and slow disk syncs cause leader elections`,
+    next: 'give etcd its own SSD, or raise heartbeat-interval and election-timeout under etcd.config',
+  })
+}

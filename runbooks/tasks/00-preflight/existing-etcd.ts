@@ -1,0 +1,89 @@
+import { allProblems, notice, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import { KUBERNETES_ETCD_PATHS, otherEtcdData, otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
+import type { Member } from '../../etcd/cluster/state.ts'
+import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
+import { UNIT, unitFile } from '../../etcd/inventory/paths.ts'
+import { checkVersion, compareVersions, minor } from '../../etcd/inventory/releases.ts'
+import { uncoveredSourceAddress } from '../../etcd/pki/host-certificates.ts'
+
+/** Checks for an unmanaged etcd on the host, and the version of a running member. */
+export const existingEtcdProblems = (member: Member): Problems =>
+  [
+    refusedByLaterRunbooks,
+    unmanagedUnit,
+    otherBinaries,
+    kubernetesEtcd,
+    otherPatchVersion,
+    awaitsUpgrade,
+  ].map(check => check(member))
+
+const refusedByLaterRunbooks = async (member: Member) => {
+  const problems = await allProblems([
+    otherEtcdData([member]),
+    otherEtcdProcess(member),
+    uncoveredSourceAddress(member),
+  ])
+  return problems.map(({ message, details }) => refused(message.replaceAll(`${member.name}: `, ''), details))
+}
+
+/** An active unit is reported with its data. A package's unit is expected. */
+const unmanagedUnit = ({ service, isActive, hasManagedUnit, cluster }: Member) => {
+  if (service.LoadState !== 'loaded' || isActive || cluster.install.from === 'package') return
+  if (service.FragmentPath === unitFile && hasManagedUnit) return
+  return warning(`there is an unmanaged ${UNIT}`, {
+    because: `${service.FragmentPath} does not run, and the managed unit will replace it`,
+    next: 'if both have the same path, --adopt keeps the old file as .before',
+  })
+}
+
+/** The login profile puts install.bin at the end of PATH. */
+const otherBinaries = async (member: Member) => {
+  const { bin, from } = member.cluster.install
+  const standard = ['/usr/local/bin', ...(from === 'package' ? [] : ['/usr/bin'])]
+  const earlier = standard.includes(bin) ? standard.slice(0, standard.indexOf(bin)) : standard
+  const paths = earlier.flatMap(directory =>
+    ['etcd', 'etcdctl', 'etcdutl'].map(name => `${directory}/${name}`),
+  )
+  const files = await Promise.all(paths.map(member.file))
+  const found = paths.filter((_, at) => files[at] && !files[at].target?.startsWith(`${bin}/`))
+  if (!found.length) return
+  return (member.hasData ? notice : warning)(`PATH has other etcd binaries: ${found.join(', ')}`, {
+    because: `a shell finds them before the managed binaries in ${bin}`,
+    next: 'remove them, unless another program needs them',
+  })
+}
+
+const kubernetesEtcd = (member: Member) =>
+  Object.entries(KUBERNETES_ETCD_PATHS).map(async ([path, message]) => {
+    if (!(await member.file(path))) return
+    return refused(message, {
+      because: `${path} exists`,
+      next: 'use another machine for this member, or back up that etcd (etcdctl snapshot save) and remove it',
+    })
+  })
+
+const otherPatchVersion = ({ status, cluster }: Member) => {
+  const [running, wanted] = [status?.version, cluster.etcd.version]
+  if (!running || running === wanted || minor(running) !== minor(wanted)) return
+  if (compareVersions(running, wanted) > 0)
+    return warning(`it runs etcd ${running}, newer than ${wanted} in the inventory`, {
+      because: '01-install and 04-cluster would downgrade it',
+      next: `set etcd.version to ${running} in the inventory, or to a newer ${minor(running)}`,
+    })
+  const { refuse, warn } = checkVersion(running)
+  if (!refuse && !warn) return
+  return warning(`it runs etcd ${running}, which has known bugs`, {
+    because: refuse ?? warn,
+    next: `01-install and 04-cluster upgrade it to etcd ${wanted}`,
+  })
+}
+
+/** Only a warning, so that all.ts can still renew certificates and start stopped members. */
+const awaitsUpgrade = (member: Member) => {
+  const refusal = wouldEndUpgrade(member.cluster, [member])
+  if (!refusal) return
+  return warning(`it still runs etcd ${minor(member.status!.version)}`, {
+    because: 'an upgrade is not finished, so 04-cluster will refuse to update running members',
+    next: refusal.details.next,
+  })
+}

@@ -1,0 +1,66 @@
+import { allProblems, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { isMember } from '../../etcd/cluster/state.ts'
+import { clockSkew } from './clock.ts'
+import { diskProblems, fsyncProblem } from './disks.ts'
+import { existingEtcdProblems } from './existing-etcd.ts'
+import { downloadProblem, networkProblems } from './network.ts'
+import { systemProblems } from './operating-system.ts'
+import { serviceProblems } from './services.ts'
+import { sudoLogProblem } from './sudo-log.ts'
+
+/** A problem and the name of its host. The message leaves out that name, so equal findings can be merged. */
+export type Finding = { host: string; problem: Problem }
+
+/** Runs all checks. Members must come from `inspect`. Each check starts its reads together, so they share a round trip. */
+export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promise<Finding[]> => {
+  const findings = await onAll(hosts, async host => {
+    const problems = await allProblems([
+      systemProblems(host),
+      serviceProblems(host),
+      clockSkew(host),
+      sudoLogProblem(host),
+      networkProblems(host),
+      diskProblems(host),
+      isMember(host) && [!dryRun && fsyncProblem(host), existingEtcdProblems(host), downloadProblem(host)],
+    ])
+    return problems.map(problem => ({ host: host.name, problem }))
+  })
+  return findings.flat()
+}
+
+const hostsIn = (findings: Finding[]) => listed([...new Set(findings.map(({ host }) => host))])
+
+/** One sentence and one piece of advice for each finding, with all hosts that have it. */
+export const merged = (findings: Finding[]): { sentence: string; next: string }[] => {
+  const textOf = ({ problem }: Finding) => `${problem.message}: ${problem.details.because ?? ''}`
+  return [...new Set(findings.map(textOf))].map(text => {
+    const equal = findings.filter(finding => textOf(finding) === text)
+    const { host, problem } = equal[0]!
+    const next = problem.details.next?.replaceAll(`# on ${host}`, `# on ${hostsIn(equal)}`) ?? ''
+    return { sentence: `${hostsIn(equal)}: ${text}`, next }
+  })
+}
+
+/** The merged warnings. */
+export const warnings = (findings: Finding[]): Problem[] =>
+  merged(findings.filter(({ problem }) => problem.level === 'warn')).map(({ sentence, next }) =>
+    warning(sentence, { next }),
+  )
+
+/** One error (exit 5) with all failures, so the operator can fix them together. */
+export const refusal = (findings: Finding[]): Problem | undefined => {
+  const failures = findings.filter(({ problem }) => problem.level === 'fail')
+  const problems = merged(failures)
+  if (!problems.length) return
+  const hosts = hostsIn(failures)
+  return refused(
+    problems.length === 1 ? `${hosts} can't be used yet` : `Found ${problems.length} problems on ${hosts}`,
+    {
+      because: problems.map(({ sentence }) => sentence).join('\n'),
+      state: 'nothing was changed on any host',
+      next: [...new Set(problems.map(({ next }) => next))].join('\n'),
+    },
+  )
+}

@@ -1,0 +1,90 @@
+import { failed } from '../../../lib/errors/problem.ts'
+import { noFile } from '../../../lib/resources/files.ts'
+import { listeners } from '../../../lib/resources/network.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
+import type { Service } from '../../../lib/steps/rolling-restart.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh, upload } from '../../../lib/steps/script.ts'
+import { names } from '../../../lib/util/text.ts'
+import { inspect, inspectMembers, serving } from '../../etcd/cluster/state.ts'
+import { hostsOf } from '../../etcd/inventory/cluster.ts'
+import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../../etcd/inventory/paths.ts'
+import { FIREWALL_SCRIPT } from '../../etcd/network/firewall/firewall.ts'
+import { type OpenPort, openPorts } from '../../etcd/network/firewall/open-ports.ts'
+import { leaderLast, untilHealthy } from '../../etcd/service/restart.ts'
+import { quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
+
+/** A machine without managed rules, and without the unit that loads them. */
+export const noFirewall = ({ cluster }: Host): Resource[] => [
+  noFile(firewallRules.nftables, { restarts: true }),
+  noFile(firewallRules.ufw, { restarts: true }),
+  noFile(firewallUnitFile),
+  noFile(firewallProgram(cluster)),
+]
+
+/** The files that a rollback restores. */
+export function firewallFiles(cluster: Cluster) {
+  return [...Object.values(firewallRules), firewallUnitFile, firewallProgram(cluster)]
+}
+
+const ROLLBACK_SECONDS = 30
+/** The change may remove the installed script, so the timer uses this copy. */
+const SCRIPT_COPY = '/run/etcd-runbooks/etcd-firewall'
+
+/** How the rules change: a timer rolls them back, unless etcd is healthy and new connections work. */
+export function firewallService({ cluster, agreeByName }: Run): Service {
+  const servingOn = async (host: Host) =>
+    serving(await inspect(cluster)).filter(({ machine }) => machine === host.machine)
+  const ufwWarning =
+    cluster.firewall.tool === 'ufw' ? ' This enables ufw, which by default blocks all other ports.' : ''
+  return {
+    verb: 'Load the firewall rules on',
+    unit: firewallUnit,
+    files: firewallFiles(cluster),
+    timeout: 20,
+    isRunning: async () => true,
+    order: async hosts => [
+      ...hosts.filter(({ role }) => role === 'loadBalancer'),
+      ...leaderLast(await inspectMembers(hosts.filter(({ role }) => role === 'member'))),
+    ],
+    confirm: hosts =>
+      agreeByName(`Change the firewall of ${names(hosts)}, one host at a time.${ufwWarning}
+Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a new ssh login works.`),
+    // A wrong rule must not cost quorum. Nothing restarts, so small clusters do not need --allow-downtime.
+    blocked: async host =>
+      (await servingOn(host)).map(member =>
+        quorumWouldBeLost(member, true, `Not changing the firewall of ${host.name}`),
+      ),
+    restart: async host => sh`
+      start_rollback_timer ${ROLLBACK_SECONDS} ${SCRIPT_COPY} ${upload(FIREWALL_SCRIPT)}
+      sh ${SCRIPT_COPY} load
+      ${(await servingOn(host)).map(untilHealthy)}`,
+    // No `waitFor`: a blocked port stays blocked, and the timer is running.
+    unavailable: async host => (await host.testLogin()) ?? blockedPorts(host),
+    rollbackTimer: {
+      seconds: ROLLBACK_SECONDS,
+      cancel: sh`stop_rollback_timer ${firewallUnit} ${ROLLBACK_SECONDS}`,
+    },
+  }
+}
+
+/** Open connections survive a wrong rule until the next restart. So the other hosts test new connections. */
+async function blockedPorts(host: Host) {
+  const { cluster, machine } = host
+  const listening = (await listeners(host)).filter(({ address }) => !/^(127\.|\[::1\])/.test(address))
+  const sources = ({ purpose }: OpenPort) =>
+    reachable(purpose === 'peers' ? cluster.members : hostsOf(cluster)).filter(
+      other => other.machine !== machine,
+    )
+  return openPorts(cluster, machine)
+    .filter(({ purpose, port }) => purpose !== 'metrics' && listening.some(socket => socket.port === port))
+    .flatMap(port => sources(port).map(source => cannotConnect(source, host, port)))
+}
+
+async function cannotConnect(from: Host, to: Host, { purpose, address, port }: OpenPort) {
+  if ((await from.output(`timeout 5 bash -c ': </dev/tcp/${address}/${port}'`)) !== undefined) return
+  return failed(`${from.name} cannot connect to ${to.name} for ${purpose} (${address} port ${port})`, {
+    output: `${from.name} may use a source address that is not in the inventory`,
+  })
+}

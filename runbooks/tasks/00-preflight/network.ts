@@ -1,0 +1,218 @@
+import { isIP, isIPv6 } from 'node:net'
+import { notice, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../lib/resources/network.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
+import { isMember, type Member } from '../../etcd/cluster/state.ts'
+import { hostsOf, portsOf } from '../../etcd/inventory/cluster.ts'
+import { firewallDirectory } from '../../etcd/inventory/paths.ts'
+import { haproxyService, hasHaproxy } from '../../etcd/network/haproxy.ts'
+
+/** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
+export const networkProblems = (host: Host): Problems => [
+  wrongAddress(host, 'address', host.interface),
+  isMember(host) && host.peerAddress !== host.address && wrongAddress(host, 'peerAddress'),
+  [otherHostname, portsInUse, otherFirewalls, duplicateMachine, dnsProblems].map(check => check(host)),
+  isMember(host) && [missingRoutes(host), filteredPorts(host)],
+]
+
+const otherMembers = (host: Host) => host.cluster.members.filter(({ machine }) => machine !== host.machine)
+
+/** `10.0.0.1 on eth0`, without loopback and link-local addresses. */
+const describeAddresses = async (host: Host): Promise<string> =>
+  (await addressesOf(host))
+    .filter(({ address }) => !/^(127\.|::1$|fe80:)/i.test(address))
+    .map(known => `${known.address} on ${known.interface}`)
+    .join(', ') || 'no address'
+
+/** A missing ip(8) is reported as a missing tool. */
+const hasIpCommand = async (host: Host) => (await addressesOf(host)).length > 0
+
+const wrongAddress = async (host: Host, key: 'address' | 'peerAddress', expectedInterface?: string) => {
+  const address = host[key]
+  if (!isIP(address) || !(await hasIpCommand(host))) return
+  const found = await interfaceWith(host, address)
+  if (!found)
+    return refused(`it does not have ${address}, its ${key}`, {
+      because: `it has ${await describeAddresses(host)}, and can listen only on its own addresses`,
+      next: `correct ${key} of ${host.name} in the inventory. Put a NAT address into your ssh configuration (HostName)`,
+    })
+  if (!expectedInterface || found === expectedInterface) return
+  return refused(`${address} is not on ${expectedInterface}`, {
+    because: `it has ${await describeAddresses(host)}`,
+    next: `correct interface or address of ${host.name} in the inventory`,
+  })
+}
+
+const otherHostname = async (host: Host) => {
+  const current = (await host.text('/proc/sys/kernel/hostname'))?.trim()
+  if (!current || host.hostname || current === host.name) return
+  return notice(`its host name is ${current}`, {
+    because: `the runbooks use ${host.name}, its name in the inventory`,
+    next: `to change it, set hostname of ${host.name} in the inventory`,
+  })
+}
+
+const missingRoutes = (member: Member) =>
+  otherMembers(member).map(async ({ name, peerAddress }) => {
+    if (!isIP(peerAddress) || (await sourceTowards(member, peerAddress)) || !(await hasIpCommand(member)))
+      return
+    return refused(`no route to ${name} (${peerAddress})`, {
+      because: 'members must be able to connect to each other',
+      next: `ip route get ${peerAddress}   # on ${member.name}; add the route, or correct peerAddress of ${name} in the inventory`,
+    })
+  })
+
+const duplicateMachine = async (host: Host) => {
+  const [first] = await hostsWhere(reachable(hostsOf(host.cluster)), async other => {
+    const [id, otherId] = await onAll([host, other], one => one.text('/etc/machine-id'))
+    return id?.trim() && id.trim() === otherId?.trim()
+  })
+  if (!first || first.machine === host.machine) return
+  if ((await describeAddresses(first)) === (await describeAddresses(host)))
+    return refused(`it is the same machine as ${first.name}`, {
+      because: 'machine-id and addresses are the same, so one failure would stop both',
+      next: `give ${host.name} its own machine in the inventory`,
+    })
+  return warning(`it has the machine-id of ${first.name}`, {
+    because: 'it was cloned, so journals and DHCP leases can confuse the two machines',
+    next: `rm /etc/machine-id && systemd-machine-id-setup   # on ${host.name}; then reboot`,
+  })
+}
+
+/** Long enough for the third name server: each gets 5 s (resolv.conf(5)). */
+const DNS_TIMEOUT = 12
+
+/** Leaves out the host's own name, which Debian resolves to 127.0.1.1. */
+const namesOfOthers = (host: Host) => {
+  const addresses = new Set(otherMembers(host).flatMap(({ address, peerAddress }) => [address, peerAddress]))
+  return [...addresses].filter(address => !isIP(address))
+}
+
+/** `addresses` is empty unless `name` is another member's DNS name, and the host resolves it. */
+const resolve = async (host: Host, name: string) => {
+  const names = namesOfOthers(host)
+  const output = names.includes(name) ? await host.output(sh`resolve_names ${DNS_TIMEOUT} ${names}`) : ''
+  const answers = linesOf(output).flatMap(line => (line.startsWith(`${name} `) ? line.split(' ')[1] : []))
+  const timedOut = answers.includes('timeout')
+  return { host, timedOut, addresses: timedOut ? '' : answers.join(', ') }
+}
+
+const dnsProblems = (host: Host) => namesOfOthers(host).map(name => wrongResolution(host, name))
+
+const wrongResolution = async (host: Host, name: string) => {
+  const all = await onAll(reachable(hostsOf(host.cluster)), other => resolve(other, name))
+  const own = await resolve(host, name)
+  const next = `getent ahosts ${name}   # on ${host.name}; correct its resolver, or write the member's IP address in the inventory`
+  if (!own.addresses)
+    return refused(`it can't resolve ${name}`, {
+      because: own.timedOut
+        ? `DNS did not answer within ${DNS_TIMEOUT} s`
+        : 'hosts connect to a member by this name',
+      next,
+    })
+  const votes = (addresses: string) => all.filter(other => addresses && other.addresses === addresses).length
+  const [usual = own] = all.toSorted((a, b) => votes(b.addresses) - votes(a.addresses))
+  if (own.addresses === usual.addresses) return
+  return refused(`it resolves ${name} to ${own.addresses}`, {
+    because: `${usual.host.name} resolves it to ${usual.addresses}`,
+    next,
+  })
+}
+
+/** Only for new members. Managed firewall rules are verified when they are loaded. */
+const filteredPorts = async (member: Member) => {
+  const { etcd, haproxy, firewall, members, loadBalancers } = member.cluster
+  if (member.hasData || firewall.tool !== 'off') return
+  const others = [...otherMembers(member), ...reachable(loadBalancers)]
+  const targetsOf = ({ role, address, peerAddress }: Host) =>
+    role === 'member'
+      ? [`${address}/${etcd.clientPort}`, `${peerAddress}/${etcd.peerPort}`]
+      : [`${address}/${haproxy.port}`]
+  const filtered = linesOf(await member.output(sh`filtered_ports ${others.flatMap(targetsOf)}`))
+  // A wrong name would look like a firewall.
+  if ((await Promise.all(dnsProblems(member))).some(Boolean)) return
+  const isNewCluster = !members.some(({ hasData }) => hasData)
+  return others.map(async other => {
+    const ports = targetsOf(other)
+      .filter(target => filtered.includes(target))
+      .map(target => target.split('/')[1]!)
+    if (!ports.length) return
+    const isPeer = other.role === 'member'
+    const problem = isPeer && isNewCluster ? refused : warning
+    return problem(`no answer from ${other.name}, port ${ports.join(' and ')}`, {
+      because: `a firewall drops the packets, but ${isPeer ? 'members must be able to connect to each other' : '07-haproxy tests each load balancer from a member'}`,
+      next:
+        (await openInFirewalld(other, ports)) ??
+        `nft list ruleset   # on ${other.name}; allow ${member.name}`,
+    })
+  })
+}
+
+/** The commands that open these ports, if the host runs firewalld. A reload would drop the host's runtime rules. */
+const openInFirewalld = async (host: Host, ports: string[]) => {
+  if (host.unreachable || !(await host.output('firewall-cmd --state'))) return
+  const vrrp = host.role !== 'member' && host.cluster.virtualAddress ? ' --add-protocol=vrrp' : ''
+  const rules = ports.map(port => `--add-port=${port}/tcp`).join(' ') + vrrp
+  return `firewall-cmd ${rules} && firewall-cmd --permanent ${rules}   # on ${host.name}`
+}
+
+/** Whether a socket on `listening` is in the way of the port with this inventory key. */
+const overlaps = ({ address, peerAddress }: Host, key: string, listening: string): boolean => {
+  const local = '127.0.0.1'
+  const needed = { 'etcd.clientPort': [address, local], 'etcd.peerPort': [peerAddress] }[key] ?? [local]
+  const taken = listening.replace(/^\[|\]$|%.*/g, '').replace(/^::ffff:(?=\d+\.)/, '')
+  // HAProxy listens on all addresses. So does a member that has a DNS name.
+  if (key === 'haproxy.port' || !needed.every(isIP)) return true
+  return needed.some(own => [own, '*', isIPv6(own) ? '::' : '0.0.0.0'].includes(taken))
+}
+
+/** The process that may have the host's ports. An unmanaged etcd is reported by another check. */
+const expectedProcess = async (host: Host) => {
+  if (host.role === 'member') return 'etcd'
+  const [isManaged, isRunning] = await Promise.all([hasHaproxy(host), haproxyService.isRunning(host)])
+  return isManaged && isRunning ? 'haproxy' : undefined
+}
+
+const portsInUse = (host: Host) =>
+  portsOf(host.cluster, host).map(async ([key, port]) => {
+    const [sockets, expected] = await Promise.all([listeners(host), expectedProcess(host)])
+    const socket = sockets.find(
+      one => one.port === port && one.name !== expected && overlaps(host, key, one.address),
+    )
+    if (!socket) return
+    const { name, pid } = socket
+    return refused(`port ${port} is taken by ${name ? `${name} (pid ${pid})` : 'an unknown process'}`, {
+      because: `${host.role === 'member' ? 'etcd' : 'HAProxy'} needs it (${key})`,
+      next: `${pid ? `systemctl status ${pid}` : `ss -ltnp 'sport = :${port}'`}   # on ${host.name}; stop it, or choose another ${key}`,
+    })
+  })
+
+/** A packet must pass every firewall. ufw does not count if these runbooks enabled it. */
+const otherFirewalls = async (host: Host) => {
+  const { tool } = host.cluster.firewall
+  if (tool === 'off') return
+  const active = await host.output(`! systemctl -q is-active firewalld || echo firewalld
+! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw`)
+  const advice: Record<string, string> = {
+    ufw: 'set firewall: ufw in the inventory',
+    firewalld: `open the ports in firewalld and set firewall: off, or disable firewalld:\nsystemctl disable --now firewalld   # on ${host.name}`,
+  }
+  return linesOf(active)
+    .filter(other => other !== tool)
+    .map(other =>
+      refused(`${other} is on`, { because: `it can block ports that ${tool} allows`, next: advice[other] }),
+    )
+}
+
+/** A member that needs the release cannot connect to any download site. Only a warning: the download waits longer. */
+export const downloadProblem = async ({ cluster: { install }, isInstalled, output }: Member) => {
+  if (isInstalled || install.from === 'push' || install.from === 'package') return
+  const error = await output(sh`unreachable_sites ${install.url ?? []} ${install.fallbackUrl ?? []}`)
+  if (!error) return
+  return warning('it cannot download etcd', {
+    because: error,
+    next: 'check its network and proxy, or set install.from to push, mirror or package',
+  })
+}

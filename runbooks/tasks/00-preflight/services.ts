@@ -1,0 +1,58 @@
+import { notice, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import { namespacesDisabled, PRIVATE_USERS } from '../../../lib/resources/namespaces.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { isMember, type Member } from '../../etcd/cluster/state.ts'
+import * as paths from '../../etcd/inventory/paths.ts'
+
+/** Checks that systemd can start the host's services, now and after a reboot. */
+export const serviceProblems = (host: Host): Problems => [
+  maskedUnits(host),
+  noRequiredNamespaces(host),
+  isMember(host) && noUserNamespaces(host),
+]
+
+const unitsOf = ({ role, cluster }: Host) => [
+  ...(role === 'member' ? [paths.UNIT, paths.backupService, paths.backupTimer] : [paths.haproxyUnit]),
+  ...(role === 'loadBalancer' && cluster.virtualAddress ? [paths.keepalivedUnit] : []),
+  ...(cluster.firewall.tool === 'off' ? [] : [paths.firewallUnit]),
+]
+
+const maskedUnits = (host: Host) =>
+  unitsOf(host).map(async name => {
+    const { LoadState, UnitFileState } = await host.unit(name)
+    if (LoadState !== 'masked') return
+    const runtime = UnitFileState === 'masked-runtime' ? ' --runtime' : ''
+    return refused(`${name} is masked`, {
+      because: 'systemd does not start a masked unit',
+      next: `systemctl unmask${runtime} ${name}   # on ${host.name}; first find out why it was masked`,
+    })
+  })
+
+const DISABLED = { now: 'are disabled', boot: 'will be disabled at the next boot' }
+
+const noRequiredNamespaces = (host: Host) =>
+  (['mnt', 'uts'] as const).map(async type => {
+    const when = await namespacesDisabled(host, type)
+    if (!when) return
+    const setting = `max_${type}_namespaces`
+    const next = {
+      now: `echo 10000 >/proc/sys/user/${setting}   # on ${host.name}; in a container, allow nested namespaces instead`,
+      boot: `grep -Rs ${setting} /etc/sysctl.d /run/sysctl.d /usr/lib/sysctl.d   # on ${host.name}; remove that line`,
+    }
+    return refused(`${type} namespaces ${DISABLED[when]}`, {
+      because: 'services with a sandbox cannot start without them',
+      next: next[when],
+    })
+  })
+
+const noUserNamespaces = async (member: Member) => {
+  const when = await namespacesDisabled(member, 'user')
+  if (!when) return
+  const message = `user namespaces ${DISABLED[when]}`
+  if (!member.settingsTexts[paths.unitFile]?.includes(PRIVATE_USERS))
+    return notice(`${message}, so the units leave out PrivateUsers`)
+  return warning(message, {
+    because: `etcd and its backups cannot start without them, until ${PRIVATE_USERS} is removed from their units`,
+    next: 'zx runbooks/all.ts   # updates the units',
+  })
+}

@@ -1,0 +1,134 @@
+import { failed, firstFailure, refused } from '../../../lib/errors/problem.ts'
+import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
+import { names } from '../../../lib/util/text.ts'
+import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { otherEtcdData } from '../../etcd/cluster/other-etcd.ts'
+import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
+import { isFull } from '../../etcd/cluster/writes.ts'
+import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeout.ts'
+import { dataDirectory } from '../../etcd/inventory/paths.ts'
+import { markerOf, type NewCluster } from '../../etcd/service/marker.ts'
+import { missingCertificates, missingPrerequisite } from '../../etcd/service/prerequisites.ts'
+import { neededBump } from './new-cluster.ts'
+import { includedMembers, leftOut, restoreCommand, wantsLatest } from './options.ts'
+import { membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
+import { installedEtcd } from './version.ts'
+
+/** A restore needs every reachable member, everything that etcd needs to start, and data that can be renamed. */
+export const cannotRestore = async (run: Run) => {
+  const skipped = reachable(run.cluster.members).find(({ name }) => leftOut(run.options).includes(name))
+  if (skipped)
+    return refused(`${skipped.name} is reachable, so it must be restored too`, {
+      because: 'it would run with its old data next to the restored cluster',
+      next: `remove ${skipped.name} from --without. If the machine is broken, switch it off instead`,
+    })
+  const members = await inspectMembers(includedMembers(run))
+  return firstFailure(
+    otherEtcdData(members.filter(member => !markerOf(member))),
+    members.map(cannotStart),
+    members.map(dataIsMountPoint),
+    missingCertificates(members),
+  )
+}
+
+const cannotStart = async (member: Member) => {
+  const missing = await missingPrerequisite(member)
+  const { path } = await installedEtcd(member)
+  const program = await member.file(path)
+  // The inventory's version need not be installed: the restore uses the program in the unit.
+  if (missing && !(program && missing.runbook === '01-install'))
+    return refused(`${member.name} is not ready for a restore`, {
+      because: missing.what,
+      next: `for a new machine, run the same command with --set-up. Otherwise run:\n  zx runbooks/${missing.runbook}.ts`,
+    })
+  if (!program)
+    return refused(`The unit on ${member.name} starts ${path}, which does not exist`, {
+      next: 'zx runbooks/02-unit.ts',
+    })
+}
+
+/** The data directory cannot be renamed. */
+export const dataIsMountPoint = async (host: Host) =>
+  (await host.output(sh`mountpoint -q ${dataDirectory(host.cluster, host)}`)) !== undefined &&
+  refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
+    next: 'mount the disk one directory higher, at etcd.dataBase of the inventory',
+  })
+
+/** An interrupted restore resumes only with its own snapshot, and with a majority of its members. */
+export const cannotResume = (run: Run, { stage, again, newCluster }: RestoreMarker, snapshot?: Snapshot) => {
+  if (stage === 'giving-up')
+    return refused('A restore was given up, and its rollback is not finished', {
+      next: `zx runbooks/${again}`,
+    })
+  if (snapshot && !wantsLatest(run.options) && snapshot.sha256 !== newCluster.sha256)
+    return refused('The restore of another snapshot is not finished', {
+      next: `finish that restore first:\n  zx runbooks/${again}\nor give it up:\n  zx runbooks/${again} --give-up`,
+    })
+  const [present, all] = [membersIn(run, newCluster).length, peersOf(newCluster).size]
+  if (present < quorum(all))
+    return refused(`${present} of the ${all} restored members are not a majority`, {
+      next: `make ${leftOut(run.options).join(', ')} reachable, then:\n  zx runbooks/${again}`,
+    })
+}
+
+/** These members need the snapshot file. */
+export const cannotCopy = (run: Run, members: Host[], { sha256 }: NewCluster, snapshot?: Snapshot) => {
+  if (members.length && snapshot?.sha256 !== sha256)
+    return failed(`The snapshot is missing on ${names(members)}`, {
+      state: 'nothing was changed',
+      next: `name the snapshot whose last 32 bytes are ${sha256}:\n  zx runbooks/${restoreCommand(run, ['--snapshot', 'FILE'])}`,
+    })
+}
+
+/** The last check before the members stop. The question may have been open for a long time. */
+export const outdatedPreparation = async (run: Run, newCluster: NewCluster) => {
+  const members = includedMembers(run)
+  const unprepared = await notYet('prepared', members, newCluster)
+  const details = { state: 'no member was stopped', next: 'run the same command again' }
+  if (unprepared.length) return refused(`The restored data is missing on ${names(unprepared)}`, details)
+  if ((await neededBump(members)) > newCluster.bump)
+    return refused('The revision of the cluster has grown beyond the prepared revision bump', details)
+}
+
+/** All members must report the same hash, compacted revision and cluster id (etcd docs, "hashkv"). */
+export const differentKeys = async (run: Run, { newCluster, again }: RestoreMarker) => {
+  const state = await inspect(run.cluster)
+  // Without a write, the current revision counts as compacted. Then only 0, which means the newest, is accepted.
+  const revision = (await isFull(state))
+    ? 0
+    : Math.max(...state.members.map(({ status }) => status?.revision ?? 0))
+  const { timeout, onTimeout } = dataTimeout(state)
+  const compare = async () => {
+    const answers = await onAll(
+      membersIn(run, newCluster),
+      host =>
+        host.$({
+          timeout,
+          nothrow: true,
+        })`etcdctl endpoint hashkv -w json --rev ${revision} ${commandTimeoutFlag(state)}`,
+    )
+    if (answers.some(timedOut))
+      throw failed(`The hash of the restored keys did not finish within ${timeout} s`, {
+        state: 'the members serve the restored data, but the restore is not finished',
+        next: onTimeout,
+      })
+    if (!sameHashes(answers.map(({ stdout }) => stdout)))
+      return failed('The restored members do not report the same keys', {
+        output: answers.join('').trim(),
+        state:
+          'the members keep running. Their marker files stay, so other runbooks refuse to change the cluster',
+        next: `stop the clients, then resume the restore:\n  zx runbooks/${again}`,
+      })
+  }
+  // A follower may not have applied that revision yet.
+  return waitFor(run.cluster, compare)
+}
+
+/** Compares answers of `etcdctl endpoint hashkv -w json`. An answer without a hash equals no other. */
+export const sameHashes = (answers: string[]): boolean => {
+  const values = answers.map(json => json.match(/"(hash|compact_revision|cluster_id)":[^,}]+/g)?.join())
+  return values.every(value => value?.includes('"hash"') && value === values[0])
+}

@@ -1,0 +1,163 @@
+import { join } from 'node:path'
+import { failed, notice, refused, usage } from '../../../lib/errors/problem.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import {
+  type Backup,
+  currentContent,
+  describeContent,
+  doubtAboutLatest,
+  localBackups,
+  memberBackups,
+  otherPlaces,
+  pickLatest,
+  RESTORE,
+  type Source,
+  sourceOf,
+} from '../../etcd/backup/catalog.ts'
+import { fetchBackup } from '../../etcd/backup/fetch.ts'
+import { goodBackups, type Manifest } from '../../etcd/backup/manifest.ts'
+import { copiesElsewhere, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
+import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { isFull } from '../../etcd/cluster/writes.ts'
+import { backupDirectory } from '../../etcd/inventory/paths.ts'
+import { writeJson } from '../../etcd/service/marker.ts'
+import { checkCapacity } from './capacity.ts'
+import { includedMembers, restoreCommand, snapshotName, snapshotPath, wantsLatest } from './options.ts'
+import { restoreQuestion } from './preview.ts'
+import { lastRestore } from './progress.ts'
+import { slow, snapshotCopy, staging, suspectCopy } from './staging.ts'
+
+/** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */
+export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
+  const { options, check, change } = run
+  const snapshot = await findSnapshot(run)
+  const repeated = await alreadyRestored(run, snapshot)
+  const problem =
+    repeated ??
+    (snapshot
+      ? wantsLatest(options) && [unlistedCopies(run.cluster), doubtAboutLatest(run, snapshot.manifest!)]
+      : noSnapshot(run))
+  await check('Choose the snapshot', problem)
+  if (repeated || !snapshot) return
+  await checkCapacity(run, snapshot)
+
+  if (options.own.has('rehearse')) return snapshot
+
+  await fetchFromRepository(run, snapshot)
+  const { member, manifest } = snapshot
+  if (!member || !manifest) return snapshot
+  await run.agreeByName(await restoreQuestion(run, snapshot))
+  await change(
+    'Fetch the backup to this machine',
+    [member],
+    () => fetchPinned(run, member, manifest),
+    slow(run.cluster),
+  )
+  return snapshot
+}
+
+/** Protects a member's backup from the timer's cleanup, fetches it, and verifies it. */
+export async function fetchPinned({ cluster, options, emit }: Run, member: Host, manifest: Manifest) {
+  await member.change(slow(cluster))`
+    pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
+    ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
+  const checkCopy = suspectCopy(member, manifest, `choose another backup:\n  ${RESTORE} list`)
+  await fetchBackup(member, manifest, emit, snapshotCopy(member, manifest)).catch(checkCopy)
+}
+
+/** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */
+export async function findSnapshot({ cluster, options }: Run): Promise<Source | undefined> {
+  const name = snapshotName(options)
+  const { fetchTo } = cluster.backup
+  if (name === undefined) return
+  if (snapshotPath(options)) return snapshotAt(name)
+
+  const isNamed = ({ manifest }: Backup) => manifest.file === name
+  const backup = wantsLatest(options)
+    ? await latestBackup(cluster)
+    : (await memberBackups(cluster)).find(isNamed)
+  if (backup) return sourceOf(cluster, backup)
+  if (wantsLatest(options)) return
+  if (localBackups(cluster).some(({ file }) => file === name)) return snapshotAt(join(fetchTo, name))
+  const { copies, problem } = await copiesElsewhere(cluster)
+  const copy = copies.find(isNamed)
+  if (copy) return sourceOf(cluster, copy)
+  if (problem) throw problem
+  throw failed(`There is no backup ${name} on a reachable member or in ${otherPlaces(cluster)}`, {
+    state: 'nothing was changed',
+    next: `${RESTORE} list`,
+  })
+}
+
+const lastRestoreOfLatest = async ({ members }: Cluster) =>
+  (await onAll(reachable(members), lastRestore)).find(last => last?.replacedClusterId)
+
+/**
+ * What `latest` means: the backup that an interrupted run has chosen, or else the highest revision. After a restore of
+ * `latest`, other backups of the replaced cluster do not count, because they can hold the discarded writes.
+ * The restic repository counts only if no member has a backup.
+ */
+export async function latestBackup(cluster: Cluster): Promise<Backup | undefined> {
+  const [state, last, all, chosen] = await Promise.all([
+    inspect(cluster),
+    lastRestoreOfLatest(cluster),
+    memberBackups(cluster),
+    memberBackups(cluster, async host => goodBackups(await host.output(sh`chosen_backup ${staging(host)}`))),
+  ])
+  const counts = ({ manifest }: Backup) =>
+    manifest.clusterId !== last?.replacedClusterId || manifest.sha256 === last.newCluster?.sha256
+  return (
+    pickLatest(state, chosen.filter(counts)) ??
+    pickLatest(state, all.filter(counts)) ??
+    pickLatest(state, (await copiesElsewhere(cluster)).copies.filter(counts))
+  )
+}
+
+/** Why `findSnapshot` has found nothing. */
+export const noSnapshot = async ({ cluster, options }: Run) =>
+  wantsLatest(options)
+    ? ((await copiesElsewhere(cluster)).problem ??
+      failed('No reachable member has a good backup', {
+        state: 'nothing was changed',
+        next: `Look where backup.copy puts the backups, or list the backups on this machine:\n${RESTORE} list`,
+      }))
+    : usage('No snapshot was named, and there is no restore to resume', {
+        state: 'nothing was changed',
+        next: 'add --snapshot FILE, --snapshot latest or --from-survivor. --help explains them',
+      })
+
+/** The member serves, and no client has written since the last restore. The smoke test writes two revisions. */
+async function isUnchanged(host: Host): Promise<boolean> {
+  const member = await inspectMember(host)
+  const start = (await lastRestore(host))?.revision
+  // A broken cluster may not list its alarms. That must not prevent its restore.
+  const ownWrites = (await isFull(member.cluster).catch(() => false)) ? 0 : 2
+  return member.hasData && start !== undefined && member.status?.revision === start + ownWrites
+}
+
+/** A second accident looks like a rerun of a finished restore. A rerun must not discard writes, so the operator decides. */
+async function alreadyRestored(run: Run, snapshot?: Snapshot) {
+  const { cluster, options } = run
+  const members = includedMembers(run)
+  // The timer may have removed the restored backup by now.
+  const wanted =
+    snapshot ?? (wantsLatest(options) ? (await lastRestoreOfLatest(cluster))?.newCluster : undefined)
+  if (!wanted || options.own.has('again')) return
+  if ((await onAll(members, lastRestore)).some(last => last?.newCluster?.sha256 !== wanted.sha256)) return
+
+  const name = snapshotPath(options) ?? snapshot?.manifest?.file
+  if ((await onAll(members, isUnchanged)).every(Boolean))
+    return notice(`${name ?? 'the latest backup'} is already restored. To restore it again, add --again`)
+  const now = await currentContent(cluster)
+  return refused('This snapshot was restored before, but the cluster has changed since', {
+    because: now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers',
+    state: 'nothing was restored',
+    next: name
+      ? `To discard all later writes and restore the snapshot again:
+zx runbooks/${restoreCommand(run, ['--snapshot', name], snapshot)} --again`
+      : `${RESTORE} list`,
+  })
+}

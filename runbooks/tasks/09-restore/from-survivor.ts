@@ -1,0 +1,222 @@
+import { join } from 'node:path'
+import { failed, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { names } from '../../../lib/util/text.ts'
+import {
+  type Backup,
+  localBackups,
+  memberBackups,
+  pickLatest,
+  RESTORE,
+  type Source,
+} from '../../etcd/backup/catalog.ts'
+import { fetchBackup } from '../../etcd/backup/fetch.ts'
+import type { Manifest } from '../../etcd/backup/manifest.ts'
+import { copiesElsewhere, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import { snapshotAt } from '../../etcd/backup/snapshot.ts'
+import { restoreDemotes } from '../../etcd/clients/patroni.ts'
+import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
+import { inspect, quorum } from '../../etcd/cluster/state.ts'
+import { isAheadOfLeader, lastDataFault, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
+import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
+import { timestampOf } from '../../etcd/service/marker.ts'
+import { checkCapacity, expectedFrom } from './capacity.ts'
+import { fetchPinned } from './choose-snapshot.ts'
+import { leftOut } from './options.ts'
+import { slow, staging } from './staging.ts'
+import { installedEtcd, oldestVersionOn } from './version.ts'
+
+/**
+ * --from-survivor: turns the database of each member with data into a snapshot, and fetches the highest revision. Within one
+ * cluster, that snapshot contains all the others. A backup with a higher revision wins. Undefined in a dry run.
+ */
+export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> {
+  const { cluster, check, change } = run
+  const checkQuorum = () => check('Check that quorum is lost for good', quorumNotLost(run))
+
+  await checkQuorum()
+  const found = await findSurvivors(run)
+  if (found.unsaved.length) {
+    await checkCapacity(run, await expectedFrom(found.survivors))
+    await run.agreeByName(await question(run, found.survivors))
+  }
+  // A disk with newer data may have been mounted while the question was open.
+  await checkQuorum()
+  const { survivors, unsaved } = await findSurvivors(run)
+
+  // One check for all survivors, because the first stop changes its result.
+  let lastCheck: Promise<unknown> | undefined
+  const save = async (host: Host) => {
+    lastCheck ??= stopIf(quorumNotLost(run))
+    await lastCheck
+    const data = dataDirectory(cluster, host)
+    const { etcdutl } = await installedEtcd(host)
+    const onFailure = {
+      state: `the data of ${host.name} is kept. The survivors may be stopped`,
+      next: `fix the cause, then run the same command again. If the database is corrupt, leave it out first:
+  mv -T ${data}/member ${data}/member.corrupt   # on ${host.name}`,
+    }
+    const growth = {
+      total: (await host.file(`${data}/member/snap/db`))?.size,
+      files: { copy: `${staging(host)}/survivor.db` },
+    }
+    await host.change({ ...slow(cluster), ...onFailure, growth })`
+      replay_wal ${UNIT} ${cluster.etcd.metricsPort}
+      stop_member ${UNIT} ${data} 15
+      save_survivor ${data} ${staging(host)} ${etcdutl}`
+  }
+  await change('Stop the survivors and copy their databases', unsaved, save, slow(cluster))
+  if (run.options.dryRun && unsaved.length) return
+
+  const version = await oldestVersionOn(survivors)
+  const copies = await onAll(survivors, async member => ({
+    member,
+    manifest: await manifestFor(member, version),
+  }))
+  const { member, manifest } = copies.sort((a, b) => b.manifest.revision - a.manifest.revision)[0]!
+  const backup = await newerBackup(run, member, manifest.revision)
+  await checkCapacity(run, backup?.manifest ?? manifest)
+  if (backup) return useBackup(run, backup, manifest)
+
+  let fetched: Source | undefined
+  const fetch = async () => {
+    fetched = await fetchBackup(member, manifest, run.emit, `${staging(member)}/survivor.db`)
+  }
+  await change(
+    `Fetch the data of ${member.name}, revision ${manifest.revision}`,
+    [member],
+    fetch,
+    slow(cluster),
+  )
+  return fetched && { ...fetched, member }
+}
+
+/** The database does not contain the cluster ID, but etcd logs it at each start. */
+const LOGGED_CLUSTER_ID = `journalctl -u ${UNIT} -n 5000 -o cat | grep -o '"cluster-id":"[0-9a-f]*' | tail -n 1 | cut -d '"' -f 4`
+
+/** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
+async function newerBackup(
+  { cluster, report }: Run,
+  host: Host,
+  revision: number,
+): Promise<Backup | undefined> {
+  // A backup of an earlier cluster can also have a higher revision. A member that was started empty has a wrong ID.
+  const clusterId = revision > 1 && (await host.output(LOGGED_CLUSTER_ID))
+  const all = [
+    ...localBackups(cluster).map(manifest => ({ manifest })),
+    ...(await memberBackups(cluster)),
+    ...(await copiesElsewhere(cluster)).copies,
+  ]
+  await report(unlistedCopies(cluster))
+  const latest = pickLatest(
+    await inspect(cluster),
+    all.filter(({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId)),
+  )
+  return latest && latest.manifest.revision > revision ? latest : undefined
+}
+
+/** The result has no `member`, so the operator confirms this backup before it replaces any data. */
+async function useBackup(run: Run, { member, resticId, manifest }: Backup, survivor: Manifest) {
+  const { file, revision } = manifest
+  await run.report(
+    warning(
+      `${survivor.member} has only revision ${survivor.revision}. Using the backup ${file} with revision ${revision}`,
+    ),
+  )
+  await fetchFromRepository(run, { resticId, manifest })
+  const fetch = (host: Host) => fetchPinned(run, host, manifest)
+  await run.change('Fetch the newer backup to this machine', member ? [member] : [], fetch, slow(run.cluster))
+  return run.options.dryRun ? undefined : snapshotAt(join(run.cluster.backup.fetchTo, file))
+}
+
+/** A survivor that started again, or a disk that came back, can hold writes that the snapshot lacks. */
+export async function uncopiedSurvivors(run: Run) {
+  const { unsaved } = await findSurvivors(run)
+  if (unsaved.length)
+    return refused(`The data on ${names(unsaved)} may be newer than the snapshot`, {
+      because: 'that data appeared or changed during this run',
+      state: 'no data was replaced. The survivors may be stopped',
+      next: 'run the same command again',
+    })
+}
+
+async function findSurvivors({ cluster }: Run) {
+  const survivors: Host[] = await survivorsOf(await inspect(cluster))
+  return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
+}
+
+async function quorumNotLost(run: Run) {
+  const { members } = await inspect(run.cluster)
+  if ((await hostsWhere(members, isAheadOfLeader)).length) return
+  if (await waitsForUnlistedPeer(members[0]!)) return
+  const withLeader = members.filter(member => member.status)
+  if (withLeader.length)
+    return refused('The cluster still has quorum', {
+      because: `etcd reports a leader on ${names(withLeader)}`,
+      next: 'find the cause:\n  zx runbooks/status.ts\nor add a member that was left out:\n  zx runbooks/11-members.ts',
+    })
+  const { survivors, unsaved } = await findSurvivors(run)
+  const intact = await hostsWhere(
+    members,
+    async member => member.hasData && member.hasWal && !(await lastDataFault(member)),
+  )
+  // If every database is copied, an interrupted run has stopped these members.
+  if (unsaved.length && intact.length >= quorum(members.length))
+    return refused(`${names(intact)} still have their data, and together they are a majority`, {
+      because: 'a majority has every acknowledged write, but a single member may not',
+      next: `start these members:\n  zx runbooks/04-cluster.ts --limit ${intact.map(({ name }) => name)}`,
+    })
+  if (!survivors.length)
+    return failed('No reachable member has any usable data', {
+      state: 'nothing was changed',
+      next: `choose a backup:\n  ${RESTORE} list`,
+    })
+}
+
+async function question({ cluster, options }: Run, survivors: Host[]): Promise<string> {
+  const absent = leftOut(options).join(', ')
+  const lines = [
+    `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
+    (await inspect(cluster)).lists.length &&
+      'All members stop, and the highest revision is restored. Writes since the majority was set back are lost.',
+    restoreDemotes(cluster),
+    absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
+    ...(await onAll(survivors, async host => {
+      const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}
+      return revision && `${host.name} is at revision ${revision}, raft index ${raftAppliedIndex}.`
+    })),
+  ]
+  return lines.filter(Boolean).join('\n')
+}
+
+/** Undefined if there is no copy, or if etcd has written to its database since. */
+async function savedDatabase(host: Host) {
+  const json = await host.output(sh`saved_survivor ${dataDirectory(host.cluster, host)} ${staging(host)}`)
+  return attempt((): Pick<Manifest, 'sha256' | 'size' | 'revision' | 'hash'> => {
+    const { sha256, size, status } = JSON.parse(json ?? '')
+    return { sha256, size, revision: status.revision, hash: status.hash.toString(16) }
+  })
+}
+
+async function manifestFor(host: Host, version: string): Promise<Manifest> {
+  const saved = await savedDatabase(host)
+  if (!saved)
+    throw failed(`The database of ${host.name} changed after it was copied`, {
+      next: 'run the same command again',
+    })
+  const now = new Date()
+  return {
+    format: 1,
+    file: `${host.cluster.name}-${host.name}-${timestampOf(now)}.db`,
+    at: now.toISOString(),
+    cluster: host.cluster.name,
+    clusterId: '0',
+    member: host.name,
+    version,
+    ...saved,
+    restored: false,
+  }
+}

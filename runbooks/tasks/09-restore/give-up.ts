@@ -1,0 +1,179 @@
+import { refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { names } from '../../../lib/util/text.ts'
+import { inspect, inspectMember, quorum } from '../../etcd/cluster/state.ts'
+import {
+  backupTimer,
+  dataDirectory,
+  restoreMarker,
+  UNIT,
+  walFilesDirectory,
+} from '../../etcd/inventory/paths.ts'
+import { markerOf, writeMarker } from '../../etcd/service/marker.ts'
+import { dataPaths, oldDataPath, stopMember } from '../../etcd/service/replace-data.ts'
+import { untilHealthy } from '../../etcd/service/restart.ts'
+import { interruptedRestore, notYet, peersOf, type RestoreMarker } from './progress.ts'
+import { QUICK, stagedPath, stagedPaths, staging } from './staging.ts'
+
+/** --give-up: rolls back an unfinished restore, and starts the members with their previous data. */
+export async function giveUp(run: Run): Promise<void> {
+  const marker = await interruptedRestore(run.cluster)
+  if (marker) await rollBack(run, withoutGiveUp(marker))
+
+  const { members } = await inspect(run.cluster)
+  const withData = members.filter(member => member.hasData)
+  const empty = reachable(members).filter(member => !member.hasData)
+  const state = 'the restore is given up and the previous data is back. Another snapshot can be restored'
+  const next = 'zx runbooks/status.ts'
+  if (withData.length >= quorum(members.length)) {
+    const options = { timeout: run.cluster.etcd.dataTimeoutSeconds, state, next }
+    const load = (host: Host) => host.change(options)`until_answering ${UNIT} ${run.cluster.etcd.metricsPort}`
+    await run.verify('Wait for the members to load the previous data', withData, load)
+    await run.verify('Wait for the members to serve the previous data', withData, async host => {
+      await host.change(options)`${untilHealthy(await inspectMember(host))}`
+    })
+  }
+  if (empty.length)
+    await run.report(
+      warning(`There is no previous data on ${names(empty)}, so etcd stays stopped there`, { next }),
+    )
+}
+
+async function rollBack({ cluster, check, change, agree }: Run, marker: RestoreMarker) {
+  const { newCluster, timestamp } = marker
+  const again = `${marker.again} --give-up`
+  const options = {
+    ...QUICK,
+    state: 'the previous data and the restored data are both kept',
+    next: `zx runbooks/${again}`,
+  }
+  const members = reachable(cluster.members).filter(({ name }) => peersOf(newCluster).has(name))
+  const marked = await hostsWhere(members, stageOf)
+
+  await check('Check that the restore can be given up', cannotGiveUp(members, marker))
+  await agree(`The data from before the restore comes back on ${names(marked)}. Give up the restore?`)
+  // The restored cluster can start while a question is open. So each step checks again, until the data has moved.
+  const stopIfWritten = () => stopIf(cannotGiveUp(members, marker))
+
+  const restored = await hostsWhere(
+    marked,
+    async host => (await restoredWal(host)) || (await stageOf(host)) === 'exchanged',
+  )
+  const stop = async (host: Host) => {
+    await stopIfWritten()
+    await host.change(options)`
+      disable_unit ${UNIT}
+      ${stopMember(host)}`
+  }
+  await change('Stop the members that have the restored data', restored, stop, QUICK)
+
+  // No data moves before every member has the decision. So an interrupted rollback never resumes as a restore.
+  const record = async (host: Host) => {
+    await stopIfWritten()
+    await host.change(options)`${writeMarker(host, { ...marker, stage: 'giving-up', again })}`
+  }
+  await change('Record that the restore is given up', marked, record, QUICK)
+
+  const undo = async (host: Host) => {
+    await stopIfWritten()
+    await host.change(options)`
+      ${dataPaths(host).map(path => undoExchange(host, path, timestamp))}
+      remove_staging ${staging(host)}`
+  }
+  await change(`Keep the restored data as *.given-up-${timestamp}`, members, undo, QUICK)
+
+  // No wait for quorum: the previous cluster may be broken, and the marker files must not block another restore.
+  const start = (host: Host) =>
+    host.change(options)`start_previous ${UNIT} ${dataAndWal(host)} ${cluster.etcd.metricsPort}`
+  for (const host of marked) await change(`Start ${host.name} with the previous data`, [host], start, QUICK)
+
+  const finish = (host: Host) => host.change(options)`
+    resume_backups ${backupTimer}
+    remove_file ${restoreMarker(cluster, host)}`
+  await change('Resume the backups and remove the marker files', marked, finish, QUICK)
+}
+
+/**
+ * If a majority was started by hand after --give-up was recorded, the restored data may have acknowledged writes. Then the
+ * restore can only be finished, so this withdraws the decision.
+ */
+export async function cancelGiveUp({ cluster, change }: Run, marker: RestoreMarker): Promise<RestoreMarker> {
+  if (marker.stage !== 'giving-up') return marker
+  const peers = peersOf(marker.newCluster)
+  const members = reachable(cluster.members).filter(({ name }) => peers.has(name))
+  if ((await mayHaveWritten(members)).length < quorum(peers.size)) return marker
+
+  const resumed: RestoreMarker = { ...withoutGiveUp(marker), stage: 'exchanged' }
+  const cancel = async (host: Host) => {
+    for (const path of dataPaths(host)) {
+      const givenUp = givenUpPath(path, marker.timestamp)
+      if (await host.file(givenUp))
+        await host.change(QUICK)`
+          ${stopMember(host)}
+          rename_data ${path} ${oldDataPath(path, marker.timestamp)}
+          rename_data ${givenUp} ${path}`
+    }
+    const staged = await Promise.all(stagedPaths(host).map(host.file))
+    await host.change(
+      QUICK,
+    )`${writeMarker(host, staged.some(Boolean) ? { ...resumed, stage: 'stopping' } : resumed)}`
+  }
+  await change(
+    'Cancel the rollback, because the restored cluster has run',
+    await hostsWhere(members, stageOf),
+    cancel,
+    { ...QUICK, required: true },
+  )
+  return resumed
+}
+
+const withoutGiveUp = (marker: RestoreMarker) => ({
+  ...marker,
+  again: marker.again.replace(' --give-up', ''),
+})
+
+const givenUpPath = (path: string, timestamp: string) => `${path}.given-up-${timestamp}`
+
+function undoExchange(host: Host, path: string, timestamp: string) {
+  const [previous, givenUp] = [oldDataPath(path, timestamp), givenUpPath(path, timestamp)]
+  return sh`undo_exchange ${staging(host)} ${stagedPath(host, path)} ${path} ${previous} ${givenUp}`
+}
+
+const stageOf = async (host: Host) => markerOf(await inspectMember(host))?.stage
+
+const dataAndWal = (host: Host) => [dataDirectory(host.cluster, host), walFilesDirectory(host.cluster, host)]
+
+/** `untouched` or `written` while the restored data is in place. */
+const restoredWal = (host: Host) => host.output(sh`restored_wal ${staging(host)} ${dataAndWal(host)}`)
+
+/** A member that lost its restored write-ahead log or its marker file counts as having written. */
+async function mayHaveWritten(members: Host[]): Promise<Host[]> {
+  const stages = await onAll(members, stageOf)
+  const needsProof = stages.includes('exchanged') && !stages.includes('giving-up')
+  return hostsWhere(members, async host => {
+    const wal = await restoredWal(host)
+    return needsProof && (await stageOf(host)) !== 'stopping' ? wal !== 'untouched' : wal === 'written'
+  })
+}
+
+async function cannotGiveUp(members: Host[], { newCluster, again }: RestoreMarker) {
+  const missing = [...peersOf(newCluster).keys()].filter(name => !members.some(host => host.name === name))
+  if (missing.length)
+    return refused(`The restore cannot be given up without ${missing.join(', ')}`, {
+      because: 'a member that keeps its marker file would resume the restore later',
+      next: `if a machine is gone for good, follow docs/restore.md, “By hand”. Otherwise make it reachable, then:
+  zx runbooks/${again} --give-up`,
+    })
+  // etcd acknowledges a write only after a majority has it in the write-ahead log.
+  const majorityWrote = (await mayHaveWritten(members)).length >= quorum(members.length)
+  const someFinished = (await notYet('finished', members, newCluster)).length < members.length
+  if (majorityWrote || someFinished)
+    return refused('The restore cannot be given up: the restored cluster may have acknowledged writes', {
+      because: 'a majority may have run with the restored data, and the previous data lacks those writes',
+      state: 'the restored data and the previous data are unchanged',
+      next: `finish the restore. If that keeps failing, see docs/restore.md, “Give up a restore”.
+  zx runbooks/${again}`,
+    })
+}

@@ -1,0 +1,81 @@
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { revisionOf } from '../../etcd/backup/catalog.ts'
+import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { inspectMembers } from '../../etcd/cluster/state.ts'
+import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
+import { type NewCluster, timestampOf } from '../../etcd/service/marker.ts'
+import { tlsPhaseFor } from '../../etcd/service/settings.ts'
+import { includedMembers, restoreCommand, wantsLatest } from './options.ts'
+import { lastRestore, membersIn, peersOf, type RestoreMarker } from './progress.ts'
+import { preparedOn, stagedPaths } from './staging.ts'
+import { canBumpRevision } from './version.ts'
+
+/** The value in the etcd docs, "Disaster recovery". */
+const BUMP = 1_000_000_000
+
+/** A bump beyond every revision that a client can have seen, also after earlier restores. */
+export const neededBump = async (members: Host[]): Promise<number> => {
+  const seen = await onAll(members, async host =>
+    Math.max(await revisionOf(host), (await lastRestore(host))?.newCluster?.bump ?? 0),
+  )
+  return BUMP * (Math.floor(Math.max(...seen) / BUMP) + 1)
+}
+
+/** Chooses the members, the token and the revision bump. It reuses what an earlier run has prepared, if that still fits. */
+export const planNewCluster = async (run: Run, { sha256 }: Snapshot): Promise<NewCluster> => {
+  const { cluster } = run
+  const members = await inspectMembers(includedMembers(run))
+  const initialCluster = members
+    .map(member => `${member.name}=${peerUrl(cluster, member, tlsPhaseFor(member))}`)
+    .join()
+  const bump = await neededBump(members)
+  const earlier = (await onAll(members, preparedOn))
+    .map(prepared => prepared?.newCluster)
+    .find(plan => plan?.sha256 === sha256 && plan.initialCluster === initialCluster && plan.bump >= bump)
+  return (
+    earlier ?? { sha256, token: `${cluster.etcd.token}-${timestampOf(new Date())}`, initialCluster, bump }
+  )
+}
+
+/** The flags of `etcdutl snapshot restore` (etcd docs, "Disaster recovery", "Restoring a cluster"). */
+export const restoreFlags = async (run: Run, member: Host, newCluster: NewCluster): Promise<string[]> => {
+  const [data, wal] = stagedPaths(member)
+  const bumps = await canBumpRevision(membersIn(run, newCluster))
+  return [
+    `--name=${member.name}`,
+    `--initial-cluster=${newCluster.initialCluster}`,
+    `--initial-cluster-token=${newCluster.token}`,
+    `--initial-advertise-peer-urls=${peersOf(newCluster).get(member.name)}`,
+    `--data-dir=${data}`,
+    ...(wal ? [`--wal-dir=${wal}`] : []),
+    ...(bumps ? [`--bump-revision=${newCluster.bump}`, '--mark-compacted=true'] : []),
+  ]
+}
+
+/** Without a manifest, the revision is known only after a member has restored the snapshot. */
+export const snapshotRevision = async (
+  run: Run,
+  { manifest, sha256 }: Snapshot,
+): Promise<number | undefined> =>
+  manifest?.revision ??
+  (await onAll(includedMembers(run), preparedOn)).find(one => one?.newCluster.sha256 === sha256)?.revision
+
+/** The first marker of a restore. */
+export const markerFor = async (
+  run: Run,
+  newCluster: NewCluster,
+  snapshot: Snapshot,
+): Promise<RestoreMarker> => {
+  const saved = await snapshotRevision(run, snapshot)
+  const bump = (await canBumpRevision(includedMembers(run))) ? newCluster.bump : 0
+  return {
+    format: 1,
+    again: restoreCommand(run),
+    stage: 'stopping',
+    timestamp: timestampOf(new Date()),
+    newCluster,
+    revision: saved === undefined ? undefined : saved + bump,
+    replacedClusterId: wantsLatest(run.options) ? snapshot.manifest?.clusterId : undefined,
+  }
+}

@@ -1,0 +1,87 @@
+import { existsSync } from 'node:fs'
+import type { Options } from '../../../lib/cli/options.ts'
+import { usage } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Definition, Run } from '../../../lib/steps/run.ts'
+import { commandLine } from '../../../lib/util/quote.ts'
+import { names } from '../../../lib/util/text.ts'
+import { isBackupName } from '../../etcd/backup/manifest.ts'
+import { requireSameCluster, type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
+
+/** The names in --without. */
+export const leftOut = ({ own }: Options): string[] =>
+  (own.get('without') ?? '').split(',').flatMap(name => name.trim() || [])
+
+/** The members that --without does not name. They are all reachable. */
+export const includedMembers = ({ cluster, options }: Run): Host[] =>
+  cluster.members.filter(({ name }) => !leftOut(options).includes(name))
+
+/** Whether the snapshot runs only as a scratch etcd, so that no member stops. */
+export const usesScratchEtcd = ({ own }: Options): boolean => own.has('keys') || own.has('rehearse')
+
+/** The value of --snapshot. With --keys and --rehearse, the default is `latest`. */
+export const snapshotName = (options: Options): string | undefined =>
+  options.own.get('snapshot') ?? (usesScratchEtcd(options) ? 'latest' : undefined)
+
+/** Whether --snapshot is `latest`. */
+export const wantsLatest = (options: Options): boolean => snapshotName(options) === 'latest'
+
+/** The value of --snapshot, if it is a path on this machine. */
+export const snapshotPath = ({ own }: Options): string | undefined => {
+  const value = own.get('snapshot')
+  if (value === undefined || value === 'latest' || value === 'list') return
+  return isBackupName(value) && !existsSync(value) ? undefined : value
+}
+
+/** `09-restore.ts WORDS…` for advice. It adds --foreign if the snapshot needs it, and this run's --keys, --rehearse and --without. */
+export const restoreCommand = (
+  { cluster, options }: Run,
+  words: string[] = [],
+  snapshot?: Snapshot,
+): string =>
+  commandLine([
+    '09-restore.ts',
+    ...(options.own.has('keys') ? ['--keys', options.own.get('keys')!] : []),
+    ...(options.own.has('rehearse') ? ['--rehearse'] : []),
+    ...words,
+    ...(snapshot && snapshot.manifest?.cluster !== cluster.name ? ['--foreign'] : []),
+    ...(leftOut(options).length ? ['--without', leftOut(options).join()] : []),
+  ])
+
+/** A run can have only one option of each list. */
+const EXCLUSIVE = [
+  ['give-up', 'snapshot', 'from-survivor'],
+  ['keys', 'rehearse', 'give-up', 'from-survivor'],
+  ['keys', 'rehearse', 'set-up'],
+  ['keys', 'without'],
+  ['keys', 'again'],
+]
+
+/** Also verifies a snapshot file. @throws Problem exit 2 */
+export const validateOptions: NonNullable<Definition['prepare']> = (cluster, options, prompts) => {
+  for (const exclusive of EXCLUSIVE) {
+    const [first, second] = exclusive.filter(name => options.own.has(name))
+    if (second)
+      throw usage(`--${first} cannot be combined with --${second}`, {
+        next: 'zx runbooks/09-restore.ts --help',
+      })
+  }
+
+  const without = leftOut(options)
+  const unknown = without.find(name => !cluster.members.some(member => member.name === name))
+  if (unknown)
+    throw usage(`--without ${unknown}: there is no such member`, {
+      next: `use one of ${names(cluster.members)}`,
+    })
+  if (snapshotName(options) && 2 * without.length >= cluster.members.length)
+    throw usage(`Without ${without.join(', ')} there would be no majority`, {
+      because: 'those members could keep serving clients as a second cluster',
+      next: 'if they are lost for good, use --from-survivor, or first set up new machines with their names',
+    })
+
+  const path = snapshotPath(options)
+  if (path !== undefined) requireSameCluster(snapshotAt(path), cluster, options.own.has('foreign'))
+  const restores = options.own.has('from-survivor') || (options.own.get('snapshot') ?? 'list') !== 'list'
+  if (restores && !options.dryRun && !usesScratchEtcd(options))
+    prompts.canType('a restore discards writes, and --yes does not confirm that')
+}

@@ -1,0 +1,131 @@
+import { notice, warning } from '../../../lib/errors/problem.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { names } from '../../../lib/util/text.ts'
+import {
+  type Backup,
+  type Content,
+  currentContent,
+  describeContent,
+  difference,
+  localBackups,
+  memberBackups,
+  otherPlaces,
+  utcMinute,
+} from '../../etcd/backup/catalog.ts'
+import { newestFirst } from '../../etcd/backup/manifest.ts'
+import { copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { restoreDemotes } from '../../etcd/clients/patroni.ts'
+import { inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
+import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
+import { snapshotRevision } from './new-cluster.ts'
+import { includedMembers, leftOut } from './options.ts'
+import type { RestoreMarker } from './progress.ts'
+import { canBumpRevision, oldestVersionOn } from './version.ts'
+
+// What the operator reads about a restore. Nothing here changes a host.
+
+/** --snapshot list: shows all backups on the members, on this machine and in restic, the newest first. */
+export async function listBackups({ cluster, report, table }: Run, latest?: Backup): Promise<void> {
+  const copies = [
+    ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
+    ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
+    ...(await copiesElsewhere(cluster)).copies.map(({ manifest }) => ({ place: 'restic', manifest })),
+  ]
+  const unreachable = cluster.members
+    .filter(member => member.unreachable)
+    .map(({ name }) => warning(`${name} is unreachable, so its backups are not listed`))
+  const { problem } = await copiesElsewhere(cluster)
+  if (!copies.length && problem) throw problem
+  if (!copies.length)
+    return report(warning(`No backup was found on the members or in ${otherPlaces(cluster)}`), unreachable)
+  const now = await currentContent(cluster)
+  const rows = [...new Map(copies.map(({ manifest }) => [manifest.file, manifest])).values()]
+    .toSorted(newestFirst)
+    .map(backup => [
+      backup.file,
+      utcMinute(backup.at),
+      String(backup.revision),
+      String(backup.keys ?? 'unknown'),
+      [
+        ...new Set(copies.flatMap(({ place, manifest }) => (manifest.file === backup.file ? place : []))),
+      ].join(', '),
+      backup.clusterId,
+      difference(backup, now),
+    ])
+  await report(
+    notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
+    latest && notice(`latest is ${latest.manifest.file}`),
+  )
+  const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
+  table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
+  await report(unreachable, unlistedCopies(cluster))
+}
+
+async function compare(run: Run, snapshot: Snapshot) {
+  const { path, modified, sha256, manifest } = snapshot
+  const saved: Content = { revision: await snapshotRevision(run, snapshot), keys: manifest?.keys }
+  const time = utcMinute(manifest?.at ?? modified)
+  const description = manifest
+    ? `${manifest.file}, saved ${time}, ${describeContent(saved)}, hash ${manifest.hash}`
+    : `${path}, written ${time}, ${describeContent(saved)}, checksum ${sha256}`
+  return { saved, time, description, now: await currentContent(run.cluster) }
+}
+
+/** Shows the cluster now, the snapshot, and the cluster after the restore. */
+export async function showComparison(run: Run, snapshot: Snapshot, newRevision?: number): Promise<void> {
+  const { cluster, report, table } = run
+  const { saved, time, description, now } = await compare(run, snapshot)
+  const asOf = snapshot.manifest ? time : `${time}, the file's time`
+  const rows = [
+    ['now', now.revision ?? 'no member answers', now.keys, 'now', cluster.name],
+    ['snapshot', saved.revision, saved.keys, asOf, snapshot.manifest?.cluster ?? 'unknown: no manifest'],
+    ['afterwards', newRevision, saved.keys, asOf, cluster.name],
+  ].map(row => row.map(cell => String(cell ?? 'unknown')))
+  await report(notice(`the snapshot is ${description}`))
+  table({ columns: ['', 'REVISION', 'KEYS', 'AS OF', 'CLUSTER'], rows })
+
+  if (await canBumpRevision(includedMembers(run))) return
+  const version = await oldestVersionOn(includedMembers(run))
+  await report(
+    warning(
+      `etcd ${version} cannot bump the revision. After the restore, restart every client that uses watches`,
+      { next: 'In Kubernetes, restart kube-apiserver first, then the controllers and kubelets.' },
+    ),
+  )
+}
+
+/** What the operator confirms with the cluster's name. */
+export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<string> {
+  const { saved, description, now } = await compare(run, snapshot)
+  const absent = leftOut(run.options).join(', ')
+  const hasOldData = (await inspectMembers(includedMembers(run))).some(member => member.hasData)
+  const lines = [
+    `The snapshot is ${description}.`,
+    now.revision
+      ? `The cluster now has ${describeContent(now)}. Change after the restore: ${difference(saved, now)}.`
+      : 'No member answers, so the snapshot cannot be compared with the cluster.',
+    now.revision &&
+      now.revision === saved.revision &&
+      'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
+    `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
+    `The cluster loses all later writes.${hasOldData ? ' They stay in the old data, which is renamed.' : ''}`,
+    restoreDemotes(run.cluster),
+    absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
+  ]
+  return lines.filter(Boolean).join('\n')
+}
+
+/** Shows the new names of the old data. An empty member has none. */
+export async function showOldData({ options, table }: Run, members: Host[], { timestamp }: RestoreMarker) {
+  const renamedOn = async (member: Host) => {
+    // A real run is here during the outage, so it reads only the paths.
+    const wouldRename = options.dryRun && (await inspectMember(member)).hasData
+    const paths = dataPaths(member).map(path => oldDataPath(path, timestamp))
+    const found = await Promise.all(paths.map(member.file))
+    return paths.filter((_, at) => found[at] || wouldRename).map(path => [member.name, path])
+  }
+  const rows = (await onAll(members, renamedOn)).flat()
+  if (rows.length) table({ columns: ['MEMBER', 'OLD DATA'], rows })
+}

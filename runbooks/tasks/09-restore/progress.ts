@@ -1,0 +1,66 @@
+import { isDeepStrictEqual } from 'node:util'
+import { refused } from '../../../lib/errors/problem.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { names } from '../../../lib/util/text.ts'
+import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { restoredMarker } from '../../etcd/inventory/paths.ts'
+import { type Marker, markerOf, type NewCluster, parseMarker } from '../../etcd/service/marker.ts'
+import { includedMembers } from './options.ts'
+import { preparedOn, snapshotCopy, staging } from './staging.ts'
+
+// The members record how far a restore is, so any operator can resume it.
+
+export type RestoreMarker = Marker & { newCluster: NewCluster }
+
+/** The marker of an unfinished restore. A decision to give up wins. @throws Problem exit 5 if members disagree */
+export const interruptedRestore = async (cluster: Cluster): Promise<RestoreMarker | undefined> => {
+  const marked = (await inspect(cluster)).members.filter(member => markerOf(member)?.newCluster)
+  const markers = marked.map(markerOf) as RestoreMarker[]
+  if (markers.some(({ newCluster }) => !isDeepStrictEqual(newCluster, markers[0]!.newCluster)))
+    throw refused(`${names(marked)} are in the middle of different restores`, {
+      next: 'follow docs/restore.md, “By hand”',
+    })
+  return markers.find(({ stage }) => stage === 'giving-up') ?? markers[0]
+}
+
+/** The marker of the last finished restore on a member. */
+export const lastRestore = async (host: Host): Promise<Marker | undefined> =>
+  parseMarker(await host.text(restoredMarker(host.cluster, host)))
+
+/** The peer URLs of the new cluster, by member name. */
+export const peersOf = ({ initialCluster }: NewCluster): Map<string, string> =>
+  new Map(initialCluster.split(',').map(entry => entry.split('=') as [string, string]))
+
+/** The members of the new cluster, except those in --without. */
+export const membersIn = (run: Run, newCluster: NewCluster): Host[] =>
+  includedMembers(run).filter(({ name }) => peersOf(newCluster).has(name))
+
+const MILESTONES = ['none', 'copied', 'prepared', 'exchanged', 'started', 'finished'] as const
+type Milestone = (typeof MILESTONES)[number]
+
+const milestoneOf = async (host: Host, newCluster: NewCluster): Promise<Milestone> => {
+  const { member, last, prepared, stagedData, copy } = await gather({
+    member: inspectMember(host),
+    last: lastRestore(host),
+    prepared: preparedOn(host),
+    stagedData: host.file(`${staging(host)}/data/member`),
+    copy: host.output(sh`ls ${snapshotCopy(host, newCluster)}`),
+  })
+  const marker = markerOf(member)
+  if (marker?.stage === 'exchanged') return member.status ? 'started' : 'exchanged'
+  if (marker) return 'prepared'
+  if (isDeepStrictEqual(last?.newCluster, newCluster)) return 'finished'
+  // After a rollback by hand, the record is still there but the data is not.
+  if (stagedData && isDeepStrictEqual(prepared?.newCluster, newCluster)) return 'prepared'
+  return copy ? 'copied' : 'none'
+}
+
+/** The members that have not reached this milestone of the restore. */
+export const notYet = (milestone: Milestone, members: Host[], newCluster: NewCluster): Promise<Host[]> =>
+  hostsWhere(
+    members,
+    async host => MILESTONES.indexOf(await milestoneOf(host, newCluster)) < MILESTONES.indexOf(milestone),
+  )

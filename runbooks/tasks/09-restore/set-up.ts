@@ -1,0 +1,48 @@
+import { directory } from '../../../lib/resources/files.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Definition, Run } from '../../../lib/steps/run.ts'
+import install from '../../01-install.ts'
+import unit from '../../02-unit.ts'
+import datadir from '../../03-datadir.ts'
+import pki from '../../05-pki.ts'
+import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { survivorsOf } from '../../etcd/health/data.ts'
+import { isEmpty } from '../../etcd/health/recovery.ts'
+import { etcdDirectory } from '../../etcd/inventory/paths.ts'
+import { dataDirectories, settingsFiles, tlsPhaseFor } from '../../etcd/service/settings.ts'
+import { checkCapacity, expectedFrom } from './capacity.ts'
+import { findSnapshot } from './choose-snapshot.ts'
+
+/** --set-up: gives members without data everything that etcd needs to start. It starts nothing. */
+export async function setUpNewMachines(run: Run): Promise<void> {
+  const { cluster, include } = run
+  const state = await inspect(cluster)
+  const empty = state.members.filter(isEmpty)
+  if (!empty.length) return
+  const usesTls = empty.some(member => tlsPhaseFor(member) !== 'plain')
+
+  await checkCapacity(run, (await findSnapshot(run)) ?? (await expectedFrom(await survivorsOf(state))))
+  await include(install, {}, empty)
+  await include(unit, undefined, empty)
+  await include(datadir, { membersWillJoin: true }, empty)
+  if (usesTls) await include(pki, {}, empty)
+}
+
+/** A new machine has no settings, because 04-cluster has not run there. This step does not need --set-up. */
+export async function writeMissingSettings({ ensure }: Run, members: Host[]): Promise<void> {
+  const missingSettings = async (host: Host) => {
+    const member = await inspectMember(host)
+    if (member.tlsPhase) return []
+    return [
+      directory(etcdDirectory),
+      ...dataDirectories(member),
+      ...settingsFiles(member, tlsPhaseFor(member)),
+    ]
+  }
+  await ensure('Write the settings on new machines', members, missingSettings, { required: true })
+}
+
+/** These runbooks are not in `includes`, because a restore without --set-up must work without the CA keys. */
+export const prepareSetUp: NonNullable<Definition['prepare']> = async (...words) => {
+  for (const runbook of [install, unit, datadir, pki]) await runbook.prepare?.(...words)
+}

@@ -1,0 +1,68 @@
+import type { Emit } from '../../../lib/output/events.ts'
+import { progressMeter } from '../../../lib/output/meter.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { chunksOf, type Snapshot } from '../../etcd/backup/snapshot.ts'
+import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
+import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'
+import { isNewCluster } from '../../etcd/service/marker.ts'
+import { dataPaths } from '../../etcd/service/replace-data.ts'
+
+/** Options for the steps of a restore. Each step depends on the step before, so --confirm cannot skip any. */
+export const QUICK = { required: true, timeout: 120 }
+/** Like `QUICK`, for steps that take longer with more data. */
+export const slow = (cluster: Cluster) => ({ required: true, ...dataTimeout(cluster) })
+
+/** The directory in which a member prepares a restore. It is next to the data directory, so a rename moves the data in. */
+export const staging = (host: Host): string => restoreStaging(host.cluster, host)
+
+/** The member's copy of a snapshot. It gets this name only when it is complete. */
+export const snapshotCopy = (host: Host, { sha256 }: { sha256: string }): string =>
+  `${staging(host)}/${sha256}.db`
+
+/** The restored directory that replaces one of `dataPaths`. */
+export const stagedPath = (host: Host, path: string): string =>
+  path === dataDirectory(host.cluster, host) ? `${staging(host)}/data` : `${path}.restore`
+
+/** The restored data directory, then the restored write-ahead log if it has its own directory. */
+export const stagedPaths = (host: Host): string[] =>
+  dataPaths(host)
+    .map(path => stagedPath(host, path))
+    .reverse()
+
+/** What was last restored in the staging directory: for which cluster, and the snapshot's revision. */
+export const preparedOn = async (host: Host) => {
+  const texts = await Promise.all(['prepared', 'status'].map(name => host.text(`${staging(host)}/${name}`)))
+  const [newCluster, status] = texts.map(text => attempt(() => JSON.parse(text ?? '')))
+  return isNewCluster(newCluster)
+    ? { newCluster, revision: status?.revision as number | undefined }
+    : undefined
+}
+
+/** Sends a snapshot to a member, as `DIRECTORY/SHA256.db`. @throws Problem exit 1 if the copy is incomplete */
+export const uploadSnapshot = async (
+  host: Host,
+  { path, size, sha256 }: Snapshot,
+  emit: Emit,
+  directory = staging(host),
+): Promise<void> => {
+  const chunks = chunksOf(path, progressMeter(emit, host.name, 'upload', size))
+  const append = { path: `${directory}/${sha256}.part`, chunks }
+  await host.change`begin_copy ${directory} ${sha256}`
+  await host.change({ ...dataTimeout(host.cluster), append })`finish_copy ${directory} ${sha256}`
+}
+
+/**
+ * Handles the error of a command that has read the member's copy. It hashes the copy, and deletes a damaged copy.
+ * @throws Problem exit 1 with the advice `next` if the copy was damaged, or else the same error
+ */
+export const suspectCopy =
+  (host: Host, { sha256 }: { sha256: string }, next: string) =>
+  async (error: unknown): Promise<never> => {
+    await host.change({
+      ...dataTimeout(host.cluster),
+      state: 'no data was replaced',
+      next,
+    })`discard_if_damaged ${staging(host)} ${sha256}`
+    throw error
+  }

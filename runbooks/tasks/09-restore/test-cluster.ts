@@ -1,0 +1,34 @@
+import { warning } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { fullDatabase } from '../../etcd/cluster/quota.ts'
+import { inspect } from '../../etcd/cluster/state.ts'
+import { isFull } from '../../etcd/cluster/writes.ts'
+import { smokeTest } from '../../etcd/service/smoke-test.ts'
+import { differentKeys } from './checks.ts'
+import type { RestoreMarker } from './progress.ts'
+import { QUICK } from './staging.ts'
+
+/** Tests that the restored cluster accepts a write, and that all members have the same keys. */
+export async function testNewCluster(run: Run, members: Host[], marker: RestoreMarker) {
+  const { cluster, options, change, check } = run
+  if (options.dryRun) return
+
+  // A snapshot contains the old alarms. CORRUPT is no longer true, because all members start with the same data.
+  // NOSPACE is still true only if clients have filled the database, or if a resumed run had a lower quota.
+  const state = await inspect(cluster)
+  if (fullDatabase(state) && (await isFull(state)))
+    await run.report(
+      warning('Clients cannot write: the database is full', { next: 'zx runbooks/14-maintenance.ts' }),
+    )
+  else {
+    await change(
+      'Disarm the old alarms',
+      members.slice(0, 1),
+      member => member.change`etcdctl alarm disarm`,
+      QUICK,
+    )
+    await smokeTest(run)
+  }
+  await check('Check that all members have the same keys', differentKeys(run, marker))
+}

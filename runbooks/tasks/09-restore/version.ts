@@ -1,0 +1,94 @@
+import { posix } from 'node:path'
+import { refused } from '../../../lib/errors/problem.ts'
+import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { names } from '../../../lib/util/text.ts'
+import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
+import { commandOf } from '../../etcd/config/formats.ts'
+import { binariesOf } from '../../etcd/install/release.ts'
+import { binary, unitFile } from '../../etcd/inventory/paths.ts'
+import { compareVersions, minor, minorNumber, newestOf, supports } from '../../etcd/inventory/releases.ts'
+import { dataVersion } from './data-version.ts'
+import { includedMembers, leftOut, restoreCommand } from './options.ts'
+
+/** The etcd that the member's unit starts, or else the inventory's. In 3.4, `etcdutl` is the path of etcdctl. */
+export const installedEtcd = async (host: Host) => {
+  const { settingsTexts } = await inspectMember(host)
+  const [path = binary(host.cluster, 'etcd')] = commandOf(settingsTexts[unitFile] ?? '')
+  const version =
+    /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1] ??
+    /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1] ??
+    host.cluster.etcd.version
+  return { path, version, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
+}
+
+/** The oldest version that a member's unit starts. */
+export const oldestVersionOn = async (members: Host[]): Promise<string> =>
+  (await onAll(members, installedEtcd)).map(({ version }) => version).sort(compareVersions)[0]!
+
+/** All members must bump the revision, or none. */
+export const canBumpRevision = async (members: Host[]): Promise<boolean> =>
+  supports(await oldestVersionOn(members), 'bumpRevision')
+
+/** The commands that bring the members from one minor version to another. */
+const howToChangeVersion = async (run: Run, from: string, to: string): Promise<string> => {
+  const members = includedMembers(run)
+  const limit = leftOut(run.options).length ? ` --limit ${members.map(({ name }) => name)}` : ''
+  if (!serving(await inspect(run.cluster)).length)
+    return `stop etcd on ${names(members)}:
+  systemctl stop etcd
+set etcd.version to ${to} in the inventory, then:
+  zx runbooks/01-install.ts${limit}
+  zx runbooks/02-unit.ts${limit}`
+
+  const distance = minorNumber(to) - minorNumber(from)
+  const next = Math.abs(distance) > 1 ? newestOf(`3.${minorNumber(from) + Math.sign(distance)}`) : to
+  const upgrade = `set etcd.version to ${next} in the inventory, then:
+  zx runbooks/10-upgrade.ts${distance < 0 ? ' --back' : ''}`
+  return next === to ? upgrade : `${upgrade}\n${await howToChangeVersion(run, next, to)}`
+}
+
+/**
+ * Every member must start the snapshot's minor version, or the next one (etcd docs, "Upgrade"). A test restore does not
+ * detect a mismatch. etcd 3.5 even starts on data of 3.7, but that cluster can no longer be upgraded to 3.6.
+ */
+export const versionMismatch = async (run: Run, snapshot: Snapshot) => {
+  const { path, manifest } = snapshot
+  // During an upgrade, a member with the new version still writes data for the old version.
+  const [saved] = [manifest?.version ?? [], dataVersion(path) ?? []]
+    .flat()
+    .sort((a, b) => minorNumber(a) - minorNumber(b))
+  if (!saved) return
+
+  const members = includedMembers(run)
+  const minorOn = async (host: Host) => minorNumber((await installedEtcd(host)).version)
+  const refuse = async (hosts: Host[], target: string, because: string) => {
+    const version = await oldestVersionOn(hosts)
+    // The advice names the file: an upgrade takes a backup, which changes what `latest` means.
+    const words = leftOut(run.options).length < members.length ? ['--snapshot', path] : ['--from-survivor']
+    return refused(`${path} was saved by etcd ${saved}, but ${names(hosts)} would start it with ${version}`, {
+      because,
+      state: 'no data was replaced',
+      next: `${await howToChangeVersion(run, version, target)}
+restore the snapshot:
+  zx runbooks/${restoreCommand(run, words, snapshot)}`,
+    })
+  }
+
+  const tooOld = await hostsWhere(members, async host => (await minorOn(host)) < minorNumber(saved))
+  if (tooOld.length)
+    return refuse(
+      tooOld,
+      saved === minor(saved) ? newestOf(saved) : saved,
+      'an older etcd cannot safely use newer data',
+    )
+
+  // A snapshot without a manifest may be of any older version. That is how keys are imported from a very old etcd.
+  if (!manifest) return
+  const limit = minorNumber(manifest.version) + 1
+  const tooNew = await hostsWhere(members, async host => (await minorOn(host)) > limit)
+  if (tooNew.length)
+    return refuse(tooNew, newestOf(`3.${limit}`), 'etcd upgrades data one minor version at a time')
+}

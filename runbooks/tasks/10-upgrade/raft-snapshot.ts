@@ -1,0 +1,48 @@
+import { file } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { type Script, sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
+import { inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
+import { STYLES } from '../../etcd/config/styles.ts'
+import { dataDirectory, ETCD_USER, startedLink } from '../../etcd/inventory/paths.ts'
+import { minorNumber } from '../../etcd/inventory/releases.ts'
+
+/** A command that prints the raft snapshots written since the member started, and fails if there is none. */
+export const hasRaftSnapshot = (host: Host): Script =>
+  sh`has_raft_snapshot ${dataDirectory(host.cluster, host)} ${startedLink}`
+
+const needsSnapshot = async (member: Member): Promise<boolean> => {
+  const { cluster: state, status } = member
+  const target = minorNumber(state.etcd.version)
+  if (!status || target < 6 || minorNumber(status.version) === target) return false
+
+  // The names start with the raft term and index.
+  const newest = linesOf(await member.output(hasRaftSnapshot(member)))
+    .sort()
+    .at(-1)
+  if (!newest || target === 6) return !newest
+
+  // Each start of any 3.5 member has added a log entry that etcd 3.7.0 to 3.7.3 cannot replay.
+  const written = (await member.file(newest))?.modified ?? 0
+  const starts = await onAll(serving(state), peer => peer.file(startedLink))
+  return starts.some(start => !start || start.modified >= written)
+}
+
+/** The current settings with `snapshot-count: 1`, if the member needs a snapshot. The upgrade replaces these settings. */
+export const frequentSnapshots = async (host: Host): Promise<Resource[]> => {
+  const member = await inspectMember(host)
+  const { style } = member
+  const text = style && member.settingsTexts[STYLES[style].path]
+  if (!text || !(await needsSnapshot(member))) return []
+
+  const { path, effective } = STYLES[style]
+  const changed = {
+    file: `${text.replace(/^snapshot-count:.*\n/m, '')}snapshot-count: 1\n`,
+    env: `${text.replace(/^ETCD_SNAPSHOT_COUNT=.*\n/m, '')}ETCD_SNAPSHOT_COUNT="1"\n`,
+    flags: text.replace(/ --snapshot-count=\S+/, '').replace(/^(ExecStart=\S+)/m, '$1 --snapshot-count=1'),
+  }
+  return [
+    file(path, changed[style], { effective, ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }) }),
+  ]
+}

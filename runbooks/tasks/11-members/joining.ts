@@ -1,0 +1,129 @@
+import { firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
+import { listEntry } from '../../etcd/cluster/member-list.ts'
+import { inspectMember, inspectMembers, type Member, serving } from '../../etcd/cluster/state.ts'
+import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
+import { dataFault } from '../../etcd/health/data.ts'
+import { dataDirectory, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { markerOf } from '../../etcd/service/marker.ts'
+import { missingCertificates } from '../../etcd/service/prerequisites.ts'
+import { quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
+import { settingsFiles, tlsPhaseFor } from '../../etcd/service/settings.ts'
+import { isConnected } from './leaving.ts'
+
+// Which members must join, and how far each has come. The commands are in runbooks/11-members.ts.
+
+/** The other members that serve. They run the etcdctl commands of a join. */
+export const servingPeers = (member: Member): Member[] =>
+  serving(member.cluster).filter(other => other !== member)
+
+/** Why a member must join, as words that follow its name. Undefined if it has joined, or if no other member serves. */
+export const reasonToJoin = async (member: Member): Promise<string | undefined> => {
+  if (markerOf(member)) return 'joins: an interrupted run resumes'
+  if (member.unreachable || !servingPeers(member).length || !member.cluster.lists.length) return
+  const entry = listEntry(member)
+  if (!member.hasData) return entry?.name ? 'is replaced: its data directory is empty' : 'joins'
+  if (!entry) return 'joins empty: it is not a member, so its data directory is renamed'
+  if (entry.isLearner) return 'joins again: it is a leftover learner, and its data directory is renamed'
+  const fault = await dataFault(member)
+  return fault && `is replaced: it has ${fault}, so its data directory is renamed`
+}
+
+/** The members that must join, in order. etcd allows only one learner, so an unfinished join comes first. */
+export const joiningMembers = async (hosts: Host[]): Promise<Member[]> => {
+  const joining = await hostsWhere(await inspectMembers(hosts), reasonToJoin)
+  const rank = (member: Member) => (listEntry(member)?.isLearner ? 0 : markerOf(member) ? 1 : 2)
+  return joining.toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** `https://10.0.0.14:2380`, or http if the other members use that. */
+export const joiningUrl = (member: Member): string => peerUrl(member.cluster, member, tlsPhaseFor(member))
+
+/** The size of the raft log that this peer would send to a new member. 0 if it would send its database instead. */
+export const replayedBytes = async (peer: Host): Promise<number> => {
+  const directories = [dataDirectory(peer.cluster, peer), walFilesDirectory(peer.cluster, peer)]
+  return Number(await peer.output(sh`untruncated_log_size ${directories}`)) || 0
+}
+
+/** The steps of a join that are already done. */
+export const joinProgress = (member: Member) => {
+  const entry = listEntry(member)
+  const emptied = markerOf(member)?.stage === 'exchanged'
+  // Only the write-ahead log shows that etcd has joined (`wal.Exist`). A failed start leaves other files.
+  const joined = emptied && entry !== undefined && member.hasWal
+  // A learner with a name has started before, and cannot start empty again.
+  const isExpected = entry?.isLearner && !entry.name && entry.peerUrls.includes(joiningUrl(member))
+  return {
+    emptied,
+    added: joined || isExpected,
+    joined,
+    started: joined && member.isActive,
+    promoted: joined && !entry.isLearner,
+  }
+}
+
+/** There is no cluster to join, the member lacks certificates, or its data must stay. */
+export const cannotJoin = async (host: Host): Promise<Problem | undefined> => {
+  const member = await inspectMember(host)
+  const { name, status, cluster } = member
+  const [list] = cluster.lists
+  if (!list || !servingPeers(member).length)
+    return refused(`${name} cannot join, because no other member serves`, {
+      next: 'zx runbooks/status.ts\nIf a majority of the members is lost, see docs/restore.md',
+    })
+  if (joinProgress(member).emptied) return missingCertificates([member])
+
+  // A disk may have been mounted while a question was open.
+  if (!(await reasonToJoin(member)))
+    return refused(`Not replacing ${name}: it has its data again`, { next: 'run the same command again' })
+  if (status && !list.members.some(({ id }) => id === status.id))
+    return refused(`Not replacing ${name}: it serves in another cluster`, { next: 'zx runbooks/status.ts' })
+  return firstFailure(
+    missingCertificates([member]),
+    quorumWouldBeLost(member, false, `Not replacing ${name}`),
+  )
+}
+
+/**
+ * The entries that must go before `host` is added: its own old entry, and the dead entries of other joining `hosts`.
+ * etcd adds no member while a voting member is down (`strict-reconfig-check`).
+ */
+export const replacedEntries = async (host: Host, hosts: Host[]): Promise<ListedMember[]> => {
+  const member = await inspectMember(host)
+  const dead = (await joiningMembers(hosts))
+    .filter(other => other.name !== host.name && !other.isActive)
+    .flatMap(other => listEntry(other) ?? [])
+    .filter(entry => !isConnected(member.cluster, entry))
+  return dead.concat(listEntry(member) ?? [])
+}
+
+/** The settings for the first start. `initial-cluster` must match etcd's member list, not the inventory. */
+export const joiningSettings = async (host: Host): Promise<Resource[]> => {
+  const member = await inspectMember(host)
+  const others = (member.cluster.lists[0]?.members ?? []).filter(entry => entry !== listEntry(member))
+  const peers = others.flatMap(({ name, peerUrls }) => peerUrls.map(url => `${name}=${url}`))
+  return settingsFiles(member, tlsPhaseFor(member), {
+    'initial-cluster': [...peers, `${member.name}=${joiningUrl(member)}`].join(),
+    'initial-cluster-state': 'existing',
+  })
+}
+
+/** The member's ID, and the client URLs of all voting members, with commas. Check `notInCluster` first. */
+export const promotionOf = async (host: Host): Promise<{ id: string; voters: string }> => {
+  const member = await inspectMember(host)
+  const voters = member.cluster.lists[0]!.members.filter(({ isLearner }) => !isLearner)
+  return { id: listEntry(member)!.id, voters: voters.flatMap(({ clientUrls }) => clientUrls).join() }
+}
+
+/** The etcd on this host is not the member that the cluster lists under its name. */
+export const notInCluster = async (host: Host): Promise<Problem | undefined> => {
+  const member = await inspectMember(host)
+  if (member.status && member.status.id === listEntry(member)?.id) return
+  return refused(`${member.name} was started, but has not joined the cluster`, {
+    state: `the join of ${member.name} is not finished`,
+    next: 'zx runbooks/status.ts',
+  })
+}

@@ -1,0 +1,66 @@
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { listed } from '../../../lib/util/text.ts'
+import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
+import { hostAt, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
+import { type ClusterState, inspectMember, serving } from '../../etcd/cluster/state.ts'
+import type { HostSpec } from '../../etcd/inventory/cluster.ts'
+import { url } from '../../etcd/inventory/formats.ts'
+import { halfRetired } from './former-machines.ts'
+
+// Members that the inventory no longer lists. The commands are in runbooks/11-members.ts.
+
+/** A member that never started has only an ID. */
+export const nameOrId = ({ name, id }: ListedMember): string => name || id
+
+/** Whether any serving member has a connection to this member. */
+export const isConnected = (state: ClusterState, { id }: ListedMember): boolean =>
+  serving(state).some(member => member.status!.links.includes(id))
+
+/** False for a learner, and for a member that is down or never started. Such a member blocks every join. */
+export const votes = (state: ClusterState, entry: ListedMember): boolean =>
+  !entry.isLearner && entry.name !== '' && isConnected(state, entry)
+
+/** The hosts of unlisted members, and of members that an interrupted run has removed. They use the first member's ssh settings. */
+export const leavingHosts = async (state: ClusterState): Promise<HostSpec[]> => {
+  const removed = (await halfRetired(state)).map(({ name, address }) => ({
+    name,
+    clientUrls: [url('https', address, state.etcd.clientPort)],
+  }))
+  return [...unlistedMembers(state), ...removed].flatMap(entry => hostAt(state.members[0]!, entry) ?? [])
+}
+
+/** Whether the member of a leaving host is gone from the member list. False if there is no list. */
+export const isRemoved = (state: ClusterState, host: Host): boolean =>
+  state.lists.length > 0 && !unlistedMembers(state).some(({ name }) => name === host.name)
+
+/** The members that stay would have no quorum. */
+export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem | undefined> => {
+  const leaving = unlistedMembers(state)
+  if (!leaving.length) return
+  const size = state.lists[0]!.members.filter(entry => !entry.isLearner && !leaving.includes(entry)).length
+  const { healthy, cutLinks } = await readQuorum(state)
+  if (formQuorum(healthy, { voters: size, cutLinks })) return
+  const cut = cutLinks.length ? ', and some cannot connect to each other' : ''
+  return refused(
+    `Without ${listed(leaving.map(nameOrId))}, only ${healthy.length} of ${size} members would serve${cut}`,
+    {
+      next: 'bring the other members back first. To see why they are down:\nzx runbooks/status.ts',
+    },
+  )
+}
+
+/** Without a member list, nothing shows that a removal is safe. */
+export const cannotRemove = async (state: ClusterState): Promise<Problem | undefined> =>
+  state.lists.length
+    ? noQuorumAfterRemoval(state)
+    : refused('Cannot remove a member, because the cluster has no leader', { next: 'zx runbooks/status.ts' })
+
+/** Whether this host runs the leaving member, and the remaining members can commit the removal without its vote. */
+export const canStopBeforeRemoval = async (host: Host, entry: ListedMember): Promise<boolean> => {
+  const { cluster, isActive, status } = await inspectMember(host)
+  if (!cluster.lists.length || !isActive || status?.id !== entry.id) return false
+  const found = await readQuorum(cluster)
+  return formQuorum(found.healthy, found)
+}

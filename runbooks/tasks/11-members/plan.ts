@@ -1,0 +1,82 @@
+import { notice, warning } from '../../../lib/errors/problem.ts'
+import { byHand } from '../../../lib/ssh/arguments.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed } from '../../../lib/util/text.ts'
+import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
+import { listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { type ClusterState, inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
+import { backupTimer, UNIT } from '../../etcd/inventory/paths.ts'
+import { CA_KINDS, isProvided } from '../../etcd/pki/ca.ts'
+import { readSerialRecord, serialsOf } from '../../etcd/pki/serial-record.ts'
+import { hasNewPeerAddress } from '../../etcd/service/restart.ts'
+import { reasonToJoin } from './joining.ts'
+import { isRemoved } from './leaving.ts'
+
+const NONE = '–'
+
+/** Shows what 11-members will do to each member and to its certificates. `leaving`: the hosts of unlisted members. */
+export const showPlan = async ({ cluster, members, table, report }: Run, leaving: Host[]): Promise<void> => {
+  const state = await inspect(cluster)
+  const rows = [
+    ...(await onAll(membersOf(state, members), async member => [
+      member.name,
+      roleOf(member),
+      member.address,
+      await actionFor(member),
+    ])),
+    ...unlistedMembers(state).map(entry => [entry.name || '(not started)', addressOf(entry), NONE, 'leaves']),
+  ]
+  if (rows.some(row => row.at(-1) !== NONE))
+    table({ columns: ['member', 'now', 'wanted', 'what happens'], rows })
+  await report(leaving.map(cannotRetire), revocationNotes(state, leaving))
+}
+
+const addressOf = ({ peerUrls: [url = ''] }: ListedMember) => url.replace(/^https?:\/\/|:\d+$/g, '')
+
+const roleOf = (member: Member) => {
+  const { status } = member
+  if (status) return status.isLeader ? 'serves (leader)' : status.isLearner ? 'learner' : 'serves'
+  const entry = listEntry(member)
+  return entry ? `${addressOf(entry)}, does not answer` : NONE
+}
+
+const actionFor = async (member: Member) =>
+  (await reasonToJoin(member)) ?? (hasNewPeerAddress(member) ? 'moves' : NONE)
+
+const cannotRetire = (host: Host) =>
+  host.unreachable &&
+  notice(`${host.name} can't be reached. If its machine comes back, etcd exits there automatically. Then run:
+${byHand(host, `systemctl disable ${UNIT} ${backupTimer}`)}`)
+
+/** Announces the revocation, and warns about certificates that it cannot cover. */
+const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
+  const stillMembers = leaving.filter(host => !isRemoved(state, host))
+  const known = (await readSerialRecord(state, stillMembers)).map(({ name }) => name)
+  const replaced = await hostsWhere(
+    reachable(state.members),
+    async member => listEntry(member)?.name && !(await serialsOf(member)).length,
+  )
+  const going = [...unlistedMembers(state), ...replaced].flatMap(({ name }) => name || [])
+  if (!going.length || !known.length) return
+  return [
+    going.map(name =>
+      known.includes(name)
+        ? notice(`The certificates of the old ${name} will be revoked. All clients then reconnect once.`)
+        : warning(
+            `The certificates of the old ${name} were never recorded. They stay valid until the CAs are replaced.`,
+            { next: 'zx runbooks/12-rotate-certificates.ts --ca   # after this run' },
+          ),
+    ),
+    CA_KINDS.some(kind => isProvided(state, kind)) &&
+      warning(
+        `Certificates of ${listed(going)} from pki.from stay valid if another host uses them or their serial number is short.`,
+        { next: 'follow "Machines that leave" in docs/certificates.md' },
+      ),
+    Boolean(state.etcd.config['peer-crl-file']) &&
+      warning(
+        `The peer certificates of ${listed(going)} stay valid, because etcd.config sets its own peer-crl-file.`,
+        { next: 'add them to that file on every member' },
+      ),
+  ]
+}

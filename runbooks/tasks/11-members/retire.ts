@@ -1,0 +1,68 @@
+import { notice, stopIf } from '../../../lib/errors/problem.ts'
+import { scriptOf } from '../../../lib/steps/ensure.ts'
+import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { noCopyService } from '../../etcd/backup/restic/service.ts'
+import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
+import { dataDirectory } from '../../etcd/inventory/paths.ts'
+import { revokeSerials } from '../../etcd/pki/revocation.ts'
+import { timestampOf } from '../../etcd/service/marker.ts'
+import { oldDataPath, renameData, stopMember } from '../../etcd/service/replace-data.ts'
+import { etcdService } from '../../etcd/service/restart.ts'
+import { formerCertificates, isReused } from './former-machines.ts'
+import { cannotRemove, isRemoved } from './leaving.ts'
+
+// The last steps of 11-members for machines that have left the cluster.
+
+/** Disables etcd and its backups on the hosts of removed members. */
+export async function retireHosts({ cluster, options, change, report }: Run, leaving: Host[]) {
+  // During an election there is no member list that shows who was removed.
+  if (leaving.length && !options.dryRun)
+    await stopIf(waitFor(cluster, async () => cannotRemove(await inspect(cluster))))
+  const removed = await hostsWhere(await inspectMembers(reachable(leaving)), async host => {
+    if (!options.dryRun && !isRemoved(host.cluster, host)) return false
+    return (host.isActive || host.hasData) && !(await isReused(host))
+  })
+  const timestamp = timestampOf(new Date())
+  // This file would raise alerts about the certificates of the host.
+  const metrics = `${cluster.monitoring.textfiles}/etcd.prom`
+
+  await change('Stop etcd and rename the data of removed members', removed, async host => {
+    if (await isEnabled(host, 'etcd-backup.timer')) await host.change`disable_unit etcd-backup.timer`
+    await host.change`pause_backups etcd-backup.timer etcd-backup.service`
+    if (await host.file(metrics)) await host.change`remove_file ${metrics}`
+    const copyService = await noCopyService(host)
+    if (copyService) await host.change`${scriptOf([copyService])}`
+    await host.change`
+      disable_unit etcd.service
+      ${stopMember(host)}
+      ${renameData(host, timestamp)}`
+    if (host.hasData) await report(keptData(host, timestamp))
+  })
+}
+
+/** Revokes the certificates of removed and replaced machines, with a rolling change. */
+export async function revokeCertificates(run: Run) {
+  const former = await formerCertificates(await inspect(run.cluster))
+  if (!former.length) return
+  const owners = [...new Set(former.filter(({ isRevoked }) => !isRevoked).map(({ name }) => name))]
+  if (owners.length)
+    await run.agree(
+      `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed(owners)}?`,
+    )
+  const revoked = () => revokeSerials(former.map(({ serial }) => serial))
+  await run.rolling('Revoke the certificates of former machines', run.members, revoked, etcdService(run))
+}
+
+/** Whether the unit starts at boot. */
+export async function isEnabled(host: Host, unit: string) {
+  return (await host.unit(unit)).UnitFileState === 'enabled'
+}
+
+/** A notice with the new name of the data directory. */
+export function keptData(host: Host, timestamp: string) {
+  const path = oldDataPath(dataDirectory(host.cluster, host), timestamp)
+  return notice(`${host.name} keeps its old data in ${path}`)
+}

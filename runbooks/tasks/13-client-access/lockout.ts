@@ -1,0 +1,169 @@
+import { posix, relative } from 'node:path'
+import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { linesOf, listed } from '../../../lib/util/text.ts'
+import { type ClientFolder, clientFolders } from '../../etcd/clients/access.ts'
+import {
+  canDemote,
+  type Patroni,
+  patroniInKnownNamespaces,
+  patroniPrefixes,
+  pauseAdvice,
+  readPatroni,
+} from '../../etcd/clients/patroni.ts'
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
+
+// The programs that authentication can lock out, detected by their keys.
+// Patroni and APISIX use etcd's HTTP gateway, where only a password can log in. They may not start with a password while
+// authentication is off (Patroni #3525). So they get their folders after the switch, and kube-apiserver before it.
+
+const TITLES = { patroni: 'Patroni', apisix: 'APISIX', kubernetes: 'Kubernetes' }
+const REGISTRY = '/registry/'
+const CONFIRM = 'zx runbooks/13-client-access.ts --clients-updated'
+const state = 'authentication is still off, and every client keeps working'
+
+/** A program that has keys in the cluster. */
+export type DetectedClient = {
+  program: keyof typeof TITLES
+  prefix: string
+  /** Its folder, relative to the inventory. Undefined if no entry under `access` fits. */
+  folder?: string
+  patroni?: Patroni
+}
+
+/** `Patroni (/service/main/) and APISIX (/apisix/)` */
+export const describeClients = (clients: DetectedClient[]): string =>
+  listed(clients.map(({ program, prefix }) => `${TITLES[program]} (${prefix})`))
+
+const folderFor = (cluster: ClusterSpec, program: DetectedClient['program'], prefix: string) => {
+  const fits = ({ access }: ClientFolder) =>
+    ({
+      // A namespace that includes the scope would move Patroni to other keys.
+      patroni: access.patroni && prefix.startsWith(access.patroni) && prefix !== access.patroni,
+      apisix: access.apisix === prefix,
+      kubernetes: access.kubernetes,
+    })[program]
+  const paths = clientFolders(cluster)
+    .filter(fits)
+    .map(({ path }) => relative(cluster.inventory.directory, path))
+  return paths.join(' or ') || undefined
+}
+
+const readKeys = async (member: Host) => {
+  const keys = linesOf(await member.output('client_keys'))
+  return { keys, isComplete: keys.at(-1) === 'complete' }
+}
+
+/** Listing the keys of a large database can time out. Clients may then be missing. */
+export const detectClients = async (member: Host): Promise<DetectedClient[]> => {
+  const { keys, isComplete } = await readKeys(member)
+  const client = (program: DetectedClient['program'], prefix: string) => ({
+    program,
+    prefix,
+    folder: folderFor(member.cluster, program, prefix),
+  })
+  const apisix = keys.flatMap(
+    key => (/^(\/apisix\/)/.exec(key) ?? /^(.*\/)plugin_metadata\//.exec(key))?.[1] ?? [],
+  )
+  const clusters = isComplete
+    ? await Promise.all(patroniPrefixes(keys).map(prefix => readPatroni(member, prefix)))
+    : ((await patroniInKnownNamespaces(member)) ?? [])
+  return [
+    ...clusters.map(patroni => ({ ...client('patroni', patroni.prefix), patroni })),
+    ...[...new Set(apisix)].map(prefix => client('apisix', prefix)),
+    ...(keys.some(key => key.startsWith(REGISTRY)) ? [client('kubernetes', REGISTRY)] : []),
+  ]
+}
+
+/** The lines under `access` that these clients need. */
+const accessLines = (clients: DetectedClient[]): string => {
+  const lines = clients.map(({ program, prefix }) => {
+    if (program === 'kubernetes') return 'kubernetes: { kubernetes: true }'
+    const value = program === 'patroni' ? posix.join(prefix, '../') : prefix
+    const name = [...new Set([program, ...(value.toLowerCase().match(/[a-z\d]+/g) ?? [])])].join('-')
+    return `${name}: { ${program}: ${value} }`
+  })
+  return [...new Set(lines)].join('\n')
+}
+
+/** The operator's next step before authentication can be switched on. `isUpdated` confirms what the keys cannot show. */
+export const wouldBeLockedOut = async (member: Host, isUpdated: boolean): Promise<Problem | undefined> => {
+  const clients = await detectClients(member)
+  if (isUpdated) return notPaused(clients)
+  if ((await readKeys(member)).isComplete)
+    return notListed(clients) ?? needsCertificate(clients) ?? notPaused(clients)
+  return refused(`Cannot list the keys on ${member.name} to look for Patroni, APISIX and Kubernetes`, {
+    because: 'the request failed or timed out',
+    state,
+    next: `run this again. Or prepare the clients as in docs/clients.md, pause Patroni, and skip this check:\n${CONFIRM}`,
+  })
+}
+
+const notListed = (clients: DetectedClient[]) => {
+  const missing = clients.filter(({ folder }) => !folder)
+  if (!missing.length) return
+  return refused(`Authentication would lock out ${describeClients(missing)}`, {
+    because: 'these keys exist, but no client under access is listed with this program and prefix',
+    state,
+    next: `add this under access in the inventory. Use the namespace or prefix that the client has now. Then run this again:
+${accessLines(missing)}
+If these keys are no longer used, or you manage their users yourself:
+${CONFIRM}`,
+  })
+}
+
+const needsCertificate = (clients: DetectedClient[]) => {
+  const kubernetes = clients.find(({ program }) => program === 'kubernetes')
+  if (!kubernetes) return
+  return refused(`kube-apiserver needs the certificate in ${kubernetes.folder} before authentication is on`, {
+    because:
+      'a certificate with another name loses access, and etcd does not report which certificate a client uses',
+    state,
+    next: `follow the README.md in that folder on each control plane node. When every kube-apiserver uses these files:\n${CONFIRM}`,
+  })
+}
+
+const notPaused = (clients: DetectedClient[]) => {
+  const active = clients.filter(({ patroni }) => patroni && canDemote(patroni))
+  if (!active.length) return
+  return refused(`${describeClients(active)} must be paused on every node before authentication is on`, {
+    because:
+      'Patroni cannot reach etcd until it restarts with a password. Without a pause, it makes PostgreSQL read-only',
+    state,
+    next: `pause Patroni, then run the same command again. Do not give Patroni its password yet.
+${pauseAdvice(active.map(({ patroni }) => patroni!))}`,
+  })
+}
+
+/** What a client still needs once authentication is on. `isNew`: this run has switched it on. */
+export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem | undefined => {
+  const { program, folder, patroni } = client
+  const name = describeClients([client])
+  const configure = folder
+    ? `follow the README.md in ${folder}`
+    : 'set a password and a certificate without a common name'
+  if (patroni?.isPaused)
+    return warning(
+      `${name} is paused${patroni.hasLeader ? '' : ' and has no leader'}, so PostgreSQL has no automatic failover`,
+      {
+        next: `On each node that has no password yet, replicas first: ${configure}. Then restart only Patroni, so that PostgreSQL keeps running:
+systemctl restart patroni
+Wait until this shows every node and a leader. An earlier resume can promote a second primary:
+patronictl list
+Then end the pause:
+patronictl resume --wait`,
+      },
+    )
+  if (program === 'kubernetes' || patroni?.nodes.length) return
+  if (!folder)
+    return warning(`Authentication is on, so ${name} cannot connect without a password`, {
+      next: `If it is locked out now, see docs/clients.md, “End a lockout”. To create a password, add this under access in the inventory, then run this again:\n${accessLines([client])}`,
+    })
+  if (!patroni && !isNew) return
+  return warning(
+    `${name} ${patroni ? 'is stopped or locked out' : 'cannot read or change routes until it has its password'}`,
+    {
+      next: `On each node, ${configure}. Then restart ${TITLES[program]} there.`,
+    },
+  )
+}

@@ -1,0 +1,75 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { type Script, sh } from '../../../lib/steps/script.ts'
+import {
+  clientFolders,
+  describeAccess,
+  type Permission,
+  permissionsFor,
+  revokedClients,
+  roleOf,
+  usesGateway,
+} from '../../etcd/clients/access.ts'
+import { addUser, isPasswordRejected, resetPassword } from '../../etcd/clients/passwords.ts'
+import { adminUsers, readUsersAndRoles } from '../../etcd/clients/users.ts'
+import type { Access } from '../../etcd/inventory/cluster.ts'
+import { ADMIN_USER } from '../../etcd/pki/profiles.ts'
+
+/**
+ * The users and roles of the inventory, as resources for `ensure`. Users of revoked clients are deleted.
+ * Admins keep full access, even if the inventory lists or drops a client with the same name.
+ */
+export async function allUsers(member: Host, alsoRevoked: string[] = []): Promise<Resource[]> {
+  const admins = await adminUsers(member)
+  const clients = Object.entries(member.cluster.access ?? {})
+  return [
+    ...(clients.length ? admins.map(name => user(name, { all: true, read: [], write: [] })) : []),
+    ...clients.filter(([name]) => !admins.includes(name)).map(([name, access]) => user(name, access)),
+    ...[...revokedClients(member.cluster), ...alsoRevoked]
+      .filter(name => !admins.includes(name))
+      .map(deletedUser),
+  ]
+}
+
+function user(name: string, access: Access): Resource {
+  return async member => {
+    const { users, roles } = await readUsersAndRoles(member)
+    const role = roleOf(name, access)
+    const granted = users.get(name) ?? []
+    const commands: Script[] = []
+    const folder = usesGateway(access) && clientFolders(member.cluster).find(({ user }) => user === name)
+    if (!users.has(name)) commands.push(folder ? addUser(folder) : sh`etcdctl user add ${name} --no-password`)
+    if (!access.all) commands.push(...updateRole(role, permissionsFor(access), roles.get(role)))
+    if (!granted.includes(role)) commands.push(sh`etcdctl user grant-role ${name} ${role}`)
+    for (const other of granted)
+      if (other !== role && name !== ADMIN_USER) commands.push(sh`etcdctl user revoke-role ${name} ${other}`)
+    const isRejected = folder && users.has(name) && (await isPasswordRejected(member, folder))
+    if (isRejected) commands.push(resetPassword(folder))
+    if (!commands.length) return
+    const how = `may ${describeAccess(access)}${isRejected ? ', with a new password' : ''}`
+    return { resource: `user ${name}`, how, script: sh`${commands}` }
+  }
+}
+
+function updateRole(role: string, wanted: Permission[], current?: Permission[]): Script[] {
+  const commands = current ? [] : [sh`etcdctl role add ${role}`]
+  for (const { type, range } of wanted)
+    if (!current?.some(old => isDeepStrictEqual(old, { type, range })))
+      commands.push(sh`etcdctl role grant-permission ${role} ${type} ${range}`)
+  for (const { range } of current ?? [])
+    if (!wanted.some(kept => isDeepStrictEqual(kept.range, range)))
+      commands.push(sh`etcdctl role revoke-permission ${role} ${range}`)
+  return commands
+}
+
+function deletedUser(name: string): Resource {
+  return async member => {
+    const { users, roles } = await readUsersAndRoles(member)
+    const commands: Script[] = []
+    if (users.has(name)) commands.push(sh`etcdctl user delete ${name}`)
+    if (roles.has(name)) commands.push(sh`etcdctl role delete ${name}`)
+    if (!commands.length) return
+    return { resource: `user ${name}`, how: 'remove', script: sh`${commands}` }
+  }
+}

@@ -1,0 +1,161 @@
+import { dirname, join } from 'node:path'
+import { refused, usage } from '../../../lib/errors/problem.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { names } from '../../../lib/util/text.ts'
+import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
+import type { Member } from '../../etcd/cluster/state.ts'
+import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import type { Settings } from '../../etcd/config/etcd-yaml.ts'
+import { asYaml, nanoseconds } from '../../etcd/config/formats.ts'
+import type { ClusterSpec, HostSpec } from '../../etcd/inventory/cluster.ts'
+import { configProblems } from '../../etcd/inventory/etcd-keys.ts'
+import { typeOf } from '../../etcd/inventory/etcd-values.ts'
+import { nameRule } from '../../etcd/inventory/formats.ts'
+import { read } from '../../etcd/inventory/load.ts'
+import { program } from '../../etcd/inventory/paths.ts'
+import { compareVersions } from '../../etcd/inventory/releases.ts'
+import { tlsUsage } from './checks.ts'
+
+export const USE_OWN_FOLDER = 'give this cluster its own folder: --hosts adopted/hosts.yaml'
+
+/** A cluster with only the member that --from names, such as `admin@10.0.0.11`. @throws Problem exit 2 */
+export const clusterAt = (from: string, file: string): ClusterSpec => {
+  const [, user, address] = /^(?:(.*)@)?(.*)$/.exec(from)!
+  const found = { members: { first: address }, ...(user && { ssh: { user } }) }
+  const [cluster] = attempt(() => read(JSON.stringify({ clusters: { found } }), file)) ?? []
+  if (!cluster) throw usage(`--from ${from} is not an address`, { next: 'name one member: --from 10.0.0.11' })
+  const members = cluster.members.map(member => ({ ...member, name: address! }))
+  const etcd = { ...cluster.etcd, version: '' }
+  return { ...cluster, name: `etcd on ${address}`, members, etcd, warnings: [] }
+}
+
+const isLocal = (address: string): boolean => /^(localhost|127\..*|::1?|0\.0\.0\.0)$/.test(address)
+
+/** The hosts of the other entries in a member's list. */
+export const peersOf = (member: Member): HostSpec[] =>
+  (member.status?.list?.members ?? []).flatMap(({ id, name, clientUrls, peerUrls }) => {
+    // etcd advertises localhost to clients by default.
+    const urls = [...clientUrls, ...peerUrls].filter(url => !isLocal(hostIn(url)))
+    const host = id !== member.status?.id && hostAt(member, { name, clientUrls: urls })
+    return host ? { ...host, name: host.address } : []
+  })
+
+/** The unmanaged members with their inventory names. Invalid or duplicate names become etcd1, etcd2 and so on. */
+export const nameMembers = (hosts: Member[]) => {
+  const entries = hosts[0]?.status?.list?.members ?? []
+  const validNames = new Set(entries.map(({ name }) => name).filter(name => !nameRule(name)))
+  const members = entries.flatMap((entry, at) => {
+    const host = hosts.find(({ status }) => status?.id === entry.id)
+    if (!host?.unmanaged) return []
+    const name = validNames.size === entries.length ? entry.name : `etcd${at + 1}`
+    return { ...host.status!, name, host, etcd: host.unmanaged, peerAddress: hostIn(entry.peerUrls[0]!) }
+  })
+  return members.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+export type NamedMember = ReturnType<typeof nameMembers>[number]
+
+/** Settings that follow from other inventory keys, that only a bootstrap reads, or that a managed member does not need. */
+const DERIVED =
+  /^(name|data-dir|wal-dir|.*-urls|initial-.*|discovery.*|proxy|(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls)|logger|log-(outputs?|package-levels)|debug|enable-v2|strict-reconfig-check|force-new-cluster)$/
+
+const customSettings = ({ settings }: UnmanagedProcess) =>
+  Object.entries(settings).filter(([key]) => !DERIVED.test(key))
+
+const yamlValue = (key: string, flag: string): unknown => {
+  const type = typeOf(key)
+  if (type === 'text') return flag
+  if (type === 'boolean') return /^(1|t|true)$/i.test(flag)
+  if (type === 'list') return flag.split(',')
+  if (/^-?\d+$/.test(flag)) return Number(flag)
+  return type === 'duration' ? (nanoseconds(flag) ?? flag) : flag
+}
+
+/** `etcd.config` from the first member, and a comment for each setting that it leaves out. */
+const configOf = (members: NamedMember[], version: string) => {
+  const { etcd } = members[0]!
+  // Compaction stays off unless it was on. A client may need the history, and kube-apiserver compacts on its own.
+  const config: Settings = { 'auto-compaction-retention': '0' }
+  for (const [key, flag] of customSettings(etcd)) config[key] = yamlValue(key, flag)
+
+  const comments: string[] = []
+  for (const { key, problem } of configProblems({ version, style: 'file', config } as never)) {
+    delete config[key]
+    comments.push(`Not imported: ${key}: ${etcd.settings[key]} ${problem}`)
+  }
+  for (const member of members)
+    for (const [key, flag] of customSettings(member.etcd))
+      if (flag !== etcd.settings[key]) comments.push(`${member.name} had ${key}: ${flag}`)
+  return { config, comments }
+}
+
+/** The data must stay on its disk. So this is the data directory itself, or its parent if that belongs to etcd. */
+const dataBaseOf = ({ data }: UnmanagedProcess): string =>
+  /\/default$|\.etcd$/.test(data) && /etcd/.test(dirname(data)) ? dirname(data) : data
+
+/** The cluster's name, its YAML for the inventory and, with TLS, the relative folder for its certificates. */
+export const inventoryEntry = (members: NamedMember[]) => {
+  const { etcd, host } = members[0]!
+  const token = etcd.settings['initial-cluster-token'] ?? ''
+  const name = nameRule(token) || token.startsWith('etcd-cluster') ? 'etcd' : token
+  const { version } = members.toSorted((a, b) => compareVersions(b.version, a.version))[0]!
+  const { config, comments } = configOf(members, version)
+  const pkiFolder = tlsUsage(etcd) === 'tls' ? join('pki', name, 'adopted') : undefined
+  const addresses = members.map(({ name, host: { address }, peerAddress }) => [
+    name,
+    peerAddress === address || isLocal(peerAddress) ? address : { address, peerAddress },
+  ])
+  const cluster = {
+    members: Object.fromEntries(addresses),
+    ssh: host.ssh.user && { user: host.ssh.user },
+    etcd: {
+      version,
+      clientPort: Number(listenUrl(host, etcd).port),
+      peerPort: Number(/:(\d+)(,|$)/.exec(etcd.settings['listen-peer-urls'] ?? '')?.[1] ?? 2380),
+      dataBase: dataBaseOf(etcd),
+      walBase: etcd.wal && dirname(etcd.wal),
+      config,
+    },
+    install: etcd.binary === program('etcd') ? { from: 'package' } : undefined,
+    // With one CA, any client can impersonate a member. Preventing that is a separate change, after the adoption.
+    pki: pkiFolder && { from: pkiFolder, guardPeers: false },
+  }
+  const header = [`Found by 17-adopt on ${names(members.map(member => member.host))}.`, ...comments]
+    .map(comment => `# ${comment.replace(/\s+/g, ' ')}\n`)
+    .join('')
+  return { name, pkiFolder, yaml: header + asYaml(JSON.stringify({ [name]: cluster })) }
+}
+
+/** The certificates and keys on the hosts, each with the file name that `pki.from` expects. */
+export const certificateFiles = (members: NamedMember[]) => {
+  const { etcd, host } = members[0]!
+  const [certificate, key] = clientPair(etcd)
+  return [
+    { host, path: etcd.settings['trusted-ca-file']!, name: 'client-ca.pem' },
+    { host, path: etcd.settings['peer-trusted-ca-file']!, name: 'peer-ca.pem' },
+    { host, path: certificate, name: 'admin.pem' },
+    { host, path: key, name: 'admin-key.pem' },
+    ...members.flatMap(({ name, host, etcd: { settings } }) => [
+      { host, path: settings['cert-file']!, name: `${name}-server.pem` },
+      { host, path: settings['key-file']!, name: `${name}-server-key.pem` },
+      { host, path: settings['peer-cert-file']!, name: `${name}-peer.pem` },
+      { host, path: settings['peer-key-file']!, name: `${name}-peer-key.pem` },
+    ]),
+  ]
+}
+
+/** The inventory's text with the entry appended, unless it is there. @throws Problem exit 5 if the result would be invalid */
+export const withEntry = (file: string, name: string, yaml: string, before = 'clusters:\n'): string => {
+  const indent = /^clusters:.*\n(?:[ \t]*(?:#.*)?\n)*( +)/m.exec(before)?.[1] ?? '  '
+  const entry = yaml.replace(/^(?=.)/gm, indent)
+  if (before.includes(entry)) return before
+  const after = `${before.trimEnd()}\n${entry}`
+  const isTaken = attempt(() => read(before, file))?.some(cluster => cluster.name === name)
+  if (!isTaken && attempt(() => read(after, file))) return after
+  throw refused(`Cannot add the cluster ${name} to ${file}`, {
+    because: isTaken
+      ? 'the file has a cluster with that name'
+      : 'the file is invalid, or not in YAML block style',
+    output: yaml,
+    next: USE_OWN_FOLDER,
+  })
+}

@@ -1,0 +1,180 @@
+import {
+  allProblems,
+  type Details,
+  firstFailure,
+  type Problem,
+  type Problems,
+  refused,
+  warning,
+} from '../../../lib/errors/problem.ts'
+import { textOf } from '../../../lib/resources/local-files.ts'
+import { byHand } from '../../../lib/ssh/arguments.ts'
+import { BOOT_ID } from '../../../lib/steps/boot.ts'
+import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed, names } from '../../../lib/util/text.ts'
+import { clientsOf } from '../../etcd/clients/endpoints.ts'
+import { canDemote, patroniInKnownNamespaces, pauseAdvice } from '../../etcd/clients/patroni.ts'
+import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
+import { notServing } from '../../etcd/cluster/writes.ts'
+import { readPackages } from '../../etcd/install/packages.ts'
+import { hostsOf } from '../../etcd/inventory/cluster.ts'
+import { firewallUnit, haproxyUnit, keepalivedUnit, UNIT } from '../../etcd/inventory/paths.ts'
+import { backendsDown } from '../../etcd/network/haproxy.ts'
+import { cannotRestart, quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
+import { diskProblems, NEXT_BOOT } from '../00-preflight/disks.ts'
+import { serviceProblems } from '../00-preflight/services.ts'
+import { hostsOn, rolesOf } from './machine.ts'
+
+const STATUS = 'zx runbooks/status.ts'
+
+/** The first reason why this machine must not go down now. */
+export const cannotReboot = async (run: Run, machine: Host): Promise<Problem | undefined> => {
+  const { allowDowntime, own } = run.options
+  const { loadBalancer } = rolesOf(machine)
+  const member = machine.role === 'member' && (await inspectMember(machine))
+  return firstFailure(
+    isOwnMachine(run, machine),
+    reachable(hostsOf(run.cluster)).map(isShuttingDown),
+    member && quorumWouldBeLost(member, allowDowntime, `Not rebooting ${machine.name}`),
+    otherHostDown(run, machine),
+    hostsOn(machine).map(wouldNotStart),
+    member && [cannotRestart(member, allowDowntime), own.has('upgrade') && etcdNotHeld(member)],
+    !allowDowntime && [hasPatroniPrimary(run, machine), loadBalancer && cutsOffClients(loadBalancer)],
+  )
+}
+
+/** A member or a load balancer does not serve clients. */
+export const hostDown = async (host: Host): Promise<Problem | undefined> => {
+  if (host.role === 'member') return notServing(await inspectMember(host))
+  const stopped = unitsOf(host).map(
+    async unit =>
+      (await host.unit(unit)).ActiveState !== 'active' &&
+      refused(`${unit} is not running on ${host.name}`, { next: 'zx runbooks/07-haproxy.ts' }),
+  )
+  return firstFailure(stopped, backendsDown(host))
+}
+
+/** A warning that names the clients of a load balancer whose address no other load balancer takes over. */
+export const clientOutage = async (machine: Host): Promise<Problem | undefined> => {
+  const { loadBalancer } = rolesOf(machine)
+  if (!loadBalancer) return
+  const hasStandby = (await standbysOf(loadBalancer)).length > 0
+  if (hasStandby && machine.cluster.virtualAddress) return
+  const { name } = loadBalancer
+  const effect = hasStandby
+    ? `Clients that use only ${name} get no answer while it reboots`
+    : `${name} is the only load balancer. Its clients get no answer while it reboots`
+  return warning(`${effect}. Connected now: ${listed(await clientsOf(loadBalancer)) || 'none'}`)
+}
+
+/** The other load balancers that serve. */
+export const standbysOf = (host: Host): Promise<Host[]> =>
+  hostsWhere(reachable(host.cluster.loadBalancers), async other => other !== host && !(await hostDown(other)))
+
+const unitsOf = ({ role, cluster }: Host) =>
+  role === 'member' ? [UNIT] : [haproxyUnit, ...(cluster.virtualAddress ? [keepalivedUnit] : [])]
+
+const notRebooting = ({ name }: Host, reason: string, details: Details) =>
+  refused(`Not rebooting ${name}: ${reason}.`, { ...details, state: `${name} was not rebooted` })
+
+const otherHosts = ({ hosts }: Run, { machine }: Host) => hosts.filter(host => host.machine !== machine)
+
+/** The last lines of `next`. Empty if the run has no other machine. */
+const leaveOut = (run: Run, host: Host) => {
+  const others = otherHosts(run, host).map(({ name }) => name)
+  return others.length ? `\nTo leave out ${host.name}, add:\n--limit ${others}` : ''
+}
+
+/** A Docker container has the boot ID of its host, so this also detects a run in a container. */
+const isOwnMachine = async (run: Run, machine: Host) =>
+  (await machine.text(BOOT_ID)) === textOf(BOOT_ID) &&
+  notRebooting(machine, 'this command runs on it', {
+    because: 'the run would end, and could not check the cluster afterwards',
+    next: `run the command on another machine.${leaveOut(run, machine)}`,
+  })
+
+/** etcd can still serve while systemd stops other units, for example after a killed run. */
+const isShuttingDown = async (host: Host) =>
+  (await host.output('systemctl show -p SystemState --value')) === 'stopping' &&
+  refused(`${host.name} is shutting down`, { next: 'wait until it is back, then run the same command again' })
+
+const otherHostDown = (run: Run, machine: Host) =>
+  otherHosts(run, machine).map(async host => {
+    const problem = await hostDown(host)
+    if (!problem) return
+    return notRebooting(machine, `${host.name} is not healthy`, {
+      because: problem.message,
+      next: `${problem.details.next}${leaveOut(run, host)}`,
+    })
+  })
+
+const wouldNotStart = (host: Host): Problems => [
+  preflightFindings(host),
+  [...unitsOf(host), firewallUnit].map(
+    async unit =>
+      (await hasUnverifiedChange(host, unit)) &&
+      notRebooting(host, `the last change of ${unit} is not verified`, {
+        because: 'a run was interrupted, and the unit may not start with its new files',
+        next: 'run the interrupted command again, or:\nzx runbooks/all.ts',
+      }),
+  ),
+  unitsOf(host).map(
+    async unit =>
+      (await host.unit(unit)).UnitFileState !== 'enabled' &&
+      notRebooting(host, `${unit} is not enabled`, {
+        because: 'the unit would not start at boot',
+        next: byHand(host, `systemctl enable ${unit}`),
+      }),
+  ),
+]
+
+/** Some of these are only warnings in 00-preflight, because they do no harm until a reboot. */
+const preflightFindings = async (host: Host) => {
+  const inspected = host.role === 'member' ? await inspectMember(host) : host
+  const services = (await allProblems(serviceProblems(inspected))).filter(({ level }) => level !== 'info')
+  const disks = (await allProblems(diskProblems(inspected))).filter(({ kind }) => kind === NEXT_BOOT)
+  return [...services, ...disks].map(({ message, details }) => notRebooting(host, message, details))
+}
+
+const etcdNotHeld = async (member: Host) => {
+  if (member.cluster.install.from !== 'package') return
+  const unheld = (await readPackages(member)).packages.filter(({ isHeld }) => !isHeld)
+  if (!unheld.length) return
+  return refused(`--upgrade could change the version of etcd on ${member.name}`, {
+    because: `these packages are not held: ${names(unheld)}`,
+    next: 'zx runbooks/01-install.ts   # holds them',
+  })
+}
+
+const hasPatroniPrimary = async (run: Run, machine: Host) =>
+  (await machine.output('runs_patroni_primary')) !== undefined &&
+  notRebooting(machine, 'it runs the PostgreSQL primary of a Patroni cluster', {
+    next: `reboot the other machines first.${leaveOut(run, machine)}
+Then move the primary, and run this again with --limit ${machine.name}:
+patronictl switchover`,
+  })
+
+/** The other load balancers are down, or Patroni uses the only load balancer. */
+const cutsOffClients = async (host: Host) => {
+  if ((await standbysOf(host)).length || (await hostDown(host))) return
+  if (host.cluster.loadBalancers.length > 1)
+    return notRebooting(host, 'no other load balancer serves', {
+      next: `accept an outage with --allow-downtime, or repair another load balancer first:\n${STATUS}`,
+    })
+
+  const clients = await clientsOf(host)
+  const [member] = serving(await inspect(host.cluster))
+  if (!clients.length || !member) return
+  const atRisk = (await patroniInKnownNamespaces(member))?.filter(
+    patroni => canDemote(patroni) && patroni.nodes.some(({ address }) => clients.includes(address)),
+  )
+  if (!atRisk?.length) return
+  return notRebooting(host, 'Patroni uses it, and could demote PostgreSQL', {
+    because: `${host.name} is the only load balancer`,
+    next: `pause Patroni. ${pauseAdvice(atRisk)}
+Then run the same command again. Afterwards, when patronictl list shows a leader:
+patronictl resume --wait`,
+  })
+}

@@ -1,0 +1,151 @@
+import { basename, dirname } from 'node:path'
+import { file, HEADER, isManaged, UNITS } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
+import { noCopyService } from '../../etcd/backup/restic/service.ts'
+import { BINARIES } from '../../etcd/install/manifest.ts'
+import * as paths from '../../etcd/inventory/paths.ts'
+import { noHostsEntries } from '../../etcd/network/hostnames.ts'
+import { noSystemTrust } from '../../etcd/pki/trusted-cas.ts'
+
+// The files of docs/hosts.md. Each machine is searched for all of them, because the inventory may have changed.
+
+const { balancerSsl, sslDirectory } = paths
+const PAIRS = [
+  ...(['server', 'peer', 'client'] as const).map(name => paths.pair(name).directory),
+  balancerSsl.pairDirectory,
+]
+
+/** The names in a directory that match a shell pattern, as paths. */
+export const pathsIn = async (host: Host, directory: string, pattern: string): Promise<string[]> =>
+  linesOf(await host.output(sh`find -H ${directory} -mindepth 1 -maxdepth 1 -name ${pattern}`)).sort()
+
+/** Removes a managed file or link, and restores the file that it replaced. Anything else at that path stays. */
+const asBefore =
+  (path: string, isOwn = isManaged): Resource =>
+  async host => {
+    const copy = `${path}.before`
+    const [found, isOwnFile, before, isOwnCopy] = await Promise.all([
+      host.file(path),
+      isOwn(host, path),
+      host.file(copy),
+      isOwn(host, copy),
+    ])
+    if (found && !isOwnFile) return
+    const change = { resource: `file ${path}`, daemonReload: path.startsWith(UNITS) }
+    if (before && !isOwnCopy)
+      return { ...change, how: 'restore from .before', script: sh`restore_before ${path}` }
+    return found && { ...change, how: 'remove', script: sh`remove_file ${path}` }
+  }
+
+const linkAsBefore = (link: string, isOwnTarget: (target: string) => boolean) =>
+  asBefore(link, async (host, path) => isOwnTarget((await host.file(path))?.target ?? ''))
+
+/** For paths that only these runbooks use. */
+const deleted =
+  (path: string, script = sh`rm -rf ${path}`): Resource =>
+  async host => {
+    const found = await host.file(path)
+    return found && { resource: `${found.type} ${path}`, how: 'remove', script }
+  }
+
+/** CA files have no header. They count as managed next to a managed key pair, so the pairs are removed last. */
+const certificates = async (host: Host): Promise<Resource[]> => {
+  const pairs = await Promise.all(
+    PAIRS.map(link => pathsIn(host, dirname(link), `.${basename(link)}-????????`)),
+  )
+  const caFiles = [paths.clientCaFile, paths.peerCaFile, paths.revokedFile, balancerSsl.ca].filter(path =>
+    pairs.flat().some(pair => dirname(pair) === dirname(path)),
+  )
+  return [
+    ...[...caFiles, paths.discoverySsl].map(path => deleted(path)),
+    ...PAIRS.map(link => linkAsBefore(link, target => target.startsWith(`.${basename(link)}-`))),
+    ...pairs.flat().map(pair => deleted(pair)),
+  ]
+}
+
+const binaries = async (host: Host): Promise<Resource[]> => {
+  const { directory, bin } = host.cluster.install
+  const link = (name: (typeof BINARIES)[number]) =>
+    linkAsBefore(`${bin}/${name}`, to => to === paths.program(name) || to.startsWith(`${directory}/3.`))
+  const release =
+    (path: string): Resource =>
+    async () =>
+      (await host.file(`${path}/.manifest`)) && deleted(path, sh`remove_release ${path}`)(host)
+  return [
+    ...BINARIES.map(link),
+    ...(await pathsIn(host, directory, '3.*')).map(release),
+    ...(await pathsIn(host, directory, '.3.*.new')).map(download => deleted(download)),
+  ]
+}
+
+/** Without the managed unit, an adopted unit or a package's unit could start an empty etcd for the old clients. */
+const blockedOldUnit: Resource = async host => {
+  const oldUnits = [`${paths.unitFile}.before`, `/lib/systemd/system/${paths.UNIT}`]
+  const isReplaced = (await isManaged(host, paths.unitFile)) || (await isManaged(host, paths.guardFile))
+  if (!isReplaced || !(await Promise.all(oldUnits.map(host.file))).some(Boolean)) return
+  const dropIn = `${HEADER}
+# The cluster ${host.cluster.name} was removed. Delete this file to let etcd start without that data.
+[Unit]
+AssertPathExists=${paths.dataDirectory(host.cluster, host)}/member
+`
+  return file(paths.removalGuardFile, dropIn)(host)
+}
+
+const hasBackupMetrics = async (host: Host, path: string) =>
+  (await host.text(path))?.startsWith('etcd_backup_last_success') === true
+
+/** A machine without managed files, except those of the firewall. The services must be stopped first. */
+export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
+  const { cluster } = host
+  const withHeader = [
+    paths.unitFile,
+    paths.guardFile,
+    UNITS + paths.backupTimer,
+    UNITS + paths.backupService,
+    paths.haproxyDropIn,
+    paths.keepalivedDropIn,
+    paths.configFile,
+    paths.environmentFile,
+    paths.profileFile,
+    paths.certificateRecord,
+    paths.wrapperFile(cluster),
+    paths.backupScript(cluster),
+    paths.haproxyConfig,
+    paths.keepalivedConfig,
+    paths.keepalivedCheckScript,
+  ]
+  return [
+    noCopyService,
+    blockedOldUnit,
+    ...withHeader.map(path => asBefore(path)),
+    asBefore(`${cluster.monitoring.textfiles}/etcd.prom`, hasBackupMetrics),
+    ...(await certificates(host)),
+    ...(await binaries(host)),
+    deleted(paths.bootstrapMarker(cluster, host)),
+    deleted(paths.restoredMarker(cluster, host)),
+    deleted(paths.scratchDirectory(cluster, host)),
+    deleted(paths.rebootMarker),
+    noSystemTrust,
+    noHostsEntries,
+  ]
+}
+
+/** The directories to remove if they are empty, the inner ones first. A directory such as /usr/local/bin is left out. */
+export const ownDirectories = (host: Host): string[] => {
+  const { cluster } = host
+  const { bin, directory } = cluster.install
+  return [
+    ...[bin, dirname(paths.backupScript(cluster)), directory].filter(path => path.includes('etcd')),
+    ...[paths.guardFile, paths.haproxyDropIn, paths.keepalivedDropIn, paths.keepalivedCheckScript].map(
+      dirname,
+    ),
+    sslDirectory,
+    paths.etcdDirectory,
+    paths.firewallDirectory,
+    balancerSsl.directory,
+    dirname(balancerSsl.directory),
+  ]
+}

@@ -1,0 +1,85 @@
+import { isAsPackaged, isManaged, UNITS } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { readPackages } from '../../etcd/install/packages.ts'
+import * as paths from '../../etcd/inventory/paths.ts'
+import { configuredVirtualIp, holdsVirtualIp } from '../../etcd/network/virtual-ip.ts'
+
+/** A unit that is stopped and disabled. A unit with unmanaged `settings` keeps running. */
+const stopped =
+  (name: string, settings = UNITS + name): Resource =>
+  async host => {
+    const [{ ActiveState, UnitFileState }, isOwn] = await Promise.all([
+      host.unit(name),
+      isManaged(host, settings),
+    ])
+    if (!isOwn || (ActiveState === 'inactive' && UnitFileState !== 'enabled')) return
+    return {
+      resource: `unit ${name}`,
+      how: 'stop, disable',
+      script: sh`stop_and_disable ${name}`,
+      timeout: 180,
+    }
+  }
+
+/** A keepalived that was killed leaves its address behind. */
+const noVirtualIp: Resource = async host => {
+  const address = await configuredVirtualIp(host)
+  if (!address || !(await holdsVirtualIp(host))) return
+  return { resource: `virtual IP ${address}`, how: 'remove', script: sh`ip address flush to ${address}` }
+}
+
+/** No managed service runs, now or after a reboot. The firewall is not included. */
+export const stoppedServices: Resource[] = [
+  stopped(paths.backupTimer),
+  stopped(paths.backupService),
+  stopped(paths.UNIT),
+  stopped(paths.keepalivedUnit, paths.keepalivedConfig),
+  noVirtualIp,
+  stopped(paths.haproxyUnit, paths.haproxyConfig),
+]
+
+/** Purges a package that `install_package` has recorded, unless it now has another use. */
+const purged =
+  (name: string, hasOtherUse: (host: Host, name: string) => Promise<unknown>): Resource =>
+  async host => {
+    const record = `${paths.installedPackages}/${name}`
+    if (!(await host.file(record))) return
+    const stays = await hasOtherUse(host, name)
+    return {
+      resource: `package ${name}`,
+      how: stays ? 'keep: it has unmanaged settings' : 'purge',
+      script: sh`
+        ${stays ? [] : sh`purge_package ${name}`}
+        remove_file ${record}`,
+      timeout: 600,
+    }
+  }
+
+const hasUnmanaged = (settings: string) => async (host: Host, name: string) =>
+  (await host.file(settings)) &&
+  !(await isManaged(host, settings)) &&
+  !(await isAsPackaged(host, settings, name))
+
+/** etcd's packages stay installed. Debian's purge deletes /var/lib/etcd, and cleanup jobs purge removed packages. */
+const unheldEtcd: Resource = async host => {
+  const manifest = paths.manifestFile(host.cluster)
+  if (!(await host.file(manifest))) return
+  const held = (await readPackages(host)).packages.filter(({ isHeld }) => isHeld).map(({ name }) => name)
+  return {
+    resource: 'packages of etcd',
+    how: 'unhold',
+    script: sh`
+      ${held.length ? sh`unhold_packages ${held}` : []}
+      remove_file ${manifest}`,
+  }
+}
+
+/** Dependencies stay, because `autoremove` would also remove unrelated packages. */
+export const noManagedPackages: Resource[] = [
+  unheldEtcd,
+  purged('keepalived', hasUnmanaged(paths.keepalivedConfig)),
+  purged('haproxy', hasUnmanaged(paths.haproxyConfig)),
+  ...['ufw', 'nftables', 'restic'].map(name => purged(name, host => host.output(sh`other_uses ${name}`))),
+]

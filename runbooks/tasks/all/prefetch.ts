@@ -1,0 +1,97 @@
+import { dirname } from 'node:path'
+import { osPackage } from '../../../lib/resources/packages.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
+import { missingCopyProgram } from '../../etcd/backup/copy.ts'
+import { backupsOn } from '../../etcd/backup/manifest.ts'
+import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/backup/restic/service.ts'
+import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
+import { inspect, leader } from '../../etcd/cluster/state.ts'
+import { refusesWrites } from '../../etcd/cluster/writes.ts'
+import { hostsOf } from '../../etcd/inventory/cluster.ts'
+import * as paths from '../../etcd/inventory/paths.ts'
+import { readDrains } from '../../etcd/network/drain.ts'
+import { revokedOnMembers } from '../../etcd/pki/revocation.ts'
+import { serialsOf } from '../../etcd/pki/serial-record.ts'
+import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
+import { etcdUser } from '../../etcd/service/settings.ts'
+import { findingsOn } from '../00-preflight/findings.ts'
+
+/**
+ * Reads what runbooks 00 to 08 compare, in two round trips instead of twelve.
+ * It only fills the cache. A step reads a fact that is missing here, and reports its own errors.
+ */
+export const prefetch = async (cluster: Cluster): Promise<void> => {
+  const { members, loadBalancers } = cluster
+  await Promise.allSettled([
+    ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host)]),
+    ...members.flatMap(host => [etcdUser(host)(host), serialsOf(host), backupsOn(host)]),
+    ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host)]),
+    ...members.map(readCopyService),
+    revokedOnMembers(cluster),
+    missingCopyProgram(members),
+    inspect(cluster).then(state =>
+      Promise.all([
+        findingsOn([...state.members, ...loadBalancers], { dryRun: true }),
+        conflictingSettings(state.members),
+        leader(state) && refusesWrites(state),
+      ]),
+    ),
+  ])
+}
+
+const readCopyService = async (host: Host) => {
+  const { elsewhere } = host.cluster.backup
+  if (!elsewhere) return noCopyService(host)
+  return Promise.all([compare(host, copyServiceResources(host, elsewhere)), lastCopyOf(host)])
+}
+
+const readFiles = (host: Host) => {
+  const { texts, files, units } = host.role === 'member' ? onMember(host.cluster) : ON_LOAD_BALANCER
+  const firewall = [
+    ...Object.values(paths.firewallRules),
+    paths.firewallUnitFile,
+    paths.firewallProgram(host.cluster),
+  ]
+  const all = ['/etc/hosts', ...texts, ...files]
+  return Promise.all([
+    ...['/etc/hosts', ...firewall, ...texts].map(host.text),
+    ...[...all, ...all.map(dirname)].map(host.file),
+    ...units.map(host.unit),
+    ...[paths.firewallUnit, ...units].map(unit => hasUnverifiedChange(host, unit)),
+  ])
+}
+
+const onMember = (cluster: Cluster) => {
+  const pairs = (['server', 'peer', 'client'] as const).map(paths.pair)
+  const binaries = ['etcd', 'etcdctl', 'etcdutl'] as const
+  return {
+    texts: [
+      ...paths.startupFiles,
+      paths.certificateRecord,
+      paths.removalGuardFile,
+      `${paths.releaseDirectory(cluster)}/.manifest`,
+      ...pairs.flatMap(({ certificate, directory }) => [certificate, `${directory}/.sums`]),
+    ],
+    files: [
+      ...[cluster.install.directory, paths.profileFile, paths.wrapperFile(cluster)],
+      ...binaries.flatMap(name => [paths.binary(cluster, name), `${cluster.install.bin}/${name}`]),
+      ...[paths.startedLink, paths.revokedFile, ...pairs.map(({ key }) => key)],
+      ...[paths.backupDirectory(cluster), paths.backupScript(cluster)],
+      ...[paths.backupService, paths.backupTimer].map(unit => `/etc/systemd/system/${unit}`),
+    ],
+    units: [paths.backupTimer, paths.backupService],
+  }
+}
+
+const ON_LOAD_BALANCER = {
+  texts: [
+    paths.balancerSsl.ca,
+    paths.haproxyConfig,
+    paths.keepalivedConfig,
+    ...['tls.crt', '.sums'].map(name => `${paths.balancerSsl.pairDirectory}/${name}`),
+  ],
+  files: [paths.haproxyDropIn, paths.balancerSsl.check],
+  units: [paths.haproxyUnit],
+}
