@@ -6,7 +6,7 @@
 #
 # Start hosts.yaml with that line, and copy only the keys that you change. Each setting shows its default.
 # A key that is commented out shows an example. Local paths are relative to this file, and may start with ~/.
-# Generated from lib/inventory/schema.
+# Generated from runbooks/etcd/inventory/schema.
 
 # Clusters by name. Select them with --cluster NAME or --cluster all.
 clusters:

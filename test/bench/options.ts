@@ -1,5 +1,5 @@
 import { usage } from '../../lib/errors/problem.ts'
-import { FLAG, LIST, parseOptions, select, VALUE } from '../asked.ts'
+import { FLAG, LIST, parseOptions, select, VALUE } from '../runner/command-line.ts'
 
 /** What is measured, in this order; a part has labs and rounds of its own. */
 export const PARTS = ['startup', 'noop', 'fresh', 'rolls', 'rtt', 'scale', 'large'] as const

@@ -3,10 +3,10 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load writer.bash
-load theirs.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load clients/writer.bash
+load cluster/unmanaged.bash
 
 setup() { RUN=''; }
 teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }

@@ -3,10 +3,10 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load patroni.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load clients/patroni.bash
 
 # Patroni starts as on many existing clusters: it is not in the inventory, and uses the admin certificate.
 setup_file() {

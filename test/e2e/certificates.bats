@@ -3,10 +3,10 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load elsewhere.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load pki/external-ca.bash
 
 setup_file() {
   export CONTACTS=$BATS_FILE_TMPDIR/contacts CFSSL=$BATS_FILE_TMPDIR/cfssl MKCERT=$BATS_FILE_TMPDIR/mkcert

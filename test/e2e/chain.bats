@@ -3,11 +3,11 @@
 # docs/scenarios.md.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load watch.bash
-load host-files.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load network/open-ports.bash
+load config/host-files.bash
 
 setup_file() {
   lab_up "${SHARED_LAB-e2e-chain}"

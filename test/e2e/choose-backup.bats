@@ -3,8 +3,8 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
+load cluster/lab.bash
+load cluster/checks.bash
 
 setup_file() {
   lab_up e2e-choose --lbs 0

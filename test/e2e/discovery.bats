@@ -3,9 +3,9 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load discovery.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load network/discovery.bash
 
 setup_file() {
   export RECORDS=$BATS_FILE_TMPDIR/records

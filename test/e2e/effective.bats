@@ -3,8 +3,8 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
+load cluster/lab.bash
+load cluster/checks.bash
 
 setup_file() {
   lab_up e2e-effective --members 1 --lbs 0
@@ -42,7 +42,7 @@ empty_again() { on etcd1 sh -c 'systemctl stop etcd && rm -rf /var/lib/etcd/etcd
 
 # the_same VERSION RUNS: compares the styles, and prints the seed after a failure
 the_same() {
-  node --import tsx "$ROOT/test/e2e/effective.ts" --hosts "$INVENTORY" --ssh "$LAB_KEYS/config" --etcd "$1" --runs "$2"
+  node --import tsx "$ROOT/test/e2e/config/effective-settings.ts" --hosts "$INVENTORY" --ssh "$LAB_KEYS/config" --etcd "$1" --runs "$2"
 }
 
 @test 'the newest etcd reports the same configuration from a file, from variables and from flags' {

@@ -2,9 +2,9 @@
 # Hosts with a sudo user, another ssh port, their own host names, and a load balancer on a member.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
 
 setup_file() {
   lab_up e2e-habits --lbs 0 --user alice --port 2222 --hostnames other

@@ -2,8 +2,8 @@
 # Killed, stopped, frozen and refused runs lose nothing, and resume. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
+load cluster/lab.bash
+load cluster/checks.bash
 
 setup_file() {
   lab_up e2e-interrupted --lbs 0

@@ -2,10 +2,10 @@
 # Uses the client folders of 13 as Kubernetes, Patroni and APISIX do. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load patroni.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load clients/patroni.bash
 
 setup_file() { cluster_up; }
 

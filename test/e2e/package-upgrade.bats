@@ -3,9 +3,9 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
 
 setup_file() {
   lab_up e2e-package-upgrade --image trixie --lbs 0 --etcd 3.5.16

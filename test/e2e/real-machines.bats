@@ -4,9 +4,9 @@
 # shellcheck disable=SC2016 # expands on the hosts
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
 
 setup_file() {
   lab_up e2e-real

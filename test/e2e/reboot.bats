@@ -3,11 +3,11 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load patroni.bash
-load writer.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load clients/patroni.bash
+load clients/writer.bash
 
 setup_file() {
   lab_up e2e-reboot --etcd 3.4.23

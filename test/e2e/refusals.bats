@@ -2,8 +2,8 @@
 # Refusals print the right error and change nothing. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
+load cluster/lab.bash
+load cluster/checks.bash
 
 setup_file() {
   export CONTACTS=$BATS_FILE_TMPDIR/contacts

@@ -3,11 +3,11 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load host-files.bash
-load theirs.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load config/host-files.bash
+load cluster/unmanaged.bash
 
 setup_file() {
   lab_up e2e-remove --etcd 3.4.23

@@ -2,8 +2,8 @@
 # Restores are checked first, are atomic, and resume after a kill. The tests build on one another.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
+load cluster/lab.bash
+load cluster/checks.bash
 
 setup_file() {
   lab_up e2e-restore --lbs 0

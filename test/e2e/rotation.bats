@@ -3,10 +3,10 @@
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load writer.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load clients/writer.bash
 
 setup_file() { fresh rotation; }
 
@@ -72,7 +72,7 @@ old_client() { curl -fsS --cacert "$OLD/ca.crt" --cert "$OLD/tls.crt" --key "$OL
 
 @test "F6: one command recovers the cluster after its CAs and certificates have expired" {
   lab_up "$LAB"
-  (cd "$ROOT" && node --import tsx test/e2e/ending.ts "$INVENTORY" 200)
+  (cd "$ROOT" && node --import tsx test/e2e/pki/expiring-certificates.ts "$INVENTORY" 200)
   ends=$((SECONDS + 205))
   run runbook all --yes
   etcdctls etcd1 put /before yes

@@ -2,10 +2,10 @@
 # Operations on a running cluster: new settings, power cuts, stopped members and backups.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
-load writer.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load clients/writer.bash
 
 setup_file() { cluster_up; }
 

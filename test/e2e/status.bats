@@ -2,9 +2,9 @@
 # Inspects a cluster with status, etcdctls and curl. Also tests the version warnings.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
-load checks.bash
-load cluster.bash
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
 
 setup_file() { cluster_up; }
 

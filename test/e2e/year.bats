@@ -2,7 +2,7 @@
 # Runs every command in the second part of docs/onboarding.md.
 
 bats_require_minimum_version 1.5.0
-load lab.bash
+load cluster/lab.bash
 
 setup_file() { called e2e-year; }
 

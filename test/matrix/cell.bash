@@ -1,8 +1,8 @@
 # Creates a lab for MATRIX_VERSION and MATRIX_IMAGE. The part of a test's name before the colon is its column.
 
-load ../e2e/lab.bash
-load ../e2e/checks.bash
-load ../e2e/cluster.bash
+load ../e2e/cluster/lab.bash
+load ../e2e/cluster/checks.bash
+load ../e2e/cluster/cluster.bash
 
 # cell_up KIND [FLAG…]: creates the lab
 cell_up() {

@@ -4,10 +4,10 @@ import { $, chalk } from 'zx'
 import { wordsAfter } from '../../lib/cli/argv.ts'
 import { limiter } from '../../lib/util/functions.ts'
 import { checkVersion } from '../../runbooks/etcd/inventory/releases.ts'
-import { asked, LIST, parseOptions, select } from '../asked.ts'
-import { type Result, runBats, textOf } from '../bats.ts'
 import { versionsAtHand } from '../lab/releases.ts'
 import { IMAGES, type Image } from '../lab/settings.ts'
+import { type Result, runBats, textOf } from '../runner/bats.ts'
+import { asked, LIST, parseOptions, select } from '../runner/command-line.ts'
 import { cellsOf, matrixPage, merged, type Row, rowsIn } from './page.ts'
 
 const HELP = `Tests each available etcd version on each Debian release, and updates docs/matrix.md.

@@ -3,7 +3,7 @@
 
 bats_require_minimum_version 1.5.0
 load cell.bash
-load ../e2e/writer.bash
+load ../e2e/clients/writer.bash
 
 setup_file() { cell_up tls; }
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { compareVersions } from '../../runbooks/etcd/inventory/releases.ts'
-import type { Tested } from '../junit.ts'
-import { markdownTable } from '../markdown.ts'
+import { markdownTable } from '../docs/markdown.ts'
+import type { Tested } from '../runner/junit.ts'
 
 /** The results of one etcd version on one Debian release, with their date (UTC). */
 export type Row = { version: string; debian: string; on: string; cells: Record<string, string> }

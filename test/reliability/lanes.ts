@@ -1,4 +1,4 @@
-import { endToEndTests, runEndToEnd } from '../bats.ts'
+import { endToEndTests, runEndToEnd } from '../runner/bats.ts'
 import { boundaryLanes } from './boundaries/lane.ts'
 import type { Lane } from './case.ts'
 import { madeUp, recorded } from './checker/lane.ts'

@@ -1,5 +1,5 @@
 import { usage } from '../../lib/errors/problem.ts'
-import { FLAG, LIST, parseOptions, VALUE } from '../asked.ts'
+import { FLAG, LIST, parseOptions, VALUE } from '../runner/command-line.ts'
 import type { Options } from './case.ts'
 
 /** What `npm run reliability -- --help` shows. */

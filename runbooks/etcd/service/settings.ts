@@ -16,7 +16,7 @@ import { revocationList } from '../pki/revocation.ts'
 import { loadedCas } from '../pki/trusted-cas.ts'
 import { discoverySettings } from './discovery.ts'
 
-// The resources of a member. lib/config renders their texts.
+// The resources of a member. ../config renders their texts.
 
 const { configFile, ETCD_USER, environmentFile, UNIT, unitFile } = paths
 

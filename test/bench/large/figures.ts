@@ -1,5 +1,5 @@
 import { bytes } from '../../../lib/util/text.ts'
-import { markdownTable } from '../../markdown.ts'
+import { markdownTable } from '../../docs/markdown.ts'
 import { medianOf, type Results, type Run, type Sizing } from '../results.ts'
 import { slope } from '../statistics.ts'
 import { formatDuration } from '../svg.ts'

@@ -1,7 +1,7 @@
 import { patroniCluster } from './patroni.ts'
 import type { PatroniSuite } from './patroni-packages.ts'
 
-// Patroni for the end-to-end tests: see test/e2e/patroni.bash.
+// Patroni for the end-to-end tests: see test/e2e/clients/patroni.bash.
 
 const [lab = '', verb, argument = '', suite] = process.argv.slice(2)
 const patroni = patroniCluster(lab, 'pg')

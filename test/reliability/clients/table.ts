@@ -1,5 +1,5 @@
 import { bytes } from '../../../lib/util/text.ts'
-import { markdownTable } from '../../markdown.ts'
+import { markdownTable } from '../../docs/markdown.ts'
 import type { Measured, Outcome } from '../case.ts'
 import type { CaseResult } from '../results.ts'
 import type { Program } from './client.ts'

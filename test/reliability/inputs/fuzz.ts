@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { load } from '../../../runbooks/etcd/inventory/load.ts'
-import { example } from '../../inventory-docs.ts'
-import { usageError } from '../../unit/inventory/helper.ts'
+import { example } from '../../docs/inventory-example.ts'
+import { usageError } from '../../unit/etcd/inventory/helper.ts'
 import type { Case } from '../case.ts'
 
 /** The example with every key set. */

@@ -1,6 +1,6 @@
 import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { dataDirectory, walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { type Machine, put } from '../../../unit/simulated-machine.ts'
+import { type Machine, put } from '../../../unit/simulation/machine.ts'
 
 // A model of elections and replication. It shares no logic with the diagnosis that it tests.
 

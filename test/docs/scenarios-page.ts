@@ -1,0 +1,45 @@
+import { readdirSync } from 'node:fs'
+import { ROOT } from '../lab/paths.ts'
+import { type EndToEnd, endToEndTests } from '../runner/bats.ts'
+import { markdownTable } from './markdown.ts'
+import { GUIDES, idsOf, ROWS, type Row } from './scenarios.ts'
+
+/** The end-to-end tests whose names start with the row's id. */
+export const proofsOf = ({ id }: Row, tests: readonly EndToEnd[]): EndToEnd[] =>
+  tests.filter(({ name }) => idsOf(name).includes(id))
+
+/** Renders docs/scenarios.md. `pages` are the runbooks that can be linked. */
+export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): string => {
+  const where = (row: Row) =>
+    row.where
+      .split(', ')
+      .map(name => (pages.includes(name) ? `[${name}](runbooks/${name}.md)` : name))
+      .join(', ')
+  const proof = (row: Row) =>
+    row.suite
+      ? `[reliability suite](reliability.md): ${row.suite}`
+      : proofsOf(row, tests)
+          .map(({ file, name }) => `${file}: ${name.replace(/^[^:]*: /, '')}`)
+          .join('<br>')
+  const sections = Object.entries(GUIDES).map(([letter, title]) => {
+    const rows = ROWS.filter(({ id }) => id.startsWith(letter))
+    const cells = rows.map(row => [row.id, row.text, where(row), proof(row)])
+    return `## ${letter}. ${title}\n\n${markdownTable(['row', 'what works', 'where', 'tested by'], cells)}`
+  })
+  return [
+    '# Scenarios',
+    '<!-- Made from the names of the end-to-end tests by `npm run docs`. -->',
+    'Sections A to E cover five kinds of published etcd guides, and F covers later operations. Each row names a result, its\n' +
+      'runbook and its end-to-end tests. `npm test` runs the quick tests, and `npm run reliability` runs all of them.',
+    ...sections,
+  ]
+    .join('\n\n')
+    .concat('\n')
+}
+
+/** docs/scenarios.md as it should be now. */
+export const currentPage = (): string =>
+  scenariosPage(
+    endToEndTests(),
+    readdirSync(`${ROOT}docs/runbooks`).map(file => file.replace(/\.md$/, '')),
+  )

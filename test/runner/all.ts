@@ -1,0 +1,147 @@
+import { mkdirSync, rmSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { $, chalk } from 'zx'
+import { wordsAfter } from '../../lib/cli/argv.ts'
+import { limiter } from '../../lib/util/functions.ts'
+import { image } from '../lab/image.ts'
+import { ROOT } from '../lab/paths.ts'
+import { release } from '../lab/releases.ts'
+import { patroniDisk } from '../reliability/clients/patroni-packages.ts'
+import { hashOf } from '../reliability/random.ts'
+import { endToEndTests, fromJunit, type Result, runEndToEnd, textOf } from './bats.ts'
+import { asked } from './command-line.ts'
+import { unitFailures } from './failures.ts'
+import { HELP, partOf } from './selection.ts'
+import { codeTried } from './tested-commit.ts'
+
+// `npm test`: types, lint, unit tests, end-to-end tests and a sample of the reliability suite. The last line has the
+// totals.
+
+const results = `${ROOT}test/results`
+const tests = endToEndTests()
+const files = [...new Set(tests.map(({ file }) => file))]
+const part = asked(HELP, () => partOf(wordsAfter(import.meta.url), files))
+const began = performance.now()
+const cores = availableParallelism()
+const all: Result[] = []
+
+$.verbose = false
+$.nothrow = true
+$.cwd = ROOT
+
+const clock = () => {
+  const seconds = Math.round((performance.now() - began) / 1000)
+  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`.padStart(5)
+}
+
+/** Prints the start and the result of a part. `again` is the command that repeats it. */
+const told = async (name: string, again: string, run: () => Promise<Result>): Promise<void> => {
+  console.log(chalk.dim(`${clock()}   ${name} …`))
+  const result = await run()
+  all.push(result)
+  const mark = result.failed ? chalk.red('✗') : chalk.green('✓')
+  const counts = `${result.passed} passed${result.failed ? `, ${result.failed} failed` : ''}`
+  console.log(`${clock()} ${mark} ${name.padEnd(42)}${counts}`)
+  for (const note of result.notes) console.log(`        ${note}`)
+  if (result.failed)
+    console.log(`${result.output.trim().replace(/^/gm, '        ')}\n        again: ${again}`)
+}
+
+/** A program that passes or fails as a whole. */
+const check = (name: string, ...command: string[]) =>
+  told(name, command.join(' '), async () => {
+    const { exitCode, stdout, stderr } = await $`${command}`
+    const failed = exitCode === 0 ? 0 : 1
+    const output = `${stdout}${stderr}`.trim().split('\n').slice(0, 18).join('\n')
+    return { passed: 1 - failed, failed, output, notes: [], tests: [] }
+  })
+
+/** The number of unit test processes. Each takes seconds to load the code, but a large process forks slowly. */
+const SHARES = 4
+/** The timeout of the unit tests, in seconds. */
+const LONGEST = 400
+
+/** Interleave the files, because files of one subject take a similar time. */
+const unit = () =>
+  told('unit tests', 'npm test -- unit', async () => {
+    const paths = (await $`find test/unit -name *.test.ts`).lines().sort()
+    const turn = limiter(cores)
+    const ended = await Promise.all(
+      Array.from({ length: SHARES }, (_, share) =>
+        turn(async () => {
+          const report = `${results}/unit-${share + 1}.xml`
+          const mine = paths.filter((_, index) => index % SHARES === share)
+          const { exitCode, stdout } =
+            await $`timeout ${LONGEST} node --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${mine}`
+          return { xml: textOf(report), exitCode, stdout }
+        }),
+      ),
+    )
+    const failed = ended.some(({ xml, exitCode }) => exitCode !== 0 || !xml) ? 1 : 0
+    const output = ended
+      .flatMap(({ exitCode, stdout }) => unitFailures(stdout, exitCode === 124 ? LONGEST : undefined))
+      .slice(0, 3)
+    return fromJunit(ended.map(({ xml }) => xml).join(''), failed, output.join('\n'))
+  })
+
+/** Builds the host images during the unit tests, unless they are cached. */
+const furnished = () => Promise.all([release(), image('bookworm'), patroniDisk()])
+
+/** A sample of the reliability cases that need no lab. The seed depends on the code. */
+const reliability = () =>
+  told('reliability, a sample', 'npm test -- reliability', async () => {
+    const seed = hashOf(await codeTried())
+    const { exitCode, stdout, stderr } =
+      await $`bin/zx test/reliability/reliability.ts --quick --seed ${seed}`
+    const cases = stdout.split(/^(?=\S*[✓✗])/m).filter(block => /^\S*✗/.test(block))
+    const output = `${cases[0] ?? stdout.slice(-1000)}${stderr.slice(-500)}`
+    return fromJunit(textOf(`${results}/reliability.xml`), exitCode, output)
+  })
+
+/** Runs an end-to-end file. Its thorough tests run only if the command line names the file. */
+const endToEnd = (file: string, variables = {}) =>
+  told(`e2e/${file}`, `npm test -- e2e/${file}`, () =>
+    runEndToEnd(file, variables, part === `e2e/${file}` ? [] : ['--filter-tags', '!thorough']),
+  )
+
+/** Each file reuses the previous file's cluster (`cluster_up` in lab.bash). */
+const ONE_CLUSTER = ['chain.bats', 'serving.bats', 'status.bats', 'kubernetes.bats']
+const inOneCluster = async () => {
+  for (const file of ONE_CLUSTER)
+    await endToEnd(file, { SHARED_LAB: 'e2e-cluster', ...(file !== ONE_CLUSTER.at(-1) && { KEEP_LAB: '1' }) })
+}
+
+// Parts can run in parallel.
+if (part === 'all') rmSync(results, { recursive: true, force: true })
+mkdirSync(results, { recursive: true })
+if (part === 'all') {
+  await check('types', 'npm', 'run', '--silent', 'types')
+  await check('lint', 'npm', 'run', '--silent', 'lint')
+}
+if (part === 'all' || part === 'unit') await Promise.all([unit(), part === 'all' ? furnished() : undefined])
+const isAll = part === 'all' || part === 'e2e'
+const onLabs = files
+  .filter(file =>
+    isAll
+      ? tests.some(test => test.file === file && !test.thorough) && !ONE_CLUSTER.includes(file)
+      : part === `e2e/${file}`,
+  )
+  .reverse()
+  .map(file => () => endToEnd(file))
+if (isAll) onLabs.unshift(inOneCluster)
+if (part === 'all' || part === 'reliability') onLabs.push(reliability)
+// More parallel labs only slow each other down.
+const turn = limiter(Math.floor(cores / 2) + 1)
+await Promise.all(onLabs.map(turn))
+
+const slowest = all
+  .flatMap(result => result.tests)
+  .sort((a, b) => b.seconds - a.seconds)
+  .slice(0, 5)
+if (slowest.length) console.log('\nThe slowest')
+for (const { seconds, file, name } of slowest)
+  console.log(`${`${Math.round(seconds)} s`.padStart(7)}  ${file}: ${name}`)
+const sum = (of: 'passed' | 'failed') => all.reduce((total, result) => total + result[of], 0)
+console.log(`\n${clock().trim()} in all`)
+console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
+process.exitCode = sum('failed') || !sum('passed') ? 1 : 0

@@ -1,0 +1,22 @@
+import { $ } from 'zx'
+import { ROOT } from '../lab/paths.ts'
+
+/** Empty outside a git repository. */
+const revision = async (...words: string[]): Promise<string> =>
+  (await $({ nothrow: true, quiet: true, cwd: ROOT })`git rev-parse ${words}`).stdout.trim()
+
+/** The short hash of the tested commit. */
+export const commitTried = () => revision('--short', 'HEAD')
+
+/** The tree hash of the tested commit. It does not depend on the history. */
+export const codeTried = () => revision('--verify', '--quiet', 'HEAD^{tree}')
+
+/** Cleans up after SIGINT or SIGTERM, then exits with 130. */
+export const whenEnded = (cleanUp: () => Promise<void>): void => {
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.once(signal, async () => {
+      console.log(`\nEnded by ${signal}; taking the labs down`)
+      await cleanUp()
+      process.exit(130)
+    })
+}

@@ -1,0 +1,212 @@
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { Problem } from '../../../../../lib/errors/problem.ts'
+import { listManifests } from '../../../../../runbooks/etcd/backup/manifest.ts'
+import {
+  environmentOf,
+  requireOwnPkiPassword,
+} from '../../../../../runbooks/etcd/backup/restic/credentials.ts'
+import { copyPki } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
+import {
+  createRepository,
+  repositoryExists,
+  restic,
+} from '../../../../../runbooks/etcd/backup/restic/repository.ts'
+import { copyService, copyState } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import type { Elsewhere } from '../../../../../runbooks/etcd/inventory/schema/elsewhere.ts'
+import { restorable } from '../../../runbooks/09-restore/restorable.ts'
+import { simulate } from '../../../simulation/simulation.ts'
+import { CHAIN, PLAINTEXT, withConfig } from '../../../simulation/started.ts'
+import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
+import { demo, statusWith } from '../../health/status/fixture.ts'
+import { loaded, withLines } from '../../inventory/helper.ts'
+import { manifestAt, snapshotOf } from '../fixture.ts'
+
+// test/e2e/restic.bats uses the real restic.
+
+const put = (name: string, text: string, mode = 0o600) => {
+  const path = join(temporaryFolder(), name)
+  writeFileSync(path, text, { mode })
+  return path
+}
+const settings = (more: Partial<Elsewhere> = {}): Elsewhere => ({
+  repository: 'rest:https://store/etcd',
+  passwordFile: put('password', 'hunter2\n'),
+  keepDaily: 30,
+  prune: true,
+  ...more,
+})
+
+/** Settings whose PATH starts with this script as restic. */
+const fake = (script: string) => {
+  const directory = join(put('restic', `#!/bin/sh\n${script}`, 0o700), '..')
+  return settings({ environmentFile: put('env', `PATH=${directory}:/usr/bin:/bin`) })
+}
+const WRONG_PASSWORD = 'echo "Fatal: wrong password or no key found" >&2; exit 1'
+const MISSING = 'echo "Fatal: unable to open config file: Lstat: file does not exist" >&2; exit 1'
+const holding = (...snapshots: ReturnType<typeof snapshotOf>[]) => {
+  const list = snapshots.map(({ path, manifest }) => ({
+    id: path,
+    time: manifest.at,
+    tags: ['verified', `manifest=${btoa(JSON.stringify(manifest))}`],
+  }))
+  return `case $1 in snapshots) echo '${JSON.stringify(list)}' ;; dump) cat "$3" ;; esac`
+}
+const withRepository = (script: string, spec = withConfig()) => ({
+  ...spec,
+  backup: { ...spec.backup, elsewhere: fake(script) },
+})
+const restoring = (script: string) => restorable(3, of => Object.assign(of, withRepository(script, of)))
+const LATEST = ['--snapshot', 'latest']
+
+test('the inventory refuses incomplete or unsafe repositories', () => {
+  for (const [keys, message] of [
+    ['repository: rest:https://me:hunter2@store/', /has a password/],
+    ['repository: backups', /is not a restic repository/],
+    ['repository: sftp:-oProxyCommand=x:/a', /is not an SFTP repository/],
+    ['repository: sftp:me@store:/a', /Add both `identityFile` and `knownHostsFile`/],
+    ['repository: s3:a/b, pki: { repository: s3:a/b, passwordFile: b }', /needs its own repository/],
+  ] as const)
+    assert.throws(() => loaded(withLines(`backup: { elsewhere: { passwordFile: a, ${keys} } }`)), message)
+})
+
+test('credentials must be private and valid, and the CAs need their own password', () => {
+  for (const [more, message] of [
+    [{ passwordFile: '/etc/passwd' }, /can be read by others/],
+    [{ passwordFile: put('a', '\n') }, /is empty/],
+    [{ environmentFile: put('a', 'hunter2') }, /not NAME=value$/],
+    [{ environmentFile: put('a', 'RESTIC_PASSWORD_FILE=a') }, /sets RESTIC_PASSWORD_FILE/],
+  ] as const)
+    assert.throws(() => environmentOf(settings(more)), { exit: 2, message })
+  assert.throws(() => requireOwnPkiPassword(settings({ pki: settings() })), /needs its own password/)
+})
+
+test('the login of a REST server goes into the URL', () => {
+  const environmentFile = put('a', '# REST\nexport RESTIC_REST_USERNAME=me\nRESTIC_REST_PASSWORD="a/$&"')
+  const url = new Map(environmentOf(settings({ environmentFile }))).get('RESTIC_REPOSITORY')
+  assert.equal(String(url?.reveal()), 'rest:https://me:a%2F%24%26@store/etcd')
+})
+
+test('a missing restic and a silent server are explained', async () => {
+  const options = { timeout: 0.1, onTimeout: 'wait' }
+  await assert.rejects(
+    restic(settings({ environmentFile: put('a', 'PATH=/none') }), [], options),
+    /not installed/,
+  )
+  await assert.rejects(
+    restic(fake('sleep 99'), [], options),
+    ({ details }: Problem) => details.next === 'wait',
+  )
+})
+
+test('restic runs with little memory', async () => {
+  assert.equal(await restic(fake('echo $GOGC'), [], { timeout: 60, onTimeout: '' }), '20\n')
+})
+
+test('a missing bucket is a missing repository, although restic retries', async () => {
+  const retry = 'Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist'
+  assert.equal(await repositoryExists(fake(`echo '${retry}' >&2; sleep 99`)), false)
+})
+
+test('clusters that share a repository create it once', async () => {
+  const calls = put('calls', '')
+  const shared = fake(`[ $1 != init ] || echo init >>${calls}; [ -s ${calls} ] && exit; ${MISSING}`)
+  await Promise.all([shared, shared].map(createRepository))
+  assert.equal(readFileSync(calls, 'utf8'), 'init\n')
+})
+
+test('no empty cluster starts while the repository has copies or cannot be read', async () => {
+  for (const [script, next] of [
+    [holding(snapshotOf(40)), /--snapshot latest/],
+    [WRONG_PASSWORD, /^correct .*password/],
+    ['echo Access Denied >&2; sleep 99', /^correct .*env/],
+  ] as const) {
+    const w = simulate(withRepository(script))
+    await assert.rejects(
+      w.run(CHAIN, PLAINTEXT),
+      ({ exit, details }: Problem) => exit === 5 && next.test(details.next!),
+    )
+    assert.doesNotMatch(w.log.join('\n'), /: (start|mark)_/)
+  }
+  await simulate(withRepository(MISSING)).run(CHAIN, PLAINTEXT)
+})
+
+test('a copy is restored by its name, or as latest', async () => {
+  const copy = snapshotOf(41)
+  for (const name of [copy.manifest.file, 'latest']) {
+    const w = restoring(holding(copy))
+    await w.restore(['--snapshot', name])
+    assert.deepEqual([w.holds(copy.manifest), w.asked.length], [true, 1])
+  }
+})
+
+test('a restore changes nothing after a wrong password, a damaged copy, or a copy of an empty cluster', async () => {
+  for (const [script, message] of [
+    [WRONG_PASSWORD, /Cannot use the restic repository/],
+    [holding(snapshotOf(42)).replace('cat', 'tr m M <'), /is damaged/],
+    [
+      holding(snapshotOf(42, { keys: 9 }), snapshotOf(43, { clusterId: 'f', keys: 0 })),
+      /after keys were deleted/,
+    ],
+  ] as const) {
+    const w = restoring(script)
+    await assert.rejects(w.restore(LATEST), message)
+    assert.deepEqual([w.log, readdirSync(w.cluster.backup.fetchTo)], [[], []])
+  }
+})
+
+test("a broken repository does not block a member's backup, but a newer copy does", async () => {
+  const [broken, ahead] = [restoring(WRONG_PASSWORD), restoring(holding(snapshotOf(45, { revision: 6 })))]
+  for (const w of [broken, ahead]) w.addBackup('etcd1', snapshotOf(44))
+  await broken.restore(LATEST)
+  assert.match(JSON.stringify(broken.events), /copies are left out.*password is wrong/)
+  await assert.rejects(ahead.restore(LATEST), /restic repository has a backup with a higher revision/)
+})
+
+test('status warns if no member has a recent copy', async () => {
+  for (const [record, kinds] of [
+    [{}, ['no-copy']],
+    [manifestAt('06:59'), ['old-copy']],
+    [manifestAt('07:01'), []],
+  ]) {
+    const etcd2 = { texts: { [`${copyState}/copied`]: JSON.stringify(record) } }
+    const { findings } = await statusWith({ etcd2 }, withRepository('', demo))
+    assert.deepEqual(
+      findings.map(({ kind }) => kind).filter(kind => kind.includes('copy')),
+      kinds,
+    )
+  }
+})
+
+test('status warns about a failed copy also after a reboot, when systemd has no result', async () => {
+  const isFailed = async (copied: string, units = {}) => {
+    const etcd2 = {
+      texts: { [`${copyState}/copied`]: JSON.stringify(manifestAt(copied)) },
+      outputs: { [listManifests(demo)]: JSON.stringify(manifestAt('08:30')) },
+      units,
+    }
+    const { findings } = await statusWith({ etcd2 }, withRepository('', demo))
+    return findings.some(({ kind }) => kind === 'copy-failed')
+  }
+  assert.equal(await isFailed('07:30'), true)
+  assert.equal(await isFailed('08:30'), false)
+  assert.equal(await isFailed('07:30', { [copyService]: { ActiveState: 'activating' } }), false)
+})
+
+test('another password for the copy of the CAs is tested by the next run', async () => {
+  const directory = join(put('client-ca.key', 'key'), '..')
+  const passwordFile = put('password', 'right')
+  const { backup, pki, ...spec } = withConfig()
+  const elsewhere = fake(`[ $RESTIC_PASSWORD = right ] || { ${WRONG_PASSWORD}; }
+[ $1 != restore ] || cp ${directory}/*.key ${directory}.part`)
+  const w = simulate({
+    ...spec,
+    pki: { ...pki, directory },
+    backup: { ...backup, elsewhere: { ...elsewhere, pki: { repository: 'rest:pki', passwordFile } } },
+  })
+  assert.deepEqual([await w.run(copyPki), await w.run(copyPki)], [1, 0])
+  writeFileSync(passwordFile, 'wrong')
+  await assert.rejects(w.run(copyPki), ({ details }: Problem) => details.because === 'the password is wrong')
+})

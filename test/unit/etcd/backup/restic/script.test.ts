@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { readFileSync, utimesSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { renderCopyProgram } from '../../../../../runbooks/etcd/backup/restic/service.ts'
+import { copyState, resticDirectory } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { cluster } from '../../../simulation/cluster-spec.ts'
+import { host, snapshotOf } from '../fixture.ts'
+
+const daysAgo = (path: string, days: number) => utimesSync(path, 0, Date.now() / 1000 - days * 86_400)
+
+/** Runs the copy program. The first call of the restic command `fails[0]` prints `fails[1]`. */
+const copy = ({ fails = ['none', ''], days = 0, prune = true }) => {
+  const { place, directory, script, tool, run } = host()
+  const demo = cluster()
+  demo.backup.directory = join(place, 'backups')
+  demo.monitoring.textfiles = place
+  const program = renderCopyProgram(demo, demo.members[0]!, {
+    repository: '',
+    passwordFile: '',
+    keepDaily: 30,
+    prune,
+  })
+  writeFileSync(script, program.replace(copyState, place).replace(resticDirectory, place))
+  writeFileSync(join(place, 'environment'), 'with_flags() { "$@"; }')
+  writeFileSync(join(place, 'pruned'), '')
+  daysAgo(join(place, 'pruned'), days)
+  snapshotOf(1, {}, directory)
+  snapshotOf(2, {}, directory)
+  daysAgo(snapshotOf(3, {}, directory).path.replace(/db$/, 'json'), -1)
+  tool('sleep', '')
+  tool(
+    'restic',
+    `echo "$*" >>${place}/calls
+if [ $1 = ${fails[0]} ] && mkdir ${place}/failed; then echo '${fails[1]}' >&2; exit 1; fi
+case $1 in backup) echo '{"snapshot_id":"ab"}' ;; dump) cat ".$3" ;; esac`,
+  )
+  const { status } = run()
+  const read = (name: string) => readFileSync(join(place, name), 'utf8').trim()
+  return { status, calls: read('calls'), metric: Number(read('etcd-backup-copy.prom').split(' ')[1]) }
+}
+
+const locked = (age: string) => `repository is already locked\nlock was created at 10:00 (${age} ago)`
+const COPY = 'cat backup dump backup'
+
+for (const [title, situation, exit, commands] of [
+  ['copies the newest backup that is not from the future', {}, 0, COPY],
+  ['never creates a repository', { fails: ['cat', 'does not exist'] }, 1, 'cat'],
+  ['does not count or prune after a failed read', { fails: ['dump', ''], days: 2 }, 1, 'cat backup dump'],
+  ['waits for a live lock', { fails: ['backup', locked('35ms')] }, 0, 'cat backup backup dump backup'],
+  ['removes a stale lock', { fails: ['backup', locked('31m2s')] }, 0, 'cat backup unlock backup dump backup'],
+  [
+    'prunes later if the repository is in use',
+    { fails: ['forget', locked('4m1s')], days: 2 },
+    0,
+    `${COPY} forget`,
+  ],
+  ['fails after a week without pruning', { fails: ['forget', locked('4m1s')], days: 8 }, 1, `${COPY} forget`],
+  ['does not prune an append-only repository', { prune: false, days: 2 }, 0, COPY],
+] satisfies [string, Parameters<typeof copy>[0], number, string][])
+  test(`the copy program ${title}`, () => {
+    const { status, calls, metric } = copy(situation)
+    assert.deepEqual([status, calls.match(/^\w+/gm)!.join(' ')], [exit, commands])
+    assert.equal(metric, commands.includes('dump backup') ? Date.parse('2026-11-21T10:02Z') / 1000 : 0)
+  })
+
+test('only copies of this member and this cluster ID expire', () => {
+  assert.match(copy({ days: 2 }).calls, /(\nforget .*--host=etcd1 --tag=cluster=demo,id=1a,.*){2}\nprune/)
+})

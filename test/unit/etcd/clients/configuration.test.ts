@@ -1,0 +1,107 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { test } from 'node:test'
+import { parse } from 'yaml'
+import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
+import { configurationFiles } from '../../../../runbooks/etcd/clients/configuration.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { cluster, member } from '../../simulation/cluster-spec.ts'
+import { CLIENTS } from './programs.ts'
+
+const demo: ClusterSpec = {
+  ...cluster({ clientPort: 4001 }, [
+    member('etcd1', '10.0.0.11', { peerAddress: '10.1.0.11' }),
+    member('etcd2', 'fd00::12'),
+    member('etcd3', 'a-long-name-of-a-member.example.com'),
+  ]),
+  access: CLIENTS,
+  loadBalancers: [
+    member('lb1', '10.0.0.21', { role: 'loadBalancer' }),
+    member('lb2', 'fd00::22', { role: 'loadBalancer' }),
+  ],
+  haproxy: { ...cluster().haproxy, port: 12379 },
+}
+const ENDPOINTS = [
+  'https://10.0.0.11:4001',
+  'https://[fd00::12]:4001',
+  'https://a-long-name-of-a-member.example.com:4001',
+]
+const caFile = '/etc/kubernetes/pki/etcd/ca.crt'
+const certFile = '/etc/kubernetes/pki/apiserver-etcd-client.crt'
+const keyFile = '/etc/kubernetes/pki/apiserver-etcd-client.key'
+/** A number in YAML 1.1, unless it has quotes. */
+const password = '1_000'
+
+const filesOf = (name: string, more: Partial<ClusterSpec> = {}) =>
+  configurationFiles({ ...demo, ...more }, clientFolders(demo).find(({ user }) => user === name)!, password)
+const yamlOf = (name: string, file: string) => parse(filesOf(name)[file]!, { version: '1.1' })
+
+test('kube-apiserver gets the same flags as a list and as variables', () => {
+  const files = filesOf('production')
+  const flags = `--etcd-servers=${ENDPOINTS}
+--etcd-cafile=${caFile}
+--etcd-certfile=${certFile}
+--etcd-keyfile=${keyFile}
+--etcd-prefix=/registry
+`
+  assert.equal(files['kube-apiserver.flags'], flags)
+  const script = `${files['apiserver.env']}printf '%s\\n' $KUBE_ETCD_SERVERS $KUBE_API_ARGS`
+  assert.equal(execFileSync('sh', ['-fc', script], { encoding: 'utf8' }), flags)
+})
+
+test('load balancers are listed with their own port, or as the virtual IP', () => {
+  const balanced = (more = {}) => /--etcd-servers=(.*)/.exec(filesOf('production', more)['README.md']!)?.[1]
+  assert.equal(balanced(), 'https://10.0.0.21:12379,https://[fd00::22]:12379')
+  const virtualAddress = { address: '10.0.0.20', prefix: 32, routerId: 20 }
+  assert.equal(balanced({ virtualAddress }), 'https://10.0.0.20:12379')
+  assert.equal(balanced({ virtualAddress, loadBalancers: [] }), undefined)
+})
+
+test('kubeadm, k0s and kubespray get the endpoints, and the paths where the files are installed', () => {
+  assert.deepEqual(yamlOf('production', 'kubeadm.yaml'), {
+    apiVersion: 'kubeadm.k8s.io/v1beta4',
+    kind: 'ClusterConfiguration',
+    etcd: { external: { endpoints: ENDPOINTS, caFile, certFile, keyFile } },
+  })
+  assert.deepEqual(yamlOf('production', 'k0s.yaml').spec.storage.etcd.externalCluster, {
+    endpoints: ENDPOINTS,
+    etcdPrefix: '/registry',
+    caFile,
+    clientCertFile: certFile,
+    clientKeyFile: keyFile,
+  })
+  const kubespray = yamlOf('production', 'kubespray.yml')
+  assert.deepEqual(kubespray.etcd_access_addresses.split(','), ENDPOINTS)
+  assert.deepEqual(
+    ['cacert', 'cert', 'key'].map(
+      name => `${kubespray.etcd_cert_dir}/${kubespray[`kube_etcd_${name}_file`]}`,
+    ),
+    filesOf('production')['kubespray.yml']!.match(/(?<=install .* )\S+$/gm),
+  )
+})
+
+test('Patroni and autobase get the same settings', () => {
+  const { namespace, etcd3 } = yamlOf('pg-main', 'patroni.yml')
+  const autobase = yamlOf('pg-main', 'autobase.yml')
+  assert.deepEqual([namespace, autobase.patroni_etcd_namespace], ['/service/', 'service'])
+  assert.deepEqual(
+    etcd3.hosts.map((host: string) => `${etcd3.protocol}://${host}`),
+    ENDPOINTS,
+  )
+  assert.deepEqual(autobase.patroni_etcd_hosts[1], { host: '[fd00::12]', port: 4001 })
+  assert.deepEqual([etcd3.username, etcd3.password], ['pg-main', password])
+  assert.equal(`${autobase.confd_etcd_tls_dir}/${autobase.confd_etcd_client_key}`, etcd3.key)
+  for (const key of ['cacert', 'cert', 'key', 'username', 'password'])
+    assert.equal(autobase[`patroni_etcd_${key}`], etcd3[key])
+})
+
+test('APISIX gets its prefix without the last slash, and verifies the members by a name', () => {
+  const { tls, ...etcd } = yamlOf('gateway', 'config.yaml').deployment.etcd
+  assert.deepEqual(etcd, { host: ENDPOINTS, prefix: '/apisix', user: 'gateway', password })
+  assert.deepEqual([tls.verify, tls.sni], [true, 'localhost'])
+})
+
+test('no configuration has a password while authentication stays off', () => {
+  for (const name of ['pg-main', 'gateway'])
+    assert.doesNotMatch(Object.values(filesOf(name, { authentication: false })).join(), /1_000|ETCDCTL_USER=/)
+})

@@ -1,0 +1,145 @@
+import assert from 'node:assert/strict'
+import { readFileSync, rmSync } from 'node:fs'
+import { test } from 'node:test'
+import type { Event } from '../../../../lib/output/events.ts'
+import { HEADER } from '../../../../lib/resources/files.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
+import pki from '../../../../runbooks/05-pki.ts'
+import tls from '../../../../runbooks/06-tls.ts'
+import rotate from '../../../../runbooks/12-rotate-certificates.ts'
+import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
+import { ensureClientFolder } from '../../../../runbooks/etcd/clients/folder.ts'
+import { handOutFolders } from '../../../../runbooks/etcd/clients/hand-out.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
+import { restorable } from '../../runbooks/09-restore/restorable.ts'
+import { snapshotOf } from '../backup/fixture.ts'
+import { DAY } from '../pki/fixtures.ts'
+import { emptyCluster, runningCluster } from '../pki/running-cluster.ts'
+import { CLIENTS } from './programs.ts'
+
+const writeFolders = async (run: Run) => {
+  for (const folder of clientFolders(run.cluster)) await ensureClientFolder(run, folder)
+}
+
+const withFolders = async (loadBalancer = false) => {
+  const site = await runningCluster({ loadBalancer })
+  site.demo.access = CLIENTS
+  await site.w.run(writeFolders)
+  return site
+}
+
+/** The warnings since the last call. */
+const warnings = ({ events }: { events: Event[] }) =>
+  events
+    .splice(0)
+    .flatMap(event => (event.event === 'warning' ? event.message : []))
+    .join('\n')
+const named = (text: string) => text.match(/(?<=^Hand out .*access\/)[\w-]+/gm) ?? []
+const EVERY_CLIENT = Object.keys(CLIENTS)
+
+test('a new CA and its --finish each name every folder once', async () => {
+  const { w } = await withFolders()
+  for (const words of [
+    ['--ca', 'client'],
+    ['--finish', '--clients-updated'],
+  ]) {
+    await w.run(rotate, words)
+    const text = warnings(w)
+    assert.deepEqual(named(text), EVERY_CLIENT)
+    assert.match(text, /Restart APISIX.*Restart kube-apiserver/s)
+    assert.doesNotMatch(text, /endpoints/)
+    const { probes } = w.counts
+    assert.deepEqual([await w.run(handOutFolders), warnings(w), w.counts.probes], [0, '', probes])
+  }
+})
+
+test('expiring certificates are renewed, but not in a dry run or an included runbook', async t => {
+  const { w, demo } = await withFolders()
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + demo.pki.leafDays * 0.8 * DAY })
+  await w.run([pki])
+  assert.deepEqual([await w.run(pki, ['--dry-run']), warnings(w)], [4, ''])
+  await w.run(pki)
+  const text = warnings(w)
+  assert.deepEqual(named(text), EVERY_CLIENT)
+  assert.doesNotMatch(text, /Restart kube-apiserver/)
+})
+
+test('another load balancer port is handed out when HAProxy has it, to the clients that may use it', async () => {
+  const { w, demo } = await withFolders(true)
+  demo.haproxy = { ...demo.haproxy, port: 12379 }
+  w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:2379`)
+  assert.equal(await w.run(handOutFolders), 0)
+  assert.match(warnings(w), /^Cannot update .* lb1 does not listen.*\nzx runbooks\/all.ts$/)
+  w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:12379`)
+  await w.run(handOutFolders)
+  assert.deepEqual(named(warnings(w)), ['production', 'billing'])
+})
+
+test('the next run names the folders of killed runs, also after a kill between the two renames', async () => {
+  const { w, demo } = await withFolders()
+  demo.pki.organization = 'Example'
+  await w.run(writeFolders)
+  demo.authentication = false
+  await w.run(writeFolders)
+  rmSync(clientFolders(demo)[3]!.path, { recursive: true })
+  assert.equal(await w.run(handOutFolders), 1)
+  assert.deepEqual(named(warnings(w)), ['production', 'billing'])
+})
+
+const removeKey = (demo: ClusterSpec) => rmSync(`${demo.pki.directory}/client-ca.key`)
+const unchanged: [string, (demo: ClusterSpec) => unknown, RegExp][] = [
+  ['a new client', demo => Object.assign(demo, { access: { other: CLIENTS.billing } }), /^$/],
+  ['a missing CA key', removeKey, /^$/],
+  [
+    'new endpoints without the CA key',
+    demo => [removeKey(demo), demo.members.pop()],
+    /^Cannot update .*key is missing/,
+  ],
+  [
+    'a CA that no member trusts yet',
+    demo => addNextCa(demo, 'client'),
+    /^Cannot update .*not loaded every CA/,
+  ],
+  ['a member that has not left yet', demo => demo.members.pop(), /^Cannot update .*11-members/s],
+]
+for (const [name, change, expected] of unchanged)
+  test(`no folder is written for ${name}`, async () => {
+    const { w, demo } = await withFolders()
+    const edited = { ...demo, members: [...demo.members] }
+    await change(edited)
+    assert.equal(await w.run(handOutFolders, [], edited), 0)
+    assert.match(warnings(w), expected)
+  })
+
+test('a restore onto other machines, and the removal of a member, hand out the new endpoints', async () => {
+  const { pki, inventory } = emptyCluster().demo
+  for (const isRestore of [true, false]) {
+    const w = restorable(3, demo => Object.assign(demo, { pki, inventory, access: CLIENTS }))
+    const { cluster } = w
+    const smaller = { ...cluster, members: cluster.members.slice(0, 2) }
+    await ensureCa(cluster, 'client', new Date())
+    await w.run(writeFolders, [], isRestore ? smaller : cluster)
+    await (isRestore ? w.restore(['--snapshot', snapshotOf(0).path]) : w.join(smaller, ['--clients-updated']))
+    const text = warnings(w)
+    assert.deepEqual(named(text), EVERY_CLIENT)
+    assert.match(text, /etcd3.hosts.*Restart kube-apiserver.*kubeadm-config/s)
+    assert.equal(
+      readFileSync(`${pki.directory}/access/pg-main/patroni.yml`, 'utf8').includes('10.0.0.13'),
+      isRestore,
+    )
+  }
+})
+
+test('a TLS migration hands out the folders before it asks to stop serving http', async () => {
+  const { w, demo } = await runningCluster({ phase: 'peer', functions: { update_peer_url: () => {} } })
+  demo.access = CLIENTS
+  let text = ''
+  w.onAsked(() => {
+    text = warnings(w)
+  })
+  await w.run(tls)
+  assert.deepEqual(named(text), EVERY_CLIENT)
+  assert.equal(await w.run(writeFolders), 0)
+})

@@ -1,0 +1,106 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { revokedFile, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
+import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
+import { memberSettings } from '../../../../runbooks/etcd/service/settings.ts'
+import type { More } from '../../simulation/simulation.ts'
+import { spec } from '../pki/fixtures.ts'
+import { emptyCluster } from '../pki/running-cluster.ts'
+
+const base64 = (text: string) => Buffer.from(text).toString('base64')
+
+/** A simulated TLS cluster with users and roles. */
+export const site = async (more: More = {}) => {
+  const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
+  const passwords = new Map<string, string>()
+  const scan = { keys: {} as Record<string, unknown>, timesOut: false }
+  const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
+    'user add': name => etcd.users.set(name, []),
+    'user delete': name => etcd.users.delete(name),
+    'user grant-role': (name, role) => etcd.users.get(name)!.push(role!),
+    'user revoke-role': (name, role) =>
+      etcd.users.set(
+        name,
+        etcd.users.get(name)!.filter(one => one !== role),
+      ),
+    'role add': name => etcd.roles.set(name, []),
+    'role delete': name => etcd.roles.delete(name),
+    'role grant-permission': (name, type, from, to) => {
+      const others = etcd.roles.get(name)!.filter(([, key, end]) => key !== from || end !== to)
+      etcd.roles.set(name, [...others, [type!, from!, to!]])
+    },
+    'role revoke-permission': (name, from) =>
+      etcd.roles.set(
+        name,
+        etcd.roles.get(name)!.filter(([, key]) => key !== from),
+      ),
+    'auth enable': () => {
+      etcd.on = true
+    },
+  }
+  const { w, demo } = emptyCluster({
+    ...more,
+    functions: {
+      add_user: (_, [name], _host, password) => {
+        etcd.users.set(name!, [])
+        passwords.set(name!, `${password}\n`)
+      },
+      close_connections: () => {},
+      etcdctl: (_, [kind, verb, name, ...more]) => void commands[`${kind} ${verb}`]!(name!, ...more),
+    },
+    output: (_, script) => {
+      const [, login] = /^login_error (\S+)/.exec(script) ?? []
+      if (login)
+        return etcd.on && passwords.get(login) !== fileOf(login, 'password') ? 'authentication failed' : ''
+      if (script.includes(' get x')) return etcd.on ? 'Error: etcdserver: permission denied' : ''
+      if (script.startsWith('client_keys'))
+        return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')
+      if (script.startsWith('etcdctl get --keys-only --prefix /service/'))
+        return Object.keys(scan.keys).join('\n')
+      const [, prefix] = /^etcdctl get --prefix (\S+)/.exec(script) ?? []
+      if (prefix) {
+        const entries = Object.entries(scan.keys).filter(([key]) => key.startsWith(prefix))
+        return JSON.stringify({
+          kvs: entries.map(([key, value]) => ({ key: base64(key), value: base64(JSON.stringify(value)) })),
+        })
+      }
+      if (!script.startsWith('users_and_roles')) return undefined
+      const types = ['read', 'write', 'readwrite']
+      return [
+        ...[...etcd.users].map(([name, roles]) => `user ${name} ${JSON.stringify({ roles })}`),
+        ...[...etcd.roles].map(([name, all]) => {
+          const perm = all.map(([type, key, end]) => ({
+            permType: types.indexOf(type!) || undefined,
+            key: base64(key!),
+            range_end: base64(end!),
+          }))
+          return `role ${name} ${JSON.stringify({ perm })}`
+        }),
+        'complete',
+      ].join('\n')
+    },
+  })
+  demo.access = TEAMS
+  const { directory } = demo.pki
+  const fileOf = (client: string, name: string): string =>
+    readFileSync(join(directory, 'access', client, name), 'utf8')
+  const ca = await ensureCa(demo, 'client', new Date())
+  const issueFor = async (commonName: string) =>
+    (await issue(spec({ commonName }), ca, new Date())).certificate
+  await w.run(({ members, ensure }) =>
+    ensure('Configure', members, host => memberSettings(host, { phase: 'tls' })),
+  )
+  await w.run(({ members, change }) => change('Start', members, host => host.change`start_unit ${UNIT}`))
+  const revoked = () =>
+    [...w.machines.values()].map(({ files }) =>
+      decodeCrl(Buffer.from(files.get(revokedFile)!.text!, 'latin1')),
+    )
+  return { w, demo, etcd, directory, issueFor, revoked, scan, passwords, fileOf }
+}
+
+export const TEAMS = {
+  'team-a': { write: ['/team-a/'], read: [], all: false },
+  reports: { write: [], read: ['/team-a/', '/team-b/'], all: false },
+}

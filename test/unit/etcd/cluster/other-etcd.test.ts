@@ -1,0 +1,167 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import { shellFunctions } from '../../../../lib/ssh/connection.ts'
+import { parseOtherEtcd, unmanagedData } from '../../../../runbooks/etcd/cluster/other-etcd.ts'
+import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { clusterOf } from '../../simulation/cluster-spec.ts'
+import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+
+const three = clusterOf(3)
+const UNITS = '/etc/systemd/system'
+
+/** What find_etcd_data finds on a machine with these files and no others. */
+const foundWith = (files: Record<string, string>) => {
+  const root = temporaryFolder()
+  const moved = (text: string) => text.replace(/(?<![\w/])\/(?=etc|lib|var|srv)/g, `${root}/`)
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(root + path), { recursive: true })
+    writeFileSync(root + path, moved(text))
+  }
+  const output = execFileSync('dash', ['-c', moved(`${shellFunctions()}\nfind_etcd_data /var/lib/etcd`)], {
+    encoding: 'utf8',
+  })
+  return parseOtherEtcd(output.replaceAll(root, ''))
+}
+const DATA = { '/srv/data/member/snap/db': '' }
+
+test('data is found in any directory that a unit names', () => {
+  const named: Record<string, string>[] = [
+    { [`${UNITS}/etcd.service`]: 'ExecStart=/usr/bin/etcd --name a \\\n  --data-dir /srv/data --debug' },
+    { [`${UNITS}/etcd.service.before`]: 'ExecStart=/usr/bin/etcd "--data-dir=/srv/data"' },
+    { [`${UNITS}/etcd.service.d/ours.conf`]: '[Service]\nEnvironment="ETCD_DATA_DIR=/srv/data"' },
+    {
+      '/lib/systemd/system/etcd.service': 'EnvironmentFile=-/etc/etcd.env',
+      '/etc/etcd.env': 'ETCD_DATA_DIR="/srv/data"',
+    },
+    {
+      [`${UNITS}/etcd.service`]: 'ExecStart=etcd --config-file=/etc/e.yml',
+      '/etc/e.yml.before': "data-dir: '/srv/data'",
+    },
+    { [`${UNITS}/etcd-events.service`]: 'WorkingDirectory=/srv/data' },
+  ]
+  for (const files of named)
+    assert.deepEqual(foundWith({ ...DATA, ...files })?.directories, ['/srv/data'], JSON.stringify(files))
+  assert.deepEqual(foundWith(DATA).directories, [])
+})
+
+test('data is found in the default directories, unless it was renamed', () => {
+  const at = (path: string) => foundWith({ [`/var/lib/etcd${path}/snap/db`]: '' })?.directories
+  assert.deepEqual(at('/member'), ['/var/lib/etcd'])
+  assert.deepEqual(at('/default/member'), ['/var/lib/etcd/default'])
+  assert.deepEqual(at('/default.etcd/member'), ['/var/lib/etcd/default.etcd'])
+  for (const renamed of [
+    '/member.old',
+    '/etcd1.etcd.before-20261121T100000Z/member',
+    '/etcd1.etcd.restore/data/member',
+  ])
+    assert.deepEqual(at(renamed), [])
+})
+
+test('the search finds the members, the version and the certificates', () => {
+  const member = (id: number) =>
+    `{"id":${id},"peerURLs":["https://10.0.0.${id}:2380"],"name":"node${id}","clientURLs":["https://10.0.0.${id}:2379"]}`
+  const found = foundWith({
+    '/srv/data/member/snap/db': `\0${member(12)}\0\0clusterVersion3.5.0\0${member(11)}`,
+    [`${UNITS}/etcd.service`]:
+      'ExecStart=etcd --data-dir /srv/data --peer-cert-file=/p --cert-file=/c --key-file /k --peer-key-file /p --trusted-ca-file=/a',
+  })
+  assert.deepEqual(found?.names, ['node11', 'node12'])
+  assert.equal(found?.version, '3.5')
+  assert.deepEqual(found?.tls, ['--cacert=/a', '--cert=/c', '--key=/k'])
+})
+
+/** A host with the data of another etcd. */
+const otherEtcd = (state: string, ...lines: string[]): Answers => ({
+  unit: { ActiveState: state, LoadState: 'loaded' },
+  outputs: {
+    find_etcd_data: [
+      'other /var/lib/etcd',
+      '{"id":1,"peerURLs":[],"name":"node1","clientURLs":["http://10.0.0.13:2379"]}',
+      '{"id":2,"peerURLs":[],"name":"node1","clientURLs":["http://10.0.0.11:2379"]}',
+      ...lines,
+    ].join('\n'),
+  },
+})
+const own = (at: number, rest: Answers = {}): Answers => ({
+  files: withData(three, at),
+  unit: { ActiveState: 'active' },
+  texts: {
+    '/etc/etcd/etcd.yaml': `name: etcd${at + 1}\ndata-dir: ${dataDirectory(three, three.members[at]!)}\n`,
+  },
+  ...rest,
+})
+const check = (...answers: Answers[]) => asked(three, answers, ({ members }) => unmanagedData(members))
+const refusal = async (...answers: Answers[]): Promise<Problem> => {
+  const problem = await check(...answers)
+  assert.ok(problem)
+  return problem
+}
+/** Asserts that the text has these parts in this order. */
+const inOrder = (text = '', ...parts: string[]) => {
+  const places = parts.map(part => text.indexOf(part))
+  assert.ok(!places.includes(-1), `${text}\nlacks one of ${parts.join(' | ')}`)
+  assert.deepEqual(
+    places,
+    places.toSorted((a, b) => a - b),
+  )
+}
+
+test('the advice saves the other etcd before it stops it', async () => {
+  const error = await refusal(otherEtcd('active'), otherEtcd('active'), {})
+  assert.equal(error.exit, 5)
+  assert.equal(error.message, 'etcd1, etcd2: /var/lib/etcd holds the data of another etcd')
+  inOrder(
+    error.details.next,
+    'zx runbooks/17-adopt.ts --from 10.0.0.11 --hosts adopted/hosts.yaml\n',
+    'zx runbooks/17-adopt.ts\n',
+    '--endpoints=http://10.0.0.11:2379 snapshot save /root/old-etcd.db',
+    'systemctl disable --now etcd.service && mv /var/lib/etcd/member /var/lib/etcd/member.old   # on etcd1, etcd2\n',
+    'zx runbooks/all.ts --adopt',
+    '09-restore.ts --snapshot old-etcd.db --foreign',
+  )
+  inOrder(
+    (await refusal(otherEtcd('inactive'))).details.next,
+    'systemctl start etcd.service',
+    'snapshot save',
+  )
+  const hidden = await refusal({ unit: { ActiveState: 'active' } })
+  assert.match(hidden.message, /runs an etcd whose data is somewhere else$/)
+})
+
+test('the advice never restores into an existing managed cluster', async () => {
+  const { next } = (await refusal(own(0), own(1), otherEtcd('inactive'))).details
+  assert.match(next ?? '', /snapshot save.*Then run this again$/s)
+})
+
+test('a changed data directory in the inventory is refused', async () => {
+  const config = '# Managed by etcd-runbooks\nname: etcd1\ndata-dir: /var/lib/etcd\n'
+  const error = await refusal({ ...otherEtcd('active'), texts: { '/etc/etcd/etcd.yaml': config } })
+  assert.match(error.details.next ?? '', /^correct etcd\.dataBase/)
+})
+
+test('managed data, no data and the data of an unfinished bootstrap pass', async () => {
+  assert.equal(await check(own(0), own(1), {}), undefined)
+  const mark = `${dataDirectory(three, three.members[0]!)}.bootstrapping`
+  assert.equal(await check(own(0, { texts: { [mark]: '' } })), undefined)
+})
+
+test('data without matching settings is unmanaged', async () => {
+  const settings = '/etc/etcd/etcd.yaml'
+  for (const [config, because] of [
+    [undefined, /no settings for this data/],
+    ['name: [', /no settings for this data/],
+    ['name: other\ndata-dir: /x', /have name other, data-dir \/x/],
+    ['name: etcd1\ndata-dir: /elsewhere', /data-dir \/elsewhere/],
+  ] as const) {
+    const error = await refusal(own(0, { texts: { [settings]: config } }))
+    assert.equal(error.exit, 5)
+    assert.match(error.message, /holds the data of an etcd that these runbooks did not set up/)
+    assert.match(error.details.because ?? '', because)
+    assert.equal(error.details.state, 'it was neither changed nor started')
+  }
+})

@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { restorable } from '../../runbooks/09-restore/restorable.ts'
+import { snapshotOf } from '../backup/fixture.ts'
+import { DOWN, demo, type Hosts, NO_SSH, type Overrides, onAllMembers, statusWith } from './status/fixture.ts'
+
+// These log lines are from etcd 3.5.30.
+const TORN = '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}'
+const SET_BACK = 'panic: tocommit(37) is out of range [lastIndex(17)]'
+const cannotOpen = (error: string) =>
+  `{"level":"panic","msg":"failed to open database","error":"${error}"}\npanic: failed to open database`
+
+const crashes = (log: string, outputs = {}, ActiveState = 'activating'): Overrides => ({
+  ...DOWN,
+  units: { 'etcd.service': { ActiveState, SubState: 'auto-restart' } },
+  outputs: { 'journalctl -u': log, ...outputs },
+})
+const NO_LEADER = { status: { leaderId: '0' } }
+const at = (id: number, revision: number, probe_commit = ''): Overrides => ({
+  outputs: {
+    member_status: `id ${id}\nhasLeader 1\nisLeader ${Number(id === 1)}\nrevision ${revision}\nlink 1\nlink 2\nlink 3`,
+    probe_commit,
+  },
+})
+const leaderThatReads = (revision: number) => ({
+  outputs: { ...at(1, 10).outputs, 'get health': `"revision":${revision}` },
+})
+const findings = async (hosts: Hosts) =>
+  (await statusWith(hosts)).findings
+    .map(({ message, next }) => `${message} → ${next}`.replaceAll('\n', ' '))
+    .join('\n')
+
+const FAULTS: [string, Hosts, RegExp][] = [
+  [
+    'a newer member that starts after a majority was set back',
+    {
+      etcd1: at(1, 10),
+      etcd3: { ...at(3, 28, 'unknown'), units: { 'etcd.service': { ActiveState: 'activating' } } },
+    },
+    /^etcd3 has revision 28/,
+  ],
+  ['one torn log', { etcd3: crashes(TORN) }, /^etcd3 .* corrupt write-ahead log → zx runbooks\/11/],
+  [
+    'three torn logs',
+    onAllMembers(crashes(TORN)),
+    /^etcd1 .* corrupt write-ahead log → zx \S+ --from-survivor\n/,
+  ],
+  [
+    'three corrupt databases',
+    onAllMembers(crashes(cannotOpen('invalid database'))),
+    /^.*database → zx \S+ --snapshot/,
+  ],
+  [
+    'one member that was set back',
+    { etcd3: crashes(SET_BACK) },
+    /^etcd3 .* set back in time → zx runbooks\/11/,
+  ],
+  [
+    'a majority that was set back',
+    { etcd1: at(1, 10), etcd3: at(3, 28, 'stalled') },
+    /^etcd3 has revision 28.*--from-survivor.*\n(?!etcd3)/,
+  ],
+  [
+    'a newer member that follows an older majority',
+    { etcd1: leaderThatReads(10), etcd3: at(3, 13) },
+    /^etcd3 has revision 13.*--from-survivor/,
+  ],
+  [
+    'a torn log and a machine that is off',
+    { etcd1: NO_LEADER, etcd2: NO_SSH, etcd3: crashes(TORN) },
+    /first bring back etcd2.*--from-survivor --without etcd2/,
+  ],
+  [
+    'a torn log and a cut network',
+    { etcd1: NO_LEADER, etcd2: NO_LEADER, etcd3: crashes(TORN) },
+    /etcd1, etcd2 have all keys.*port 2380/,
+  ],
+]
+for (const [name, hosts, expected] of FAULTS)
+  test(`status has the recovery for ${name}`, async () => assert.match(await findings(hosts), expected))
+
+const HARMLESS: [string, Hosts][] = [
+  ['a wrong owner', { etcd3: crashes(cannotOpen('permission denied')) }],
+  ['the error of an earlier start', { etcd3: crashes(`${TORN}\npanic: another cause`) }],
+  ['a log that etcd has loaded since', { etcd3: crashes(TORN, { current_revision: '7' }) }],
+  ['a stopped unit', { etcd3: crashes(TORN, {}, 'inactive') }],
+  ['an old member that can still vote', { etcd1: NO_LEADER, etcd2: NO_SSH, etcd3: crashes(SET_BACK) }],
+  ['a follower that was read after the leader', { etcd1: leaderThatReads(11), etcd3: at(3, 11) }],
+  ['a leader with a hung disk', { etcd1: at(1, 10, 'stalled'), etcd3: at(3, 11, 'stalled') }],
+]
+for (const [name, hosts] of HARMLESS)
+  test(`${name} is not a reason to replace data`, async () =>
+    assert.doesNotMatch(await findings(hosts), /cannot start: it has|set back/))
+
+for (const [name, revision, clusterId, usesBackup] of [
+  ['a backup with a higher revision', 10, 'a1', true],
+  ['a higher backup if the cluster ID is unknown', 10, '', true],
+  ['the survivor if no backup is newer', 9, 'a1', false],
+  ['the survivor if the backup is from an earlier cluster', 10, 'b2', false],
+] as const)
+  test(`with three torn logs, --from-survivor restores ${name}`, async () => {
+    const w = restorable()
+    for (const m of w.machines.values()) m.runs = false
+    w.journal = TORN
+    w.loggedClusterId = clusterId
+    const backup = snapshotOf(1, { revision, clusterId: 'a1' })
+    w.addBackup('etcd2', backup)
+    await w.restore(['--from-survivor'])
+    assert.ok(w.holds((usesBackup ? backup : snapshotOf(50)).manifest))
+  })
+
+test('a single member without a leader is restored from its own data', async () => {
+  const etcd1 = { ...NO_LEADER, outputs: { current_revision: '7' } }
+  const [first] = (await statusWith({ etcd1 }, { ...demo, members: demo.members.slice(0, 1) })).findings
+  assert.match(first!.next, /added by mistake.*--from-survivor$/s)
+})

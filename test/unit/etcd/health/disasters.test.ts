@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { followNext } from '../../../reliability/disasters/follow-next.ts'
+import {
+  type Disaster,
+  randomDisaster,
+  recover,
+  titleOf,
+} from '../../../reliability/disasters/simulated/disaster.ts'
+
+// biome-ignore format: one disaster on each line
+const FORMER_DEAD_ENDS: Disaster['events'][] = [
+  [['stopped', 3], ['gone', 1]],
+  [['gone', 1, 3], ['off', 2]],
+  [['corrupt database', 3], ['gone', 1, 2]],
+  [['hung disk', 1], ['torn log', 3]],
+  [['hung disk', 3], ['gone', 1, 2]],
+  [['backup', 2], ['set back', 1, 2, 3]],
+]
+
+for (const disaster of [
+  ...FORMER_DEAD_ENDS.map(events => ({ size: 3, events })),
+  ...Array.from({ length: 15 }, (_, seed) => randomDisaster(seed, 2)),
+])
+  test(`G1: the advice recovers the most data of ${titleOf(disaster)}`, async () => {
+    await recover(disaster)
+  })
+
+for (const [next, error] of [
+  ['journalctl -u etcd\nzx runbooks/status.ts', /Dead end/],
+  ['zx runbooks/04-cluster.ts', /Not healthy after 5 commands/],
+] as const)
+  test(`useless advice fails with "${error.source}"`, async () => {
+    const finding = { level: 'fail', kind: 'member-down', message: 'etcd1 is down', next } as const
+    const nothing = async () => undefined
+    await assert.rejects(followNext({ status: async () => [finding], run: nothing, repair: nothing }), error)
+  })

@@ -1,0 +1,250 @@
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import { test } from 'node:test'
+import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { manifestAt } from '../../backup/fixture.ts'
+import { authority } from '../../pki/fixtures.ts'
+import {
+  config,
+  DOWN,
+  demo,
+  entry,
+  type Hosts,
+  NO_SSH,
+  type Overrides,
+  onAllMembers,
+  statusWith,
+  TLS,
+} from './fixture.ts'
+
+/** Compares all findings but the missing backup with one pattern each: `level kind host: message → next`. */
+const finds = (title: string, hosts: Hosts, ...patterns: RegExp[]) =>
+  test(`status findings: ${title}`, async () => {
+    const lines = (await statusWith(hosts)).findings
+      .filter(({ kind }) => kind !== 'no-backup')
+      .map(({ level, kind, host = '-', message, next }) => `${level} ${kind} ${host}: ${message} → ${next}`)
+    assert.equal(lines.length, patterns.length, lines.join('\n'))
+    for (const [at, pattern] of patterns.entries()) assert.match(lines[at]!, pattern)
+  })
+/** The same, where only etcd2 differs from a healthy member. */
+const onMember = (title: string, etcd2: Hosts[string], ...patterns: RegExp[]) =>
+  finds(title, { etcd2 }, ...patterns)
+
+const service = (ActiveState: string, Result = 'success', NRestarts = '0', log = ''): Overrides => ({
+  ...DOWN,
+  units: { [paths.UNIT]: { ActiveState, Result, NRestarts } },
+  outputs: { last_errors: log },
+})
+const PANIC = 'failed to open database: permission denied'
+const crashing = (log: string, restarts = '1') => service('activating', 'exit-code', restarts, log)
+
+onMember(
+  'no ssh',
+  NO_SSH,
+  /^fail host-unreachable etcd2: .* over ssh: nothing answered → start it\nIf it is gone .*\n.*11-members.ts$/,
+)
+onMember('stopped', service('inactive'), /^fail member-down etcd2: .* not running → zx \S+04-cluster.ts$/)
+onMember('failed', service('failed', 'exit-code', '5'), /failed \(exit-code\) → ssh 10.0.0.12 journalctl/)
+onMember('crashed', service('failed', 'exit-code', '5', PANIC), /crashed: failed to open database: perm/)
+onMember('crash loop', crashing(PANIC), /crashing: .*permission denied/)
+onMember('first crash', crashing(PANIC, '0'), /keeps crashing: failed to open database/)
+onMember('error of systemd', crashing(`${PANIC}\netcd.service: no dir`), /crashing: etcd.service: no dir/)
+onMember('starting, with an old error', service('activating', 'success', '0', PANIC), /not joined yet/)
+onMember(
+  'loading',
+  { ...service('activating', 'success', '0'), outputs: { startup_task: 'loading' } },
+  /does not serve yet: etcd is loading → a restart would/,
+)
+onMember('silent port', { error: 'dial tcp: i/o timeout' }, /member-down .*answer: dial tcp: i\/o timeout/)
+onMember('member list fails', { list: false }, /^fail unhealthy etcd2/)
+onMember('etcd 3.4 is unhealthy', { health: '[{"health":false}]' }, /^fail unhealthy etcd2/)
+onMember('hung disk', { outputs: { probe_commit: 'stalled' } }, /^fail stalled etcd2/)
+onMember('restarts', { units: service('active', 'success', '3').units }, /^warn restarts .* 3 times/)
+
+/** etcdctl fails as in version 3.5.30, but the health page answers. */
+const tlsError = (reason: string): Overrides => ({
+  error: `{"level":"warn","error":"rpc error: connection error: desc = \\"${reason}\\""}\nFailed to get the status`,
+  outputs: { health_pages: 'HTTP/1.0 200 OK\r\n\r\n{"health":"true","reason":""}' },
+})
+const REJECTED = tlsError('error reading server preface: remote error: tls: unknown certificate authority')
+const caWrittenAt = (modified: number): Overrides => ({
+  ...REJECTED,
+  texts: { [paths.configFile]: config(TLS.replace('/a', paths.clientCaFile)) },
+  files: { [paths.startedLink]: { modified: 100 }, [paths.clientCaFile]: { modified } },
+})
+
+onMember(
+  'untrusted server',
+  tlsError('tls: failed to verify certificate: x509: certificate signed by unknown authority'),
+  /^fail member-unasked .* rejects its certificate: certificate signed by unknown authority → .*05-pki.ts$/,
+)
+onMember('untrusted admin', caWrittenAt(99), /admin certificate: unknown certificate authority → .*05-pki/)
+onMember('CA not loaded', caWrittenAt(101), /started before .* replaced → .*05-pki/, /pending-restart/)
+onMember('closed connection', tlsError('failed to write client preface'), /it closes the connection/)
+onMember('no admin certificate', tlsError('error reading server preface: EOF'), /no admin certificate/)
+onMember('no etcdctl', { ...REJECTED, error: 'there is no etcdctl on this host' }, /no etcdctl.*01-install/)
+onMember('starts between two reads', { ...REJECTED, error: '' }, /port 2379 was closed.* → zx \S+status.ts$/)
+onMember('unmanaged', { ...REJECTED, texts: { [paths.unitFile]: '[Service]' } }, /but it is unmanaged/)
+
+const FULL = { status: { errors: ['memberID:2 alarm:NOSPACE '], dbSize: 1_100_000 } }
+const hash = (value: number, revision = 42) => ({
+  outputs: { hashkv: `"compact_revision":${revision},"hash":${value}` },
+})
+const corrupt = (etcd2: Overrides, etcd3: Hosts[string]) => ({
+  etcd1: { ...hash(1), status: { errors: ['alarm:CORRUPT '] } },
+  etcd2,
+  etcd3,
+})
+const NO_SUSPECT = /^fail alarm-corrupt .* unknown member.* → etcdctls endpoint hashkv/
+
+finds('NOSPACE', onAllMembers(FULL), /^fail alarm-nospace -: Alarm NOSPACE by etcd2: .*14-maintenance.ts$/)
+onMember(
+  'CORRUPT: stop the member, disarm, then rejoin',
+  { status: { errors: ['memberID:2 alarm:CORRUPT '] } },
+  /→ systemctl stop etcd && mv (\S+etcd2.etcd) \1.corrupt .*\netcdctls alarm disarm .*\nzx \S+11-members/,
+)
+finds('CORRUPT, one hash differs', corrupt(hash(1), hash(2)), /by etcd3.* → systemctl stop .* # on etcd3/)
+const differs = (status = {}) => ({ etcd1: hash(1), etcd2: hash(1), etcd3: { ...hash(2), status } })
+finds('one hash differs without an alarm', differs(), /^fail different-data etcd3.* # on etcd3\n.*11-members/)
+finds('a large database is not hashed', differs({ dbSize: 2e8, dbSizeInUse: 2e8 }), /quota/)
+const compacted = (hash: number, revision = 9, previous = 5) => ({
+  status: { dbSize: 2e8, dbSizeInUse: 2e8 },
+  outputs: { last_compaction_hash: `"hash":${hash},"revision":${revision},"compact-revision":${previous}` },
+})
+const large = (etcd3: object) => ({ etcd1: compacted(1), etcd2: compacted(1), etcd3 })
+finds('the hash of a compaction differs', large(compacted(2)), /^fail different-data etcd3/, /quota/)
+finds(
+  'CORRUPT, a new hash of a large database times out',
+  large({ ...compacted(2), status: { ...compacted(2).status, errors: ['alarm:CORRUPT '] } }),
+  /alarm-corrupt .* by etcd3/,
+  /quota/,
+)
+finds('one member has compacted further', large(compacted(2, 12)), /quota/)
+finds('one member has missed a compaction', large(compacted(2, 9, 3)), /quota/)
+finds('hashes of two versions are not compared', differs({ version: '3.5.30' }), /^warn version/)
+onMember('slow fsyncs', { outputs: { 'slow fdatasync': '5' } }, /^warn slow-disk etcd2: 5 fsyncs/)
+finds('CORRUPT, no hash differs', corrupt(hash(1), hash(1)), NO_SUSPECT)
+finds('CORRUPT, all hashes differ', corrupt(hash(2), hash(3)), NO_SUSPECT)
+finds('CORRUPT, compactions differ', corrupt(hash(1), hash(2, 41)), NO_SUSPECT)
+finds('CORRUPT, a hash is missing', corrupt(hash(1), {}), NO_SUSPECT)
+finds('CORRUPT, a host is unreachable', corrupt(hash(2), NO_SSH), /unreachable/, NO_SUSPECT)
+
+const database = (dbSize: number) => ({ status: { dbSize, dbSizeInUse: dbSize } })
+const disk = (percent: number) => ({ outputs: { 'df -Pk': `overlay 100 1 1 ${percent}% /` } })
+const raft = (raftIndex: number, raftAppliedIndex = raftIndex) => ({
+  status: { raftIndex, raftAppliedIndex },
+})
+
+onMember('80 % of the quota', database(800_000))
+onMember('81 % of the quota', database(810_000), /^warn quota etcd2/)
+onMember('96 % of the quota', database(960_000), /^fail quota .* 96 % of its quota \(960 kB of 1.0 MB\)/)
+onMember('disk at 89 %', disk(89))
+onMember('disk at 90 %', disk(90), /^warn disk/)
+onMember('disk at 97 %', disk(97), /^fail disk/)
+finds('lag', { etcd1: raft(9000), etcd3: raft(9000, 900) }, /^fail apply-lag etcd3/, /^warn .*etcd2 is 8900/)
+
+const runs = (version: string) => ({ status: { version } })
+const etcd2 = demo.members[1]!
+
+finds(
+  'other members',
+  { etcd1: { list: [1, 2, 9].map(entry) } },
+  /^fail unknown-member .*\n.*11-members/,
+  /^fail missing-member etcd3/,
+)
+onMember(
+  'split cluster',
+  { status: { clusterId: '8' } },
+  /^fail .* 2 different clusters: .*etcd2 to 8.*\nsystemctl stop .* # on etcd2\n.*11-members/,
+)
+onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*all.ts --dry-run$/)
+finds('other minor', onAllMembers(runs('3.6.14')), /etcd.version to 3.6.14.*\n.*10-upgrade.ts --dry-run/)
+onMember('half an upgrade', runs('3.6.14'), /half done.* → .*3.6.14.*3.5.33.*--back/s)
+onMember(
+  'an unfinished restore comes first',
+  { ...DOWN, texts: { [paths.restoreMarker(demo, etcd2)]: '{"again":"09-restore.ts --without etcd3"}' } },
+  /^fail interrupted .* → zx runbooks\/09-restore.ts --without etcd3$/,
+  /member-down/,
+)
+onMember(
+  'a member that an unfinished runbook has stopped must not be started',
+  { ...service('inactive'), texts: { [paths.restoreMarker(demo, etcd2)]: '{"again":"19-remove.ts"}' } },
+  /^fail interrupted .* → zx runbooks\/19-remove.ts$/,
+)
+onMember(
+  'unverified change',
+  { files: { [`/var/lib/etcd-runbooks/kept/${paths.UNIT}/.paths`]: {} } },
+  /^warn pending-restart .*04-cluster/,
+)
+onMember('bootstrap marker', { texts: { [paths.bootstrapMarker(demo, etcd2)]: '' } }, /^warn .*04-cluster/)
+
+test('a member that listens with and without TLS counts as plain http', async () => {
+  const texts = { [paths.configFile]: 'listen-client-urls: https://10.0.0.12:2379,http://10.0.0.12:2379' }
+  const { findings } = await statusWith({ etcd2: { texts } })
+  assert.match(findings.find(({ kind }) => kind === 'plain-http')!.message, /^etcd2 answered in plain http/)
+})
+
+finds('HAProxy is not set up', { lb1: { texts: { [paths.haproxyConfig]: '' } } }, /^warn balancer-not-set-up/)
+finds('HAProxy is down', { lb1: { units: { 'haproxy.service': {} } } }, /^fail balancer-down/)
+finds(
+  'a serving member fails its health check',
+  { etcd3: DOWN, lb1: { outputs: { haproxy_backends: 'etcd1 UP\netcd2 DOWN\netcd3 DOWN' } } },
+  /member-down etcd3/,
+  /^fail backend-down etcd2/,
+)
+finds(
+  'a member is drained',
+  { lb1: { outputs: { haproxy_backends: 'etcd2 DRAIN' } } },
+  /^warn backend-drained etcd2.*07-haproxy/,
+)
+
+const backups = (...all: object[]) => ({
+  outputs: { '*.json': all.map(one => JSON.stringify(one)).join('\n') },
+})
+const FAILED_TIMER = { [paths.backupService]: { LoadState: 'loaded', Result: 'exit-code' } }
+
+onMember('one backup was missed', backups(manifestAt('07:01')))
+onMember('two backups were missed', backups(manifestAt('06:59')), /^warn old-backup/)
+onMember('the last backup failed', { ...backups(manifestAt('08:10')), units: FAILED_TIMER }, /backup-failed/)
+
+const backupDisk = (device: string, kilobytes: number) => ({
+  texts: { '/proc/mounts': `/dev/sda / ext4 rw\n${device} /backups ext4 rw` },
+  outputs: { free_space: `Avail\n9999999 0 0 /\n9999999 0 0 /\n${kilobytes} 0 0 /backups` },
+})
+const SAVING = { [paths.backupService]: { ActiveState: 'activating' } }
+
+onMember('backups fit their own disk', backupDisk('/dev/sdb', 200_000))
+onMember('few backups fit', backupDisk('/dev/sdb', 125_100), /^warn backup-retention.*room for 3 backups/)
+onMember('a backup would take the room of etcd', backupDisk('/dev/sda', 200_000), /^fail backup-space etcd2/)
+onMember('a running backup takes space', { ...backupDisk('/dev/sda', 200_000), units: SAVING })
+
+test('the newest test-restored backup is shown, and one member with a backup is enough', async () => {
+  const untested = manifestAt('08:59', { restored: false })
+  const etcd1 = backups(manifestAt('08:30'), manifestAt('08:50'), untested)
+  const { members, findings } = await statusWith({ etcd1, etcd2: backups(untested) })
+  assert.deepEqual(members[0]?.backup, { file: manifestAt('08:50').file, ageSeconds: 600, restored: true })
+  assert.deepEqual([members[1]?.backup, findings], [undefined, []])
+  assert.match((await statusWith({ etcd2: NO_SSH })).findings[1]!.message, /backup on the reachable members/)
+})
+
+const PEM = (await authority()).certificate
+const SERVER = paths.pair('server').certificate
+
+onMember('one CA', { texts: { [paths.clientCaFile]: PEM } })
+onMember(
+  'two CAs',
+  { texts: { [paths.clientCaFile]: PEM + (await authority()).certificate } },
+  /^warn ca-replaced -: The client CA .*12-rotate/,
+)
+onMember('text before a certificate', { texts: { [SERVER]: `subject=CN=etcd1\n${PEM}` } })
+onMember('damaged certificate', { texts: { [SERVER]: 'damaged' } }, /^fail .* server .* cannot be read/)
+
+test('the advice for an expired certificate depends on its issuer', async () => {
+  const later = new Date(Date.parse(new X509Certificate(PEM).validTo) + 1000)
+  const next = async (from?: string) => {
+    const spec = { ...demo, pki: { ...demo.pki, from } }
+    return (await statusWith({ etcd1: { texts: { [SERVER]: PEM } } }, spec, later)).findings[0]!.next
+  }
+  assert.match(await next(), /^zx runbooks\/05-pki.ts/)
+  assert.match(await next('/certificates'), /^put a new certificate from your CA into \/certificates/)
+})

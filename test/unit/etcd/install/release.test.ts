@@ -1,0 +1,160 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { render, sh, upload } from '../../../../lib/steps/script.ts'
+import { etcdBinaries } from '../../../../runbooks/etcd/install/release.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
+import { type Answers, asked } from '../../simulation/fake-members.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
+
+const SUM = 'ab'.repeat(32)
+const DIRECTORY = '/opt/etcd/3.5.33'
+const change = async (answers: Answers, install: object = {}) => {
+  const demo = cluster({ sha256: { amd64: SUM, arm64: SUM } })
+  const of = { ...demo, install: { ...demo.install, url: 'https://one', ...install } }
+  return asked(of, [answers], ({ members }) => etcdBinaries(members[0]!).at(-1)!(members[0]!))
+}
+const programs = ['etcd', 'etcdctl', 'etcdutl']
+const there = (manifest: string, sizes: Record<string, number> = {}): Answers => ({
+  files: Object.fromEntries(
+    programs.map(name => [`${DIRECTORY}/${name}`, { size: sizes[name] ?? 10, modified: 7.25 }]),
+  ),
+  texts: { [`${DIRECTORY}/.manifest`]: manifest },
+})
+const manifest = programs.map(name => `${name} 10 7 ${SUM}\n`).join('')
+
+test('a release is fetched for the architecture of its machine, from each site in turn', async () => {
+  const due = await change({ outputs: { uname: 'aarch64' } }, { fallbackUrl: 'https://two' })
+  const archive = 'v3.5.33/etcd-v3.5.33-linux-arm64.tar.gz'
+  assert.equal(due?.how, 'install 3.5.33')
+  assert.equal(
+    render(due.script!).text,
+    `install_release ${DIRECTORY} 3.5.33 arm64 ${SUM} https://one/${archive} https://two/${archive}`,
+  )
+})
+
+test('binaries that match the manifest are unchanged', async () => {
+  assert.equal(await change(there(manifest)), undefined)
+})
+
+test('a missing, truncated or different manifest reinstalls the release', async () => {
+  for (const output of [
+    '',
+    manifest.split('\n')[0] ?? '',
+    manifest.replace(' 7 ', ' 8 '),
+    `${manifest}more 1 2 x\n`,
+  ])
+    assert.equal((await change(there(output)))?.how, 'install 3.5.33', output)
+  assert.equal((await change(there(manifest, { etcdctl: 11 })))?.how, 'install 3.5.33')
+})
+
+test('an archive to push that is missing here is a usage error that names it', async () => {
+  const due = await change({}, { from: 'push', archives: '/nowhere', url: 'https://mirror' })
+  const [archive] = render(due!.script!).uploads.values()
+  await assert.rejects(async () => archive!.read(), {
+    exit: 2,
+    message: '/nowhere/etcd-v3.5.33-linux-amd64.tar.gz is missing',
+    details: {
+      because: 'with install.from: push, this machine uploads the archive to the hosts',
+      next: `download it, or set install.archives to its directory:
+curl -fL --create-dirs -o /nowhere/etcd-v3.5.33-linux-amd64.tar.gz https://mirror/v3.5.33/etcd-v3.5.33-linux-amd64.tar.gz`,
+    },
+  })
+})
+
+const FOLDER = 'etcd-v3.5.30-linux-amd64'
+const sum = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex')
+
+/** A sandbox with an archive shaped like a release; its etcd prints this version. */
+const scene = (t: TestContext, version = '3.5.30', links: Record<string, string> = {}) => {
+  const box = sandbox(t)
+  const folder = box.at(FOLDER)
+  mkdirSync(folder)
+  for (const name of ['etcd', 'etcdctl', 'etcdutl', 'README.md'].filter(name => !links[name]))
+    box.stub(name, `echo 'etcd Version: ${version}'\necho Git SHA: none`, FOLDER)
+  for (const [name, target] of Object.entries(links)) symlinkSync(target, join(folder, name))
+  execFileSync('tar', ['-czf', box.at('archive'), '-C', box.directory, FOLDER])
+  const archive = readFileSync(box.at('archive'))
+  const release = box.at('work/3.5.30')
+  const install = (bytes: Buffer = archive, wanted = sum(bytes)) =>
+    box.run([sh`install_release ${release} 3.5.30 amd64 ${wanted} ${upload(bytes)}`])
+  return { ...box, archive, release, install }
+}
+
+test('a good archive is installed with a manifest', async t => {
+  const { install, release } = scene(t)
+  const { code, stderr } = await install()
+  assert.equal(code, 0, stderr)
+  assert.deepEqual(readdirSync(release).sort(), ['.manifest', 'etcd', 'etcdctl', 'etcdutl'])
+  const lines = readFileSync(join(release, '.manifest'), 'utf8').trim().split('\n')
+  assert.deepEqual(
+    lines.map(line => line.split(' ')[0]),
+    ['etcd', 'etcdctl', 'etcdutl'],
+  )
+  assert.equal(lines[0]?.split(' ')[3], sum(readFileSync(join(release, 'etcd'))))
+})
+
+test('installing over an incomplete release completes it', async t => {
+  const { install, release, at, write } = scene(t)
+  await install()
+  write('work/3.5.30/etcd', 'altered')
+  assert.equal((await install()).code, 0)
+  assert.match(readFileSync(join(release, 'etcd'), 'utf8'), /3\.5\.30/)
+  assert.deepEqual(readdirSync(at('work')), ['3.5.30'])
+})
+
+const html = () => Buffer.from('<html>login</html>\n')
+const refusals: [what: string, damage: (archive: Buffer) => Buffer, error: RegExp, sha256?: string][] = [
+  ['with another sum', archive => archive, /has sha256 .*, expected abab.*not unpacked/, SUM],
+  ['that is a page of HTML', html, /not unpacked/, SUM],
+  ['that is a page of HTML with a matching sum', html, /gzip|tar/],
+  ['that is cut short', archive => archive.subarray(0, -40), /gzip|tar|unexpected/i],
+]
+for (const [what, damage, error, sha256] of refusals)
+  test(`an archive ${what} is refused and nothing is installed`, async t => {
+    const { install, archive, release } = scene(t)
+    const { code, stderr } = await install(damage(archive), sha256)
+    assert.notEqual(code, 0)
+    assert.match(stderr, error)
+    assert.equal(existsSync(release), false)
+  })
+
+test('an etcd of another version is refused', async t => {
+  const { install, release } = scene(t, '3.5.29')
+  const { code, stderr } = await install()
+  assert.equal(code, 1)
+  assert.match(stderr, /prints 'etcd Version: 3\.5\.29', expected 'etcd Version: 3\.5\.30'/)
+  assert.equal(existsSync(release), false)
+})
+
+for (const name of ['etcd', 'etcdutl'])
+  test(`an archive whose ${name} is a link is refused, and the target is unchanged`, async t => {
+    const { install, release, at, write } = scene(t, '3.5.30', { [name]: '../victim' })
+    write('work/victim', 'secret')
+    chmodSync(at('work/victim'), 0o600)
+    const { code, stderr } = await install()
+    assert.equal(code, 1)
+    assert.match(stderr, new RegExp(`no regular file ${name}`))
+    assert.equal(statSync(at('work/victim')).mode & 0o777, 0o600)
+    assert.equal(existsSync(release), false)
+  })
+
+test('the second source is tried when the first does not answer, and both are named when none does', async t => {
+  const { run, stub, archive, release, at } = scene(t)
+  stub(
+    'curl',
+    `for last; do :; done\ncase $last in *mirror2*) cp ${at('archive')} "$ARCHIVE" ;; *) exit 22 ;; esac`,
+  )
+  const urls = ['https://mirror1/a.tar.gz', 'https://mirror2/a.tar.gz']
+  const words = ['install_release', release, '3.5.30', 'amd64', sum(archive)]
+  const env = { ARCHIVE: at('work/.3.5.30.new/archive.tar.gz') }
+  const none = await run([sh`${words} ${urls[0]!} ${urls[0]!}`], env)
+  assert.match(none.stderr, /set install\.from to push, mirror or package/)
+  assert.match(none.stderr, /all downloads failed: https:\/\/mirror1\/a\.tar\.gz https:/)
+  const { code, stderr } = await run([sh`${words} ${urls}`], env)
+  assert.equal(code, 0, stderr)
+  assert.ok(existsSync(join(release, 'etcd')))
+})

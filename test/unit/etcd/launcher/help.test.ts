@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { optionsOf, parseOptions, unsupportedOptions } from '../../../../lib/cli/options.ts'
+import { help } from '../../../../runbooks/etcd/launcher/help.ts'
+import { main } from '../../../../runbooks/etcd/launcher/main.ts'
+import status from '../../../../runbooks/status.ts'
+import { runbooks } from '../../../docs/runbook-pages.ts'
+
+test('--help of every runbook has all its parts on 24 lines of 80 columns', async () => {
+  for (const book of await runbooks()) {
+    const text = help(book)
+    assert.ok(text.split('\n').length <= 24, text)
+    assert.doesNotMatch(text, /.{81}/)
+    assert.match(text, /^Usage: zx .+\n[A-Z].+\.\n\nExamples:\n( {2}.+\n){2,}\nOptions:\n(.+\n)+\nExit: 0 /)
+    assert.ok(text.endsWith(`docs/runbooks/${book.name}.md`), text)
+  }
+})
+
+test('--help and the docs page name exactly the options that a runbook takes', async () => {
+  for (const book of await runbooks()) {
+    const page = readFileSync(`docs/runbooks/${book.name}.md`, 'utf8')
+    const taken = optionsOf(book).map(([option]) => option.split(' ')[0])
+    assert.deepEqual(help(book).match(/(?<=(?: {2}|: |-\w, )--)[\w-]+/g), taken)
+    assert.deepEqual(page.match(/(?<=^\| `(?:-\w, )?--)[\w-]+/gm), taken)
+    const parse = (option?: string) => parseOptions([`--${option}=1`], book)
+    for (const option of taken.filter(option => option !== 'version'))
+      assert.doesNotThrow(() => parse(option), `${book.name} --${option}`)
+    for (const option of Object.keys(unsupportedOptions(book)))
+      assert.throws(() => parse(option), { exit: 2 }, `${book.name} --${option}`)
+  }
+})
+
+test('every example has valid options', async () => {
+  for (const book of await runbooks())
+    for (const example of book.examples.filter(example => example.startsWith('zx '))) {
+      const [, script, ...words] = example.replace(/ +[#|] .*/, '').split(' ')
+      assert.equal(script, `runbooks/${book.name}.ts`)
+      assert.doesNotThrow(() => parseOptions(words, book), example)
+    }
+})
+
+test('status offers no option that is about changes', () => {
+  assert.doesNotMatch(help(status), /--(yes|confirm|adopt|allow-downtime|wait|dry-run)/)
+  assert.throws(() => parseOptions(['-y'], status), {
+    message: '--yes does not apply to this runbook: it changes no host',
+  })
+})
+
+test('--help and --version win over invalid arguments, and the changelog has that version', async t => {
+  const { mock } = t.mock.method(console, 'log', () => {})
+  const [, newest] = /^## (\d\S+)/m.exec(readFileSync('CHANGELOG.md', 'utf8')) ?? []
+  for (const [words, expected] of [
+    ['--help --frobnicate', help(status)],
+    ['etcd1 --hosts -yh', help(status)],
+    ['--version --help', help(status)],
+    ['--yes --version', `etcd-runbooks ${newest}`],
+  ] as const) {
+    assert.equal(await main(status, words.split(' ')), 0)
+    assert.equal(mock.calls.at(-1)?.arguments[0], expected)
+  }
+})

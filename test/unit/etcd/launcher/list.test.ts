@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { version } from '../../../../runbooks/etcd/launcher/help.ts'
+import { runbooks } from '../../../docs/runbook-pages.ts'
+
+const cwd = fileURLToPath(new URL('../../../../', import.meta.url))
+const zx = (words: string[], input = '') => {
+  const { status, stdout, stderr } = spawnSync('bin/zx', words, { cwd, input, encoding: 'utf8' })
+  return { status, stdout, stderr }
+}
+const names = readdirSync(`${cwd}/runbooks`).filter(name => name.endsWith('.ts'))
+
+test('zx and zx --help list every runbook with its summary in 80 columns, all and status first', async () => {
+  const { status, stdout } = zx([])
+  assert.equal(status, 0)
+  assert.match(stdout, /^zx runbooks\/all\.ts .*\nzx runbooks\/status\.ts .*\nzx runbooks\/00-/)
+  assert.doesNotMatch(stdout, /.{81}/)
+  const lines = stdout.replace(/ +/g, ' ').split('\n')
+  for (const { name, summary } of await runbooks())
+    assert.ok(lines.includes(`zx runbooks/${name}.ts ${summary}`), name)
+  assert.deepEqual(zx(['--help']), { status, stdout, stderr: '' })
+})
+
+test('zx --version prints the version of the runbooks', () => {
+  assert.equal(zx(['--version']).stdout, `${version()}\n`)
+})
+
+test('a script that does not exist is exit 2 with the one that was meant, and the list', () => {
+  for (const wrong of ['runbooks/04-clustr.ts', 'cluster']) {
+    const { status, stderr } = zx([wrong, '--yes'])
+    assert.equal(status, 2)
+    const [first, , ...rest] = stderr.split('\n')
+    assert.equal(first, `There is no script ${wrong}; did you mean: zx runbooks/04-cluster.ts (exit 2)`)
+    assert.equal(rest.filter(line => line.startsWith('zx ')).length, names.length)
+  }
+})
+
+test('custom scripts run from standard input and from arguments', () => {
+  assert.equal(zx([], 'console.log(await $`echo hello`.text())').stdout, 'hello\n\n')
+  assert.equal(zx(['-e', 'console.log(argv._)', 'a']).stdout, "[ 'a' ]\n")
+})

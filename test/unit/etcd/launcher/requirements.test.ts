@@ -1,0 +1,27 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+
+const refuses = (words: string[], message: RegExp) => {
+  const { status, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' })
+  assert.match(stderr, message)
+  assert.equal(status, 2)
+}
+
+test('an old Node.js is refused', () => {
+  const preload = `${temporaryFolder()}/old.cjs`
+  writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '18.19.0' })")
+  refuses(['--require', preload, 'bin/zx'], /^Node\.js 18\.19\.0 is too old\. Install version 20/)
+})
+
+test('a missing or outdated package is refused with npm ci', () => {
+  const clone = temporaryFolder()
+  for (const file of ['bin/zx', 'package.json']) cpSync(file, `${clone}/${file}`)
+  const message = /^The npm package chalk .*\nnpm ci\n$/
+  refuses([`${clone}/bin/zx`], message)
+  mkdirSync(`${clone}/node_modules/chalk`, { recursive: true })
+  writeFileSync(`${clone}/node_modules/chalk/package.json`, '{ "version": "1.0.0" }')
+  refuses([`${clone}/bin/zx`], message)
+})

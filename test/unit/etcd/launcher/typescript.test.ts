@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+
+const folder = temporaryFolder()
+for (const name of ['lib', 'tmp']) mkdirSync(join(folder, name))
+const place = (name: string, text: string) => writeFileSync(join(folder, name), text)
+const zx = fileURLToPath(new URL('../../../../bin/zx', import.meta.url))
+const run = (...words: string[]) =>
+  spawnSync(process.execPath, [zx, ...words], {
+    cwd: folder,
+    encoding: 'utf8',
+    env: { ...process.env, TMPDIR: join(folder, 'tmp') },
+  })
+
+test('an imported file has its own location, and dynamic imports stay lazy', () => {
+  place('lib/where.ts', 'console.log("late")\nexport const where: string = import.meta.url\n')
+  place(
+    'c.ts',
+    "console.log('first')\nconst { where } = await import('./lib/where.ts')\nconsole.log(where)\n",
+  )
+  const { stdout } = run('c.ts')
+  assert.equal(stdout, `first\nlate\n${pathToFileURL(join(folder, 'lib/where.ts'))}\n`)
+})
+
+test('runtime errors and syntax errors name the source line', () => {
+  place(
+    'lib/fails.ts',
+    'type None = undefined\n\nexport const fail = (): None => {\n  throw new Error("here")\n}\n',
+  )
+  place('d.ts', "import { fail } from './lib/fails.ts'\n\nfail()\n")
+  assert.match(run('d.ts').stderr, /lib\/fails\.ts:4:9/)
+  place('e.ts', 'export const x: = 1\n')
+  const { status, stderr } = run('e.ts')
+  assert.equal(status, 1)
+  assert.match(stderr, /e\.ts:1:16/)
+})
+
+test('a script gets its name and arguments, and zx handles other file types', () => {
+  place('f.ts', 'const words: string[] = process.argv.slice(2)\nconsole.log(words.join(" "))\n')
+  assert.equal(run('f.ts', '--yes', 'x.ts').stdout, 'f.ts --yes x.ts\n')
+  place('g.mjs', 'console.log("g")\n')
+  assert.equal(run('g.mjs').stdout, 'g\n')
+})
+
+test('an external script finds this repository’s packages, and leaves no compiled file', () => {
+  place('h.ts', "import chalk from 'chalk'\nconst known: string = typeof chalk.red\nconsole.log(known)\n")
+  assert.equal(run('h.ts').stdout, 'function\n')
+  assert.deepEqual(readdirSync(join(folder, 'tmp')), [])
+})

@@ -1,0 +1,127 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type Problem, unreachable } from '../../../../../lib/errors/problem.ts'
+import preflight from '../../../../../runbooks/00-preflight.ts'
+import { dataDirectory, firewallRules } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { unguardedMetricsPort } from '../../../../../runbooks/etcd/network/firewall/firewall.ts'
+import type { More } from '../../../simulation/simulation.ts'
+import { type Answers, inventory, simulateServices } from '../fixture.ts'
+
+const guarded = (tool: string, more = '') => inventory(`hostsFile: false\n    firewall: ${tool}\n    ${more}`)
+const NFTABLES = guarded('nftables')
+const ETCD1 = ['--limit', 'etcd1']
+
+/** A running cluster without firewall rules. etcd1 is the leader. */
+const running = (answers: Answers = {}, more?: More) => {
+  const w = simulateServices(NFTABLES, answers, more)
+  for (const member of NFTABLES.members) {
+    w.machines.get(member.machine)!.runs = true
+    w.write(member.name, `${dataDirectory(NFTABLES, member)}/member`, '')
+  }
+  return {
+    ...w,
+    rules: (tool: 'nftables' | 'ufw' = 'nftables') =>
+      w.machines.get('10.0.0.11:22')!.files.get(firewallRules[tool])?.text,
+    hostsThatRan: (command: string) =>
+      w.log.filter(line => line.includes(`: ${command} `)).map(line => line.split(':')[0]),
+  }
+}
+
+test('rules are loaded under a timer, one host at a time, and on the leader last', async () => {
+  const w = running({}, { testLogin: async host => void w.log.push(`${host.name}: login`) })
+  await w.run(preflight)
+  assert.match(
+    w.asked.join(),
+    /^Change the firewall of lb1, lb2, etcd2, etcd3, etcd1, one host at a time\.\n/,
+  )
+  assert.deepEqual(w.hostsThatRan('sh'), ['lb1', 'lb2', 'etcd2', 'etcd3', 'etcd1'])
+  assert.deepEqual(w.hostsThatRan('until_ok'), ['etcd2', 'etcd3', 'etcd1'])
+  assert.equal(
+    w.log
+      .slice(-7)
+      .map(line => line.split(' ')[1])
+      .join(' '),
+    'start_rollback_timer sh wait_ready until_ok login stop_rollback_timer forget_old',
+  )
+  assert.equal(await w.run(preflight), 0)
+})
+
+test("both tools allow sshd's port, and the question warns about ufw", async () => {
+  const w = running({ 'etcd1 output pid': 'connection 10.9.9.9 40106 10.0.0.11 2222\nport 2222' })
+  await w.run(preflight, ETCD1)
+  assert.match(w.rules()!, /tcp dport 2222 accept/)
+  await w.run(preflight, ETCD1, guarded('ufw'))
+  assert.match(w.rules('ufw')!, /^allow 2222\/tcp comment 'etcd-runbooks: ssh'\nallow from 10\.0\.0\.12 /m)
+  assert.equal(w.rules(), undefined)
+  assert.match(w.asked[1]!, /This enables ufw/)
+})
+
+test('the metrics port opens only behind a rule', async () => {
+  const w = running()
+  const monitored = guarded('nftables', 'monitoring: { from: 10.0.0.5 }')
+  const check = (spec = monitored) =>
+    w.run(run => run.check('', unguardedMetricsPort(run.members)), ETCD1, spec)
+  w.write('etcd1', firewallRules.nftables, 'tcp dport 23810 accept')
+  await check(NFTABLES)
+  await assert.rejects(check(), /No firewall guards the metrics port on etcd1 yet/)
+  await w.run(preflight, [...ETCD1, '--adopt'], monitored)
+  assert.match(w.rules()!, /ip saddr 10\.0\.0\.5 tcp dport 2381 accept/)
+  await check()
+})
+
+test('a dry run shows how the loaded rules differ from the file', async () => {
+  const w = running({ 'etcd1 output [ ! -x /opt/etcd/libexec/etcd-firewall': 'ufw is off\nmore' })
+  await w.run(preflight, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /"load the rules again: ufw is off"/)
+})
+
+test('firewall: off removes only managed rules', async () => {
+  const w = running()
+  await w.run(preflight, ETCD1)
+  w.write('etcd1', firewallRules.ufw, '# by hand')
+  await w.run(preflight, [], guarded('off'))
+  assert.deepEqual([w.rules(), w.rules('ufw')], [undefined, '# by hand'])
+  assert.deepEqual(w.hostsThatRan('sh'), ['etcd1', 'etcd1'])
+})
+
+test('a failed login rolls back immediately, and a lost connection leaves the rollback to the timer', async () => {
+  const w = running({}, { testLogin: async () => unreachable('no login') })
+  await assert.rejects(w.run(preflight, ETCD1), /etcd1 did not accept the change/)
+  assert.equal(w.rules(), undefined)
+  const lost = running({}, { functions: { sh: () => Promise.reject(unreachable('gone')) } })
+  await assert.rejects(lost.run(preflight, ETCD1), ({ details }: Problem) =>
+    /automatically within 30 s/.test(details.state!),
+  )
+})
+
+test('members must reach both ports with new connections, and load balancers the client port', async () => {
+  const sockets = [2379, 2380, 2381].map(
+    port => `LISTEN 0 9 10.0.0.11:${port} *:* users:(("etcd",pid=7,fd=3))`,
+  )
+  const needed = ['etcd2 2380', 'etcd3 2380', 'etcd2 2379', 'etcd3 2379', 'lb1 2379', 'lb2 2379']
+  const runWith = (open: string[]) => {
+    const connects = open.map(path => [
+      path.replace(' ', " output timeout 5 bash -c ': </dev/tcp/10.0.0.11/"),
+      '',
+    ])
+    return running({ 'etcd1 output ss': sockets.join('\n'), ...Object.fromEntries(connects) }).run(
+      preflight,
+      ETCD1,
+    )
+  }
+  await runWith(needed)
+  for (const blocked of needed)
+    await assert.rejects(runWith(needed.filter(path => path !== blocked)), ({ details }: Problem) =>
+      new RegExp(blocked.replace(' ', ' cannot connect to etcd1 .* port ')).test(details.output!),
+    )
+})
+
+test('while a member is down, the rules of the other members do not change', async () => {
+  const w = running()
+  await w.run(preflight)
+  w.crash('etcd3')
+  const change = (hosts: string) =>
+    w.run(preflight, ['--limit', hosts], guarded('{ tool: nftables, clients: [] }'))
+  await assert.rejects(change('etcd2'), /Not changing the firewall of etcd2: etcd3 is down/)
+  assert.equal(await change('etcd3,lb1'), 2)
+})

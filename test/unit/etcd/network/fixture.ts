@@ -1,0 +1,80 @@
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import { HEADER } from '../../../../lib/resources/files.ts'
+import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import {
+  balancerSsl,
+  configFile,
+  keepalivedConfig,
+  unitFile,
+} from '../../../../runbooks/etcd/inventory/paths.ts'
+import { fakeCluster } from '../../simulation/fake-hosts.ts'
+import { type More, simulate } from '../../simulation/simulation.ts'
+import { loaded } from '../inventory/helper.ts'
+
+/** Three members and two load balancers, with more YAML. */
+export const inventory = (more = 'virtualAddress: 10.0.0.20'): ClusterSpec =>
+  loaded(`clusters:
+  demo:
+    members: { etcd1: 10.0.0.11, etcd2: 10.0.0.12, etcd3: 10.0.0.13 }
+    loadBalancers: { lb1: 10.0.0.21, lb2: 10.0.0.22 }
+    ${more}`)[0]!
+
+/** Answers by the start of their query, such as `lb1 text /etc/hosts`. */
+export type Answers = Record<string, unknown>
+
+const answerTo = (answers: Answers, { name }: HostSpec, query: string) =>
+  Object.entries(answers).findLast(([start]) => `${name} ${query}`.startsWith(start))?.[1]
+
+/** A cluster with fixed answers. A problem under `lb1 login` makes lb1 unreachable. */
+export const answering = (answers: Answers, spec = inventory()) =>
+  fakeCluster(
+    spec,
+    host =>
+      (answers[`${host.name} login`] as Problem) ??
+      (query => answerTo({ [`${host.name} unit`]: {}, ...answers }, host, query)),
+  )
+
+export const hasCheckCertificate = (name: string) => ({
+  [`${name} text ${balancerSsl.ca}`]: 'CA',
+  [`${name} text ${balancerSsl.pairDirectory}`]: 'certificate',
+  [`${name} file ${balancerSsl.check}`]: { type: 'file', size: 9 },
+})
+export const withoutTls = (name: string) => ({
+  [`${name} text ${configFile}`]: `${HEADER}\nlisten-client-urls: http://10.0.0.11:2379\nlisten-peer-urls: http://10.0.0.11:2380\n`,
+  [`${name} text ${unitFile}`]: `${HEADER}\n[Service]\nExecStart=/opt/etcd/etcd --config-file /etc/etcd/etcd.yaml\n`,
+})
+export const hasKeepalived = (name: string) => ({
+  [`${name} text ${keepalivedConfig}`]: `${HEADER}\n        10.0.0.20/32 dev eth0\n`,
+})
+export const holdsVirtualIp = (name: string) => ({
+  [`${name} output ip -o addr`]: `2: eth0 inet 10.0.0.2${name.at(-1)}/24\n2: eth0 inet 10.0.0.20/32`,
+})
+
+const NO_EFFECT =
+  'reload_haproxy wait_ready systemctl until_vrrp_settles haproxy_command sh start_rollback_timer stop_rollback_timer'
+
+/** A simulation with packages, and with other units than etcd. `answers` come first, and may change between runs. */
+export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more: More = {}) => {
+  const w: ReturnType<typeof simulate> = simulate(spec, {
+    ...more,
+    functions: {
+      ...Object.fromEntries(NO_EFFECT.split(' ').map(name => [name, () => {}])),
+      install_package: (_, [name], host) => w.write(host.name, `package ${name}`, ''),
+      start_unit: (_, [unit], host) => w.write(host.name, `active ${unit}`, ''),
+      disable_unit: (m, [, unit]) => m.files.delete(`active ${unit}`),
+      ...more.functions,
+    },
+    query: (host, query) => {
+      const { files, runs } = w.machines.get(host.machine)!
+      const given = answerTo(answers, host, query)
+      if (given !== undefined) return given
+      if (query.startsWith('output ip -o addr show')) return `2: eth0 inet ${host.address}/24`
+      if (files.has(`package ${/rpm -q (\S+)/.exec(query)?.[1]}`)) return 'installed'
+      const unit = /^unit (.*)/.exec(query)?.[1]
+      const isActive = unit === 'etcd.service' ? runs : files.has(`active ${unit}`)
+      const UnitFileState = files.has(`enabled ${unit}`) ? 'enabled' : ''
+      return unit && { ActiveState: isActive ? 'active' : 'inactive', UnitFileState, PrivateMounts: 'no' }
+    },
+  })
+  return w
+}

@@ -1,0 +1,120 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { allProblems } from '../../../../lib/errors/problem.ts'
+import { MANAGED } from '../../../../lib/resources/files.ts'
+import { balancerSsl, haproxySocket } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
+import { renderHaproxy } from '../../../../runbooks/etcd/network/haproxy-config.ts'
+import { cluster, member } from '../../simulation/cluster-spec.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { type Answers, answering, hasCheckCertificate, inventory, withoutTls } from './fixture.ts'
+
+const IPV6 = { 'lb1 output ip -o addr': '1: lo    inet6 ::1/128 scope host' }
+const TLS = { ...IPV6, ...hasCheckCertificate('lb1') }
+const HAPROXY = [process.env.ETCD_RUNBOOKS_TEST_BIN ?? '', '/usr/sbin', '/usr/local/sbin']
+  .map(directory => join(directory, 'haproxy'))
+  .find(existsSync)
+
+const withSettings = (settings: object) => ({ ...cluster(), haproxy: { ...cluster().haproxy, ...settings } })
+const lb1 = async (answers: Answers, spec = cluster()) =>
+  (await answering(answers, { ...spec, loadBalancers: inventory().loadBalancers })).loadBalancers[0]!
+const configured = async (answers: Answers, spec = cluster()) => renderHaproxy(await lb1(answers, spec))
+const lines = (text: string) => text.split('\n').map(line => line.trim())
+
+test('the first line marks the file as managed', async () => {
+  assert.match((await configured(TLS)).split('\n')[0]!, new RegExp(MANAGED))
+})
+
+test('every member is a server at its address, IPv6 in brackets', async () => {
+  const members = [member('a', '10.0.0.1'), member('b', 'fd00::2'), member('c', 'c.example')]
+  assert.deepEqual(
+    lines(await configured(TLS, cluster({}, members))).filter(line => line.startsWith('server ')),
+    [
+      'server a 10.0.0.1:2379 verifyhost a',
+      'server b [fd00::2]:2379 verifyhost b',
+      'server c c.example:2379 verifyhost c init-addr last,libc,none',
+    ],
+  )
+})
+
+test('health checks use GET and mutual TLS', async () => {
+  const text = await configured(TLS)
+  assert.match(text, /http-check send meth GET uri \/readyz /)
+  assert.ok(text.includes(`check-ssl verify required ca-file ${balancerSsl.ca} crt ${balancerSsl.check}`))
+})
+
+test('health checks use plain HTTP while a member has no TLS', async () => {
+  assert.doesNotMatch(await configured({ ...TLS, ...withoutTls('etcd2') }), /ssl/)
+})
+
+test('the health path works on the oldest running version, and ignores NOSPACE', async () => {
+  const page = async (version: string, running = version) =>
+    / uri (\S+) /.exec(
+      await configured(
+        { ...TLS, 'etcd3 output member_status': `id 1\nversion ${running}\nhasLeader 1` },
+        cluster({ version }),
+      ),
+    )?.[1]
+  for (const version of ['3.5.30', '3.6.1']) assert.equal(await page(version), '/readyz')
+  for (const version of ['3.4.23', '3.4.45', '3.5.11', '3.5.18'])
+    assert.equal(await page(version), '/health?exclude=NOSPACE')
+  assert.equal(await page('3.5.30', '3.5.10'), '/health?exclude=NOSPACE')
+})
+
+test('statistics listen only on loopback, and the socket is for root', async () => {
+  const binds = async (statsPort: number) =>
+    lines(await configured(TLS, withSettings({ statsPort }))).filter(line => line.startsWith('bind '))
+  assert.deepEqual(await binds(8404), ['bind :::2379 v4v6', 'bind 127.0.0.1:8404'])
+  assert.deepEqual(await binds(0), ['bind :::2379 v4v6'])
+  assert.ok((await configured(TLS)).includes(`stats socket ${haproxySocket} mode 660 level admin\n`))
+})
+
+test('a host without IPv6 binds only IPv4', async () => {
+  assert.match(await configured(hasCheckCertificate('lb1')), /bind \*:2379\n/)
+})
+
+test('a new certificate changes the configuration', async () => {
+  const text = (certificate: string) =>
+    configured({ ...TLS, [`lb1 text ${balancerSsl.pairDirectory}`]: certificate })
+  assert.notEqual(await text('aa'), await text('bb'))
+  assert.equal(await text('aa'), await text('aa'))
+})
+
+for (const [name, settings, answers] of [
+  ['in plain http', {}, IPV6],
+  ['with a statistics page', { statsPort: 8404 }, IPV6],
+  ['for leastconn, without IPv6', { balance: 'leastconn' }, {}],
+] as const)
+  test(`HAProxy accepts the configuration ${name}`, {
+    skip: !HAPROXY && 'haproxy is not installed',
+  }, async () => {
+    const text = await configured({ ...answers, ...withoutTls('etcd1') }, withSettings(settings))
+    const directory = temporaryFolder()
+    const path = join(directory, 'haproxy.cfg')
+    // The package creates the user, which is not tested here.
+    writeFileSync(path, text.replace(/^ *(user|group) .*\n/gm, ''))
+    const { status, stderr } = spawnSync(HAPROXY!, ['-c', '-f', path], { encoding: 'utf8' })
+    assert.equal(status, 0, stderr)
+    assert.doesNotMatch(stderr, /WARNING|ALERT/)
+  })
+
+for (const [ActiveState, states, expected] of [
+  ['active', 'etcd1 UP,etcd2 UP,etcd3 INI', ''],
+  ['active', 'etcd1 UP,etcd2 UP 1/2,etcd3 DOWN', 'warn: HAProxy on lb1 sees etcd3 down'],
+  ['active', 'etcd1 UP,etcd2 INI,etcd3 DOWN', 'fail: HAProxy on lb1 does not serve the cluster'],
+  ['active', '', ''],
+  ['activating', '', 'fail: HAProxy on lb1 does not serve the cluster'],
+  ['failed', '', ''],
+] as const)
+  test(`HAProxy is ${ActiveState} with [${states}]: ${expected || 'no problem'}`, async () => {
+    const host = await lb1({
+      'lb1 unit': { ActiveState },
+      'lb1 text': MANAGED,
+      'lb1 output': states.replaceAll(',', '\n'),
+    })
+    const problems = await allProblems(backendsDown(host))
+    assert.equal(problems.map(({ level, message }) => `${level}: ${message}`).join(), expected)
+  })

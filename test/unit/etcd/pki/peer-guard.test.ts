@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { peerGuard, requirePeerGuard } from '../../../../runbooks/etcd/pki/peer-guard.ts'
+import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
+
+const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {
+  cluster.etcd = { ...cluster.etcd, version: '3.5.33', style: 'file', config: {}, ...etcd }
+  requirePeerGuard(cluster)
+  return peerGuard(cluster)
+}
+
+/** A cluster whose members and clients have certificates from the same CA. */
+const sharingCa = (members: Request, clients?: Request) => {
+  const { certs, demo } = providedCertificates()
+  for (const name of MEMBERS) certs.member(name, members)
+  for (const name of CLIENTS) certs.client(name, clients)
+  return demo()
+}
+
+test('peers are recognized by a common name, or else a DNS name, that no client has', () => {
+  assert.deepEqual(guard(sharingCa({ subject: '/CN=members' })), { 'allowed-cn': ['members'] })
+  assert.deepEqual(guard(sharingCa({ sans: ['peers.example'] })), { 'allowed-hostname': ['peers.example'] })
+  const mkcert = (name: string) => ({ subject: '/O=mkcert', sans: [name] })
+  assert.deepEqual(guard(sharingCa(mkcert('one'), mkcert('two'))), { 'allowed-hostname': ['one'] })
+})
+
+test('peer certificates without such a name are refused', () => {
+  const message = 'etcd cannot distinguish the peer certificates from client certificates'
+  for (const subject of [undefined, '/CN=same']) {
+    const { certs, demo } = providedCertificates()
+    for (const name of MEMBERS) certs.member(name, { subject, sans: [name] })
+    certs.client('admin', { subject, sans: ['etcd.example.org'] })
+    assert.throws(() => guard(demo()), { exit: 2, message })
+  }
+})
+
+test('names in the inventory are not replaced', () => {
+  const config = { 'peer-transport-security': { 'allowed-cn': ['a', 'b', 'c'] } }
+  assert.deepEqual(guard(providedCertificates().demo(), { config }), {})
+})
+
+test('an etcd that cannot read the setting from a file needs flags', () => {
+  const cluster = sharingCa({ subject: '/CN=members' })
+  for (const version of ['3.4.45', '3.5.13']) {
+    const message = `etcd ${version} cannot read peer-cert-allowed-cn from a configuration file`
+    assert.throws(() => guard(cluster, { version }), { exit: 2, message })
+  }
+  guard(cluster, { version: '3.4.45', style: 'flags' })
+})
+
+test('peers with their own CA need no name', () => {
+  const { certs, demo } = providedCertificates()
+  certs.ca('peer-ca')
+  for (const name of MEMBERS) certs.member(`${name}-peer`, { by: 'peer-ca' })
+  assert.deepEqual(guard(demo()), {})
+  assert.deepEqual(guard(demo({ from: undefined })), {})
+})
+
+test('with one external CA for clients and peers, the issued common name is required', () => {
+  const { certs, demo } = providedCertificates()
+  const ca = certs.ca('company')
+  const cluster = demo({ from: undefined, clientCa: ca, peerCa: ca })
+  assert.deepEqual(guard(cluster), { 'allowed-cn': ['demo etcd peer'] })
+})

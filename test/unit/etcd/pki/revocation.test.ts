@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
+import { decodeCrl, encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
+import { revocationList, revokedButInUse, revokedLocally } from '../../../../runbooks/etcd/pki/revocation.ts'
+import { fakeCluster } from '../../simulation/fake-hosts.ts'
+import { call, sandbox } from '../../simulation/sandbox.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { authority, cluster, memberWith, NOW, spec, uploadsOf } from './fixtures.ts'
+
+test('a CRL has the format that openssl and etcd read, and can be parsed again', () => {
+  // openssl crl -inform DER -text: Version 2, Serial Number: 80AB
+  const one =
+    '30493038020101300a06082a8648ce3d0403023000170d3236303130313030303030305a3016301402030080ab170d3236303130313030303030305a300a06082a8648ce3d040302030100'
+  assert.equal(encodeCrl(['80AB']).toString('hex'), one)
+  const many = Array.from({ length: 15_000 }, (_, at) => (at + 0x4000).toString(16).toUpperCase())
+  for (const serials of [[], ['7F'], many]) assert.deepEqual(decodeCrl(encodeCrl(serials)), serials)
+})
+
+test('each member’s CRL gets the local revocations, and those of all other members', async () => {
+  const demo = cluster(temporaryFolder())
+  const revoked = join(demo.pki.directory, 'revoked')
+  mkdirSync(revoked, { recursive: true })
+  const { certificate } = await issue(spec(), await authority(), NOW)
+  writeFileSync(join(revoked, 'any name'), new X509Certificate(certificate).raw)
+  const { serial } = inspectCertificate(certificate)!
+  const { members } = await fakeCluster(
+    demo,
+    ({ name }) =>
+      query =>
+        query.includes('base64') ? encodeCrl(name === 'etcd1' ? ['4711'] : []).toString('base64') : undefined,
+  )
+  for (const host of members)
+    assert.deepEqual(await uploadsOf(await revocationList(host, revokedLocally(demo))), [
+      encodeCrl([serial, '4711'].sort()),
+    ])
+
+  for (const name of ['client', 'peer'] as const) {
+    const host = await memberWith(demo, { [`text ${pair(name).certificate}`]: certificate })
+    assert.match(String(await revokedButInUse(host)), /etcd1 still uses the certificate revoked\/any name/)
+  }
+})
+
+test('client connections are closed in at most 50 batches, with a pause after each', async t => {
+  for (const [connections, batches] of [
+    [0, 0],
+    [3, 3],
+    [999, 50],
+  ] as const) {
+    const box = sandbox(t)
+    const ports = Array.from({ length: connections }, (_, at) => `${40000 + at}`)
+    box.write('open', ports.map(port => `0 0 [fd00::1]:2379 [fd00::2]:${port}\n`).join(''))
+    box.stub(
+      'ss',
+      `cd ${box.directory}; if [ "$1" = -K ]; then printf %s "$*" >>log; : >open; else cat open; fi`,
+    )
+    box.stub('sleep', `echo >>${box.at('log')}`)
+    await box.run([call(['close_connections', box.at('marker'), '2379'])])
+    const log = box.read('log') ?? ''
+    assert.deepEqual(log.match(/(?<=dport = :)\d+/g) ?? [], ports)
+    assert.equal(log.split('\n').length - 1, batches)
+    assert.equal(box.read('marker'), 'closed\n')
+  }
+})
+
+test('a connection that survives two tries needs a restart, but a new connection from the same port does not', async t => {
+  for (const [kill, result] of [
+    ['', 'restart\n'],
+    ['s/sk:1a/sk:1b/', 'closed\n'],
+    ['/missed/d; s/$/ missed/', 'closed\n'],
+  ]) {
+    const box = sandbox(t)
+    const open = box.at('open')
+    box.write('open', '0 0 10.0.0.11:2379 10.0.9.9:40000 uid:999 sk:1a <->\n')
+    box.stub('ss', `if [ "$1" = -K ]; then sed -i '${kill}' ${open}; else cat ${open}; fi`)
+    await box.run([call(['close_connections', box.at('marker'), '2379'])])
+    assert.equal(box.read('marker'), result)
+  }
+})

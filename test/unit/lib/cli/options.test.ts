@@ -1,0 +1,100 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseOptions, seconds } from '../../../../lib/cli/options.ts'
+
+const runbook = { options: { plaintext: '', now: '' } }
+
+test('without options nothing is asked for, and the inventory is hosts.yaml', () => {
+  assert.deepEqual(parseOptions([]), {
+    hosts: 'hosts.yaml',
+    cluster: undefined,
+    limit: [],
+    dryRun: false,
+    yes: false,
+    confirm: false,
+    confirmCluster: undefined,
+    wait: 0,
+    allowDowntime: false,
+    json: false,
+    verbose: false,
+    timings: false,
+    quiet: false,
+    adopt: false,
+    sudoPasswordFd: undefined,
+    pkiPassphraseFd: undefined,
+    own: new Map(),
+  })
+})
+
+test('every option is read, with a space or an equals sign, and short where there is a letter', () => {
+  const words = '--hosts=lab.yaml --cluster all -n -y --wait 5m --sudo-password-fd 0 --now'.split(' ')
+  const read = parseOptions([...words, '--limit', 'etcd1, etcd2,'], runbook)
+  assert.equal(read.hosts, 'lab.yaml')
+  assert.equal(read.cluster, 'all')
+  assert.deepEqual(read.limit, ['etcd1', 'etcd2'])
+  assert.equal(read.dryRun && read.yes, true)
+  assert.equal(read.wait, 300)
+  assert.equal(read.sudoPasswordFd, 0)
+  assert.deepEqual([...read.own.keys()], ['now'])
+})
+
+test('an option of the runbook itself may take a value, once, and only there', () => {
+  const options = { now: '', 'from HOST': '', 'to HOST': '' }
+  const read = parseOptions(['--from', '007'], { options })
+  assert.deepEqual([...read.own], [['from', '007']])
+  assert.throws(() => parseOptions(['--from'], { options }), { message: '--from needs a value' })
+  assert.throws(() => parseOptions(['--from=a', '--from=b'], { options }), {
+    message: '--from was given twice',
+  })
+  assert.throws(() => parseOptions(['--from', 'a']), /--from is not an option of this runbook/)
+})
+
+test('a value in brackets may be left out', () => {
+  const given = (...args: string[]) =>
+    parseOptions(args, { options: { now: '', 'ca [client|peer]': '' } }).own.get('ca')
+  assert.deepEqual([given('--ca'), given('--ca', '--now'), given('--ca', 'peer')], ['', '', 'peer'])
+  assert.equal(given('--now'), undefined)
+})
+
+test('values that look like numbers stay as they were typed', () => {
+  for (const value of ['10', '007', '1e3', '0x10']) {
+    assert.equal(parseOptions(['--hosts', value]).hosts, value)
+    assert.equal(parseOptions([`--cluster=${value}`]).cluster, value)
+    assert.deepEqual(parseOptions(['--limit', value]).limit, [value])
+  }
+})
+
+const refused: [string[], string | RegExp][] = [
+  [['--dryrun'], '--dryrun is not an option of this runbook; did you mean --dry-run?'],
+  [['--dry_run=true'], '--dry_run=true is not an option of this runbook; did you mean --dry-run?'],
+  [['-dry-run'], '-dry-run is not an option of this runbook; did you mean --dry-run?'],
+  [['--host', 'x'], '--host is not an option of this runbook; did you mean --hosts?'],
+  [['--plain-text'], '--plain-text is not an option of this runbook; did you mean --plaintext?'],
+  [['--frobnicate'], '--frobnicate is not an option of this runbook'],
+  [['etcd1'], 'etcd1 needs an option before it'],
+  [['--', '--dry-run'], /--dry-run is not an option/],
+  [['--version', '3.6'], '--version takes no value'],
+  [['--version=3.6'], '--version takes no value'],
+  [['--limit'], '--limit needs a value'],
+  [['--hosts', ''], '--hosts needs a value'],
+  [['--wait', '--yes'], '--wait needs a value'],
+  [['--no-hosts'], '--hosts needs a value'],
+  [['--limit', 'a', '--limit', 'b'], '--limit was given twice'],
+  [['--sudo-password-fd', 'three'], /three is not a number/],
+]
+for (const [words, message] of refused)
+  test(`${words.join(' ')} is refused with its reason`, () =>
+    assert.throws(() => parseOptions(words, runbook), { exit: 2, message }))
+
+test('an empty --limit never selects all hosts', () => {
+  for (const limit of [',', ' ', ' , ']) assert.deepEqual(parseOptions(['--limit', limit]).limit, [limit])
+})
+
+test('a time is a number with s, m or h, seconds without', () => {
+  assert.deepEqual(
+    ['90', '90s', '5m', '1h', '0'].map(text => seconds(text)),
+    [90, 90, 300, 3600, 0],
+  )
+  for (const text of ['', '5 m', '1d', '-1', '1.5h', '5M'])
+    assert.throws(() => seconds(text), { exit: 2 }, text)
+})

@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { terminal } from '../../../../lib/output/terminal.ts'
+import { fixture, recorded } from './recorded.ts'
+
+type Window = { columns?: number; color?: boolean; verbose?: boolean; timings?: boolean }
+const shown = (name: string, { columns, color = false, ...also }: Window): string => {
+  let text = ''
+  const stream = {
+    write: (part: string) => (text += part),
+    isTTY: columns !== undefined,
+    columns: columns ?? 0,
+  }
+  const sink = terminal({ stream, color, ...also, rewrites: false })
+  for (const event of recorded(name)) sink(event)
+  return text
+}
+
+/** UPDATE=1 rewrites the fixtures. Review the diff before you commit it. */
+const matches = (text: string, transcript: string): void => {
+  if (process.env['UPDATE']) writeFileSync(fixture(transcript), text)
+  assert.equal(text, readFileSync(fixture(transcript), 'utf8'))
+}
+
+const cases: [sentence: string, window: Window, transcript: string][] = [
+  ['a run on new machines prints what it changed, the table and what to try next', {}, 'fresh.txt'],
+  ['a run on new machines reads well in 80 columns', { columns: 80 }, 'fresh.80.txt'],
+  ['a run on new machines reads well in 60 columns', { columns: 60 }, 'fresh.60.txt'],
+  ['--verbose adds clean steps, changes, output and round trips', { verbose: true }, 'fresh.verbose.txt'],
+  [
+    'colour marks signs, names and numbers and changes no word',
+    { color: true, columns: 120 },
+    'fresh.color.txt',
+  ],
+  ['a run with nothing to do is one line', {}, 'again.txt'],
+  ['--timings adds a line per host', { timings: true }, 'again.timings.txt'],
+  ['a run with nothing to do is one line in 80 columns', { columns: 80 }, 'again.80.txt'],
+  ['a run with nothing to do is one line in 60 columns', { columns: 60 }, 'again.60.txt'],
+  ['a dry run prints each diff once and that nothing was touched', {}, 'dry-run.txt'],
+  ['a dry run colours its diffs', { color: true, columns: 80 }, 'dry-run.color.txt'],
+  ['a failed step prints its facts, its exit code and where the report is', {}, 'failed.txt'],
+  ['facts fold in a narrow window, commands do not', { columns: 60 }, 'failed.60.txt'],
+  ['a mistake in the inventory is quoted with its place', {}, 'inventory.txt'],
+  ['a busy lock is reported in two lines', {}, 'locked.txt'],
+  ['a refusal says why and what to type', { columns: 80 }, 'refused.80.txt'],
+  ['an unreachable host prints its facts without a step', {}, 'unreachable.txt'],
+  ['a runbook that only looks shows its findings when run alone', {}, 'preflight.txt'],
+  ['a table too wide for the window folds its last column', { columns: 80 }, 'preflight.80.txt'],
+]
+for (const [sentence, window, transcript] of cases)
+  test(sentence, () => matches(shown(transcript.split('.')[0]!, window), transcript))
+
+test('a coloured transcript without its colours is the plain one', () => {
+  const plain = shown('dry-run', { color: true }).replaceAll(/\x1b\[[0-9;]*m/g, '')
+  assert.equal(plain, shown('dry-run', {}))
+})
+
+test('no line of running text is wider than the window', () => {
+  for (const columns of [60, 80])
+    for (const line of shown('fresh', { columns }).split('\n'))
+      assert.ok(/^(Report|Next): /.test(line) || line.length <= columns, line)
+})
+
+test('the exit code is not on the line of a command', () => {
+  for (const next of ['zx runbooks/status.ts', 'check the agent:\nssh-add -l']) {
+    let text = ''
+    const sink = terminal({ stream: { write: part => (text += part) }, color: false })
+    sink({ event: 'error', exit: 5, message: 'Refused', details: { next }, at: '' })
+    assert.equal(text, `Refused\nNext: ${next}\n(exit 5)\n`)
+  }
+})

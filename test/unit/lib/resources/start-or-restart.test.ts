@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict'
+import { lutimesSync, mkdirSync, symlinkSync, utimesSync } from 'node:fs'
+import { type TestContext, test } from 'node:test'
+import { call, sandbox } from '../../simulation/sandbox.ts'
+
+/** A host with a unit in this state for this many seconds, and a changed file. Returns the systemctl calls. */
+const after = async (t: TestContext, state: string, startedAgo: number, now = 'running') => {
+  const { run, stub, write, at, read } = sandbox(t, { '/run/systemd/units': 'units' })
+  write('ca.crt', 'an authority')
+  // A restored file may have its old modification time.
+  utimesSync(at('ca.crt'), 0, 0)
+  const began = Date.now() / 1000 - startedAgo
+  mkdirSync(at('units'))
+  symlinkSync('an id', at('units/invocation:etcd.service'))
+  lutimesSync(at('units/invocation:etcd.service'), began, began)
+  stub(
+    'systemctl',
+    `case "$*" in *ActiveState*) echo ${state} ;; *SubState*) echo ${now} ;; *) echo "$*" >>${at('told')} ;; esac`,
+  )
+  const { code, stderr } = await run([call(['start_or_restart', 'etcd.service', at('none'), at('ca.crt')])])
+  assert.equal(code, 0, stderr)
+  return read('told')!.trim().split('\n').at(-1)
+}
+
+const STARTED = 'start --no-block etcd.service'
+const RENEWED = 'restart --no-block etcd.service'
+
+test('a starting service is restarted if one of its files has changed', async t => {
+  assert.equal(await after(t, 'activating', 60), RENEWED)
+})
+
+test('one that began after the change is left to start', async t => {
+  assert.equal(await after(t, 'activating', -60), STARTED)
+})
+
+test('one that does not run, or is up, is never restarted by it', async t => {
+  assert.equal(await after(t, 'inactive', 60), STARTED)
+  assert.equal(await after(t, 'active', 60), STARTED)
+})
+
+test('a service that waits for an automatic restart starts immediately', async t => {
+  assert.equal(await after(t, 'activating', -60, 'auto-restart'), RENEWED)
+})

@@ -1,0 +1,93 @@
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import type { Event } from '../../../../lib/output/events.ts'
+import { sshConnector } from '../../../../lib/ssh/connection.ts'
+import { connectCluster } from '../../../../lib/steps/connect.ts'
+import { factCache } from '../../../../lib/steps/facts.ts'
+import { upload } from '../../../../lib/steps/script.ts'
+import { sudoLogProblem } from '../../../../runbooks/tasks/00-preflight/sudo-log.ts'
+import { loaded } from '../../etcd/inventory/helper.ts'
+import { localSsh } from './local-ssh.ts'
+
+const demo = loaded('clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')[0]!
+const ssh = sshConnector('CLIENT_PORT=2379', {}, () => {})
+const skip = process.getuid?.() !== 0
+
+test('a host answers queries, gets uploads, and stops a script at the first failure', { skip }, async t => {
+  localSsh(t)
+  const { cluster, connections } = await connectCluster(demo, ssh, factCache())
+  const host = cluster.members[0]!
+  assert.equal(await host.output('echo "$((6 * 7))"'), '42')
+  const { offsetMs, uncertaintyMs } = await host.clock()
+  const { exitCode, stdout, stderr } = await host.$({ nothrow: true })`
+    echo ok
+    (cd "$SESSION" && cat ${upload('one ')} ${upload(async () => 'two')} >&2; exit 3)
+    echo never`
+  await connections.get(host.machine)!.close()
+  assert.ok(Math.abs(offsetMs) <= uncertaintyMs + 200, `${offsetMs} ± ${uncertaintyMs}`)
+  assert.deepEqual([exitCode, stdout, stderr], [3, 'ok\n', 'one two'])
+})
+
+test('growing files emit progress, and change neither this answer nor the next', { skip }, async t => {
+  const { folder } = localSsh(t)
+  const seen = new Set<string>()
+  const emit = (event: Event) => {
+    if (event.event === 'output') seen.add(event.line)
+    if (event.event !== 'progress') return
+    seen.add(`${event.what} ${event.bytes / 1e6}`)
+    writeFileSync(`${folder}/${event.what} seen`, '')
+  }
+  const { cluster, connections } = await connectCluster(
+    demo,
+    sshConnector('CLIENT_PORT=2379', {}, emit),
+    factCache(),
+    () => true,
+  )
+  const host = cluster.members[0]!
+  t.after(connections.get(host.machine)!.close)
+  const growth = { total: 50e6, files: { save: `${folder}/a b.*`, restore: `${folder}/db` } }
+  const { exitCode, stdout, stderr } = await host.change({ growth, nothrow: true })`
+    cd ${folder}
+    touch 'a b.small'
+    truncate -s 20kB db
+    truncate -s 20MB 'a b.part'
+    until [ -e 'save seen' ]; do sleep 0.05; done
+    rm 'a b.part'
+    truncate -s 49999968 db
+    until [ -e 'restore seen' ]; do sleep 0.05; done
+    echo full
+    exit 3`
+  assert.deepEqual([exitCode, stdout, stderr], [3, 'full\n', ''])
+  assert.deepEqual(
+    [...seen].filter(line => line !== 'full'),
+    ['save 20', 'save 50', 'restore 50'],
+  )
+  assert.equal((await host.$`sleep 1.2`).stdout, '')
+})
+
+test('a failed login makes the host unreachable, and its reads throw', async t => {
+  localSsh(t, { ssh: 'echo "connect to host 10.0.0.11: No route to host" >&2; exit 255' })
+  const connection = await ssh(demo.members[0]!)
+  assert.equal(connection.unreachable?.exit, 3)
+  await assert.rejects(connection.query(['clock']), { exit: 3 })
+})
+
+for (const [logs, sudo, level, exit] of [
+  ['nothing', '"$@"', undefined, 0],
+  ['output', '"$@" | cat', 'warn', 0],
+  ['input', 'cat | "$@"', 'fail', 5],
+] as const)
+  test(`if sudo logs ${logs}, the upload of a private key exits with code ${exit}`, { skip }, async t => {
+    localSsh(t, { sudo: `shift; ${sudo}` }, { user: 'nobody' })
+    const { cluster, connections } = await connectCluster(demo, ssh, factCache())
+    const host = cluster.members[0]!
+    t.after(connections.get(host.machine)!.close)
+    assert.equal(sudoLogProblem(host)?.level, level)
+    const key = Buffer.from('-----BEGIN PRIVATE KEY-----')
+    const append = { path: '/run/etcd-runbooks/key', chunks: [key] }
+    for (const send of [() => host.$`: ${upload(key)}`, () => host.$({ append })`:`]) {
+      const result = await send().catch(error => error)
+      assert.equal(result.exit ?? result.exitCode, exit)
+    }
+  })

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { EVENT_SCHEMA } from '../../../../lib/output/events.ts'
+import { read } from '../../../../runbooks/etcd/inventory/load.ts'
+import { PICTURE, picture, readEvents } from '../../../docs/readme-picture.ts'
+import { ROOT } from '../../../lab/paths.ts'
+
+const readme = readFileSync(`${ROOT}README.md`, 'utf8')
+
+test('the picture is up to date', () => {
+  assert.equal(readFileSync(PICTURE, 'utf8'), picture(), 'run: npm run docs')
+  const start = readEvents().find(one => one.event === 'start')
+  assert.equal(start?.schema, EVENT_SCHEMA, 'record a new run: see CONTRIBUTING.md')
+})
+
+test('the table has every runbook', () => {
+  const table = readme.match(/^\|.*/gm)!.join()
+  for (const file of readdirSync(`${ROOT}runbooks`).filter(file => file.endsWith('.ts')))
+    assert.ok(table.includes(`(docs/runbooks/${file.replace(/ts$/, 'md')})`), file)
+})
+
+test('the figures are those of docs/reliability.md', () => {
+  const page = readFileSync(`${ROOT}docs/reliability.md`, 'utf8')
+  const totals =
+    /acknowledged (\d+), lost (\d+), boundaries (\d+ of \d+) converged \((\d+) not tried\), nemeses (\d+ of \d+)/
+  const [, writes, lost, kills, untried, faults] = totals.exec(page)!
+  for (const claim of [
+    `Of ${Number(writes).toLocaleString('en-US')} acknowledged writes, ${lost} were lost`,
+    `After ${kills} kills`,
+    `Another ${untried} kill points were not tried`,
+    `${faults} fault scenarios`,
+    /^.* cases were run, and \S+ passed/m.exec(page)![0],
+  ])
+    assert.ok(readme.includes(claim), `README.md needs: ${claim}`)
+})
+
+test('the inventory is valid, and installs the version that the README names', () => {
+  const [cluster] = read(/```yaml\n(.*?)```/s.exec(readme)![1]!, 'hosts.yaml')
+  assert.deepEqual(cluster!.warnings, [])
+  assert.ok(readme.includes(`This installs etcd ${cluster!.etcd.version}.`))
+})

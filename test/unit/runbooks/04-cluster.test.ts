@@ -1,0 +1,144 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../lib/errors/problem.ts'
+import cluster from '../../../runbooks/04-cluster.ts'
+import { Killed, simulate } from '../simulation/simulation.ts'
+import { CHAIN, PLAINTEXT, started, withConfig } from '../simulation/started.ts'
+
+const [before, after] = [withConfig(), withConfig('snapshot-count: 5000')]
+const restarts = (log: string[]) =>
+  log.flatMap(line => /^etcd\d: (restart_unit|etcdctl move-leader)/.exec(line)?.[0] ?? [])
+
+test('one run bootstraps the cluster, and a rerun changes nothing', async () => {
+  const w = simulate(before)
+  assert.ok(await w.run(CHAIN, [...PLAINTEXT, '--dry-run']))
+  assert.equal(w.log.length, 0)
+  await w.run(CHAIN, PLAINTEXT)
+  for (const command of ['mark_bootstrap', 'start_or_restart', 'remove_file'])
+    assert.equal(w.log.filter(line => line.includes(command)).length, 3, command)
+  const { probes, commands } = w.counts
+  assert.equal(await w.run(cluster), 0)
+  assert.equal(w.counts.commands, commands)
+  assert.ok(w.counts.probes - probes <= 3 * 3, 'at most three round trips for each member')
+})
+
+test('followers restart first, and the leader transfers leadership before it restarts', async () => {
+  const w = await started()
+  await w.run(cluster, [], after)
+  assert.deepEqual(restarts(w.log), [
+    'etcd2: restart_unit',
+    'etcd3: restart_unit',
+    'etcd1: etcdctl move-leader',
+    'etcd1: restart_unit',
+  ])
+  assert.equal(w.counts.leastUp, 2)
+  assert.deepEqual(w.asked, [
+    'Next step: Update the settings of running members. Restart etcd2, etcd3, etcd1, one at a time?',
+  ])
+})
+
+test('a failed leadership transfer stops the run, unless an election came first', async () => {
+  let error = 'leader transfer took too long'
+  const w = await started(before, { functions: { etcdctl: () => error } })
+  await assert.rejects(w.run(cluster, [], after), ({ details }: Problem) => details.output === error)
+  assert.ok(!restarts(w.log).includes('etcd1: restart_unit'))
+  error = 'no leader endpoint given'
+  await w.run(cluster, [], after)
+  assert.ok(restarts(w.log).includes('etcd1: restart_unit'))
+})
+
+test('a refused value is rolled back on the first member, and reaches no other member', async () => {
+  const w = await started()
+  const state = w.state()
+  await assert.rejects(w.run(cluster, [], withConfig('cipher-suites: [nonsense]')), ({ details }: Problem) =>
+    /^etcd2 is rolled back and healthy; etcd3, etcd1 unchanged/.test(details.state!),
+  )
+  assert.equal(w.state(), state)
+})
+
+test('killed after any command, a rerun resumes with one token and never loses quorum', async () => {
+  const whole = await started()
+  await whole.run(CHAIN, [], after)
+  for (let at = 0; at < whole.counts.commands; at++) {
+    const w = simulate(before)
+    const resumed = (inventory: typeof before) =>
+      w.run(CHAIN, PLAINTEXT, inventory).catch(error => {
+        assert.ok(error instanceof Killed, error)
+        w.killAfter(Number.POSITIVE_INFINITY)
+        return w.run(CHAIN, PLAINTEXT, inventory)
+      })
+    w.killAfter(at)
+    await resumed(before)
+    const tokens = new Set([...w.machines.values()].map(({ loaded }) => /token: .*/.exec(loaded!)![0]))
+    assert.deepEqual([w.asked, tokens.size], [[], 1], `killed after ${at}`)
+    await resumed(after)
+    assert.equal(w.state(), whole.state(), `killed after ${at}`)
+    assert.ok(w.counts.leastUp >= 2, `killed after ${at}`)
+  }
+})
+
+test('a member that crashes during the question starts before another member restarts', async () => {
+  const w = await started()
+  w.onAsked(() => w.crash('etcd3'))
+  await w.run(cluster, [], after)
+  assert.equal(restarts(w.log)[0], 'etcd3: restart_unit')
+  assert.equal(w.counts.leastUp, 2)
+})
+
+test('no member starts if the operator skips the marker files', async () => {
+  const w = simulate(before)
+  w.skip('Write the bootstrap marker files')
+  await assert.rejects(w.run(CHAIN, [...PLAINTEXT, '--confirm']), { exit: 130 })
+  assert.doesNotMatch(w.log.join(), /etcd\.yaml/)
+})
+
+test('a member that crashes while another member starts still gets the new settings', async () => {
+  const w = await started()
+  w.crash('etcd2')
+  w.onAsked(() => {
+    if (w.log.length && !w.log.join().includes('start_or_restart')) w.crash('etcd3')
+  })
+  await w.run(cluster, ['--confirm'], after)
+  for (const [name, { loaded }] of w.machines) assert.match(loaded ?? '', /snapshot-count: 5000/, name)
+})
+
+test('a dry run shows a change once, even if several runbooks would make it', async () => {
+  const w = simulate(before)
+  await w.run(CHAIN, [...PLAINTEXT, '--dry-run'])
+  const changes = w.events.flatMap(event => (event.event === 'step-end' ? event.changes : []))
+  assert.equal(changes.filter(({ what }) => what === 'user etcd').length, 3)
+})
+
+test('no member restarts while another member has different data', async () => {
+  const w = await started(withConfig(), {
+    output: (_, script, { name }) =>
+      script.includes('hashkv') ? `"hash":${Number(name === 'etcd3')}` : undefined,
+  })
+  await assert.rejects(w.run(CHAIN, PLAINTEXT, withConfig('snapshot-count: 9')), /the data of etcd3 differs/)
+  assert.doesNotMatch(w.log.join(), /restart_unit/)
+})
+
+for (const [code, task, message, next, rollsBack] of [
+  [124, 'loading', 'etcd2 is still loading after 1800 s', /\ndataTimeoutSeconds: 3600$/, false],
+  [124, '', 'etcd2 was not healthy in time', /journalctl/, true],
+  [110, '', 'etcd2 was not healthy in time', /journalctl/, true],
+] as const)
+  test(`a timeout is not a refused value, and the next run resumes: ${message} (${code})`, async () => {
+    const exits: number[] = []
+    const w = await started(before, {
+      functions: { wait_ready: () => exits.pop() },
+      output: (_, script) => (script.startsWith('startup_task') ? task : undefined),
+    })
+    exits.push(code)
+    const problem = await w.run(cluster, [], after).catch(error => error)
+    assert.equal(problem.message, message)
+    assert.match(problem.details.next, next)
+    assert.equal(w.log.splice(0).join().includes('roll_back'), rollsBack)
+    await w.run(cluster, [], after)
+    assert.equal(w.log.join().includes('etcd2: keep_old'), rollsBack)
+  })
+
+test('a new dataTimeoutSeconds changes no member', async () => {
+  const w = await started(before)
+  assert.equal(await w.run(cluster, [], { ...before, etcd: { ...before.etcd, dataTimeoutSeconds: 9 } }), 0)
+})

@@ -1,0 +1,132 @@
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import pki from '../../../runbooks/05-pki.ts'
+import all from '../../../runbooks/all.ts'
+import { clientCaFile, haproxyConfig, pair, startedLink } from '../../../runbooks/etcd/inventory/paths.ts'
+import { caPaths } from '../../../runbooks/etcd/pki/ca.ts'
+import { ensureCa } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
+import { cluster } from '../etcd/pki/fixtures.ts'
+import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
+import { killed } from '../simulation/kill.ts'
+
+const filesOn = (host: string, changes: string[]) =>
+  changes.flatMap(line => (line.startsWith(host) ? line.split(' ')[2] : [])).join(' ')
+
+test('a first run creates the CAs and all certificates, and a second run changes nothing', async () => {
+  const { w, demo, folder } = emptyCluster({ loadBalancer: true })
+  const predicted = await w.run(pki, ['--dry-run'])
+  assert.deepEqual([predicted, w.log.length, readdirSync(folder)], [32, 0, []])
+
+  await w.run(pki)
+  assert.equal(
+    filesOn('etcd2', changesIn(w.log)),
+    'client-ca.crt peer-ca.crt server peer revoked.crl client member-serials',
+  )
+  assert.equal(filesOn('lb1', changesIn(w.log)), 'client-ca.crt check')
+  const rows = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
+  assert.deepEqual(
+    rows.filter(([host]) => host === 'etcd2').map(row => row.slice(1, 4)),
+    [
+      ['server', 'etcd2 server', 'serverAuth clientAuth'],
+      ['peer', 'demo etcd peer', 'serverAuth clientAuth'],
+      ['admin', 'root', 'clientAuth'],
+    ],
+  )
+  assert.equal(await w.run(pki), 0)
+
+  // Another operator does not have the PKI directory.
+  rmSync(demo.pki.directory, { recursive: true })
+  for (const words of [[], ['--limit', 'lb1']])
+    await assert.rejects(w.run(pki, words), /etcd1 already trusts a client CA/)
+  assert.deepEqual(readdirSync(join(folder, 'pki')), [])
+})
+
+test('no CA is created while a member is unreachable, but an existing CA works with --limit', async () => {
+  const { w, demo } = emptyCluster()
+  w.switchOff(demo.members[1]!.machine)
+  await assert.rejects(w.run(pki, ['--limit', 'etcd1']), /Not creating a CA: etcd2 cannot be reached/)
+  for (const kind of ['client', 'peer'] as const) await ensureCa(demo, kind, new Date())
+  assert.ok(await w.run(pki, ['--limit', 'etcd1']))
+})
+
+test('a member with a damaged key gets a new key before it restarts to load its CAs', async () => {
+  const { w, demo } = await runningCluster()
+  const { files } = w.machines.get(demo.members[1]!.machine)!
+  files.get(startedLink)!.modified = 0
+  files.get(clientCaFile)!.modified = 1
+  w.write('etcd2', pair('server').key, 'damaged')
+  await w.run(pki)
+  assert.equal(filesOn('etcd2', changesIn(w.log)), 'server member-serials etcd.service')
+})
+
+/** A running cluster, and inventories with the old and a new client CA, or with only the new CA. */
+const withAnotherCa = async () => {
+  const { w, demo, folder } = await runningCluster({ loadBalancer: true })
+  w.write('lb1', haproxyConfig, '# Managed by etcd-runbooks')
+  const { files, certificate } = await ensureCa(cluster(join(folder, 'other')), 'client', new Date())
+  const bundle = join(folder, 'both.crt')
+  writeFileSync(bundle, readFileSync(caPaths(demo, 'client').certificate, 'utf8') + certificate)
+  const using = (certificate: string) => ({
+    ...demo,
+    pki: { ...demo.pki, clientCa: { certificate, key: files.key } },
+  })
+  return { w, both: using(bundle), onlyNew: using(files.certificate) }
+}
+
+test('all members load a new CA before it issues certificates, and the old CA is removed last', async () => {
+  const { w, both, onlyNew } = await withAnotherCa()
+  await assert.rejects(w.run(pki, [], onlyNew), /etcd1 trusts another client CA than/)
+  await assert.rejects(w.run(pki, ['--limit', 'etcd1'], both), /etcd2 has not loaded every CA/)
+  w.skip('Install the CAs on the members')
+  await assert.rejects(w.run(pki, ['--confirm'], both), { exit: 130 })
+  assert.equal(w.log.length, 0)
+
+  await w.run(pki, [], both)
+  const added = changesIn(w.log.splice(0))
+  const order = ['etcd2', 'etcd3', 'etcd1']
+  assert.deepEqual(
+    added.splice(0, 6),
+    order.flatMap(name => [`${name} put_file client-ca.crt`, `${name} restart_unit etcd.service`]),
+  )
+  for (const name of order) assert.equal(filesOn(name, added), 'server client member-serials')
+  assert.equal(filesOn('lb1', added), 'client-ca.crt check')
+  assert.equal(await w.run(pki, [], both), 0)
+
+  assert.equal(await w.run(pki, ['--limit', 'etcd1'], onlyNew), 0)
+  assert.match(JSON.stringify(w.events), /etcd1 trusts the old CA until a run without --limit/)
+
+  await w.run(pki, [], onlyNew)
+  for (const name of order) assert.equal(filesOn(name, changesIn(w.log)), 'client-ca.crt etcd.service')
+  assert.equal(await w.run(pki, [], onlyNew), 0)
+  assert.equal(w.asked.length, 2)
+  assert.match(w.asked[0]!, /must already trust the new CA.* Restart etcd2, etcd3, etcd1, one at a time/)
+  assert.match(w.asked[1]!, /old client CA lose access.*to refuse certificates of the old CA\?/)
+  assert.equal(w.counts.leastUp, 2)
+})
+
+test('a killed run resumes, and issues nothing before all members have loaded the new CA', async () => {
+  for (let commands = 2; ; commands += 7) {
+    const { w, both } = await withAnotherCa()
+    if (!(await killed(w, commands, () => w.run(pki, [], both)))) break
+    await w.run(pki, [], both)
+    assert.doesNotMatch(w.log.join(), /put_pair.*restart_unit/s)
+    assert.equal(await w.run(pki, [], both), 0)
+  }
+})
+
+test('one run of all.ts removes the old address from the certificates of a moved member', async () => {
+  const { w, demo } = emptyCluster()
+  const from01To05 = () =>
+    w.run(run =>
+      all.script({
+        ...run,
+        include: async part => (/0[1-5]/.test(part.number) ? run.include(part) : undefined),
+      }),
+    )
+  await from01To05()
+  Object.assign(demo.members[2]!, { address: '10.0.0.33', peerAddress: '10.0.0.33' })
+  await from01To05()
+  assert.equal(await w.run(pki), 0)
+})

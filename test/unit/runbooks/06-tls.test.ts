@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { HEADER } from '../../../lib/resources/files.ts'
+import pki from '../../../runbooks/05-pki.ts'
+import tls from '../../../runbooks/06-tls.ts'
+import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
+import { TLS_PHASES } from '../../../runbooks/etcd/config/etcd-yaml.ts'
+import { configFile, haproxyConfig, pair } from '../../../runbooks/etcd/inventory/paths.ts'
+import { emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
+import { killed } from '../simulation/kill.ts'
+
+const plainCluster = (setup?: Parameters<typeof runningCluster>[0]) =>
+  runningCluster({ phase: 'plain', functions: { update_peer_url: () => {} }, ...setup })
+type Site = Awaited<ReturnType<typeof plainCluster>>
+
+const hostsThatRan = (command: string, log: string[]) =>
+  log.flatMap(line => (line.includes(`: ${command} `) ? line.split(':')[0] : []))
+
+for (const style of ['file', 'env', 'flags'] as const)
+  test(`style ${style}: nine restarts, the leader last, each with an update of the peer URL`, async () => {
+    const { w } = await plainCluster({ style })
+    await w.run(tls)
+    const restarted = hostsThatRan('restart_unit', w.log)
+    assert.deepEqual([restarted.length, restarted.slice(0, 3)], [9, ['etcd2', 'etcd3', 'etcd1']])
+    assert.deepEqual(hostsThatRan('update_peer_url', w.log), restarted)
+    assert.match(w.asked.join('\n'), /^Migrate the running cluster.*\n.*Do all clients use https\?$/)
+    assert.equal(await w.run(tls), 0)
+  })
+
+test('a killed migration resumes, and members are never two phases apart', async () => {
+  for (let commands = 2; ; commands += 9) {
+    const { w } = await plainCluster()
+    if (!(await killed(w, commands, () => w.run(tls)))) break
+    let unverified: string | undefined
+    await w.run(async ({ cluster }) => {
+      const { members } = await inspect(cluster)
+      const phases = members.map(member => TLS_PHASES.indexOf(member.tlsPhase!))
+      assert.ok(Math.max(...phases) - Math.min(...phases) <= 1)
+      unverified = members.find(member => member.hasUnverifiedChange)?.name
+    })
+    w.log.length = 0
+    await w.run(tls)
+    if (unverified) assert.equal(hostsThatRan('update_peer_url', w.log)[0], unverified)
+    for (const { loaded } of w.machines.values()) assert.doesNotMatch(loaded!, /http:[^,\s]*:23(79|80)/)
+    assert.equal(w.counts.leastUp, 2)
+  }
+})
+
+test('a source address that the peer certificate lacks is refused, until 05 reissues it', async () => {
+  let route: string | undefined
+  const { w } = await plainCluster({
+    output: (_, script, { name }) => (name === 'etcd2' && script.includes('route get') ? route : undefined),
+  })
+  route = '10.0.0.11 dev eth0 src 10.0.9.2 uid 0'
+  const { message, details } = await w.run(tls).catch(problem => problem)
+  assert.equal(message, "etcd1 would refuse etcd2's peer certificate")
+  assert.equal(details.command, 'ip route get 10.0.0.11, on etcd2')
+  assert.match(details.because, /etcd2 connects from 10\.0\.9\.2, .*\(10\.0\.0\.12\)$/)
+  await w.run([pki, tls])
+})
+
+test('the dry run of a new cluster predicts no migration', async () => {
+  const { w } = emptyCluster()
+  await w.run([pki, tls], ['--dry-run'])
+  assert.doesNotMatch(JSON.stringify(w.events), /Stop serving plain http/)
+})
+
+const REFUSALS: [string, (site: Site) => unknown][] = [
+  ['etcd2 is not serving', ({ w }) => w.crash('etcd2')],
+  ['etcd3 is not serving', ({ w }) => w.onAsked(() => w.crash('etcd3'))],
+  ['etcd3 has no peer certificate', ({ w }) => w.write('etcd3', pair('peer').certificate, '')],
+  ['not in etcd.style env yet', ({ demo }) => Object.assign(demo.etcd, { style: 'env' })],
+  ['etcd2 are not recognized', ({ w }) => w.write('etcd2', configFile, 'listen-client-urls: http://x:2379')],
+  ['later steps depend on it', ({ w }) => w.skip('Serve clients over both http and https')],
+]
+for (const [message, cause] of REFUSALS)
+  test(`the migration changes nothing: ${message}`, async () => {
+    const site = await plainCluster()
+    cause(site)
+    await assert.rejects(site.w.run(tls, ['--confirm']), new RegExp(message))
+    assert.deepEqual(site.w.log, [])
+  })
+
+test('on a cluster that already uses TLS, an outdated HAProxy is left to 07', async () => {
+  const { w } = await runningCluster({ loadBalancer: true })
+  w.write('lb1', haproxyConfig, HEADER)
+  await w.run(tls, ['--dry-run'])
+  assert.doesNotMatch(JSON.stringify(w.events), /Switch the health checks/)
+})
+
+test('a migration does not finish a canary upgrade', async () => {
+  const { w } = await plainCluster({ style: 'flags' })
+  for (const [at, machine] of [...w.machines.values()].entries()) machine.version = at ? '3.5.33' : '3.6.14'
+  await assert.rejects(w.run(tls), /An upgrade is not finished/)
+})

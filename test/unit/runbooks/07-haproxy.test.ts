@@ -1,0 +1,124 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../lib/errors/problem.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import haproxy from '../../../runbooks/07-haproxy.ts'
+import { keepalivedConfig, sslDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
+import { issue } from '../../../runbooks/etcd/pki/issue.ts'
+import {
+  type Answers,
+  hasCheckCertificate,
+  hasKeepalived,
+  holdsVirtualIp,
+  inventory,
+  simulateServices,
+  withoutTls,
+} from '../etcd/network/fixture.ts'
+import { authority, NOW, spec } from '../etcd/pki/fixtures.ts'
+import { killedRuns } from '../simulation/kill.ts'
+import { sandbox } from '../simulation/sandbox.ts'
+
+const VIRTUAL = inventory()
+const PLAIN = inventory('')
+const hosts = (answers: Answers = {}) =>
+  simulateServices(VIRTUAL, { ...hasCheckCertificate('lb1'), ...hasCheckCertificate('lb2'), ...answers })
+const dryRun = (answers: Answers) => hosts(answers).run(haproxy, ['--dry-run'])
+
+for (const [name, before, after] of [
+  ['a first run', undefined, VIRTUAL],
+  [
+    'a reload',
+    VIRTUAL,
+    inventory('virtualAddress: { address: 10.0.0.20, prefix: 24 }\n    haproxy: { statsPort: 9000 }'),
+  ],
+  ['removing the virtual IP', VIRTUAL, PLAIN],
+] as const)
+  test(`${name} resumes after a kill at any command`, async () => {
+    const prepared = async () => {
+      const w = hosts()
+      if (before) await w.run(haproxy, [], before)
+      w.log.length = 0
+      return w
+    }
+    const whole = await prepared()
+    assert.ok(await whole.run(haproxy, ['--dry-run'], after))
+    assert.equal(whole.log.length, 0)
+    await whole.run(haproxy, [], after)
+    assert.equal(await whole.run(haproxy, [], after), 0)
+    for await (const { w } of killedRuns(whole.log.keys(), prepared, w => w.run(haproxy, [], after))) {
+      await w.run(haproxy, [], after)
+      assert.equal(w.state(), whole.state())
+    }
+  })
+
+test('health checks need a certificate once all members use TLS', async () => {
+  await assert.rejects(simulateServices(PLAIN).run(haproxy), /lb1 has no certificate for health checks/)
+  await simulateServices(PLAIN, withoutTls('etcd1')).run(haproxy)
+})
+
+test('a virtual IP in use is refused, unless a keepalived may hold it', async () => {
+  const taken = { 'lb1 output timeout 1 bash': 'lladdr 52:54:00:12:34:56' }
+  await assert.rejects(dryRun(taken), /10\.0\.0\.20 already belongs to another machine/)
+  await assert.rejects(dryRun(holdsVirtualIp('lb1')), /lb1 has 10\.0\.0\.20 as a static address/)
+  await dryRun({ ...taken, ...hasKeepalived('lb2') })
+  await dryRun({ ...holdsVirtualIp('lb1'), 'lb1 unit keepalived': { ActiveState: 'active' } })
+  const w = hosts(taken)
+  w.switchOff('10.0.0.22:22')
+  w.switchOff('10.0.0.13:22')
+  await w.run(haproxy, ['--limit', 'lb1'])
+})
+
+test('a load balancer must have its own address', () =>
+  assert.rejects(dryRun({ 'lb1 output ip -o addr': '' }), /lb1 does not have its address 10\.0\.0\.21/))
+
+test('server certificates must cover the virtual IP', async () => {
+  const { certificate } = await issue(spec(), await authority(), NOW)
+  const covering = await issue(spec({ sans: ['IP:10.0.0.20'] }), await authority(), NOW)
+  const run = dryRun({
+    [`etcd1 text ${sslDirectory}`]: certificate,
+    [`etcd2 text ${sslDirectory}`]: covering.certificate,
+  })
+  await assert.rejects(run, /Clients would refuse etcd1 at 10\.0\.0\.20/)
+  await assert.rejects(run, ({ details }: Problem) => details.next?.includes('05-pki'))
+})
+
+test('removing the virtual IP asks first, and leaves an unmanaged keepalived alone', async () => {
+  const w = hosts({ ...hasKeepalived('lb1'), [`lb2 text ${keepalivedConfig}`]: '# by hand' })
+  await w.run(haproxy, [], PLAIN)
+  assert.match(w.asked.join(), /^Clients at 10\.0\.0\.20 will get no answer/)
+  assert.deepEqual(
+    w.log.filter(line => line.includes('disable_unit')),
+    ['lb1: disable_unit --now keepalived.service'],
+  )
+})
+
+test('a curl without gopher cannot drain members', async t => {
+  const { stub, run, at } = sandbox(t)
+  for (const [protocols, code] of [
+    ['file ftp ftps http https', 1],
+    ['file gopher gophers http', 0],
+  ]) {
+    stub('curl', `echo Protocols: ${protocols}`)
+    stub('grep', 'exec /bin/grep "$@"')
+    assert.equal((await run([sh`PATH=${at('stubs')} socket_client`])).code, code)
+  }
+})
+
+test('a drained member gets clients again', async () => {
+  const w = hosts({
+    'lb1 output socket_client': 'socat',
+    'lb1 output haproxy_backends': 'etcd1 UP\netcd2 DRAIN\netcd3 UP',
+  })
+  await w.run(haproxy)
+  assert.deepEqual(w.log.join('\n').match(/set server.*/g), ['set server etcd/etcd2 state ready'])
+})
+
+for (const moved of ['virtualAddress: 10.0.0.30', 'virtualAddress: 10.0.0.20\n    haproxy: { port: 12379 }'])
+  test(`another endpoint asks first: ${moved.split(' ').slice(-3).join(' ')}`, async () => {
+    const w = hosts()
+    await w.run(haproxy)
+    await w.run(haproxy)
+    assert.equal(w.asked.length, 0)
+    await w.run(haproxy, [], inventory(moved))
+    assert.match(w.asked.join(), /^Clients at 10\.0\.0\.20:2379 will get no answer/)
+  })

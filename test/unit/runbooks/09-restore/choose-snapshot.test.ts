@@ -1,0 +1,101 @@
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { restorable } from './restorable.ts'
+
+type World = ReturnType<typeof restorable>
+const LATEST = ['--snapshot', 'latest']
+
+/** Puts a backup on a member or on this machine. The running cluster has id 1 and revision 7. */
+const backup = (w: World, place: string, minute: number, more: Partial<Manifest>) => {
+  const directory = place === 'local' ? w.cluster.backup.fetchTo : undefined
+  const snapshot = snapshotOf(minute, { clusterId: '1', ...more }, directory)
+  if (!directory) w.addBackup(place, snapshot)
+  return snapshot.manifest
+}
+const stopAll = (w: World) => {
+  for (const machine of w.machines.values()) machine.runs = false
+}
+/** Expects a refusal that changes nothing. Returns the options of the last command in its advice. */
+const advice = async (w: World, words: string[]) => {
+  w.log.length = 0
+  const problem = (await w.restore(words).catch(error => error)) as Problem
+  assert.deepEqual([problem.exit, w.log], [5, []])
+  return problem.details.next!.split('09-restore.ts ').at(-1)!.split(' ')
+}
+
+for (const [accident, happen] of [
+  ['a write', (w: World) => w.writes++],
+  ['an outage', stopAll],
+] as const)
+  test(`after ${accident}, the same restore is refused instead of reported as done`, async () => {
+    const w = restorable()
+    const { file } = backup(w, 'etcd1', 20, {})
+    await w.restore(LATEST)
+    happen(w)
+    assert.deepEqual(await advice(w, LATEST), ['--snapshot', file, '--again'])
+    const byPath = ['--snapshot', join(w.cluster.backup.fetchTo, file)]
+    assert.deepEqual(await advice(w, byPath), [...byPath, '--again'])
+  })
+
+test('latest skips the newer backup of a partitioned member, and the question shows the difference', async () => {
+  const w = restorable()
+  const good = backup(w, 'etcd1', 20, { revision: 6, keys: 5 })
+  backup(w, 'etcd3', 21, { revision: 4, keys: 3 })
+  w.keys = 0
+  await w.restore(LATEST)
+  assert.ok(w.holds(good))
+  assert.match(w.asked.join(), /10:20 UTC, revision 6, 5 keys.*revision 7, 0 keys.*\+5 keys, -1 revision\./s)
+})
+
+for (const isDown of [false, true])
+  test(`latest ignores a former cluster while the current one is ${isDown ? 'down' : 'up'}`, async () => {
+    const w = restorable()
+    for (const minute of isDown ? [20, 22] : [22])
+      backup(w, 'etcd3', minute, { clusterId: 'f', revision: 900 })
+    const good = backup(w, 'etcd1', 21, {})
+    if (isDown) stopAll(w)
+    await w.restore(LATEST)
+    assert.ok(w.holds(good))
+  })
+
+for (const [reason, place, latest] of [
+  ['lost most keys', 'etcd1', { revision: 6, keys: 4 }],
+  ['lost a key and equals the running cluster', 'etcd1', { revision: 7, keys: 9 }],
+  ['is behind a backup on this machine', 'local', { revision: 4, keys: 10 }],
+] as const)
+  test(`latest is refused if it ${reason}, and the advice restores the good backup`, async () => {
+    const w = restorable()
+    const good = backup(w, place, 20, { keys: 10 })
+    backup(w, 'etcd2', 21, latest)
+    await w.restore(await advice(w, LATEST))
+    assert.ok(w.holds(good))
+    assert.equal(w.asked.length, 1)
+  })
+
+test('the list shows backups on members and on this machine, also with a member unreachable', async () => {
+  const w = restorable()
+  const local = backup(w, 'local', 20, {})
+  const remote = backup(w, 'etcd2', 21, { revision: 6, keys: 10 })
+  w.switchOff('etcd3')
+  await w.restore(['--snapshot', 'list'])
+  assert.deepEqual([w.log, w.asked], [[], []])
+  assert.deepEqual(
+    w.events.flatMap(event => (event.event === 'table' ? event.rows : [])),
+    [
+      [remote.file, '2026-11-21 10:21 UTC', '6', '10', 'etcd2', '1', '+7 keys, -1 revision'],
+      [local.file, '2026-11-21 10:20 UTC', '5', 'unknown', 'local', '1', '-2 revisions'],
+    ],
+  )
+  assert.match(JSON.stringify(w.events), /etcd3 is unreachable, so its backups are not listed/)
+})
+
+test('an unknown backup name restores nothing', async () => {
+  const w = restorable()
+  backup(w, 'etcd2', 21, {})
+  await assert.rejects(w.restore(['--snapshot', 'demo-etcd1-20200101T000000Z.db']), /There is no backup/)
+  assert.deepEqual(w.log, [])
+})

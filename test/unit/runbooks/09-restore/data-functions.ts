@@ -1,0 +1,58 @@
+import { isInDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import type { Machine } from '../../simulation/machine.ts'
+import type { More } from '../../simulation/simulation.ts'
+
+export const entry = (text?: string) => ({
+  type: 'file' as const,
+  mode: '0600',
+  owner: 'root',
+  group: 'root',
+  size: 0,
+  modified: 0,
+  text,
+})
+const within = ({ files }: Machine, path: string) => [...files].filter(([name]) => isInDirectory(name, path))
+export const has = (m: Machine, path: string) => within(m, path).length > 0
+const remove = (m: Machine, path: string) => {
+  for (const [name] of within(m, path)) m.files.delete(name)
+}
+export const rename = (m: Machine, from: string, to: string) => {
+  const all = within(m, from)
+  remove(m, from)
+  for (const [path, file] of all) m.files.set(to + path.slice(from.length), file)
+}
+
+/** The simulated shell functions of a restore that need only their own machine. A returned string is a failure. */
+export const dataFunctions: More['functions'] = {
+  begin_copy: () => {},
+  finish_copy: (m, [staging, sum]) => void m.files.set(`${staging}/${sum}.db`, entry()),
+  discard_if_damaged: () => {},
+  clear_staged_data: (m, [staging]) => {
+    m.files.delete(`${staging}/prepared`)
+    remove(m, `${staging}/data`)
+  },
+  unset: () => {},
+  chown: () => {},
+  seal_staged_data: () => {},
+  replay_wal: () => {},
+  disable_unit: (m, [unit]) => void m.files.delete(`enabled ${unit}`),
+  pause_backups: m => void m.files.set('paused', entry()),
+  resume_backups: m => void m.files.delete('paused'),
+  stop_member: m => {
+    m.runs = false
+  },
+  rename_data: (m, [from = '', to = '']) => {
+    if (!has(m, `${from}/member`)) return
+    return has(m, to) ? `${to} is there already` : rename(m, from, to)
+  },
+  exchange_data: (m, [staged = '', data = '', aside = '']) => {
+    if (m.runs) return 'it runs'
+    if (has(m, staged) && has(m, aside)) return `${aside} is there already`
+    if (has(m, staged)) rename(m, data, aside)
+    rename(m, staged, data)
+    return has(m, data) ? undefined : 'neither is there'
+  },
+  remove_staging: (m, [staging = '']) =>
+    has(m, `${staging}/data`) ? 'it was not put into its place' : remove(m, staging),
+  switch_in: (m, [from = '', to = '']) => rename(m, from, to),
+}

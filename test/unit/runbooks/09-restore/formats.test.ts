@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { type Marker, parseMarker, timestampOf } from '../../../../runbooks/etcd/service/marker.ts'
+import { sameHashes } from '../../../../runbooks/tasks/09-restore/checks.ts'
+
+const marker: Marker = {
+  format: 1,
+  again: '09-restore.ts',
+  stage: 'stopping',
+  timestamp: '20261121T090000Z',
+  newCluster: {
+    sha256: 'a'.repeat(64),
+    token: 'demo-1',
+    initialCluster: 'etcd1=https://10.0.0.11:2380',
+    bump: 1e9,
+  },
+}
+
+test('a truncated or invalid marker is rejected', () => {
+  const json = JSON.stringify(marker)
+  assert.deepEqual(parseMarker(json), marker)
+  fc.assert(fc.property(fc.nat(json.length - 1), length => parseMarker(json.slice(0, length)) === undefined))
+  for (const change of [
+    { format: 2 },
+    { timestamp: '/../x' },
+    { stage: 'begun' },
+    { newCluster: { sha256: 'x' } },
+  ])
+    assert.equal(parseMarker(JSON.stringify({ ...marker, ...change })), undefined)
+})
+
+test('a timestamp is UTC, and fits into a file name', () => {
+  assert.equal(timestampOf(new Date('2026-11-21T10:00:00.5Z')), '20261121T100000Z')
+})
+
+test('members whose hashes, compaction or clusters differ do not hold the same keys', () => {
+  const answer = (hash: number, compact_revision: number, cluster_id = 1, member_id = 1) =>
+    JSON.stringify([{ HashKV: { header: { cluster_id, member_id }, hash, compact_revision } }])
+  assert.ok(sameHashes([answer(7, 5), answer(7, 5, 1, 2)]))
+  for (const other of [answer(8, 5), answer(7, 6), answer(7, 5, 2), ''])
+    assert.ok(!sameHashes([answer(7, 5), other]), other)
+  assert.ok(!sameHashes(['null', 'null']))
+})

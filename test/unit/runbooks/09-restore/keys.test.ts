@@ -1,0 +1,152 @@
+import assert from 'node:assert/strict'
+import { mkdirSync, readdirSync } from 'node:fs'
+import { test } from 'node:test'
+import { parseOptions } from '../../../../lib/cli/options.ts'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import { type Table, tableLines } from '../../../../lib/output/table.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import restore from '../../../../runbooks/09-restore.ts'
+import upgrade from '../../../../runbooks/10-upgrade.ts'
+import { restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
+import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
+import { restorable } from './restorable.ts'
+
+const KEYS = ['--keys', '/a/']
+const COMMANDS =
+  'create_scratch restore_scratch start_scratch scratch_etcdctl record_scratch_revision compare_keys write_keys systemctl'
+
+/** A cluster with backups of revisions 3, 4 (empty), 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
+const comparing = (found: Record<string, number>) => {
+  const w = restorable(3, undefined, {
+    functions: Object.fromEntries(COMMANDS.split(' ').map(name => [name, () => {}])),
+    query: (_, query) => {
+      const [, list] = /\.scratch\/(\w+)/.exec(query) ?? []
+      return list && String(found[list] ?? 0)
+    },
+  })
+  for (const [minute, revision] of [3, 4, 5, 5].entries())
+    w.addBackup('etcd2', snapshotOf(minute, { clusterId: '1', revision, keys: revision === 4 ? 0 : 9 }))
+  return w
+}
+type World = ReturnType<typeof comparing>
+const ran = (w: World, command: string) => w.log.some(line => line.includes(`: ${command}`))
+
+const stop = (w: World) => {
+  for (const machine of w.machines.values()) machine.runs = false
+}
+const fillDisk = (w: World) => Object.assign(w.machines.get('etcd2')!, { free: 1e6 })
+const interrupt = (w: World) => w.write('etcd1', restoreMarker(w.cluster, w.cluster.members[0]!), '{}')
+
+const refusals: [string, string[], Record<string, number>, RegExp, ((w: World) => unknown)?][] = [
+  ['no quorum', KEYS, {}, /^5 No member is serving/, stop],
+  ['an alarm', KEYS, {}, /refuses writes.*14-maintenance/, w => w.fill()],
+  ['no backup', KEYS, {}, /^1 No reachable member has a good backup/, w => w.backups.clear()],
+  ['a full disk', KEYS, {}, /^5 .* a scratch etcd needs/, fillDisk],
+  ['a full disk', ['--rehearse'], {}, /^5 .* the restore needs/, fillDisk],
+  ['an unfinished restore', KEYS, {}, /^5 09-restore is not finished/, interrupt],
+  ['an unfinished restore', ['--rehearse'], {}, /^5 09-restore is not finished/, interrupt],
+  ['too small a quota', KEYS, { deleted: 1, bytes: 2e9 }, /^5 .*quota-backend-bytes: 3100000000/],
+  ['a late backup', KEYS, { new: 1 }, /^1 .*\n.* --keys \/a\/ --snapshot \S+T100000Z.db$/],
+]
+for (const [what, words, found, expected, happen] of refusals)
+  test(`with ${what}, ${words[0]} stops before any question or write`, async () => {
+    const w = comparing(found)
+    happen?.(w)
+    const { exit, message, details } = (await w.restore(words).catch(error => error)) as Problem
+    assert.match(`${exit} ${message}: ${details.next}`, expected)
+    assert.deepEqual([w.asked, ran(w, 'write_keys')], [[], false])
+  })
+
+test('the scratch etcd also runs in a dry run, and does not count as a change', async () => {
+  for (const [words, found, changes] of [
+    [[...KEYS, '--dry-run'], { deleted: 1 }, 1],
+    [KEYS, { unchanged: 1, new: 1, leased: 1 }, 0],
+    [['--rehearse'], {}, 0],
+  ] as const) {
+    const w = comparing(found)
+    assert.equal(await w.restore([...words]), changes)
+    assert.deepEqual([w.asked, ran(w, 'start_scratch'), ran(w, 'write_keys')], [[], true, false])
+  }
+})
+
+test('only overwriting a key needs the name of the cluster', async () => {
+  const withoutName: typeof restore = {
+    ...restore,
+    script: run => restore.script({ ...run, agreeByName: question => assert.fail(question) }),
+  }
+  assert.equal(await comparing({ deleted: 2 }).run(withoutName, KEYS), 1)
+  await assert.rejects(
+    comparing({ deleted: 2, changed: 1 }).run(withoutName, KEYS),
+    /1 changed key will lose/,
+  )
+})
+
+test('a key that was not written fails the run, and the advice names the same backup', async () => {
+  for (const list of ['conflicts', 'oversized'])
+    await assert.rejects(
+      comparing({ deleted: 3, [list]: 1 }).restore(KEYS),
+      ({ message, details }: Problem) =>
+        /^Skipped 1 key.*--snapshot \S+T100300Z.db$/s.test(message + details.next),
+    )
+})
+
+test('the list has one line for each backup in a narrow window', async () => {
+  const w = comparing({})
+  await w.restore(['--snapshot', 'list'])
+  const list = w.events.find(event => 'rows' in event) as Table
+  list.rows[0]![list.columns.indexOf('WHERE')] = 'etcd2, local, restic'
+  assert.equal(tableLines({ width: 80, paint: { dim: String } } as never, list).length, 1 + list.rows.length)
+})
+
+test('options that contradict --keys or --rehearse are refused', async () => {
+  const spec = cluster()
+  spec.install.from = 'package'
+  for (const [book, words, message] of [
+    [restore, '--keys /a --from-survivor', /combined/],
+    [restore, '--keys /a --rehearse', /combined/],
+    [restore, '--rehearse --give-up', /combined/],
+    [restore, '--rehearse --set-up', /combined/],
+    [upgrade, '--rehearse --back', /combined/],
+    [upgrade, '--rehearse', /install.from: package/],
+  ] as const)
+    await assert.rejects(prepare(book, spec, parseOptions(words.split(' '), book)), { exit: 2, message })
+})
+
+test('the range of a prefix is counted in bytes', () => {
+  assert.deepEqual(keyRange('"ÿ'), ['"\\x22\\xc3\\xbf"', '"\\x22\\xc3\\xc0"'])
+})
+
+test('pages are compared by value and lease, and batches respect both limits', async t => {
+  const box = sandbox(t)
+  const page = (keys: string) =>
+    keys.replace(
+      /(\w)=(\w*):(\d) ?/g,
+      '"Key" : "$1"\n"ModRevision" : 3000000007\n"Value" : "$2"\n"Lease" : $3\n',
+    )
+  const large = 'x'.repeat(300)
+  box.write('backup', page(`a=1:0 b=:0 c=1:0 d=${large}:0 e=1:0 f=1:9 g=1:0`))
+  box.write('cluster', page('a=01:0 e=1:0 g=2:9 h=1:0'))
+  mkdirSync(box.at('batches'))
+  await box.run([sh`cd ${box.directory}`, sh`compare_pages 1 2 300`])
+  const lists = ['changed', 'deleted', 'unchanged', 'leased', 'new'].map(list =>
+    box.read(list)?.replace(/\W/g, ''),
+  )
+  assert.deepEqual(lists, ['a', 'bcd', 'e', 'fg', 'h'])
+  assert.deepEqual(
+    readdirSync(box.at('batches')).map(name => box.read(`batches/${name}`)),
+    ['"a"\t3000000007\t"1"\n"b"\t0\t""\n', '"c"\t0\t"1"\n', `"d"\t0\t"${large}"\n`],
+  )
+})
+
+test('a truncated page is an error, and an error of etcdctl shows no value', async t => {
+  const box = sandbox(t)
+  box.write('batch', '"a"\t0\t"s3cret"\n')
+  box.stub('repeat', 'echo "invalid txn request: $(grep put)" >&2; exit 3')
+  const run = (words: string) => box.run([sh`cd ${box.directory}`, sh`${words.split(' ')}`])
+  assert.match((await run('read_page page --limit=1 a b echo')).stderr, /too full/)
+  assert.deepEqual(await run('commit_batch batch repeat'), { code: 1, stderr: 'invalid txn request: \n' })
+})

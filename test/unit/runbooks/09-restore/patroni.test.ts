@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { CLIENTS } from '../../etcd/clients/programs.ts'
+import { restorable } from './restorable.ts'
+
+const RESTORE = ['--snapshot', snapshotOf(0).path]
+
+const withClients = (access = CLIENTS, answer = 'permission denied') =>
+  restorable(3, cluster => Object.assign(cluster, { access }), {
+    output: (_, script) => (script.includes(' get x') ? answer : undefined),
+  })
+
+const advisesRestart = async (w: ReturnType<typeof restorable>, words: string[]) => {
+  w.events.length = 0
+  await w.restore(words)
+  return JSON.stringify(w.events).includes('systemctl restart patroni')
+}
+
+test('a restart of Patroni is advised only after a real restore with authentication on', async () => {
+  const w = withClients()
+  assert.equal(await advisesRestart(w, [...RESTORE, '--dry-run']), false)
+  assert.equal(await advisesRestart(w, RESTORE), true)
+  assert.equal(await advisesRestart(w, RESTORE), false, 'the snapshot is already restored')
+  assert.equal(await advisesRestart(withClients(CLIENTS, ''), RESTORE), false)
+  assert.equal(await advisesRestart(withClients({}), RESTORE), false)
+})
+
+test('the first question of a restore names the effect on PostgreSQL', async () => {
+  for (const words of [RESTORE, ['--from-survivor', '--without', 'etcd2,etcd3']]) {
+    const w = withClients()
+    if (words !== RESTORE)
+      for (const name of ['etcd2', 'etcd3']) {
+        w.wipe(name)
+        w.switchOff(name)
+      }
+    await w.restore(words)
+    assert.match(w.asked[0]!, /PostgreSQL becomes read-only/)
+  }
+})

@@ -1,0 +1,259 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { running } from '../../../lib/resources/systemd.ts'
+import type { Run, Runbook } from '../../../lib/steps/run.ts'
+import startCluster from '../../../runbooks/04-cluster.ts'
+import upgrade from '../../../runbooks/10-upgrade.ts'
+import { etcdBinaries } from '../../../runbooks/etcd/install/release.ts'
+import { configFile, startedLink, UNIT } from '../../../runbooks/etcd/inventory/paths.ts'
+import { memberSettings } from '../../../runbooks/etcd/service/settings.ts'
+import {
+  incompatibleSetting,
+  passwordsAtRisk,
+  unsupportedVersionChange,
+  v2Keys,
+} from '../../../runbooks/tasks/10-upgrade/checks.ts'
+import { frequentSnapshots } from '../../../runbooks/tasks/10-upgrade/raft-snapshot.ts'
+import { cluster } from '../simulation/cluster-spec.ts'
+import { asked, serving } from '../simulation/fake-members.ts'
+import { killedRuns } from '../simulation/kill.ts'
+import { simulate } from '../simulation/simulation.ts'
+
+const membersOn = (versions: string, outputs = {}) =>
+  versions.split(' ').map((version, at, { length }) => {
+    const page = serving(at + 1, length).outputs!.member_status!
+    return serving(at + 1, length, {
+      outputs: { member_status: page.replace('3.5.33', version), ...outputs },
+    })
+  })
+
+const paths: [running: string, wanted: string, back: boolean, refusal?: RegExp][] = [
+  ['3.5.33', '3.6.17', false],
+  ['3.5.33 3.6.17', '3.6.17', false],
+  ['3.6.17', '3.6.17', false],
+  ['3.4.23', '3.7.4', false, /go through 3.5.33 and 3.6.17: set etcd.version to 3.5.33/],
+  ['3.5.25 3.5.33', '3.6.17', false, /3.5.25 is too old.*3.5.33, and run:\nzx runbooks\/all.ts/],
+  ['3.6.17', '3.5.33', false, /which is older.*10-upgrade.ts --back/],
+  ['3.6.17', '3.5.33', true],
+  ['3.5.33 3.6.17', '3.5.33', true],
+  ['3.5.33', '3.5.33', true],
+  ['3.5.33 3.6.17', '3.4.45', true, /still run etcd 3.5.33/],
+  ['3.5.33', '3.4.45', true, /3.5.33 cannot be downgraded.*a snapshot from before the upgrade/],
+  ['3.7.4', '3.5.33', true, /3.7.4 cannot be downgraded.*3.6.17 first/],
+  ['3.5.33', '3.6.17', true, /--back needs an older etcd.version/],
+]
+for (const [versions, version, back, refusal] of paths)
+  test(`${versions} to ${version}${back ? ' with --back' : ''} is ${refusal ? 'refused' : 'allowed'}`, async () => {
+    const problem = await asked(cluster({ version }), membersOn(versions), state =>
+      unsupportedVersionChange(state, back),
+    )
+    assert.match(problem ? `${problem.message}: ${problem.details.next}` : '', refusal ?? /^$/)
+  })
+
+const NEXT = cluster({ version: '3.6.17' })
+
+test('settings that break etcd 3.6 are refused', async () => {
+  const refusal = async (config: string, crl = '') => {
+    const texts = { [configFile]: `# Managed by etcd-runbooks\n${config}`, '/crl': crl }
+    const answers = [{ ...membersOn('3.5.33')[0], texts }]
+    return (await asked(NEXT, answers, ({ members }) => incompatibleSetting(members[0]!)))?.message ?? ''
+  }
+  assert.match(await refusal('enable-v2: true'), /serves the v2 API/)
+  assert.match(await refusal('peer-crl-file: /crl', '-----BEGIN X509 CRL'), /cannot read the revocation list/)
+  assert.equal(await refusal('peer-crl-file: /crl', '0'), '')
+})
+
+test('v2 keys stop only an upgrade to 3.6', async () => {
+  const problem = (wanted: typeof NEXT) =>
+    asked(wanted, membersOn('3.5.33', { first_v2_key: '/old' }), ({ members }) => v2Keys(members[0]!))
+  assert.match((await problem(NEXT))!.message, /v2 store, such as \/old/)
+  assert.equal(await problem(cluster()), undefined)
+})
+
+test('between 3.4 and 3.5, only a cluster with users gets the password warning', async () => {
+  const warning = (auth_revision: string) =>
+    asked(cluster(), membersOn('3.4.45 3.5.33', { auth_revision }), passwordsAtRisk)
+  assert.deepEqual([await warning('1'), (await warning('4'))?.level], [undefined, 'warn'])
+})
+
+for (const [versions, peerStart, isNeeded] of [
+  ['3.6.14 3.6.14', 150, false],
+  ['3.6.14 3.6.14', 250, true],
+  ['3.6.14 3.7.1', 250, true],
+] as const)
+  test(`on ${versions}, 3.7 ${isNeeded ? 'needs a' : 'needs no'} new raft snapshot after the start of a peer`, async () => {
+    const answers = membersOn(versions, { has_raft_snapshot: '/1.snap' }).map((member, at) => ({
+      ...member,
+      texts: { ...member.texts, [configFile]: '# Managed by etcd-runbooks\nname: etcd\n' },
+      files: {
+        ...member.files,
+        '/1.snap': { modified: 200 },
+        [startedLink]: { modified: at ? peerStart : 100 },
+      },
+    }))
+    const resources = await asked(cluster({ version: '3.7.1' }), answers, ({ members }) =>
+      frequentSnapshots(members[0]!),
+    )
+    assert.equal(resources.length > 0, isNeeded)
+  })
+
+/** Three members without a recent raft snapshot. After `downgrade enable`, they need a few polls to convert their data. */
+const started = async (spec = cluster()) => {
+  let polls = 0
+  const w = simulate(spec, {
+    functions: { run_backup: () => {} },
+    output: (m, script): string | undefined => {
+      if (script.startsWith('has_raft_snapshot') && m.loaded?.includes('snapshot-count: 1\n')) return '1.snap'
+      if (script.includes('endpoint status') && w.log.some(line => line.includes('downgrade enable')))
+        return `"enabled":true,"storageVersion":"${++polls > 4 ? '3.5.0' : '3.6.0'}"`
+    },
+  })
+  await w.run(({ ensure, members }) =>
+    ensure('Start', members, async host => [
+      ...etcdBinaries(host),
+      ...(await memberSettings(host, { plaintext: true })),
+      running(UNIT),
+    ]),
+  )
+  w.log.length = 0
+  const versions = () => [...w.machines.values()].map(({ version }) => version).join(' ')
+  const ran = (command: string) =>
+    w.log
+      .filter(line => line.includes(command))
+      .map(line => line.split(':')[0])
+      .join(' ')
+  return { ...w, versions, ran, polls: () => polls }
+}
+
+/** 10-upgrade without 07 and 08, which have their own tests. */
+const upgradeWith = (replace: (run: Run) => Partial<Run> = () => ({})): Runbook => ({
+  ...upgrade,
+  script: run => {
+    const include: Run['include'] = async (part, variables) => {
+      if (part.number === '01') await run.include(part, variables)
+    }
+    return upgrade.script({ ...run, include, ...replace(run) })
+  },
+})
+const runbook = upgradeWith()
+
+test('members are upgraded one at a time after a backup and raft snapshots, also after a kill', async () => {
+  const whole = await started()
+  assert.ok(await whole.run(runbook, ['--dry-run'], NEXT))
+  assert.equal(whole.log.length, 0)
+  await whole.run(runbook, [], NEXT)
+  assert.match(whole.log.find(line => /run_backup|restart_unit/.test(line))!, /^etcd2: run_backup/)
+  assert.equal(whole.ran('restart_unit'), 'etcd2 etcd3 etcd1 etcd1 etcd3 etcd2')
+  assert.equal(whole.counts.leastUp, 2)
+  const backup = whole.log.findIndex(line => line.includes('run_backup'))
+  const points = [...whole.log.keys()].slice(backup).filter((_, index) => index % 3 === 0)
+  for await (const { w, at } of killedRuns(points, started, w => w.run(runbook, [], NEXT))) {
+    await w.run(runbook, [], NEXT)
+    assert.equal(w.versions(), '3.6.17 3.6.17 3.6.17', `killed after ${at} commands`)
+    assert.equal(await w.run(runbook, [], NEXT), 0)
+  }
+})
+
+test('a canary is upgraded alone, and can be rolled back', async () => {
+  const w = await started()
+  await w.run(runbook, ['--canary'], NEXT)
+  assert.equal(await w.run(runbook, ['--canary'], NEXT), 0)
+  assert.match(JSON.stringify(w.events), /etcd1 runs etcd 3\.6\.17, etcd2 and etcd3 run etcd 3\.5\.33/)
+  for (const inventory of [NEXT, cluster()])
+    await assert.rejects(w.run(startCluster, [], inventory), { exit: 5, message: /upgrade is not finished/ })
+  assert.equal(w.versions(), '3.6.17 3.5.33 3.5.33')
+  await w.run(runbook, ['--back'])
+  assert.deepEqual([w.versions(), w.ran('downgrade')], ['3.5.33 3.5.33 3.5.33', ''])
+})
+
+test('each run takes a new backup on the old version, and only the last question warns about rollback', async () => {
+  const w = await started()
+  await w.run(runbook, ['--canary'], NEXT)
+  assert.doesNotMatch(w.asked.join(), /rollback/)
+  await w.run(runbook, [], NEXT)
+  assert.deepEqual([w.versions(), w.ran('/.manual')], ['3.6.17 3.6.17 3.6.17', 'etcd2 etcd3'])
+  assert.match(w.asked.at(-1)!, /^Simple rollback ends with this last member/)
+})
+
+test('a slow peer connection rolls back a follower, but never the last member', async () => {
+  const checksPeers: boolean[] = []
+  const rolling: Run['rolling'] = async (title, _hosts, _resources, { unavailable }) => {
+    if (title.startsWith('Upgrade')) checksPeers.push(unavailable !== undefined)
+  }
+  await (await started()).run(
+    upgradeWith(() => ({ rolling })),
+    [],
+    NEXT,
+  )
+  assert.deepEqual(checksPeers, [true, false])
+})
+
+for (const step of ['Write a raft snapshot on the current version', 'Upgrade followers'])
+  test(`skipping “${step}” upgrades no member`, async () => {
+    const w = await started()
+    w.skip(step)
+    await assert.rejects(w.run(runbook, ['--confirm'], NEXT), { exit: 130 })
+    assert.equal(w.versions(), '3.5.33 3.5.33 3.5.33')
+  })
+
+test('a downgrade is enabled once, and waits until all members have converted their data', async () => {
+  const w = await started(NEXT)
+  w.skip('Downgrade the members')
+  await w.run(runbook, ['--back', '--confirm'], cluster())
+  assert.equal(w.polls(), 9)
+  await w.run(runbook, ['--back'], cluster())
+  assert.deepEqual([w.ran('downgrade validate 3.5'), w.ran('downgrade enable 3.5')], ['etcd1', 'etcd1'])
+  assert.equal(w.versions(), '3.5.33 3.5.33 3.5.33')
+})
+
+test('a member that is down blocks the start of an upgrade, and is reported after it', async () => {
+  const w = await started()
+  w.crash('etcd3')
+  await assert.rejects(w.run(runbook, [], NEXT), { exit: 5, message: /^etcd3/ })
+  await w.run(runbook)
+  assert.match(JSON.stringify(w.events), /Skipped members that are down: etcd3/)
+})
+
+for (const [words, inventory] of [
+  [[], NEXT],
+  [['--back'], cluster()],
+] as const)
+  test(`a member that comes back during the run also gets etcd ${inventory.etcd.version}`, async () => {
+    const w = await started()
+    w.skip('Upgrade the last member (simple rollback ends here)')
+    await w.run(runbook, [words.length ? '--confirm' : '--canary'], NEXT)
+    const etcd3 = w.machines.get('etcd3')!
+    etcd3.runs = false
+    const returning = upgradeWith(run => ({
+      rolling: (title, ...rest) => {
+        etcd3.runs ||= /^(Up|Down)grade/.test(title)
+        run.cluster.facts.clear()
+        return run.rolling(title, ...rest)
+      },
+    }))
+    await w.run(returning, [...words], inventory)
+    assert.equal(etcd3.version, inventory.etcd.version)
+  })
+
+for (const [machine, message] of [
+  [{ size: 2e9 }, /too full for a version change: 2.0 GB of 2.1 GB/],
+  [{ free: 100e6 }, /a version change needs 138 MB/],
+  [{ free: 200e6 }, /for its next backup, but needs 296 MB/],
+] as const)
+  test(`nothing is installed on a member with ${JSON.stringify(machine)}`, async () => {
+    const w = await started()
+    Object.assign([...w.machines.values()][2]!, machine)
+    for (const words of [[], ['--dry-run']])
+      await assert.rejects(w.run(runbook, words, NEXT), { exit: 5, message })
+    // 08-backup would refuse, because the new version is not installed yet.
+    assert.match((await w.run(runbook, [], NEXT).catch(error => error)).details.next, /same command again$/)
+    assert.deepEqual(w.log, [])
+  })
+
+test('another patch release restarts no member, and the run names all.ts', async () => {
+  const w = await started()
+  for (const machine of w.machines.values()) machine.version = '3.5.30'
+  await w.run(runbook, [], cluster())
+  assert.equal(w.ran('restart_unit'), '')
+  assert.match(JSON.stringify(w.events), /3.5.33 does not run on etcd1, etcd2, etcd3 yet[^"]*all.ts/)
+})

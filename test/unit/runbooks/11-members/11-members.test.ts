@@ -1,0 +1,252 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { cannotJoin } from '../../../../runbooks/tasks/11-members/joining.ts'
+import { leavingHosts } from '../../../../runbooks/tasks/11-members/leaving.ts'
+import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { cluster, member as host } from '../../simulation/cluster-spec.ts'
+import { asked, listOf, serving, withData } from '../../simulation/fake-members.ts'
+import { killedRuns, moments } from '../../simulation/kill.ts'
+import { restorable } from '../09-restore/restorable.ts'
+
+const { path } = snapshotOf(0)
+type World = ReturnType<typeof restorable>
+const member = (w: World, at: number) => w.cluster.members[at]!
+const machine = (w: World, name: string) => w.machines.get(name)!
+
+/** Replaces a member's machine with an empty, prepared machine. */
+const lose = (w: World, at: number) => {
+  w.wipe(member(w, at).name)
+  w.furnish(member(w, at), false)
+}
+
+/** A second run gives the same result after a kill at any command, also with a reboot. */
+const killedAnywhere = async (make: () => Promise<World>) => {
+  const whole = await make()
+  const before = whole.counts.commands
+  await whole.join()
+  assert.equal(await whole.join(), 0)
+  const points = moments(whole.counts.commands - before, 2)
+  for await (const { w, at } of killedRuns(points, make, w => w.join())) {
+    if (at % 3 === 0) w.reboot()
+    await w.join()
+    assert.deepEqual([w.wrong, w.left()], [[], whole.left()], `killed after ${at} commands`)
+  }
+}
+
+test('a member that a restore left out joins empty, and its old data is kept', async () => {
+  const without = async () => {
+    const w = restorable()
+    w.switchOff('etcd3')
+    machine(w, 'etcd3').runs = false
+    await w.restore(['--snapshot', path, '--without', 'etcd3'])
+    // It starts on its old data, and finds no peer.
+    w.switchOn('etcd3')
+    machine(w, 'etcd3').runs = true
+    return w
+  }
+  const w = await without()
+  await w.join()
+  assert.deepEqual(w.wrong, [])
+  assert.equal(w.keysOf(member(w, 2)), w.keysOf(member(w, 0)))
+  assert.match(w.left()[2]!, /etcd3\.etcd\.before-TIME\/member: old$/m)
+  await killedAnywhere(without)
+})
+
+test('a lost machine is replaced in one run', async () => {
+  const lost = async () => {
+    const w = restorable()
+    lose(w, 1)
+    return w
+  }
+  const w = await lost()
+  await w.join()
+  assert.deepEqual(w.wrong, [])
+  assert.equal(w.keysOf(member(w, 1)), 'old')
+  assert.match(
+    w.asked[0] ?? '',
+    /^etcd2 is replaced: .* Until it votes, the cluster depends on etcd1, etcd3\./,
+  )
+  await killedAnywhere(lost)
+})
+
+test('a member of the cluster keeps its data, running or not', async () => {
+  const w = restorable()
+  machine(w, 'etcd3').runs = false
+  assert.equal(await w.join(), 0)
+  assert.match(w.left()[2]!, /etcd3\.etcd\/member: old$/m)
+})
+
+test('an unlisted member leaves after the cluster name is typed, and its host is retired', async () => {
+  const w = restorable(3, ({ etcd }) => Object.assign(etcd, { walBase: '/wal' }))
+  const metrics = '/var/lib/prometheus/node-exporter/etcd.prom'
+  for (const path of [metrics, 'enabled etcd-backup.timer']) w.write('etcd3', path, '')
+  const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
+  await w.join(wanted)
+  assert.deepEqual(w.asked, ['etcd3 will leave the cluster. The data is renamed, not deleted.'])
+  assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
+  assert.deepEqual(
+    w.log.flatMap(line => /^etcd3: rename_data (\S+)/.exec(line)?.[1] ?? []),
+    ['/wal/etcd3.wal/wal', '/var/lib/etcd/etcd3.etcd'],
+  )
+  assert.doesNotMatch(w.left()[2]!, /enabled|etcd\.prom|runs: true/)
+  assert.equal(await w.join(wanted), 0)
+})
+
+test('no member leaves if another member goes down while the question is open', async () => {
+  const w = restorable()
+  w.onAsked(() => w.crash('etcd2'))
+  await assert.rejects(
+    w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) }),
+    /only 1 of 2 members/,
+  )
+  assert.deepEqual(w.log, [])
+})
+
+test('a member is not replaced if its data returns while the question is open', async () => {
+  const w = restorable()
+  lose(w, 1)
+  w.onAsked(() => w.furnish(member(w, 1), true))
+  await assert.rejects(w.join(), /it has its data again/)
+  assert.deepEqual(w.log, [])
+})
+
+test('a member that serves in another cluster keeps its data', async () => {
+  const answers = [serving(1, 1), serving(2, 3, { files: withData(cluster(), 1) })]
+  const problem = await asked(cluster(), answers, ({ members }) => cannotJoin(members[1]!))
+  assert.equal(problem?.message, 'Not replacing etcd2: it serves in another cluster')
+})
+
+test('a dry run shows every step, and skipping a step of a join stops the run', async () => {
+  const w = restorable(5)
+  lose(w, 1)
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 4) }, ['--dry-run'])
+  const titles = w.events.flatMap(one => (one.event === 'step-end' && one.changes.length ? one.title : []))
+  assert.equal(
+    titles.map(title => title.split(' ')[0]).join(),
+    'Stop,Add,Write,Start,Promote,Resume,Remove,Stop',
+  )
+  assert.deepEqual(w.log, [])
+
+  for (const title of titles.slice(0, 6)) {
+    const w = restorable()
+    lose(w, 1)
+    w.skip(title)
+    await assert.rejects(w.join(w.cluster, ['--confirm']), /later steps depend on it/)
+    assert.deepEqual(w.wrong, [])
+  }
+})
+
+test('a member that the cluster has under another name, at an address of the inventory, does not leave', async () => {
+  const of = cluster({}, [host('etcd1', 'fd00::1')])
+  const at = (address: string) =>
+    asked(of, [serving(1, 1, { list: listOf(['old']).replace('10.0.0.11:2380', address) })], leavingHosts)
+  assert.deepEqual(await at('[fd00::1]:2380'), [])
+  assert.equal((await at('[fd00::2]:2380'))[0]?.name, 'old')
+})
+
+for (const kind of ['learner', 'voter that never started', 'voter that is down'])
+  test(`an unlisted ${kind} leaves before another member is replaced`, async () => {
+    const w = restorable(5)
+    w.wipe('etcd5')
+    if (kind === 'learner') w.learners.add('etcd5')
+    if (kind !== 'voter that is down') w.named.delete('old etcd5')
+    lose(w, 1)
+    await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 4) })
+    assert.deepEqual([...w.listed.get('old')!].sort(), ['etcd1', 'etcd2', 'etcd3', 'etcd4'])
+    assert.deepEqual([w.wrong, w.learners.size], [[], 0])
+  })
+
+test('two lost members of five are replaced in one run', async () => {
+  const w = restorable(5)
+  for (const at of [3, 4]) lose(w, at)
+  await w.join()
+  assert.deepEqual([w.wrong, w.cluster.members.map(w.keysOf)], [[], Array(5).fill('old')])
+})
+
+test('a leftover learner that the inventory lists becomes a voting member', async () => {
+  const w = restorable()
+  w.learners.add('etcd3')
+  await w.join()
+  assert.deepEqual([w.wrong, w.learners.size, w.listed.get('old')!.size], [[], 0, 3])
+})
+
+test('a member with a database but no write-ahead log is replaced, and its files are kept', async () => {
+  const w = restorable()
+  machine(w, 'etcd2').runs = false
+  machine(w, 'etcd2').files.delete('/var/lib/etcd/etcd2.etcd/member/wal')
+  await w.join()
+  assert.deepEqual([w.wrong, machine(w, 'etcd2').runs], [[], true])
+  assert.match(w.left()[1]!, /etcd2\.etcd\.before-TIME\/member: old$/m)
+})
+
+test('a member that serves without its data directory is not stopped while quorum needs it', async () => {
+  const w = restorable()
+  machine(w, 'etcd3').runs = false
+  const moved = { ...w.cluster, etcd: { ...w.cluster.etcd, dataBase: '/empty' } }
+  await assert.rejects(w.join(moved), /Not replacing etcd1: etcd3 is down/)
+  assert.deepEqual(w.log, [])
+})
+
+test('two members leave in one run when the second one is the leader', async () => {
+  const w = restorable(5)
+  w.listed.set('old', new Set(['etcd2', 'etcd1', 'etcd3', 'etcd4', 'etcd5']))
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(2) })
+  assert.deepEqual([...w.listed.get('old')!], ['etcd3', 'etcd4', 'etcd5'])
+})
+
+test('the host of a removed member is retired, also if an election follows the removal', async () => {
+  const w = restorable()
+  const list = w.listed.get('old')!
+  list.delete = name => {
+    machine(w, 'etcd2').runs = false
+    setTimeout(() => Object.assign(machine(w, 'etcd2'), { runs: true }), 50)
+    return Set.prototype.delete.call(list, name)
+  }
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
+  assert.match(w.left()[2]!, /etcd3\.etcd\.before-TIME\/member: old$/m)
+})
+
+test('a learner is enabled before its promotion, so a reboot cannot leave a voting member stopped', async () => {
+  const w = restorable()
+  lose(w, 1)
+  await w.join()
+  assert.match(w.log.join('\n'), /etcd2: wait_ready.*etcd2: enable_unit.*member promote/s)
+})
+
+test('a member stops before its removal, unless the removal needs its vote', async () => {
+  for (const [size, first] of [
+    [3, 'stop_member'],
+    [2, 'member remove'],
+  ] as const) {
+    const w = restorable(size)
+    await w.join({ ...w.cluster, members: w.cluster.members.slice(0, -1) })
+    assert.equal(/stop_member|member remove/.exec(w.log.join())?.[0], first)
+  }
+})
+
+test('no member joins a cluster that is nearly full', async () => {
+  const w = restorable(3, ({ etcd }) => Object.assign(etcd, { config: { 'quota-backend-bytes': 21_000 } }))
+  lose(w, 1)
+  await assert.rejects(w.join(), { exit: 5, message: /too full to add a member/ })
+  assert.deepEqual(w.log, [])
+})
+
+test('no member joins if the writes that it would replay exceed the quota', async () => {
+  const w = restorable(3, undefined, {
+    output: (_, script) => (script.startsWith('untruncated_log_size') ? '3000000000' : undefined),
+  })
+  lose(w, 1)
+  await assert.rejects(w.join(), { exit: 5, message: /replays all earlier writes.*: 3.0 GB of 2.1 GB/ })
+  assert.deepEqual(w.log, [])
+})
+
+test('no member joins on a disk that is too small', async () => {
+  const w = restorable()
+  lose(w, 1)
+  w.machines.get('etcd2')!.free = 100e6
+  await assert.rejects(w.join(), {
+    exit: 5,
+    message: /^etcd2 has 100 MB free on \/, but a new member needs 1.0 GB/,
+  })
+  assert.deepEqual(w.log, [])
+})

@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { sh } from '../../../../lib/steps/script.ts'
+import { call, sandbox } from '../../simulation/sandbox.ts'
+
+const promote = call([
+  'retry_unless',
+  'can only promote a learner member$',
+  'etcdctl_at_leader',
+  'http://1,http://12',
+  'member',
+  'promote',
+  'a1',
+])
+const LEARNER = 'Error: etcdserver: can only promote a learner member'
+
+test('a learner is promoted at the current leader, until it has caught up or votes already', async t => {
+  const { run, stub, at } = sandbox(t)
+  stub(
+    'etcdctl',
+    `id=\${3##*/} leader=12
+[ ! -e ${at('asked')} ] || leader=1
+case $* in
+  *status*) printf '[{"header":{"member_id":%s,"revision":1},"leader":%s,"raftIndex":1}]\\n' $id $leader; exit ;;
+esac
+echo $id >>${at('asked')}
+if [ $leader = 12 ]; then echo '${LEARNER} which is in sync with leader'; else echo '${LEARNER}'; fi >&2
+exit 1`,
+  )
+  const { code, stderr } = await run([promote])
+  assert.equal(code, 0, stderr)
+  assert.equal(readFileSync(at('asked'), 'utf8'), '12\n1\n')
+})
+
+test('a peer that etcd counts twice is connected, and a peer that it counts zero times is not', async t => {
+  const { run, stub, at } = sandbox(t)
+  const page = [0, 1, 2].map(count => `etcd_network_active_peers{Local="f",Remote="a${count}"} ${count}`)
+  // Replaces the HTTP client; the remaining arguments are the reader of the page.
+  stub('bash', `shift 7; echo '${page.join('\n')}' | "$@" >${at('read')}`)
+  await run([call(['member_status', '2381', 'true'])])
+  assert.equal(readFileSync(at('read'), 'utf8'), 'link a1\nlink a2\n')
+})
+
+test('the raft log counts from its second file until the first raft snapshot', async t => {
+  const { run, read, write, at } = sandbox(t)
+  await run([call(['mkdir', '-p', at('data/wal'), at('data/member/snap')])])
+  for (const [file, size] of Object.entries({ 'wal/0.wal': 0, 'wal/1.wal': 6, 'member/snap/1.snap': 0 })) {
+    write(`data/${file}`, 'abc')
+    await run([sh`untruncated_log_size ${at('data')} ${at('data/wal')} >${at('size')}`])
+    assert.equal(Number(read('size')), size)
+  }
+})

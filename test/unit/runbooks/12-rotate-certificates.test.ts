@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict'
+import { readdirSync } from 'node:fs'
+import { test } from 'node:test'
+import pki from '../../../runbooks/05-pki.ts'
+import rotate from '../../../runbooks/12-rotate-certificates.ts'
+import { clientFolders } from '../../../runbooks/etcd/clients/access.ts'
+import { ensureClientFolder } from '../../../runbooks/etcd/clients/folder.ts'
+import { clientCaFile, pair, peerCaFile, startedLink } from '../../../runbooks/etcd/inventory/paths.ts'
+import { certificatesIn } from '../../../runbooks/etcd/pki/certificate.ts'
+import { CLIENTS } from '../etcd/clients/programs.ts'
+import { DAY } from '../etcd/pki/fixtures.ts'
+import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
+import { killed } from '../simulation/kill.ts'
+import type { simulate } from '../simulation/simulation.ts'
+
+const onEtcd1 = ({ machines }: ReturnType<typeof simulate>, path: string) =>
+  certificatesIn([...machines.values()][0]!.files.get(path)!.text!)
+
+test('without options, every certificate is reissued once and nothing restarts', async t => {
+  const { w } = await runningCluster()
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + DAY })
+  await w.run(rotate)
+  assert.equal(w.log.filter(line => line.includes('put_pair')).length, 9)
+  assert.doesNotMatch(w.log.join(), /restart_unit/)
+})
+
+test('a new CA signs only after all members trust it, and the old CA is removed last', async () => {
+  const { w, demo } = await runningCluster()
+  const files = readdirSync(demo.pki.directory)
+  assert.equal(await w.run(rotate, ['--ca', '--dry-run']), 2)
+  assert.deepEqual(readdirSync(demo.pki.directory), files)
+
+  await w.run(rotate, ['--ca'])
+  assert.match(
+    w.log
+      .join()
+      .match(/restart_unit|put_pair/g)!
+      .join(''),
+    /^(restart_unit){3}(put_pair){9}(restart_unit){3}$/,
+  )
+  assert.deepEqual([onEtcd1(w, clientCaFile).length, onEtcd1(w, peerCaFile).length], [1, 1])
+  assert.equal(await w.run(pki), 0)
+  assert.ok(await w.run(rotate, ['--ca', 'peer', '--dry-run']), 'the next rotation can start')
+})
+
+test('a killed rotation resumes with the same new CA', async () => {
+  for (let commands = 2; ; commands += 7) {
+    const { w, demo } = await runningCluster()
+    if (!(await killed(w, commands, () => w.run(rotate, ['--ca', 'peer'])))) break
+    await w.run(rotate, ['--ca', 'peer'])
+    const oldKeys = readdirSync(demo.pki.directory).filter(name => name.includes('.before-'))
+    assert.deepEqual([oldKeys.length, onEtcd1(w, peerCaFile).length], [1, 1], `after ${commands} commands`)
+    assert.equal(w.counts.leastUp, 2)
+  }
+})
+
+test('a rotation that is killed at its last command does not start again', async () => {
+  const { w, demo } = await runningCluster()
+  const run = () => w.run(rotate, ['--ca', 'peer'])
+  const before = w.counts.commands
+  await run()
+  assert.ok(await killed(w, w.counts.commands - before - 1, run))
+  await run()
+  assert.equal(readdirSync(demo.pki.directory).filter(name => name.includes('.before-')).length, 2)
+})
+
+test('the old client CA stays until the operator confirms that the clients were updated', async () => {
+  const { w } = await runningCluster({
+    output: (_, script) => (script.startsWith('connected') ? '10.0.0.99:1\n[::ffff:10.0.0.98]:2' : undefined),
+  })
+  await w.run(run => ensureClientFolder(run, clientFolders({ ...run.cluster, access: CLIENTS })[0]!))
+  const clients = 'pg-main, 10.0.0.99 and 10.0.0.98'
+  const refusal = { exit: 5, message: `Removing the old client CA may cut off ${clients}` }
+  await assert.rejects(w.run(rotate, ['--ca', '--finish']), refusal)
+  assert.equal(w.log.length, 0)
+
+  await w.run(rotate, ['--ca'])
+  assert.deepEqual(
+    w.asked.splice(0).map(question => question.replace(/ Restart .*/, '')),
+    [
+      'Clients that trust only the old CA keep working.',
+      'Only the old peer CA is removed. Clients are not affected.',
+    ],
+  )
+  assert.deepEqual(
+    w.events.findLast(event => event.event === 'table')?.rows.map(([client]) => client),
+    clients.split(/, | and /),
+  )
+
+  await assert.rejects(w.run(rotate, ['--finish']), refusal)
+  await w.run(rotate, ['--finish', '--clients-updated'])
+  assert.match(w.asked[0]!, new RegExp(clients))
+  assert.match(w.asked[1]!, /old client CA lose access/)
+  assert.equal(await w.run(rotate, ['--finish']), 0)
+})
+
+test('a client that trusts only the old CA accepts server certificates issued after --finish', async () => {
+  const { w } = await runningCluster()
+  const [old] = onEtcd1(w, clientCaFile)
+  await w.run(rotate, ['--ca', '--finish', '--clients-updated'])
+  w.write('etcd1', pair('server').certificate, '')
+  await w.run(pki)
+  const [leaf, cross] = onEtcd1(w, pair('server').certificate)
+  assert.ok(cross?.checkIssued(old!) && cross.verify(old!.publicKey) && leaf?.verify(cross.publicKey))
+})
+
+test('after the CAs have expired, a majority restarts at the same time', async t => {
+  const { w, demo } = await runningCluster()
+  for (const { files } of w.machines.values()) files.get(startedLink)!.modified = -1
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + (demo.pki.caDays + 1) * DAY })
+  await w.run(rotate)
+  assert.match(w.asked[0]!, /Restart etcd2, etcd3 at the same time\?/)
+  assert.doesNotMatch(changesIn(w.log).join(), /restart_unit.*put_pair/)
+  assert.equal(onEtcd1(w, peerCaFile).length, 1)
+  assert.equal(await w.run(pki), 0)
+})
+
+test('--ca refuses an external CA and an unknown name', async () => {
+  const { w, demo } = emptyCluster()
+  demo.pki.clientCa = { certificate: '/ca.crt', key: '/ca.key' }
+  await assert.rejects(w.run(rotate, ['--ca']), { exit: 2, message: /cannot replace the external client CA/ })
+  await assert.rejects(w.run(rotate, ['--ca', 'server']), { exit: 2, message: /client.*peer/ })
+})
+
+test('with one expired CA, --ca resumes after Ctrl-C between the two CAs', async t => {
+  const { w, demo } = await runningCluster()
+  const { caDays } = demo.pki
+  demo.pki.caDays *= 2
+  await w.run(rotate, ['--ca', 'peer'])
+  for (const { files } of w.machines.values()) files.get(startedLink)!.modified = -1
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + (caDays + 1) * DAY })
+  const ctrlC = (after: string) => assert.doesNotMatch(after, /Start signing/, 'stopped')
+  await assert.rejects(w.run(rotate, ['--ca'], demo, ctrlC), /stopped/)
+  await w.run(rotate, ['--ca'])
+  assert.deepEqual([onEtcd1(w, clientCaFile).length, onEtcd1(w, peerCaFile).length], [1, 1])
+})

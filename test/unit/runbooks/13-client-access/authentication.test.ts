@@ -1,0 +1,175 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
+import install from '../../../../runbooks/01-install.ts'
+import upgrade from '../../../../runbooks/10-upgrade.ts'
+import access from '../../../../runbooks/13-client-access.ts'
+import { demotionRisk } from '../../../../runbooks/etcd/clients/patroni.ts'
+import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
+import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
+import { memberSettings } from '../../../../runbooks/etcd/service/settings.ts'
+import { CLIENTS } from '../../etcd/clients/programs.ts'
+import { site } from '../../etcd/clients/site.ts'
+import { loaded } from '../../etcd/inventory/helper.ts'
+
+const STOPPED = { '/service/pg/initialize': 1, '/service/pg/config': {} }
+
+/** The keys of a running Patroni. `confirmed` is the pause of its second node. */
+const patroni = ({ version = '3.0.2', pause = false, confirmed = true } = {}) => ({
+  ...STOPPED,
+  '/service/pg/config': { pause },
+  '/service/pg/leader': 'pg1',
+  '/service/pg/members/pg1': { version: '4.1.4', pause },
+  '/service/pg/members/pg2': { version, pause: pause && confirmed },
+})
+
+const siteWith = async (keys: Record<string, unknown>) => {
+  const found = await site()
+  found.scan.keys = keys
+  found.demo.access = CLIENTS
+  return { ...found, printed: () => JSON.stringify(found.w.events.splice(0)) }
+}
+
+const accessOf = (line: string) =>
+  loaded(`clusters: { demo: { members: { etcd1: 10.0.0.11 }, access: { ${line} } } }`)[0]!.access
+
+for (const [client, wrongEntry, ...keys] of [
+  ['Patroni (/service/pg/)', 'pg: /service/', ...Object.keys(STOPPED)],
+  ['Patroni (/db/main/)', 'pg: { patroni: /db/main/ }', '/db/main/config', '/db/main/initialize'],
+  ['APISIX (/apisix/)', 'edge: { all: true }', '/apisix/routes/1', '/apisix/routes/2'],
+  ['APISIX (/edge/)', 'edge: { apisix: /apisix/ }', '/edge/plugin_metadata/'],
+])
+  test(`authentication stays off until ${client} is listed with the printed line`, async () => {
+    const { w, demo, etcd } = await siteWith(
+      Object.fromEntries([...keys, '/other/leader'].map(key => [key, {}])),
+    )
+    demo.access = accessOf(wrongEntry!)
+    const refusal: Problem = await w.run(access, ['--yes']).catch(error => error)
+    assert.deepEqual(
+      [refusal.exit, refusal.message, etcd.on],
+      [5, `Authentication would lock out ${client}`, false],
+    )
+    demo.access = { ...demo.access, ...accessOf(refusal.details.next!.split('\n')[1]!) }
+    await w.run(access)
+    assert.equal(etcd.on, true)
+  })
+
+test('kube-apiserver gets its folder first, then Patroni pauses, and the other clients follow the switch', async () => {
+  const others = { '/registry/pods/a': {}, '/apisix/routes/1': {} }
+  const { w, etcd, scan, fileOf, printed } = await siteWith({ ...others, ...patroni() })
+  await assert.rejects(w.run(access, ['--yes']), {
+    exit: 5,
+    message: /^kube-apiserver needs .*access\/production/,
+  })
+  assert.match(fileOf('production', 'production.crt'), /CERTIFICATE/)
+  assert.match(printed(), /Patroni 3.0.2 \(\/service\/pg\/\) can demote/)
+  for (const keys of [patroni(), patroni({ pause: true, confirmed: false })]) {
+    scan.keys = { ...others, ...keys }
+    await assert.rejects(w.run(access, ['--yes', '--clients-updated']), {
+      exit: 5,
+      message: /must be paused/,
+    })
+  }
+  assert.equal(etcd.on, false)
+  scan.keys = { ...others, ...patroni({ pause: true }) }
+  await w.run(access, ['--clients-updated'])
+  assert.match(printed(), /access\/pg-main.*patronictl resume.*access\/gateway.*restart APISIX/)
+
+  for (const [keys, expected] of [
+    [{ ...STOPPED, '/service/pg/config': { pause: true } }, /is paused and has no leader.*patronictl resume/],
+    [STOPPED, /is stopped or locked out/],
+    [patroni({ version: '4.1.1' }), /^(?!.*(Patroni|APISIX))/],
+  ] as const) {
+    scan.keys = { ...others, ...keys }
+    assert.equal(await w.run(access), 0)
+    assert.match(printed(), expected)
+  }
+})
+
+test('a dry run shows that Patroni must pause', async () => {
+  const { w, printed } = await siteWith(patroni())
+  await w.run(access, ['--dry-run'])
+  assert.match(printed(), /patronictl pause --wait/)
+})
+
+test('authentication stays off when the keys cannot be listed', async () => {
+  const { w, etcd, scan } = await siteWith(patroni())
+  scan.timesOut = true
+  await assert.rejects(w.run(access, ['--clients-updated']), { exit: 5, message: /must be paused/ })
+  await assert.rejects(w.run(access), { exit: 5, message: /^Cannot list the keys/ })
+  assert.equal(etcd.on, false)
+})
+
+test('authentication stays off if Patroni resumes while the question is open', async () => {
+  const { w, etcd, scan } = await siteWith(patroni({ pause: true }))
+  w.onAsked(() => Object.assign(scan.keys, patroni()))
+  await assert.rejects(w.run(access), { exit: 5, message: /must be paused/ })
+  assert.equal(etcd.on, false)
+})
+
+test('a stop is refused for any Patroni on an old etcd, and for an old Patroni whose token is checked', async () => {
+  const { w, demo, etcd, scan } = await site()
+  for (const [version, running, planned, isAuthOn, expected] of [
+    ['3.0.2', '3.4.23', '3.4.23', false, /fail etcd 3.4.23 aborts/],
+    ['4.1.5', '3.4.45', '3.5.30', true, /fail etcd 3.4.45 aborts/],
+    ['4.1.5', '3.5.17', '3.5.18', false, /fail etcd 3.5.17 aborts/],
+    ['4.1.5', '3.5.18', '3.5.18', false, /none/],
+    ['3.0.2', '3.7.1', '3.7.1', false, /warn/],
+    ['3.0.2', '3.5.27', '3.6.8', true, /warn/],
+    ['3.0.2', '3.5.27', '3.5.28', true, /fail etcd 3.5.28 needs a valid token/],
+    ['3.0.2', '3.5.28', '3.6.8', true, /fail etcd 3.5.28 needs a valid token/],
+    ...['3.3.8', '4.0.7', '4.1.0'].map(old => [old, '3.7.1', '3.7.1', true, /fail/] as const),
+    ...['3.3.9', '4.0.8', '4.1.1', '5.0.0'].map(fixed => [fixed, '3.7.1', '3.7.1', true, /none/] as const),
+  ] as const) {
+    etcd.on = isAuthOn
+    scan.keys = patroni({ version })
+    for (const machine of w.machines.values()) machine.version = running
+    const check = async ({ cluster }: Run) => {
+      const risk = await demotionRisk(await inspect(cluster), false)
+      assert.match(risk ? `${risk.level} ${risk.details.because}` : 'none', expected, `${version} ${running}`)
+    }
+    await w.run(check, [], { ...demo, etcd: { ...demo.etcd, version: planned } })
+  }
+})
+
+test('members restart under an old Patroni only without authentication, in a pause, or with --allow-downtime', async () => {
+  const { w, demo, etcd, scan, printed } = await siteWith(patroni())
+  await w.run(install)
+  let count = 20_000
+  const roll = (flags: string[] = [], allowDowntime = false) =>
+    w.run(
+      run =>
+        run.rolling(
+          'Restart',
+          run.members.slice(-1),
+          memberSettings,
+          etcdService({ ...run, options: { ...run.options, allowDowntime } }),
+        ),
+      flags,
+      { ...demo, etcd: { ...demo.etcd, config: { 'snapshot-count': count++ } } },
+    )
+  assert.ok(await roll())
+  assert.match(printed(), /In rare cases/)
+  scan.keys = { ...patroni(), '/service/pg/config': { retry_timeout: 7 } }
+  await assert.rejects(roll(), ({ details }: Problem) => /fail requests for 7 s/.test(details.because!))
+  scan.keys = patroni()
+  etcd.on = true
+  await assert.rejects(roll(['--yes']), { exit: 5, message: /^Patroni 3.0.2 .* can demote/ })
+  printed()
+  await roll(['--dry-run'])
+  assert.match(printed(), /patronictl pause --wait/)
+  assert.ok(await roll([], true))
+  assert.match(printed(), /can demote/)
+  scan.keys = patroni({ pause: true })
+  assert.ok(await roll())
+})
+
+test('an upgrade that would put an old Patroni at risk is refused before it changes a host', async () => {
+  const { w, demo, etcd } = await siteWith(patroni())
+  etcd.on = true
+  for (const machine of w.machines.values()) machine.version = '3.5.27'
+  w.log.length = 0
+  await assert.rejects(w.run(upgrade, ['--yes'], demo), { exit: 5, message: /can demote PostgreSQL/ })
+  assert.deepEqual(w.log, [])
+})

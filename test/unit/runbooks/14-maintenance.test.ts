@@ -1,0 +1,134 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { running } from '../../../lib/resources/systemd.ts'
+import maintenance from '../../../runbooks/14-maintenance.ts'
+import { binary, UNIT } from '../../../runbooks/etcd/inventory/paths.ts'
+import { cluster } from '../simulation/cluster-spec.ts'
+import { killed } from '../simulation/kill.ts'
+import { call, sandbox } from '../simulation/sandbox.ts'
+import { type More, simulate } from '../simulation/simulation.ts'
+
+const serving = async (more?: More) => {
+  const w = simulate(cluster(), more)
+  await w.run(({ members, ensure }) => ensure('Start', members, () => [running(UNIT)]))
+  w.log.length = 0
+  return w
+}
+
+test('without fragmentation, it only shows the sizes', async () => {
+  const w = await serving()
+  assert.equal(await w.run(maintenance), 0)
+  const tables = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
+  assert.deepEqual(
+    tables.map(([name]) => name),
+    ['etcd1', 'etcd2', 'etcd3'],
+  )
+})
+
+test('a full cluster is compacted, defragmented with its leader last, and takes writes again, killed anywhere', async () => {
+  const whole = await serving()
+  whole.fill()
+  await whole.run(maintenance)
+  const { log } = whole
+  assert.deepEqual(
+    log.filter(line => line.includes(': etcdctl')).map(line => line.replace(/etcdctl (--\S+ )?/, '')),
+    [
+      'etcd1: compact 7 --physical',
+      'etcd2: defrag',
+      'etcd3: defrag',
+      'etcd1: move-leader 2',
+      'etcd1: defrag',
+      'etcd1: alarm disarm',
+    ],
+  )
+  assert.deepEqual(whole.asked.slice(0, 1), [
+    'All old revisions are discarded. Defragment etcd2, etcd3, etcd1, one at a time?',
+  ])
+  assert.equal(await whole.run(maintenance), 0)
+  for (let at = 0; at < log.length; at++) {
+    const w = await serving()
+    w.fill()
+    assert.ok(await killed(w, at, () => w.run(maintenance)))
+    await w.run(maintenance)
+    assert.equal(await w.run(maintenance), 0, `killed after ${at} commands`)
+  }
+})
+
+test('nothing begins while a member is down', async () => {
+  const w = await serving()
+  w.fill()
+  w.crash('etcd2')
+  await assert.rejects(w.run(maintenance), /etcd2 does not serve; this needs every member/)
+  assert.deepEqual(w.log, [])
+})
+
+test('no member pauses if another member goes down while the question is open', async t => {
+  const w = await serving()
+  w.fill()
+  w.onAsked(() => w.crash('etcd3'))
+  let now = Date.now()
+  t.mock.method(Date, 'now', () => (now += 60_000))
+  await assert.rejects(w.run(maintenance), /etcd3 does not serve/)
+  assert.doesNotMatch(w.log.join(), /defrag/)
+})
+
+test('the alarm is disarmed although a small database stays half empty, or even grows', async () => {
+  const w = await serving()
+  Object.assign(w.database, { alarm: true, overhead: 10e6 })
+  await w.run(maintenance)
+  assert.equal(w.database.alarm, false)
+  assert.match(JSON.stringify(w.events), /nothing freed, busy for/)
+})
+
+test('the alarm stays if the database is still full', async () => {
+  const w = await serving()
+  w.fill()
+  w.database.compacted = 7
+  await assert.rejects(w.run(maintenance), { exit: 1, message: 'The database is still full' })
+  assert.equal(w.database.alarm, true)
+})
+
+test('nothing is compacted if a disk has no room for a copy of the database', async () => {
+  const w = await serving()
+  w.fill()
+  for (const m of w.machines.values()) m.free = 2e9
+  for (const words of [[], ['--dry-run']])
+    await assert.rejects(w.run(maintenance, words), { exit: 5, message: /2.0 GB free.* needs 2.1 GB/ })
+  assert.deepEqual(w.log, [])
+})
+
+for (const [when, given, command] of [
+  ['offline if it has direct clients', {}, 'defragment_offline'],
+  ['online without direct clients', { client: '' }, 'defrag'],
+  ['online if its database is small', { used: 30e6 }, 'defrag'],
+  ['online if the cluster is full', { alarm: true }, 'defrag'],
+  ['online if it could not start again', { mode: '0644' }, 'defrag'],
+] as const)
+  test(`a member defragments ${when}`, async () => {
+    const { client, mode, ...database } = { client: '10.0.9.9:40000', mode: '0755', used: 100e6, ...given }
+    const w = await serving({
+      output: (_, script) => (script.startsWith('connected') ? client : undefined),
+      functions: { defragment_offline: () => {} },
+    })
+    Object.assign(w.database, database)
+    for (const [name, m] of w.machines) {
+      m.size = 1e9
+      w.write(name, binary(cluster(), 'etcd'), '', mode)
+    }
+    await w.run(maintenance)
+    const commands = w.log.join().match(/\b(defrag|defragment_offline|move-leader)\b/g)
+    assert.deepEqual(commands, [command, command, 'move-leader', command])
+    assert.equal(w.asked[0]!.includes('will restart'), command !== 'defrag')
+    assert.equal(JSON.stringify(w.events).includes('Clients on 10.0.9.9 will wait'), 'mode' in given)
+  })
+
+test('etcd starts again after an offline defragmentation succeeds, fails or times out', async t => {
+  for (const [defrag, expected] of Object.entries({ true: 0, false: 1, 'kill -TERM 0': 143 })) {
+    const box = sandbox(t)
+    box.stub('systemctl', `echo "$1" >>${box.at('calls')}`)
+    box.stub('setpriv', defrag)
+    const { code } = await box.run([call(['defragment_offline', UNIT, 'etcd', 'etcdutl', '/data'])])
+    assert.equal(code, expected)
+    assert.match(box.read('calls')!, /^stop\n.*start\n$/s)
+  }
+})

@@ -1,0 +1,183 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { parse, stringify } from 'yaml'
+import monitoring from '../../../runbooks/15-monitoring.ts'
+import { dashboard } from '../../../runbooks/tasks/15-monitoring/grafana.ts'
+import { clusterOf } from '../simulation/cluster-spec.ts'
+import { simulate } from '../simulation/simulation.ts'
+import { temporaryFolder } from '../simulation/temporary-folder.ts'
+
+/** Runs 15 without the runbooks that it includes, and returns its changes. */
+const written = async (directory: string, from: string[] = []) => {
+  const cluster = clusterOf(3)
+  cluster.inventory = { directory, file: '/srv/prod.yaml' }
+  cluster.monitoring.from = from
+  const w = simulate(cluster)
+  await w.run(run => monitoring.script({ ...run, include: async () => {} }))
+  assert.equal(JSON.stringify(w.events).includes('serve metrics only on 127.0.0.1'), !from.length)
+  return w.events
+    .flatMap(event => (event.event === 'step-end' ? event.changes : []))
+    .map(({ what, how, diff }) => `${how} ${what}${diff ? `\n${diff}` : ''}`)
+}
+const read = (directory: string, name: string) =>
+  readFileSync(join(directory, 'monitoring', 'demo', name), 'utf8')
+
+test('the files are written once, and changes are shown', async () => {
+  const folder = temporaryFolder()
+  const names = ['targets.json', 'prometheus.yml', 'alerts.yml', 'dashboard.json']
+  assert.deepEqual(
+    await written(folder, ['10.0.0.5']),
+    names.map(name => `create file monitoring/demo/${name}`),
+  )
+  assert.deepEqual(await written(folder, ['10.0.0.5']), [])
+  writeFileSync(join(folder, 'monitoring/demo/targets.json'), '[]\n')
+  const [targets, ...others] = await written(folder, ['10.0.0.5'])
+  assert.match(targets!, /^update file monitoring\/demo\/targets\.json\n[\s\S]*^-\[\]$/m)
+  assert.deepEqual(others, [])
+})
+
+test('targets have the members’ names, and addresses for Prometheus or a local agent', async () => {
+  const folder = temporaryFolder()
+  await written(folder, ['10.0.0.5'])
+  const targets = JSON.parse(read(folder, 'targets.json'))
+  assert.equal(targets.length, 3)
+  assert.deepEqual(targets[1], {
+    targets: ['10.0.0.12:2381'],
+    labels: { cluster: 'demo', instance: 'etcd2' },
+  })
+  await written(folder)
+  assert.deepEqual(JSON.parse(read(folder, 'targets.json'))[1].targets, ['127.0.0.1:2381'])
+  assert.match(read(folder, 'prometheus.yml'), /only an agent on a member itself/)
+})
+
+type Alert = { alert: string; annotations: { summary: string; description: string } }
+
+test('each alert names the cluster, and ends with a command that there is', async () => {
+  const folder = temporaryFolder()
+  await written(folder)
+  const rules: Alert[] = parse(read(folder, 'alerts.yml')).groups[0].rules
+  for (const { alert, annotations } of rules) {
+    assert.match(annotations.summary, /\betcd demo\b/, alert)
+    const [, last = ''] =
+      /(zx runbooks\/[\s\S]*) --hosts \/srv\/prod.yaml --cluster demo$/.exec(annotations.description) ?? []
+    const books = last.match(/[\w-]+\.ts/g) ?? []
+    assert.ok(books.length, alert)
+    for (const book of books) assert.ok(existsSync(`runbooks/${book}`), book)
+  }
+})
+
+test('panels are side by side, and query only the selected cluster', () => {
+  const places = new Set<string>()
+  for (const { title, gridPos, targets } of dashboard.panels) {
+    places.add(`${gridPos.x} ${gridPos.y}`)
+    assert.ok(gridPos.x + gridPos.w <= 24, title)
+    assert.match(targets[0]!.expr, /\{cluster="\$cluster"/, title)
+    assert.doesNotMatch(targets[0]!.expr, /\{C/, title)
+  }
+  assert.equal(places.size, dashboard.panels.length)
+})
+
+const on = (metric: string, member: number) =>
+  `${metric}{job="etcd", cluster="demo", instance="etcd${member}"}`
+const HAS_LEADER = 'etcd_server_has_leader'
+const ELECTIONS = 'etcd_server_leader_changes_seen_total'
+const SIZE = 'etcd_mvcc_db_total_size_in_bytes'
+
+/** Three healthy members, with one value each minute. `_` is a missing value. */
+const WELL: Record<string, string> = {}
+for (const member of [1, 2, 3]) {
+  for (const metric of ['up', HAS_LEADER, ELECTIONS]) WELL[on(metric, member)] = '1x60'
+  WELL[on(SIZE, member)] = '10x60'
+  WELL[on('etcd_server_quota_backend_bytes', member)] = '100x60'
+}
+const BACKUP = 'etcd_backup_last_success_timestamp_seconds{cluster="demo", member="etcd1"}'
+const CERTIFICATE =
+  'etcd_certificate_not_after_timestamp_seconds{cluster="demo", member="etcd1", certificate="server/tls.crt"}'
+
+/** A scenario, and the alerts that fire after this many minutes. */
+const CASES: [what: string, series: Record<string, string>, minute: number, alerts: string[]][] = [
+  ['all is well', { [BACKUP]: '0x60', [CERTIFICATE]: '9999999x60' }, 59, []],
+  [
+    'each member restarts, the leader last',
+    Object.fromEntries(
+      [1, 2, 3].flatMap(member => [
+        [on('up', member), `1x${member * 2} 0 1x50`],
+        [on(HAS_LEADER, member), `1x${member * 2} _ 0 1x50`],
+        [on(ELECTIONS, member), `3x${member * 2} _ 1 2x50`],
+      ]),
+    ),
+    10,
+    [],
+  ],
+  ['a member has been down for four minutes', { [on('up', 2)]: '0x60' }, 4, []],
+  ['a member has been down for six minutes', { [on('up', 2)]: '0x60' }, 6, ['EtcdMemberDown']],
+  ['two have no leader', { [on(HAS_LEADER, 1)]: '0x60', [on(HAS_LEADER, 2)]: '0x60' }, 2, ['EtcdNoQuorum']],
+  ['a member fills up', { [on(SIZE, 3)]: '85x60' }, 6, ['EtcdNearlyFull']],
+  ['it is full', { [on(SIZE, 3)]: '96x60' }, 6, ['EtcdFull', 'EtcdNearlyFull']],
+  [
+    'it refuses writes, whatever its size',
+    {
+      'grpc_server_handled_total{cluster="demo", instance="etcd1", grpc_method="Put", grpc_code="ResourceExhausted"}':
+        '0+5x60',
+    },
+    5,
+    ['EtcdFull'],
+  ],
+  ['a certificate ends in 13 days', { [CERTIFICATE]: '1123200x60' }, 6, ['EtcdCertificateExpiring']],
+  [
+    'a CA expires in 59 days',
+    { [CERTIFICATE.replace('server/tls.crt', 'peer-ca.crt')]: '5097600x60' },
+    6,
+    ['EtcdCertificateExpiring'],
+  ],
+  ['the last backup was three hours ago', { [BACKUP]: '-10800x60' }, 6, ['EtcdNoBackup']],
+  [
+    'the last copy was three hours ago',
+    { [BACKUP.replace('success', 'copy')]: '-10800x60' },
+    6,
+    ['EtcdNoBackupCopy'],
+  ],
+  [
+    'members have different data',
+    { 'etcd_debugging_server_alarms{cluster="demo", alarm_type="CORRUPT"}': '1x60' },
+    2,
+    ['EtcdCorrupt'],
+  ],
+  [
+    'one write in ten to the log takes a second',
+    {
+      'etcd_disk_wal_fsync_duration_seconds_bucket{cluster="demo", instance="etcd1", le="0.1"}': '0+90x60',
+      'etcd_disk_wal_fsync_duration_seconds_bucket{cluster="demo", instance="etcd1", le="1"}': '0+100x60',
+      'etcd_disk_wal_fsync_duration_seconds_bucket{cluster="demo", instance="etcd1", le="+Inf"}': '0+100x60',
+    },
+    20,
+    ['EtcdSlowDisk'],
+  ],
+  ['the leader changes each minute', { [on(ELECTIONS, 1)]: '0+1x60' }, 30, ['EtcdLeaderChanges']],
+]
+
+test('alerts fire only when an operator must act', {
+  skip: spawnSync('promtool', ['--version']).error ? 'promtool is not installed (Debian: prometheus)' : false,
+}, async () => {
+  const folder = temporaryFolder()
+  await written(folder)
+  const file = join(folder, 'tests.yml')
+  const tests = CASES.map(([name, series, minute, alerts]) => ({
+    name,
+    interval: '1m',
+    input_series: Object.entries({ ...WELL, ...series }).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [
+      {
+        expr: 'max by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: `${minute}m`,
+        exp_samples: alerts.map(alertname => ({ labels: `{alertname="${alertname}"}`, value: 1 })),
+      },
+    ],
+  }))
+  writeFileSync(file, stringify({ rule_files: ['monitoring/demo/alerts.yml'], tests }))
+  const { stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' })
+  assert.match(stdout, /SUCCESS/, stderr + stdout)
+})

@@ -1,0 +1,291 @@
+import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { firstFailure, type Problems } from '../../../lib/errors/problem.ts'
+import install from '../../../runbooks/01-install.ts'
+import adopt from '../../../runbooks/17-adopt.ts'
+import { conflictingSettings } from '../../../runbooks/etcd/cluster/conflicting-settings.ts'
+import type { ClusterState } from '../../../runbooks/etcd/cluster/state.ts'
+import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { read } from '../../../runbooks/etcd/inventory/load.ts'
+import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
+import { differsFromInventory, notAdoptable } from '../../../runbooks/tasks/17-adopt/checks.ts'
+import { clusterAt } from '../../../runbooks/tasks/17-adopt/inventory.ts'
+import { cluster } from '../simulation/cluster-spec.ts'
+import { type Answers, asked, withData } from '../simulation/fake-members.ts'
+import { killedRuns } from '../simulation/kill.ts'
+import { simulate } from '../simulation/simulation.ts'
+import { temporaryFolder } from '../simulation/temporary-folder.ts'
+
+/** The process of the nth member. */
+type Setup = (n: number) => { user?: string; binary: string; variables: Record<string, string> }
+
+const KUBESPRAY: Setup = n => ({
+  binary: '/usr/local/bin/etcd',
+  variables: {
+    DATA_DIR: '/var/lib/etcd',
+    ADVERTISE_CLIENT_URLS: `https://10.0.0.1${n}:2379`,
+    INITIAL_ADVERTISE_PEER_URLS: `https://10.0.0.1${n}:2380`,
+    METRICS: 'basic',
+    LISTEN_CLIENT_URLS: `https://10.0.0.1${n}:2379,https://127.0.0.1:2379`,
+    ELECTION_TIMEOUT: '5000',
+    HEARTBEAT_INTERVAL: '250',
+    INITIAL_CLUSTER_TOKEN: 'k8s_etcd',
+    LISTEN_PEER_URLS: `https://10.0.0.1${n}:2380`,
+    NAME: `etcd${n}`,
+    PROXY: 'off',
+    AUTO_COMPACTION_RETENTION: '8',
+    TRUSTED_CA_FILE: '/etc/ssl/etcd/ssl/ca.pem',
+    CERT_FILE: `/etc/ssl/etcd/ssl/member-node${n}.pem`,
+    KEY_FILE: `/etc/ssl/etcd/ssl/member-node${n}-key.pem`,
+    CLIENT_CERT_AUTH: 'true',
+    PEER_TRUSTED_CA_FILE: '/etc/ssl/etcd/ssl/ca.pem',
+    PEER_CERT_FILE: `/etc/ssl/etcd/ssl/member-node${n}.pem`,
+    PEER_KEY_FILE: `/etc/ssl/etcd/ssl/member-node${n}-key.pem`,
+    PEER_CLIENT_CERT_AUTH: 'True',
+  },
+})
+const DEBIAN: Setup = n => ({
+  user: 'etcd',
+  binary: '/usr/bin/etcd',
+  variables: {
+    DATA_DIR: '/var/lib/etcd/default',
+    NAME: `node${n}`,
+    LISTEN_PEER_URLS: `http://10.0.0.1${n}:2380`,
+    LISTEN_CLIENT_URLS: 'http://0.0.0.0:2379',
+    ADVERTISE_CLIENT_URLS: `http://10.0.0.1${n}:2379`,
+    AUTO_COMPACTION_RETENTION: '',
+    ENABLE_V2: 'true',
+  },
+})
+
+const withVariables =
+  (setup: Setup, variables: Record<string, string>): Setup =>
+  n => ({ ...setup(n), variables: { ...setup(n).variables, ...variables } })
+
+const outputsOf = (setup: Setup, n: number, version = '3.5.33'): Record<string, string> => {
+  const { user = 'root', binary, variables } = setup(n)
+  const members = [1, 2, 3].map(ID => {
+    const { NAME, LISTEN_PEER_URLS, ADVERTISE_CLIENT_URLS } = setup(ID).variables
+    return { ID, name: NAME, peerURLs: [LISTEN_PEER_URLS], clientURLs: [ADVERTISE_CLIENT_URLS] }
+  })
+  const header = { cluster_id: 9, member_id: n, revision: 5, raft_term: 2 }
+  const Status = { header, version, leader: 1, dbSize: 20480, raftIndex: 7 }
+  const environment = Object.entries(variables).map(([name, value]) => `variable ETCD_${name}=${value}`)
+  return {
+    describe_process: [`user ${user}`, `binary ${binary}`, 'cwd /', ...environment].join('\n'),
+    'endpoint status': `${JSON.stringify([{ Status }])}\n${JSON.stringify({ header, members })}`,
+  }
+}
+
+const OLD_UNIT = '[Service]\nExecStart=/usr/bin/etcd --name=etcd1'
+const CA = '/etc/ssl/etcd/ssl/ca.pem'
+
+/** Three running unmanaged members. */
+const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}) => {
+  const members = cluster().members.map(member => ({ ...member, machine: `${member.address}:22` }))
+  const spec = { ...cluster({}, members), adopting: true }
+  const w = simulate(spec, {
+    functions: {
+      stop_and_move_data: (m, [marker, , , from, to], { name }): void => {
+        w.write(name, marker!, `{"again":"17-adopt.ts"}\n${from}\n${to}\n`)
+        m.runs = false
+        if (m.files.has(from!)) m.files.set(to!, m.files.get(from!)!)
+        m.files.delete(from!)
+      },
+      etcdctl_with: (m, words) => {
+        if (words.includes('save'))
+          m.files.set(words.at(-1)!, { ...m.files.get(CA)!, modified: Date.now() / 1000 })
+      },
+      require_snapshot_space: () => {},
+      require_ids: () => {},
+    },
+    output: (m, script, { name }) => {
+      if (script.startsWith('cat ')) return m.files.get(script.slice(4))?.text ?? `${name} ${script}`
+      if (!m.runs || m.files.get(unitFile)?.text !== OLD_UNIT) return
+      const all = { ...outputsOf(setup, Number(name.at(-1))), ...outputs }
+      return Object.entries(all).find(([part]) => script.includes(part))?.[1]
+    },
+  })
+  for (const { name, machine } of members) {
+    w.write(name, unitFile, OLD_UNIT)
+    w.write(name, CA, 'CA 1\n')
+    w.write(name, '/var/lib/etcd/default/member', 'data')
+    w.machines.get(machine)!.runs = true
+  }
+  return w
+}
+
+/** For runs with --from, whose folder does not exist yet. */
+const discovery = (w = unmanaged()) => {
+  const root = temporaryFolder()
+  const folder = `${root}/adopted`
+  const file = `${folder}/hosts.yaml`
+  const run = () => w.run(adopt, ['--from', '10.0.0.11'], { ...clusterAt('10.0.0.11', file), adopting: true })
+  const text = () => readFileSync(file, 'utf8')
+  return { folder, file, run, text, clusters: () => read(text(), file) }
+}
+
+test('--from writes an inventory for kubespray, and never replaces an edited entry', async () => {
+  const { run, clusters, folder, file, text } = discovery(unmanaged(KUBESPRAY))
+  await run()
+  const { name, members, etcd, pki, install } = clusters()[0]!
+  assert.deepEqual([name, pki.from, install.from], ['etcd', `${folder}/pki/etcd/adopted`, 'release'])
+  assert.equal(
+    members.map(one => `${one.name} ${one.address}`).join(),
+    'etcd1 10.0.0.11,etcd2 10.0.0.12,etcd3 10.0.0.13',
+  )
+  assert.deepEqual(etcd.config, {
+    'auto-compaction-retention': '8',
+    'election-timeout': 5000,
+    'heartbeat-interval': 250,
+    metrics: 'basic',
+  })
+  assert.equal(await run(), 0)
+  writeFileSync(file, text().replace('5000', '4000'))
+  await assert.rejects(run(), /Cannot add the cluster etcd/)
+})
+
+test('--from copies the keys, but not into the folder of another cluster', async () => {
+  const { run, folder } = discovery(unmanaged(KUBESPRAY))
+  await run()
+  assert.match(
+    readFileSync(`${folder}/pki/etcd/adopted/etcd2-peer-key.pem`, 'utf8'),
+    /^etcd2 .*node2-key.pem/,
+  )
+  writeFileSync(`${folder}/pki/etcd/adopted/client-ca.pem`, 'CA 2\n')
+  await assert.rejects(run(), /has certificates of another CA/)
+})
+
+test('--from keeps the Debian package, compaction by revision and a linked data directory, and warns of changes', async () => {
+  const setup = withVariables(DEBIAN, { AUTO_COMPACTION_MODE: 'revision', AUTO_COMPACTION_RETENTION: '1000' })
+  const w = unmanaged(setup, { 'readlink -f /var/lib': '/srv/etcd' })
+  const { run, clusters } = discovery(w)
+  await run()
+  const { etcd, install } = clusters()[0]!
+  assert.deepEqual([install.from, etcd.dataBase, w.log], ['package', '/srv/etcd', []])
+  assert.deepEqual(etcd.config, { 'auto-compaction-mode': 'revision', 'auto-compaction-retention': '1000' })
+  const shown = JSON.stringify(w.events).replaceAll('"', '')
+  assert.match(shown, /node1,10.0.0.11,3.5.33,leader,20 kB,\/srv\/etcd,variables,plain http/)
+  assert.match(shown, /10.0.0.11, 10.0.0.12, 10.0.0.13: the v2 API will be turned off/)
+  assert.match(shown, /inventory address instead of http:..0.0.0.0:2379/)
+})
+
+test('--from finds a member that advertises localhost by its peer URL, and needs every member', async () => {
+  const advertising = (url: string) => unmanaged(withVariables(DEBIAN, { ADVERTISE_CLIENT_URLS: url }))
+  assert.equal(await discovery(advertising('http://localhost:2379')).run(), 1)
+  await assert.rejects(
+    discovery(advertising('http://10.0.0.12:2379')).run(),
+    /Not every member was found: node3/,
+  )
+  await assert.rejects(discovery(advertising('http://10.0.0.99:2379')).run(), { exit: 3 })
+})
+
+test('--from appends to an inventory, and leaves it unchanged if that is impossible', async () => {
+  const { run, folder, file, text, clusters } = discovery()
+  const block = '# A comment.\nclusters:\n    demo:\n        members: { a1: 10.1.0.1 }\n'
+  mkdirSync(folder)
+  writeFileSync(file, block)
+  await run()
+  assert.deepEqual([text().startsWith(block), clusters()[1]?.name], [true, 'etcd'])
+  const flow = 'clusters: { demo: { members: { a1: 10.1.0.1 } } }\n'
+  writeFileSync(file, flow)
+  await assert.rejects(run(), /Cannot add the cluster etcd/)
+  assert.equal(text(), flow)
+})
+
+test('Patroni is found at the endpoint of the unmanaged etcd', async () => {
+  const w = unmanaged(DEBIAN, {
+    '2379 get --keys-only': '/service/pg/initialize\n/service/pg/config',
+    '2379 get --prefix': JSON.stringify({ kvs: [{ key: btoa('/service/pg/members/pg1') }] }),
+  })
+  await w.run(adopt, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /can demote PostgreSQL/)
+})
+
+test('members are adopted one at a time with the leader last, also after a kill', async () => {
+  const whole = unmanaged()
+  assert.ok(await whole.run(adopt, ['--dry-run']))
+  assert.equal(whole.log.length, 0)
+  await whole.run(adopt)
+  const order = whole.log.flatMap(
+    line => /^(\w+).*(snapshot save|move-leader|move_data|_ids)/.exec(line)?.slice(1) ?? [],
+  )
+  assert.equal(
+    order.join(' '),
+    'etcd2 snapshot save etcd2 move_data etcd2 _ids etcd3 move_data etcd3 _ids etcd1 move-leader etcd1 move_data etcd1 _ids',
+  )
+  assert.equal(whole.counts.leastUp, 2)
+
+  const indexOf = (part: string) => whole.log.findIndex(line => line.includes(part))
+  const points = [...whole.log.keys()].slice(
+    indexOf('require_snapshot_space'),
+    indexOf('etcd3: stop_and_move_data'),
+  )
+  for await (const { w, at } of killedRuns(points, unmanaged, w => w.run(adopt))) {
+    if (w.state().includes('.etcd.restoring"')) await assert.rejects(w.run(install), /17-adopt/)
+    await w.run(adopt)
+    assert.equal(await w.run(adopt), 0, `killed after ${at} commands`)
+    for (const { files, runs } of w.machines.values()) {
+      assert.ok(runs && [...files.keys()].some(path => /etcd\d\.etcd\/member$/.test(path)))
+      assert.ok(![...files.keys()].some(path => /restoring|kept|default/.test(path)))
+    }
+  }
+})
+
+test('a member that stops during the question keeps its unit and data', async () => {
+  const w = unmanaged()
+  w.onAsked(() => w.crash('etcd3'))
+  await assert.rejects(w.run(adopt), { exit: 5, message: /runs no etcd on etcd3/ })
+  assert.doesNotMatch(w.log.join(), /move_data|etcd.service/)
+})
+
+const running = (setup: Setup, outputs = {}, version?: string): Answers => ({
+  unit: { ActiveState: 'active', MainPID: '7' },
+  outputs: { ...outputsOf(setup, 1, version), ...outputs },
+})
+const refusal = async (answers: Answers, check: (state: ClusterState) => Problems, spec = cluster()) => {
+  const problem = await asked({ adopting: true, ...spec }, [answers], state => firstFailure(check(state)))
+  return problem ? [problem.message, problem.details.because, problem.details.next].join('\n') : ''
+}
+const WITH_DATA = { texts: { [unitFile]: OLD_UNIT }, files: withData(cluster(), 0) }
+
+const refusals: [Answers, RegExp][] = [
+  [running(n => ({ ...KUBESPRAY(n), user: 'nobody' })), /runs etcd as nobody/],
+  [running(withVariables(KUBESPRAY, { FORCE_NEW_CLUSTER: 'true' })), /force-new-cluster/],
+  [running(withVariables(KUBESPRAY, { TRUSTED_CA_FILE: '' })), /TLS only partly/],
+  [running(KUBESPRAY, {}, '3.5.1'), /runs etcd 3.5.1/],
+  [running(KUBESPRAY, { 'endpoint status': '' }), /is not serving/],
+  [WITH_DATA, /runs no etcd.*systemctl start etcd.service/s],
+  [{ texts: { '/etc/kubernetes/manifests/etcd.yaml': '' } }, /kubeadm.*restore.md/s],
+]
+for (const [answers, expected] of refusals)
+  test(`a member is refused: ${expected.source}`, async () =>
+    assert.match(await refusal(answers, ({ members }) => notAdoptable(members[0]!)), expected))
+
+const mismatches: [ClusterSpec, Setup, RegExp][] = [
+  [cluster(), KUBESPRAY, /uses TLS, .* pki.from/],
+  [cluster({ clientPort: 4001 }), DEBIAN, /port 2379, .* etcd.clientPort/],
+  [cluster({ walBase: '/wal' }), DEBIAN, /write-ahead log .* etcd.walBase/],
+  [cluster({}, cluster().members.slice(0, 2)), DEBIAN, /node3 that the inventory does not list/],
+]
+for (const [spec, setup, expected] of mismatches)
+  test(`an inventory is refused: ${expected.source}`, async () =>
+    assert.match(await refusal(running(setup), differsFromInventory, spec), expected))
+
+test('an unmanaged member has no managed settings, so a new CA does not restart it', async () => {
+  const answers = [{ ...running(KUBESPRAY), ...WITH_DATA }]
+  assert.equal(
+    await asked({ ...cluster(), adopting: true }, answers, state => state.members[0]!.settings),
+    undefined,
+  )
+})
+
+test('a drop-in that starts the unmanaged etcd must move into the unit before it is removed', async () => {
+  const dropIn = '\n== /etc/systemd/system/etcd.service.d/a.conf\nExecStart=/usr/bin/etcd --name=x\n'
+  const answers = running(DEBIAN, { 'systemctl show -p Environment': dropIn })
+  const advice = (adopting: boolean) =>
+    refusal(answers, state => conflictingSettings(state.members), { ...cluster(), adopting })
+  assert.match(await advice(true), /into the unit/)
+  assert.match(await advice(false), /inventory/)
+})

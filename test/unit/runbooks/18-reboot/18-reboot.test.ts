@@ -1,0 +1,165 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { HEADER } from '../../../../lib/resources/files.ts'
+import { BOOT_ID } from '../../../../lib/steps/boot.ts'
+import reboot from '../../../../runbooks/18-reboot.ts'
+import { haproxyConfig, rebootMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { type Answers, hasKeepalived, inventory } from '../../etcd/network/fixture.ts'
+import { killedRuns, moments } from '../../simulation/kill.ts'
+import { started } from '../../simulation/started.ts'
+
+const TWO = inventory()
+const ONE = { ...inventory(''), loadBalancers: TWO.loadBalancers.slice(0, 1) }
+const ORDER = ['etcd2', 'etcd3', 'lb2', 'lb1', 'etcd1']
+
+/** etcd1 is the leader, and lb1 holds the virtual IP. `changed` answers apply after the setup. */
+const site = async (changed: Answers = {}, spec = TWO) => {
+  const boots: string[] = []
+  const drained = new Set<string>()
+  const answers: Answers = { ...hasKeepalived('lb1'), ...hasKeepalived('lb2') }
+  let holder = 'lb1'
+  const starting = new Set<string>()
+  const stateOf = (name: string) => (starting.has(name) ? 'DOWN' : drained.has(name) ? 'DRAIN' : 'UP')
+  const w = await started(spec, {
+    functions: {
+      trap: () => {},
+      until_vrrp_settles: () => {},
+      systemctl: (_, __, { name }) => {
+        boots.push(name)
+        if (!answers[`${name} text ${BOOT_ID}`]) starting.add(name)
+      },
+      until_ok: (_, __, { name }) => void starting.delete(name),
+      release_virtual_ip: () => {
+        holder = 'lb2'
+      },
+      haproxy_command: (_, [, command = '']) =>
+        void drained[command.endsWith('drain') ? 'add' : 'delete'](/etcd\d/.exec(command)![0]),
+      refresh_all_sources: () => {},
+    },
+    query: ({ name, role }, query) => {
+      const given = Object.keys(answers).find(start => `${name} ${query}`.startsWith(start))
+      if (given) return answers[given]
+      if (query === `text ${BOOT_ID}`) return `${boots.lastIndexOf(name)}`
+      if (query === 'output needs_reboot') return 'no'
+      if (query === 'output pending_upgrades') return ''
+      if (role === 'member') return
+      if (query.startsWith('unit')) return { ActiveState: 'active', UnitFileState: 'enabled' }
+      if (query.startsWith('output ip -o addr')) return name === holder ? '2: eth0 inet 10.0.0.20/32' : ''
+      if (name !== 'lb1') return
+      if (query === `text ${haproxyConfig}`) return HEADER
+      if (query === 'output socket_client') return 'socat'
+      if (query.includes('haproxy_backends'))
+        return spec.members.map(({ name }) => `${name} ${stateOf(name)}`).join('\n')
+    },
+  })
+  Object.assign(answers, changed)
+  return { ...w, boots, drained }
+}
+
+test('clients, leadership and the virtual IP move before a reboot', async () => {
+  const w = await site()
+  assert.equal(await w.run(reboot, ['--dry-run', '--upgrade']), 5)
+  assert.doesNotMatch(JSON.stringify(w.events), /Refresh/)
+  assert.equal(w.log.length, 0)
+  await w.run(reboot)
+  assert.deepEqual(w.boots, ORDER)
+  assert.equal(
+    w.log
+      .join()
+      .match(/drain|move-leader|systemctl reboot|is healthy|state ready|release_virtual_ip/g)
+      ?.slice(-7)
+      .join(),
+    'release_virtual_ip,systemctl reboot,drain,move-leader,systemctl reboot,is healthy,state ready',
+  )
+  assert.ok(!w.state().includes(rebootMarker))
+})
+
+test('after a kill at any command, each machine has rebooted once and no member stays drained', async () => {
+  const whole = await site()
+  await whole.run(reboot)
+  const points = moments(whole.log.findIndex(line => line.includes('remove_file')) + 1, 8)
+  for await (const { w, at } of killedRuns(points, site, w => w.run(reboot))) {
+    await w.run(reboot)
+    assert.deepEqual([w.boots.toSorted(), w.drained.size], [ORDER.toSorted(), 0], `killed at ${at}`)
+  }
+})
+
+const STOPPED = { ActiveState: 'inactive', UnitFileState: 'enabled' }
+
+for (const [title, words, answers, expected] of [
+  ['--if-needed selects machines', '--if-needed', { 'lb2 output needs_reboot': 'yes' }, 'lb2'],
+  ['--limit leaves out a host that is down', '--limit=etcd3', { 'lb2 unit haproxy': STOPPED }, 'etcd3'],
+  [
+    'an old marker file is ignored',
+    '--limit=lb2',
+    { [`lb2 text ${rebootMarker}`]: '{"boot":"x","at":1}' },
+    'lb2',
+  ],
+] as const)
+  test(title, async () => {
+    const w = await site(answers)
+    await w.run(reboot, [words])
+    assert.deepEqual(w.boots, [expected])
+  })
+
+for (const [message, answers, words = []] of [
+  [/etcd3 is down, and without etcd2 only 1 of 3/, { 'etcd3 output member_status': '' }],
+  [/lb2 is not healthy/, { 'lb2 unit keepalived': STOPPED }],
+  [/no other load balancer serves/, { 'lb2 unit haproxy': STOPPED }, ['--limit=lb1']],
+  [/etcd1: this command runs on it/, { [`etcd1 text ${BOOT_ID}`]: readFileSync(BOOT_ID, 'utf8') }],
+  [/etcd1 is shutting down/, { 'etcd1 output systemctl show -p SystemState': 'stopping' }, ['--limit=etcd2']],
+  [/etcd.service is not enabled/, { 'etcd1 unit etcd.service': { ActiveState: 'active' } }],
+  [/haproxy.service is not verified/, { 'lb1 file /var/lib/etcd-runbooks/kept/haproxy': {} }],
+  [/is not in .etc.fstab/, { 'etcd1 output manual_mounts': '/var/lib/etcd' }],
+  [/disabled at the next boot/, { 'etcd1 output disabled_namespaces': 'user boot' }],
+  [/runs the PostgreSQL primary/, { 'etcd1 output runs_patroni_primary': '' }],
+] as [RegExp, Answers, string[]?][])
+  test(`refused before any change: ${message.source}`, async () => {
+    const w = await site(answers)
+    await assert.rejects(w.run(reboot, words), { exit: 5, message })
+    assert.deepEqual(w.log, [])
+  })
+
+test('--upgrade is refused if the etcd packages are not held', async () => {
+  const w = await site({
+    'etcd2 output installed_packages': 'manager apt\ninstalled etcd-server 3.5.16-4 ii',
+  })
+  const packaged = { ...TWO, install: { ...TWO.install, from: 'package' as const } }
+  await assert.rejects(w.run(reboot, ['--upgrade'], packaged), {
+    exit: 5,
+    message: /version of etcd on etcd2/,
+  })
+})
+
+test('an unchanged boot ID stops the run, and ends the drain', async () => {
+  const w = await site({ [`etcd2 text ${BOOT_ID}`]: 'same' })
+  await assert.rejects(w.run(reboot, ['--boot-timeout=0']), { exit: 1, message: /etcd2 did not reboot/ })
+  assert.deepEqual([w.boots, w.drained.size], [['etcd2'], 0])
+})
+
+test('an error of dnf does not count as an answer', async () => {
+  const w = await site({ 'lb1 output needs_reboot': 'No such command' })
+  await assert.rejects(w.run(reboot, ['--if-needed']), { exit: 1, message: /whether lb1 needs a reboot/ })
+})
+
+test('the clients of the only load balancer are named, and Patroni among them must be paused', async () => {
+  const node = {
+    key: btoa('/service/pg/members/a'),
+    value: btoa('{"api_url":"http://10.0.0.77:8008/patroni"}'),
+  }
+  const withClient = (address: string) =>
+    site(
+      {
+        'lb1 output connected': `${address}:4000`,
+        'etcd1 output etcdctl get --keys-only': '/service/pg/initialize\n/service/pg/config',
+        'etcd1 output etcdctl get --prefix /service/pg/': JSON.stringify({ kvs: [node] }),
+      },
+      ONE,
+    )
+  const w = await withClient('10.0.0.88')
+  await w.run(reboot, ['--limit=lb1'])
+  assert.match(JSON.stringify(w.events), /lb1 is the only load balancer.*Connected now: 10.0.0.88/)
+  assert.match(w.asked.at(-1)!, /get no answer/)
+  await assert.rejects((await withClient('10.0.0.77')).run(reboot), { exit: 5, message: /Patroni uses it/ })
+})

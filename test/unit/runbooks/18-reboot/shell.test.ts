@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { sh } from '../../../../lib/steps/script.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
+
+const WITHOUT_APT = sh`command() { [ "$2" = dnf ]; }`
+
+test('Debian needs a reboot for a kernel that is newer than the boot, or for reboot-required', async t => {
+  const box = sandbox(t, { '/boot/': 'work', '/proc/stat': 'stat', '/run/reboot-required': 'required' })
+  const needs = async (bootedIn: number) => {
+    box.write('stat', `btime ${Math.round(Date.now() / 1000) + bootedIn}\n`)
+    await box.run([sh`needs_reboot`])
+    return box.read('printed')?.trim()
+  }
+  box.stub('apt-get', '')
+  box.write('work/vmlinuz-6.1.0-40-amd64', '')
+  assert.deepEqual([await needs(-60), await needs(60)], ['yes', 'no'])
+  box.write('required', '')
+  assert.equal(await needs(60), 'yes')
+})
+
+for (const [name, dnf, code, printed] of [
+  ['needs_reboot', 'echo Reboot should not be necessary.', 0, 'no\n'],
+  ['needs_reboot', 'echo Reboot is required to fully utilize these updates.; exit 1', 0, 'yes\n'],
+  ['needs_reboot', 'echo No such command >&2; exit 1', 0, 'No such command\n'],
+  [
+    'pending_upgrades',
+    'echo; echo python3.11.x86_64 3.11-2 appstream; echo Obsoleting Packages; exit 100',
+    0,
+    'python3.11\n',
+  ],
+  ['pending_upgrades', 'exit 0', 0, ''],
+  ['pending_upgrades', 'exit 1', 1, ''],
+] as const)
+  test(`${name} with a dnf that does: ${dnf}`, async t => {
+    const box = sandbox(t, { '/run/reboot-required': 'required' })
+    box.stub('dnf', dnf)
+    assert.deepEqual([(await box.run([WITHOUT_APT, sh`${name}`])).code, box.read('printed')], [code, printed])
+  })
+
+test('package scripts get the usual umask, and needrestart does not run', async t => {
+  const box = sandbox(t)
+  for (const name of ['sync', 'dpkg']) box.stub(name, '')
+  box.stub('apt-get', 'echo "$(umask) $NEEDRESTART_SUSPEND"')
+  box.stub('dnf', 'echo "$(umask) $*"')
+  assert.equal((await box.run([sh`umask 077; upgrade_packages`])).stderr, '0022 1\n')
+  assert.equal((await box.run([WITHOUT_APT, sh`umask 077; upgrade_packages`])).stderr, '0022 -y -q upgrade\n')
+  assert.match((await box.run([sh`apt_install haproxy`])).stderr, / 1\n/)
+})

@@ -1,0 +1,222 @@
+import assert from 'node:assert/strict'
+import { mkdirSync } from 'node:fs'
+import { test } from 'node:test'
+import { HEADER } from '../../../lib/resources/files.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import install from '../../../runbooks/01-install.ts'
+import remove from '../../../runbooks/19-remove.ts'
+import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
+import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
+import { manifestAt, withChecksum } from '../etcd/backup/fixture.ts'
+import { runningCluster } from '../etcd/pki/running-cluster.ts'
+import { killedRuns, moments } from '../simulation/kill.ts'
+import type { Machine } from '../simulation/machine.ts'
+import { sandbox } from '../simulation/sandbox.ts'
+import { started, withConfig } from '../simulation/started.ts'
+
+const demo = withConfig()
+const ETCD3 = demo.members[2]!.machine
+
+/** Renames a path with everything below it. Without `to`, it deletes them. */
+const move = ({ files }: Machine, [from = '', to]: string[]) => {
+  for (const [path, file] of [...files].filter(([path]) => paths.isInDirectory(path, from))) {
+    files.delete(path)
+    if (to) files.set(path.replace(from, to), file)
+  }
+}
+
+const running = async (backupError?: string) => {
+  const backups: Manifest[] = []
+  const disable = (m: Machine, [unit]: string[]) => void m.files.delete(`enabled ${unit}`)
+  const w = await started(demo, {
+    functions: {
+      run_backup: () =>
+        backupError ??
+        void backups.push({ ...manifestAt(`06:1${backups.length}`), at: new Date().toISOString() }),
+      disable_unit: disable,
+      stop_and_disable: disable,
+      stop_member: m => Object.assign(m, { runs: false }),
+      rename_data: move,
+      remove_release: move,
+      restore_before: (m, [path]) => move(m, [`${path}.before`, path!]),
+      rm: (m, words) => words.map(path => move(m, [path])),
+      reset_copy_service: () => {},
+      remove_if_empty: () => {},
+      purge_package: () => {},
+      chown: () => {},
+      sync: () => {},
+      userdel: m => move(m, ['getent passwd etcd']),
+    },
+    output: (m, script) => {
+      if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script)?.text
+      if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
+      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
+      if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
+      const removed = [...m.files.keys()].find(path => path.includes('.removed-'))
+      if (script.endsWith("-name 'etcd3.etcd.*'")) return `etcd3.etcd.before-1\n${removed ?? ''}`
+      if (script.includes('.removed-*')) return removed
+      if (script.startsWith('connected')) return '10.9.9.9:40000'
+    },
+  })
+  for (const { name } of demo.members) {
+    w.write(name, paths.backupScript(demo), HEADER)
+    w.write(name, paths.releaseDirectory(demo), '')
+  }
+  return { ...w, backups }
+}
+type World = Awaited<ReturnType<typeof running>>
+const filesOn = (w: World) => w.machines.get(ETCD3)!.files
+
+test('19 names the clients before it asks, and a dry run changes nothing', async () => {
+  const w = await running()
+  assert.ok(await w.run(remove, ['--dry-run']))
+  w.events.length = 0
+  w.onAsked(() => assert.fail('no answer'))
+  await assert.rejects(w.run(remove), /no answer/)
+  assert.match(JSON.stringify(w.events), /Clients are connected from 10.9.9.9/)
+  assert.deepEqual(w.log, [])
+})
+
+test('19 keeps the data and unmanaged files, and blocks a restored unit, also after a kill', async () => {
+  const adopted = async () => {
+    const w = await running()
+    w.write('etcd3', `${paths.unitFile}.before`, 'old unit')
+    w.write('etcd3', paths.haproxyConfig, 'unmanaged')
+    w.write('etcd3', `${paths.haproxyConfig}.before`, 'older')
+    w.write('etcd3', paths.peerCaFile, 'unmanaged')
+    return w
+  }
+  const reference = await adopted()
+  await reference.run(remove)
+  const files = filesOn(reference)
+  assert.deepEqual([...files].flatMap(([path, { text }]) => (text ? path : [])).sort(), [
+    paths.peerCaFile,
+    paths.haproxyConfig,
+    `${paths.haproxyConfig}.before`,
+    paths.unitFile,
+    paths.removalGuardFile,
+  ])
+  assert.equal(files.get(paths.unitFile)?.text, 'old unit')
+  assert.match(reference.state(), /etcd3\.etcd\.removed-\w+\/member/)
+  assert.match(JSON.stringify(reference.events), /"data","etcd3.etcd.before-1"/)
+  assert.equal(await reference.run(remove), 0)
+
+  const result = (w: World) => w.state().replace(/removed-\d\w+/g, '')
+  for await (const { w, at } of killedRuns(moments(reference.log.length, 6), adopted, w => w.run(remove))) {
+    if (filesOn(w).has(paths.restoreMarker(demo, demo.members[2]!)))
+      await assert.rejects(w.run(install), /19-remove is not finished/)
+    await w.run(remove)
+    assert.equal(result(w), result(reference), `killed after ${at} commands`)
+  }
+})
+
+test('the cluster keeps serving if the last backup fails', async () => {
+  const w = await running('the disk is full')
+  const before = w.state()
+  await assert.rejects(w.run(remove), { exit: 1 })
+  assert.equal(w.state(), before)
+})
+
+test('a resumed removal warns if no member can save the last writes', async () => {
+  const w = await running()
+  const marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp: '20261121T100000Z' }
+  w.write('etcd3', paths.restoreMarker(demo, demo.members[2]!), JSON.stringify(marker))
+  for (const { name } of demo.members) w.crash(name)
+  await w.run(remove)
+  assert.match(JSON.stringify(w.events), /The last backup may lack writes/)
+})
+
+test('the last lines warn if the renamed data is newer than the last backup', async () => {
+  const warns = async (w: World, words: string[]) => {
+    w.events.length = 0
+    await w.run(remove, words)
+    return /is from before the removal/.test(JSON.stringify(w.events))
+  }
+  assert.equal(await warns(await running(), []), false)
+  const w = await running()
+  w.backups.push(manifestAt('06:00'))
+  assert.deepEqual([await warns(w, ['--skip-backup']), await warns(w, [])], [true, true])
+})
+
+test('a member that comes back after the removal is removed, and is not started for a backup', async () => {
+  const w = await running()
+  w.crash('etcd3')
+  w.switchOff(ETCD3)
+  await w.run(remove, ['--without', 'etcd3'])
+  assert.match(JSON.stringify(w.events), /19-remove.ts --skip-backup.*Give etcd3 a new machine/)
+  w.switchOn(ETCD3)
+  await assert.rejects(w.run(remove), { exit: 5, message: /removed from etcd1, etcd2, but not from etcd3/ })
+  assert.ok(await w.run(remove, ['--skip-backup']))
+})
+
+const edit = (path: string, from: string, to: string) => (w: World) =>
+  w.write('etcd3', path, filesOn(w).get(path)!.text!.replace(from, to))
+
+const REFUSALS: [message: string, cause: (w: World) => unknown, ...words: string[]][] = [
+  ['etcd3 belongs to the cluster shop', edit(paths.unitFile, 'of demo', 'of shop')],
+  ['etcd3 has its data in /srv/', edit(paths.configFile, '/var/lib/', '/srv/')],
+  ['etcd3 has an etcd that these runbooks do not manage', edit(paths.unitFile, HEADER, '')],
+  ['09-restore is not finished', w => w.write('etcd3', paths.restoreMarker(demo, demo.members[2]!), '{}')],
+  ['No member can save a last backup', w => demo.members.map(({ name }) => w.crash(name))],
+  [
+    'etcd1 has no backup service',
+    w => [...w.machines.values()].map(m => move(m, [paths.backupScript(demo)])),
+  ],
+  ['etcd3 is not an unreachable host', () => {}, '--without', 'etcd3'],
+  ['etcd still runs on etcd3', w => w.switchOff(ETCD3), '--without', 'etcd3'],
+]
+for (const [message, cause, ...words] of REFUSALS)
+  test(`19 refuses: ${message}`, async () => {
+    const w = await running()
+    cause(w)
+    await assert.rejects(w.run(remove, words), { exit: 5, message: new RegExp(message) })
+    assert.deepEqual([w.log, w.asked], [[], []])
+  })
+
+test('19 refuses a cluster with the same name and another CA', async () => {
+  const [production, staging] = [await runningCluster(), await runningCluster()]
+  await assert.rejects(production.w.run(remove, [], staging.demo), { exit: 5, message: /with another CA/ })
+})
+
+test('19 copies the last backup to restic before it removes the credentials', async () => {
+  const w = await running()
+  for (const path of [paths.copyScript(demo), paths.resticDirectory]) w.write('etcd1', path, '')
+  await w.run(remove)
+  assert.match(w.log.join(), /run_backup etcd-backup-copy.service.*rm -rf .*\/etc\/etcd\/restic/)
+})
+
+test('19 removes only the users and packages that the runbooks added, and that have no other use', async () => {
+  const w = await running()
+  for (const name of ['etcd1', 'etcd2']) {
+    w.write(name, 'getent passwd etcd', HEADER)
+    w.write(name, `${paths.installedPackages}/restic`, '')
+  }
+  w.write('etcd2', `${paths.unitFile}.before`, 'old unit')
+  w.write('etcd2', 'other_uses restic', '/etc/crontab')
+  w.write('etcd3', 'getent passwd etcd', 'unmanaged')
+  await w.run(remove)
+  assert.deepEqual(
+    w.log.filter(line => /purge_package|userdel|from=etcd root \/var/.test(line)),
+    ['etcd1: purge_package restic', 'etcd1: chown -R --from=etcd root /var/lib/etcd/', 'etcd1: userdel etcd'],
+  )
+})
+
+test('managed rules and units do not count as another use of a package', async t => {
+  const box = sandbox(t, {
+    '/etc/systemd/system': 'work',
+    '/etc/cron': 'cron',
+    '/var/spool': 'spool',
+    '/root/.cache': 'run',
+    '/home/*': 'home',
+  })
+  box.stub('systemctl', 'echo disabled')
+  box.stub('nft', 'echo table inet etcd_runbooks; echo table inet other')
+  box.stub('ufw', `echo Added rules; echo "ufw allow 22 comment 'etcd-runbooks: ssh'"; echo ufw allow 80`)
+  for (const name of [`work/${paths.copyService}`, 'crontab']) box.write(name, 'restic backup')
+  mkdirSync(box.at('run/restic'))
+  await box.run(['nftables', 'ufw', 'restic'].map(name => sh`other_uses ${name}`))
+  assert.equal(
+    box.read('printed'),
+    `table inet other\nufw allow 80\n${box.at('crontab')}\n${box.at('run/restic')}\n`,
+  )
+})

@@ -1,0 +1,95 @@
+import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
+import { type Machine, put, type ShellFunctions } from './machine.ts'
+
+export const QUOTA = 2e9
+
+/** etcd on simulated machines: quorum, the leader, and the size of the database. It holds no keys. */
+export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machine) => {
+  /** `leastUp`: the fewest members that ran during a restart. */
+  const counts = { leastUp: cluster.members.length }
+  const database = { used: 9e6, overhead: 0, compacted: 0, alarm: false }
+  let leader = cluster.members[0]!.name
+
+  const data = (host: HostSpec) => `${paths.dataDirectory(cluster, host)}/member`
+  const up = () => cluster.members.filter(member => of(member).runs)
+  const hasQuorum = () => up().length > cluster.members.length / 2
+  const hasFormed = () =>
+    cluster.members.every(
+      member =>
+        of(member).files.has(data(member)) && !of(member).files.has(paths.bootstrapMarker(cluster, member)),
+    )
+  const idOf = (host: { name: string }) =>
+    String(cluster.members.findIndex(({ name }) => name === host.name) + 1)
+  const start = (m: Machine, host: HostSpec) => {
+    put(m, data(host), [], { type: 'directory' })
+    put(m, paths.walFilesDirectory(cluster, host), [], { type: 'directory' })
+    put(m, paths.startedLink, [], { type: 'link', modified: 1 })
+    m.loaded = m.files.get(paths.configFile)?.text
+    m.version = /\/etcd\/([\d.]+)\/etcd /.exec(m.files.get(paths.unitFile)?.text ?? '')?.[1]
+    m.runs = !m.loaded?.includes('nonsense')
+  }
+
+  const functions: ShellFunctions = {
+    start_unit: (m, _, host) => start(m, host),
+    start_or_restart: (m, _, host) => start(m, host),
+    restart_unit: (m, _, host) => {
+      m.runs = false
+      if (hasFormed()) counts.leastUp = Math.min(counts.leastUp, up().length)
+      if (leader === host.name) leader = up()[0]?.name ?? leader
+      start(m, host)
+    },
+    refuse: () => 'it took too long',
+    wait_ready: m => (m.runs ? undefined : 'etcd.service does not stay up: nonsense'),
+    until_answering: () => {},
+    until_ok: async () => {
+      // The other members may still be starting.
+      for (let turn = 0; turn < 9 && !hasQuorum(); turn++) await new Promise(setImmediate)
+      return hasQuorum() ? undefined : 'no quorum'
+    },
+    must_print: (_, words) => {
+      if (!hasQuorum()) return 'no quorum'
+      return database.alarm && words.includes('put') ? 'mvcc: database space exceeded' : undefined
+    },
+    etcdctl: (m, words) => {
+      if (words.includes('defrag')) m.size = database.used + database.overhead
+      if (words.includes('move-leader')) leader = cluster.members[Number(words.at(-1)) - 1]!.name
+      if (words.includes('compact')) Object.assign(database, { used: 1e6, compacted: 7 })
+      if (words.includes('disarm')) database.alarm = false
+    },
+  }
+
+  /** The output of a script that queries etcd. `self` is undefined on a machine without a member. */
+  const output = (m: Machine, script: string, self?: HostSpec): string | undefined => {
+    if (script.includes('get --keys-only --prefix /service/')) return ''
+    const serves = m.runs && hasQuorum()
+    if (script.startsWith('probe_commit') && !serves) return m.runs ? 'stalled' : 'unknown'
+    if (/alarm|^probe_commit/.test(script)) return database.alarm ? 'memberID:1 alarm:NOSPACE' : ''
+    if (!self || !serves || !script.startsWith('member_status')) return
+    const links = up().filter(member => member !== self)
+    const list = JSON.stringify({
+      header: { cluster_id: '7' },
+      members: cluster.members.map(host => ({
+        ID: idOf(host),
+        name: host.name,
+        peerURLs: [`http://${host.peerAddress}:2380`],
+        clientURLs: ['here'],
+      })),
+    })
+    return [
+      `id ${idOf(self)}`,
+      `version ${m.version ?? '3.6.17'}`,
+      'hasLeader 1',
+      `isLeader ${leader === self.name ? 1 : 0}`,
+      `size ${m.size}`,
+      `used ${database.used}`,
+      `quota ${/^quota-backend-bytes: (\d+)/m.exec(m.loaded ?? '')?.[1] ?? QUOTA}`,
+      'revision 7',
+      `compacted ${database.compacted}`,
+      ...links.map(host => `link ${idOf(host)}`),
+      leader === self.name ? list : '',
+    ].join('\n')
+  }
+
+  return { counts, database, functions, output }
+}

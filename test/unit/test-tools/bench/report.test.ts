@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { plotsOf } from '../../../bench/plots.ts'
+import { withResults } from '../../../bench/report.ts'
+import { merged, NOTHING, runOf } from '../../../bench/results.ts'
+import { bars, formatDuration, lines, niceStep } from '../../../bench/svg.ts'
+
+const page = readFileSync(new URL('../../../../docs/performance.md', import.meta.url), 'utf8')
+const measured = { at: '2026-01-02T03:04:05.000Z', commit: 'abc1234', quick: false, cores: 2, seconds: 7 }
+const results = merged(
+  NOTHING,
+  'rtt',
+  { runs: [runOf('rtt', 'ours', [{ ms: 1100, cpuMs: 400 }], 100)], ratios: { noop_rtts: 13.04 } },
+  measured,
+)
+
+test('the page shows each result next to its target', () => {
+  const text = withResults(page, results)
+  assert.match(text, /\| `noop_rtts` \| 13 \| ≤ 12 \| \*\*not met\*\* \|/)
+  assert.match(text, /\| ours \| 100 ms \| 1\.10 s \| 1\.10 s – 1\.10 s \| 0\.40 s \| 1 \|/)
+  assert.match(text, /Measured on 2026-01-02 at abc1234 on 2 cores\. The database was almost empty\./)
+  assert.match(text, /!\[rtt\]\(performance\/rtt\.svg\)/)
+})
+
+test('rendering the same results again changes nothing', () => {
+  const once = withResults(page, results)
+  assert.equal(withResults(once, results), once)
+})
+
+test('a page without its markers is an error', () => {
+  assert.throws(() => withResults('# Performance', results), /lost the place for targets/)
+})
+
+const widths = (svg: string) =>
+  [...svg.matchAll(/<rect [^>]*width="(\d+)"[^>]*class="(c\d)"/g)].map(m => [m[1], m[2]])
+
+test('bars are proportional to their times, and the runbooks are highlighted', () => {
+  const svg = bars('Nothing to do', [
+    { name: 'ours', ms: 1000, ours: true },
+    { name: 'a <b> & c', ms: 19_000 },
+  ])
+  assert.deepEqual(widths(svg), [
+    ['20', 'c0'],
+    ['380', 'c1'],
+  ])
+  assert.match(svg, />1\.00 s</)
+  assert.match(svg, />19\.0 s</)
+  assert.match(svg, /a &#60;b&#62; &#38; c/)
+})
+
+test('both axes go from zero to the largest value', () => {
+  const svg = lines(
+    't',
+    'x',
+    'y',
+    [0, 100],
+    [
+      {
+        name: 'ours',
+        points: [
+          [0, 0],
+          [100, 4],
+        ],
+      },
+    ],
+  )
+  assert.match(svg, /points="64,280 704,56"/)
+})
+
+test('grid lines are at round numbers', () => {
+  assert.deepEqual(
+    [4, 0.9, 7, 19, 4200].map(most => niceStep(most, 4)),
+    [1, 0.25, 2, 5, 2000],
+  )
+})
+
+test('durations are formatted with a suitable unit', () => {
+  assert.deepEqual([9.6, 812, 1300, 26_540].map(formatDuration), ['10 ms', '0.81 s', '1.30 s', '26.5 s'])
+})
+
+test('there is a picture for each part that was measured', () => {
+  const runs = [runOf('noop', 'ours', [{ ms: 1 }]), runOf('scale', 'ours', [{ ms: 1 }], 3)]
+  assert.deepEqual(
+    plotsOf({ ...NOTHING, runs }).map(([file]) => file),
+    ['noop.svg', 'scale.svg', 'scale-cpu.svg'],
+  )
+  assert.deepEqual(plotsOf(NOTHING), [])
+})

@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Event, Stamped } from '../../../../lib/output/events.ts'
+import {
+  boundariesOf,
+  boundaryReader,
+  isAt,
+  NAMES,
+  nameOf,
+} from '../../../reliability/boundaries/boundary.ts'
+import { momentOf } from '../../../reliability/boundaries/kill-at-random.ts'
+import { randomFrom } from '../../../reliability/random.ts'
+
+const step = (runbook: string, n: number, hosts: string[], title = 'a step'): Event => ({
+  event: 'step-start',
+  runbook,
+  n,
+  title,
+  hosts,
+})
+
+const mutation = (phase: 'begin' | 'end', host: string): Event => ({
+  event: 'mutation',
+  phase,
+  host,
+  step: 'Write it',
+  what: [],
+})
+
+const ended = (runbook: string, n: number, status: 'ok' | 'changed'): Event => ({
+  event: 'step-end',
+  runbook,
+  n,
+  title: 'a step',
+  status,
+  hosts: [],
+  changes: [],
+  ms: 1,
+})
+
+const names = (events: Event[]) => boundariesOf(events).map(nameOf)
+
+test('hosts that end in another order are the same boundaries', () => {
+  const begins = [step('04-cluster', 3, ['a', 'b']), mutation('begin', 'a'), mutation('begin', 'b')]
+  const one = names([...begins, mutation('end', 'a'), mutation('end', 'b')])
+  const other = names([...begins, mutation('end', 'b'), mutation('end', 'a')])
+  assert.deepEqual(one, ['04 begin 1', '04 begin 2', '04 end 1', '04 end 2'])
+  assert.deepEqual(other, one)
+})
+
+test('each runbook counts its own changes', () => {
+  const change = [mutation('begin', 'a'), mutation('end', 'a')]
+  assert.deepEqual(names([step('01-install', 1, ['a']), ...change, step('02-unit', 1, ['a']), ...change]), [
+    '01 begin 1',
+    '01 end 1',
+    '02 begin 1',
+    '02 end 1',
+  ])
+})
+
+test('what is written on the operator’s machine has boundaries, too, and no host', () => {
+  const events = [step('05-pki', 2, []), ended('05-pki', 2, 'changed')]
+  assert.deepEqual(names(events), ['05 local begin 1', '05 local end 1'])
+  const read = boundaryReader()
+  assert.equal(read(events[0]!)?.host, undefined)
+})
+
+test('a step that changed nothing has no boundary', () => {
+  assert.deepEqual(names([step('05-pki', 2, []), ended('05-pki', 2, 'ok')]), [])
+  assert.deepEqual(names([step('05-pki', 2, ['a']), ended('05-pki', 2, 'ok')]), [])
+})
+
+test('an additional check does not move a boundary, and is not mistaken for a local change', () => {
+  const [wanted] = boundariesOf([step('05-pki', 1, []), ended('05-pki', 1, 'changed')])
+  const read = boundaryReader()
+  assert.ok(!isAt(read(step('05-pki', 1, [], 'a check'))!.boundary, wanted!))
+  read(ended('05-pki', 1, 'ok'))
+  assert.ok(isAt(read(step('05-pki', 2, []))!.boundary, wanted!))
+})
+
+test('a boundary names its host', () => {
+  const read = boundaryReader()
+  read(step('04-cluster', 3, ['a', 'b']))
+  assert.equal(read(mutation('begin', 'b'))?.host, 'b')
+})
+
+test('the possible names are known before a run', () => {
+  assert.ok(NAMES.includes('04 begin 2'))
+  assert.ok(NAMES.includes('16 end 6'))
+  assert.equal(new Set(NAMES).size, NAMES.length)
+})
+
+const at = (second: number) => new Date(second * 1000).toISOString()
+const begins = (count: number): Stamped[] =>
+  Array.from({ length: count }, (_, second) => ({
+    event: 'mutation' as const,
+    phase: 'begin' as const,
+    host: 'a',
+    step: 'Write it',
+    what: [],
+    at: at(second),
+  }))
+const events: Stamped[] = [...begins(10), { event: 'note', message: 'the last one', at: at(10) }]
+
+test('the same seed is the same moment', () => {
+  assert.deepEqual(momentOf(events, randomFrom(7)), momentOf(events, randomFrom(7)))
+})
+
+test('every change can be hit, always before the run ends', () => {
+  const random = randomFrom(1)
+  const moments = Array.from({ length: 500 }, () => momentOf(events, random))
+  assert.deepEqual(
+    [...new Set(moments.map(({ nth }) => nth))].sort((a, b) => a - b),
+    [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
+  )
+  for (const { nth, delay } of moments) assert.ok(nth - 1 + delay / 1000 < 10, `${nth} ${delay}`)
+})
+
+test('each kill in a series leaves work for the later kills', () => {
+  const random = randomFrom(1)
+  for (let n = 0; n < 200; n++) assert.ok(momentOf(events, random, 5).nth <= 2)
+})
