@@ -14,21 +14,26 @@ import { volumesOf } from './etcd/cluster/disk-space.ts'
 import { differentMembers, renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, isMember, membersOf } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
+import { formatOffset } from './etcd/health/preflight/clock.ts'
+import { fsyncMs } from './etcd/health/preflight/disks.ts'
+import { type Finding, findingsOn, refusal, warnings } from './etcd/health/preflight/findings.ts'
+import { osRelease } from './etcd/health/preflight/operating-system.ts'
 import { mustJoinFirst } from './etcd/health/recovery.ts'
-import { firewallProgram, firewallUnit, firewallUnitFile, haproxyConfig } from './etcd/inventory/paths.ts'
+import {
+  firewallProgram,
+  firewallRules,
+  firewallUnit,
+  firewallUnitFile,
+  haproxyConfig,
+} from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { FIREWALL_SCRIPT, firewallSettings, renderFirewallUnit } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
 import { haproxySettings } from './etcd/network/haproxy-config.ts'
 import { hostname, hostsEntries } from './etcd/network/hostnames.ts'
 import { virtualIpInUse } from './etcd/network/virtual-ip.ts'
-import { formatOffset } from './tasks/00-preflight/clock.ts'
-import { fsyncMs } from './tasks/00-preflight/disks.ts'
-import { type Finding, findingsOn, refusal, warnings } from './tasks/00-preflight/findings.ts'
-import { firewallFiles, firewallService, noFirewall } from './tasks/00-preflight/firewall.ts'
-import { osRelease } from './tasks/00-preflight/operating-system.ts'
+import { firewallFiles, firewallService, noFirewall } from './etcd/service/firewall.ts'
 
 type Variables = { membersWillChange?: boolean; membersWillStart?: boolean }
 
@@ -61,6 +66,7 @@ firewall: off.`,
       'zx runbooks/00-preflight.ts --confirm-cluster demo  # change the firewall without a question',
     ],
     next: ['zx runbooks/01-install.ts', 'zx runbooks/all.ts   # or all runbooks in order'],
+    prefetch: ({ hosts }) => onAll(reachable(hosts), prefetch),
   },
   async (run, { membersWillChange, membersWillStart }: Variables = {}) => {
     const { cluster, check, ensure } = run
@@ -68,8 +74,7 @@ firewall: off.`,
     // A member and a load balancer can share a machine.
     const machines = hosts.filter(host => host === hosts.find(({ machine }) => machine === host.machine))
 
-    const [state] = await Promise.all([inspect(cluster), onAll(machines, prefetch)])
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
+    const state = await inspect(cluster)
     await checkHosts(run, reachable([...membersOf(state, run.members), ...run.loadBalancers]))
     await check(
       'Check that the cluster matches the inventory',
@@ -93,6 +98,14 @@ firewall: off.`,
     else await setUpFirewall(run, machines, cluster.firewall.tool)
   },
 )
+
+/** Whether this runbook would give the host its names, or its first firewall rules. */
+export async function lacksNamesOrFirewall(host: Host) {
+  const { hostsFile, firewall } = host.cluster
+  const names = [...(hostsFile ? hostsEntries(host) : []), ...(host.hostname ? hostname(host.hostname) : [])]
+  if ((await compare(host, names)).length) return true
+  return firewall.tool !== 'off' && !(await host.file(firewallRules[firewall.tool]))
+}
 
 /** Caches the files that the last steps compare. This saves two round trips. */
 function prefetch(host: Host) {

@@ -6,7 +6,6 @@ import type { Run } from '../lib/steps/run.ts'
 import { linesOf, names } from '../lib/util/text.ts'
 import { otherEtcdData, otherEtcdProcess } from './etcd/cluster/other-etcd.ts'
 import { inspect, inspectMembers, type Member } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { renderProfile } from './etcd/install/etcdctl-wrapper.ts'
 import { readPackages } from './etcd/install/packages.ts'
@@ -38,6 +37,7 @@ This runbook restarts nothing. 04-cluster moves running members to a new version
       'zx runbooks/01-install.ts                # install; nothing restarts',
       'zx runbooks/01-install.ts --limit etcd2  # install on one member',
     ],
+    next: ['zx runbooks/02-unit.ts'],
     prepare: requireArchive,
   },
   async (run, { minorUpgrade = false }: { minorUpgrade?: boolean } = {}) => {
@@ -45,7 +45,6 @@ This runbook restarts nothing. 04-cluster moves running members to a new version
     const { etcd, install } = cluster
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     if (!minorUpgrade) await check('Check that the members can run this version', otherMinorVersion(state))
 
     if (install.from === 'package') await installPackages(run)

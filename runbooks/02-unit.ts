@@ -2,11 +2,10 @@ import { notice } from '../lib/errors/problem.ts'
 import { directory } from '../lib/resources/files.ts'
 import { compare } from '../lib/steps/ensure.ts'
 import { otherEtcdData } from './etcd/cluster/other-etcd.ts'
-import { inspect, inspectMember, type Member, membersOf } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { inspect, inspectMember, type Member, membersOf, tlsPhaseFor } from './etcd/cluster/state.ts'
 import { etcdDirectory } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { etcdUnit, etcdUser, tlsPhaseFor } from './etcd/service/settings.ts'
+import { etcdUnit, etcdUser } from './etcd/service/settings.ts'
 
 export default runbook(
   import.meta,
@@ -26,12 +25,12 @@ With etcd.style: flags, the settings are in the unit and depend on the certifica
       'zx runbooks/02-unit.ts            # write the unit; nothing restarts',
       'systemd-analyze security etcd.service  # on a member: about 1.1',
     ],
+    next: ['zx runbooks/03-datadir.ts'],
   },
   async run => {
     const { cluster, members, check, ensure, report } = run
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check for data of another etcd', otherEtcdData(membersOf(state, members)))
 
     await ensure('Create the etcd system user', members, member => [etcdUser(member)])

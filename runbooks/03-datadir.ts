@@ -1,7 +1,6 @@
 import { warning } from '../lib/errors/problem.ts'
 import { unmanagedData } from './etcd/cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { dataDirectories, etcdUser } from './etcd/service/settings.ts'
@@ -21,12 +20,12 @@ stops if a host has the data of an unmanaged etcd.`,
       'zx runbooks/03-datadir.ts                # create them on all members',
       'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
     ],
+    next: ['zx runbooks/04-cluster.ts'],
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check for data of another cluster', unmanagedData(membersOf(state, members)))
     if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
 

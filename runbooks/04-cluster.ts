@@ -1,9 +1,11 @@
-import { failed, firstFailure, refused } from '../lib/errors/problem.ts'
+import { failed, firstFailure, notice, refused } from '../lib/errors/problem.ts'
 import { type Cluster, type Host, hostsWhere } from '../lib/steps/host.ts'
 import { RESTART_TIMEOUT } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { names } from '../lib/util/text.ts'
+import preflight, { lacksNamesOrFirewall } from './00-preflight.ts'
+import pki from './05-pki.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { bootstrapToken, isDiscoveryDone, tokenOn, withTimestamp } from './etcd/cluster/bootstrap-token.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
@@ -21,7 +23,6 @@ import {
   membersOf,
   serving,
 } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { otherMinorVersion, wouldEndUpgrade } from './etcd/cluster/versions.ts'
 import { mustBeReplaced } from './etcd/health/data.ts'
 import { isAllEmpty, lostData, recordBootstrap, uncheckedRepository } from './etcd/health/recovery.ts'
@@ -47,7 +48,8 @@ Writes the settings of each member, starts stopped members, and restarts members
 settings under etcd.config in the inventory. They are validated first, because etcd ignores unknown keys. etcd.style
 chooses where the settings go: etcd.yaml, variables in /etc/default/etcd, or flags in the unit.
 
-A new cluster starts with TLS and the certificates from 05-pki. All members start at the same time, because no member is
+A new cluster starts with TLS. If it has no certificates yet, this runbook first runs 05-pki. It also runs 00-preflight
+first, if the hosts lack their names or firewall rules. All members start at the same time, because no member is
 ready without quorum. Until all members are ready, a marker file next to each data directory lets an interrupted
 bootstrap resume.
 
@@ -60,7 +62,7 @@ missing DNS records, or creates the token. After the bootstrap, the cluster no l
 Running members restart one at a time, and each must be healthy before the next. The leader transfers leadership and
 restarts last. If etcd refuses a value, that member is rolled back and the run stops. Changed comments and bootstrap
 settings need no restart.`,
-    takes: ['allow-downtime', 'confirm-cluster'],
+    takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     options: {
       plaintext: 'start a new cluster without TLS',
       'new-cluster': 'bootstrap an empty cluster after all data was lost',
@@ -70,6 +72,7 @@ settings need no restart.`,
       'zx runbooks/04-cluster.ts              # apply them, one member at a time',
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS, as in the tutorial',
     ],
+    next: ['zx runbooks/05-pki.ts'],
     prepare: cluster => {
       readDiscoveryTls(cluster)
       requirePeerGuard(cluster)
@@ -80,6 +83,8 @@ settings need no restart.`,
     const settings = (member: Host) => memberSettings(member, { plaintext: options.own.has('plaintext') })
 
     await checkMembers(run)
+    if (await isNew(cluster)) await prepareHosts(run)
+    await checkSettings(run)
     if (cluster.etcd.discoveryTls)
       await ensure('Install the certificates for the discovery service', members, discoveryCertificates)
 
@@ -118,13 +123,11 @@ settings need no restart.`,
 )
 
 /** All checks come before the first write, because a reboot starts etcd with whatever is on the disk. */
-async function checkMembers(run: Run) {
+async function checkMembers(run: Run<'new-cluster'>) {
   const { cluster, options, check } = run
   const state = await inspect(cluster)
   const members = membersOf(state, run.members)
-  const plaintext = options.own.has('plaintext')
 
-  await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
   await check('Check that the members can run this version', otherMinorVersion(state))
   await check(
     'Check the members and their data',
@@ -136,10 +139,33 @@ async function checkMembers(run: Run) {
       !options.own.has('new-cluster') && uncheckedRepository(state),
       members.map(notReady),
       partialBootstrap(state, members),
-      missingCertificates(members, plaintext),
-      wrongDnsRecords(members, plaintext),
     ),
     conflictingSettings(members),
+  )
+}
+
+/** Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start. */
+async function prepareHosts(run: Run<'plaintext'>) {
+  if (run.isIncluded || run.options.own.has('plaintext')) return
+  if (!(await missingCertificates(await inspectMembers(run.members)))) return
+  await run.prepare(pki)
+  if ((await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) {
+    await run.report(notice('The hosts lack their names or firewall rules, so 00-preflight runs first.'))
+    await run.include(preflight)
+  }
+  await run.report(notice('The new cluster has no certificates yet, so 05-pki runs first.'))
+  await run.include(pki)
+}
+
+async function checkSettings(run: Run<'plaintext'>) {
+  const { cluster, options, check } = run
+  const state = await inspect(cluster)
+  const members = membersOf(state, run.members)
+  const plaintext = options.own.has('plaintext')
+
+  await check(
+    'Check the certificates and DNS records',
+    firstFailure(missingCertificates(members, plaintext), wrongDnsRecords(members, plaintext)),
   )
   await check('Check that the database fits the quota', quotaTooSmall(state))
   if (cluster.monitoring.from.length)
@@ -147,12 +173,13 @@ async function checkMembers(run: Run) {
 }
 
 /** With --new-cluster, an empty cluster can replace a cluster that lost all its data. */
-async function confirmDataLoss(run: Run) {
+async function confirmDataLoss(run: Run<'plaintext' | 'new-cluster'>) {
   const loss = run.options.own.has('new-cluster') && (await lostData(await inspect(run.cluster)))
   if (!loss) return
   await run.agreeByName(`The cluster ${run.cluster.name} has existed before: ${loss.details.because}.
 The new cluster has no keys, and its backups will replace the old backups on the members.`)
   await checkMembers(run)
+  await checkSettings(run)
 }
 
 /** The marker file lets systemd start an empty member. It holds the token of this bootstrap. */

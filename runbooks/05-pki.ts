@@ -10,14 +10,13 @@ import { copyPki, restoreMissingPki } from './etcd/backup/restic/pki.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles } from './etcd/clients/users.ts'
 import { inspect, inspectMember, serving } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
 import { balancerSsl } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { haproxyService, hasHaproxy } from './etcd/network/haproxy.ts'
 import { haproxySettings } from './etcd/network/haproxy-config.ts'
 import { CA_KINDS, caExists, caPaths, isManagedCa, isProvided } from './etcd/pki/ca.ts'
-import { ensureCa } from './etcd/pki/ca-lifecycle.ts'
+import { ensureCa, onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
 import { certificatesIn, day, daysLeft, inspectCertificate, sanValue } from './etcd/pki/certificate.ts'
 import {
   hasCertificates,
@@ -72,6 +71,7 @@ With pki.trustStore, the client CA is also added to the system trust store of ea
       'zx runbooks/05-pki.ts            # issue missing and expiring certificates',
       'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -text  # on a member',
     ],
+    next: ['zx runbooks/06-tls.ts'],
     prepare: async (cluster, options, prompts) => {
       await prepareCertificates(cluster, options, prompts)
       requirePeerGuard(cluster)
@@ -80,10 +80,6 @@ With pki.trustStore, the client CA is also added to the system trust store of ea
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
-    await check(
-      'Check that no other runbook is unfinished',
-      unfinishedRestore(await inspect(cluster), run.name),
-    )
     await restoreMissingPki(run)
     await check('Check which CAs the hosts trust', trustProblems(run))
     if (isProvided(cluster, 'client'))
@@ -144,7 +140,7 @@ etcdctls user add ${quote(name)} --no-password && etcdctls user grant-role ${quo
   })
 }
 
-async function createCas({ cluster, changeLocally }: Run) {
+async function createCas({ name, cluster, options, changeLocally, report }: Run) {
   const missing = CA_KINDS.filter(kind => !isProvided(cluster, kind) && !caExists(caPaths(cluster, kind)))
   if (!missing.length) return
   const unreachable = cluster.members.filter(member => member.unreachable)
@@ -159,6 +155,8 @@ async function createCas({ cluster, changeLocally }: Run) {
     for (const kind of missing) await ensureCa(cluster, kind, new Date())
   }
   await changeLocally(`Create the ${listed(missing)} CA in ${directory}`, create, { required: true })
+  // all.ts prints this at its end.
+  if (name !== 'all' && !options.dryRun) await report(onlyCopyOfKeys(cluster))
 }
 
 async function addCasToMembers(run: Run, members: Host[]) {

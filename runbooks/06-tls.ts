@@ -9,7 +9,6 @@ import { clientFolders, usesGateway } from './etcd/clients/access.ts'
 import { folderNames, updateFolders } from './etcd/clients/hand-out.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { wouldEndUpgrade } from './etcd/cluster/versions.ts'
 import { TLS_PHASES, type TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { pair } from './etcd/inventory/paths.ts'
@@ -51,13 +50,13 @@ endpoints and the admin certificate.`,
       'zx runbooks/06-tls.ts --dry-run  # show what would change',
       'zx runbooks/06-tls.ts            # migrate; clients must switch to https',
     ],
+    next: ['zx runbooks/07-haproxy.ts'],
     prepare: requirePeerGuard,
   },
   async run => {
     const { cluster, members, loadBalancers, check, ensure, rolling } = run
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that the members are ready for TLS', notReadyForTls(state))
     await check('Check that the database fits the quota', quotaTooSmall(state))
     await check('Check that a firewall protects the metrics port', unguardedMetricsPort(members))

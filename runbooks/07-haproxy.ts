@@ -10,7 +10,6 @@ import { waitFor } from '../lib/steps/wait.ts'
 import { listed, names } from '../lib/util/text.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { type ClusterState, inspect, serving } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { bracket, url } from './etcd/inventory/formats.ts'
 import {
   haproxyUnit,
@@ -60,6 +59,7 @@ virtualAddress, this runbook stops keepalived.`,
       "curl -s 'http://127.0.0.1:8404/;csv'  # on a load balancer: member states",
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
+    next: ['zx runbooks/08-backup.ts'],
     // Health checks verify the names in provided certificates.
     prepare: cluster => readProvided(cluster),
   },
@@ -74,7 +74,6 @@ virtualAddress, this runbook stops keepalived.`,
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     if (virtualIp) {
       await check(
         'Check that the virtual IP is free',

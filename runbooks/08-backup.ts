@@ -21,7 +21,7 @@ import { invalidSchedule } from './etcd/backup/schedule.ts'
 import { backupTimeout, renderProgram, renderService, renderTimer } from './etcd/backup/service.ts'
 import { backupRoom, noRoomForBackup, retentionTooLong } from './etcd/backup/space.ts'
 import { inspect, type Member, membersOf } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { reportDiagnosis } from './etcd/health/members.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import {
   backupDirectory,
@@ -80,7 +80,6 @@ A backup taken after an accident does not replace the good one. Each member keep
     const { cluster, members, options, check, ensure } = run
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that etcd is installed', membersOf(state, members).map(notInstalled))
     await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
     // Only warnings, because a full disk must not block new settings or the backups of other members.
@@ -104,8 +103,10 @@ A backup taken after an accident does not replace the good one. Each member keep
     ])
 
     if (!members.length) return
+    const isFirst = !(await newestBackupOf(members))
+    if (isFirst || options.own.has('now')) await reportDiagnosis(run)
     const savedOn = options.own.has('now') ? await backUpAndFetch(run, members) : undefined
-    if (!savedOn && !(await newestBackupOf(members))) await takeBackup(run, members)
+    if (isFirst && !savedOn) await takeBackup(run, members)
 
     // The copies come last, so a broken repository cannot prevent a local backup.
     if (cluster.backup.elsewhere) await copyElsewhere(run, cluster.backup.elsewhere, savedOn)

@@ -1,14 +1,14 @@
 import { type Problems, stopIf } from '../lib/errors/problem.ts'
 import type { Host } from '../lib/steps/host.ts'
-import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { RESTORE } from './etcd/backup/catalog.ts'
 import type { Snapshot } from './etcd/backup/snapshot.ts'
+import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { staleTokens } from './etcd/clients/patroni.ts'
-import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
+import { installedEtcd } from './etcd/install/release.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/service/marker.ts'
@@ -27,6 +27,7 @@ import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-s
 import { cancelGiveUp, giveUp } from './tasks/09-restore/give-up.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
+import type { RestoreRun } from './tasks/09-restore/options.ts'
 import { includedMembers, usesScratchEtcd, validateOptions } from './tasks/09-restore/options.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
@@ -40,12 +41,11 @@ import {
   stagedPaths,
   staging,
   suspectCopy,
-  uploadSnapshot,
 } from './tasks/09-restore/staging.ts'
 import { testNewCluster } from './tasks/09-restore/test-cluster.ts'
-import { installedEtcd, versionMismatch } from './tasks/09-restore/version.ts'
+import { versionMismatch } from './tasks/09-restore/version.ts'
 
-// The steps of --keys, --rehearse, --set-up, --give-up and --from-survivor are in the folder restore, next to this file.
+// The steps of --keys, --rehearse, --set-up, --give-up and --from-survivor are in tasks/09-restore.
 export default runbook(
   import.meta,
   {
@@ -99,6 +99,10 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
     ],
     wholeCluster: true,
+    ifUnfinished: options => {
+      if (options.own.get('snapshot') === 'list') return 'ignore'
+      return usesScratchEtcd(options) ? 'refuse' : undefined
+    },
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: async (cluster, options, prompts) => {
       validateOptions(cluster, options, prompts)
@@ -115,10 +119,6 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
     const { cluster, options, check } = run
     if (options.own.get('snapshot') === 'list') return listBackups(run, await latestBackup(cluster))
 
-    await check(
-      'Check that no other runbook is unfinished',
-      unfinishedRestore(await inspect(cluster), usesScratchEtcd(options) ? undefined : run.name),
-    )
     const prefix = options.own.get('keys')
     if (prefix) return restoreKeys(run, prefix)
     if (!options.own.has('give-up')) {
@@ -134,7 +134,7 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
   },
 )
 
-async function restore(run: Run) {
+async function restore(run: RestoreRun) {
   const { options, check, agreeByName } = run
   await reportDiagnosis(run)
   const snapshot = options.own.has('from-survivor')
@@ -162,7 +162,7 @@ async function restore(run: Run) {
 }
 
 /** The operator has already confirmed this restore. The snapshot file is needed only if a member lost its copy. */
-async function resume(run: Run, marker: RestoreMarker) {
+async function resume(run: RestoreRun, marker: RestoreMarker) {
   const snapshot = await findSnapshot(run)
   await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
   const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
@@ -172,7 +172,7 @@ async function resume(run: Run, marker: RestoreMarker) {
 }
 
 /** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
-async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot) {
+async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: Snapshot) {
   const { check, change } = run
   const members = membersIn(run, newCluster)
 
@@ -182,7 +182,7 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
   await change(
     'Copy the snapshot to the members',
     withoutCopy,
-    member => uploadSnapshot(member, snapshot!, run.emit),
+    member => uploadSnapshot(member, snapshot!, run.emit, staging(member)),
     slow(run.cluster),
   )
 
@@ -219,7 +219,7 @@ async function prepareData(run: Run, newCluster: NewCluster, snapshot?: Snapshot
 }
 
 /** Clients get no answer from the stop of the members until a majority has started. */
-async function switchData(run: Run, marker: RestoreMarker, notReady: () => Problems) {
+async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () => Problems) {
   const members = membersIn(run, marker.newCluster)
   const withOldData = await notYet('exchanged', members, marker.newCluster)
   const notStarted = await notYet('started', members, marker.newCluster)
@@ -244,7 +244,12 @@ async function switchData(run: Run, marker: RestoreMarker, notReady: () => Probl
   if (!run.options.dryRun) await run.report(staleTokens(members[0]!))
 }
 
-async function stopOldCluster(run: Run, members: Host[], marker: RestoreMarker, notReady: () => Problems) {
+async function stopOldCluster(
+  run: RestoreRun,
+  members: Host[],
+  marker: RestoreMarker,
+  notReady: () => Problems,
+) {
   const { change } = run
   const onFailure = {
     state: 'the old data is unchanged. Some members may be stopped',
@@ -271,7 +276,7 @@ const resumeOrGiveUp = ({ again }: RestoreMarker) => `fix the cause and resume:
 or go back to the previous data:
   zx runbooks/${again} --give-up`
 
-async function exchangeData({ change }: Run, members: Host[], marker: RestoreMarker) {
+async function exchangeData({ change }: RestoreRun, members: Host[], marker: RestoreMarker) {
   const onFailure = {
     state: 'all members are stopped. No data was deleted',
     next: resumeOrGiveUp(marker),
@@ -288,7 +293,11 @@ async function exchangeData({ change }: Run, members: Host[], marker: RestoreMar
   )
 }
 
-async function startNewCluster({ cluster, change, verify }: Run, members: Host[], marker: RestoreMarker) {
+async function startNewCluster(
+  { cluster, change, verify }: RestoreRun,
+  members: Host[],
+  marker: RestoreMarker,
+) {
   const onFailure = {
     state: 'the restored data is in place. Members that started keep running',
     next: `read the log on the host:

@@ -16,9 +16,9 @@ import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { isMixed, unfinishedUpgrade } from './etcd/cluster/versions.ts'
 import { notServing, raisedAlarms } from './etcd/cluster/writes.ts'
+import { reportDiagnosis } from './etcd/health/members.ts'
 import { minor, minorNumber } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { unguardedMetricsPort } from './etcd/network/firewall/firewall.ts'
@@ -80,7 +80,6 @@ code 5, so it never upgrades or rolls back a running member.`,
     const { cluster, members, options, check, ensure, include, report } = run
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await checkMembers(run, state)
     await check('Check that the settings fit the new version', state.members.map(incompatibleSetting))
     await check('Check that no alarm is raised', raisedAlarm(state))
@@ -102,7 +101,10 @@ code 5, so it never upgrades or rolls back a running member.`,
 
     await include(install, { minorUpgrade: true })
     await include(backup)
-    if (changesVersion) await takeBackup(run, oldest, { manual: true })
+    if (changesVersion) {
+      await reportDiagnosis(run)
+      await takeBackup(run, oldest, { manual: true })
+    }
 
     if (options.own.has('back')) await downgrade(run)
     else await upgrade(run)
@@ -118,7 +120,7 @@ code 5, so it never upgrades or rolls back a running member.`,
 )
 
 /** Runs again before members are chosen, because a member that went down meanwhile would be left out. */
-async function checkMembers({ options, check }: Run, state: ClusterState) {
+async function checkMembers({ options, check }: Run<'back'>, state: ClusterState) {
   const back = options.own.has('back')
   await check('Check that etcd supports this version change', unsupportedVersionChange(state, back))
   await check('Check that every member is healthy', unhealthyMembers(state))
@@ -138,7 +140,7 @@ async function checkCapacity({ check }: Run, state: ClusterState) {
   )
 }
 
-async function upgrade(run: Run) {
+async function upgrade(run: Run<'back' | 'canary'>) {
   const { cluster, members, rolling, agree } = run
   const { version } = cluster.etcd
   await writeRaftSnapshots(run)
@@ -165,7 +167,7 @@ async function upgrade(run: Run) {
   if (await hasMissedMembers(run, planned)) await upgrade(run)
 }
 
-async function downgrade(run: Run): Promise<void> {
+async function downgrade(run: Run<'back' | 'canary'>): Promise<void> {
   const { cluster, members, rolling } = run
 
   let state = await inspect(cluster)
@@ -222,13 +224,13 @@ function onOtherVersion(state: ClusterState): Member[] {
   )
 }
 
-function membersToChange({ options }: Run, state: ClusterState): Member[] {
+function membersToChange({ options }: Run<'canary'>, state: ClusterState): Member[] {
   if (!options.own.has('canary')) return onOtherVersion(state)
   return isMixed(state) ? [] : onOtherVersion(state).slice(0, 1)
 }
 
 /** A member was down when `planned` was chosen, and now serves with the other version. */
-async function hasMissedMembers(run: Run, planned: Host[]) {
+async function hasMissedMembers(run: Run<'canary'>, planned: Host[]) {
   return membersToChange(run, await inspect(run.cluster)).some(
     member => !planned.some(({ name }) => name === member.name),
   )
@@ -258,7 +260,7 @@ function guardedService(run: Run, verb: string): Service {
  * etcd 3.6 reads the membership from records that older releases update only with a raft snapshot (etcd #19557, #20967).
  * A quiet cluster may not have written one for years.
  */
-async function writeRaftSnapshots(run: Run) {
+async function writeRaftSnapshots(run: Run<'canary'>) {
   const { members, rolling, agree } = run
   const state = await inspect(run.cluster)
   // A killed upgrade may already have written the settings of the new version.

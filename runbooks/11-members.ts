@@ -21,8 +21,8 @@ import { renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
 import { unlistedMembers } from './etcd/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, leader, type Member, serving } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
+import { MIN_FREE } from './etcd/health/preflight/disks.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory } from './etcd/inventory/paths.ts'
@@ -32,7 +32,6 @@ import { recordSerials } from './etcd/pki/serial-record.ts'
 import { type Marker, markerOf, timestampOf, writeMarker } from './etcd/service/marker.ts'
 import { disableMember, enableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from './etcd/service/restart.ts'
-import { MIN_FREE } from './tasks/00-preflight/disks.ts'
 import {
   cannotJoin,
   joiningMembers,
@@ -104,7 +103,6 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
     const { cluster, options, check, connect, include } = run
 
     let state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check(
       'Check the name and version of the cluster',
       firstFailure(renamedCluster(state), severalClusters(state), otherMinorVersion(state)),
@@ -170,7 +168,7 @@ async function checkCapacity({ cluster, members, check }: Run) {
   )
 }
 
-async function checkClients({ cluster, options, check }: Run, leaving: Host[]) {
+async function checkClients({ cluster, options, check }: Run<'clients-updated'>, leaving: Host[]) {
   const isUpdated = options.own.has('clients-updated')
   await check('Check that every client keeps an endpoint', strandedClients(cluster, leaving, isUpdated))
   const state = await inspect(cluster)
@@ -280,7 +278,7 @@ async function finishJoin({ cluster, change }: Run, host: Host) {
   await change(`Resume the backups on ${host.name}`, [host], enable, { timeout, required })
 }
 
-async function removeMembers(run: Run, entries: ListedMember[], leaving: Host[]) {
+async function removeMembers(run: Run<'clients-updated'>, entries: ListedMember[], leaving: Host[]) {
   if (!entries.length) return
   await run.agreeByName(
     `${listed(entries.map(nameOrId))} will leave the cluster. The data is renamed, not deleted.`,

@@ -29,7 +29,6 @@ import {
   readUsersAndRoles,
 } from './etcd/clients/users.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { revokedFile } from './etcd/inventory/paths.ts'
 import { compareVersions } from './etcd/inventory/releases.ts'
@@ -87,7 +86,6 @@ A change of permissions does not affect an open watch until its client reconnect
     const { cluster, hosts, members, check, agree, changeLocally, ensure, rolling } = run
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check(
       'Check that members verify client certificates',
       membersOf(state, members).map(cannotVerifyClients),
@@ -152,7 +150,7 @@ A change of permissions does not affect an open watch until its client reconnect
   },
 )
 
-async function enableAuth(run: Run, member: Host, withPassword: ClientFolder[]) {
+async function enableAuth(run: Run<'clients-updated'>, member: Host, withPassword: ClientFolder[]) {
   const { cluster, options, check, agree, change, report } = run
   const lockout = () => wouldBeLockedOut(member, options.own.has('clients-updated'))
   const [clients, connected] = await Promise.all([detectClients(member), connectedClients(cluster)])

@@ -10,9 +10,9 @@ import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, type Member } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { corruptAlarm, isFull, notServing } from './etcd/cluster/writes.ts'
 import { comparableHashes } from './etcd/health/hashes.ts'
+import { installedEtcd } from './etcd/install/release.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory, ETCD_USER, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -20,7 +20,6 @@ import { endDrains, whileDrained } from './etcd/network/drain.ts'
 import { writeJson } from './etcd/service/marker.ts'
 import { leaderLast, transferLeadership, untilHealthy } from './etcd/service/restart.ts'
 import { cannotRestart, notConnected, quorumWouldBeLost } from './etcd/service/restart-checks.ts'
-import { installedEtcd } from './tasks/09-restore/version.ts'
 
 /** The result of a member's last defragmentation. It stays until the next reboot. */
 const RECORD = '/run/etcd-runbooks/defragmented'
@@ -63,7 +62,6 @@ It changes nothing while a member is down, joining or catching up.`,
     const oneMember = members.slice(0, 1)
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that there is no CORRUPT alarm', corruptAlarm(state, 'Not starting maintenance'))
     await check('Check that every member serves', state.members.map(notServing))
 

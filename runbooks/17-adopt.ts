@@ -16,7 +16,6 @@ import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { flagsIn, STYLES } from './etcd/config/styles.ts'
 import { recordBootstrap } from './etcd/health/recovery.ts'
 import { etcdBinaries } from './etcd/install/release.ts'
@@ -79,6 +78,7 @@ An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that
     options: { 'from ADDRESS': "only write an inventory for this member's cluster" },
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     wholeCluster: true,
+    ifUnfinished: ({ own }) => (own.has('from') ? 'ignore' : undefined),
     next: ({ own, hosts }) =>
       own.has('from')
         ? [`less ${hosts}`, 'zx runbooks/17-adopt.ts --dry-run']
@@ -96,7 +96,6 @@ An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that
     if (options.own.has('from')) return writeInventory(run)
 
     const state = await inspect(cluster)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check('Check that every member can be adopted', state.members.map(notAdoptable))
     await check('Check that the cluster matches the inventory', differsFromInventory(state))
     await check('Check for conflicting settings', conflictingSettings(state.members))

@@ -9,8 +9,7 @@ import type { DrainedWork } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { count, names } from '../lib/util/text.ts'
-import { inspect, inspectMember } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { inspectMember } from './etcd/cluster/state.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { haproxyUnit, keepalivedUnit, rebootMarker } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -72,12 +71,8 @@ After a complete run, the same command reboots all machines again, unless it has
     prepare: (_, options) => bootTimeout(options),
   },
   async run => {
-    const { cluster, options, check, change, report } = run
+    const { cluster, options, change, report } = run
 
-    await check(
-      'Check that no other runbook is unfinished',
-      unfinishedRestore(await inspect(cluster), run.name),
-    )
     const machines = await machinesInOrder(run.hosts)
 
     // An interrupted run may not have verified its last machine.
@@ -115,7 +110,7 @@ After a complete run, the same command reboots all machines again, unless it has
   },
 )
 
-function bootTimeout({ own }: Options) {
+function bootTimeout({ own }: Options<'boot-timeout'>) {
   return seconds(own.get('boot-timeout') ?? '15m', 'boot-timeout')
 }
 
@@ -134,7 +129,7 @@ async function findUpgrades({ options, change, report }: Run, machines: Host[]) 
   return hostsWhere(machines, async machine => (await pendingUpgrades(machine)).length)
 }
 
-async function checkAndAsk(run: Run, machines: Host[]) {
+async function checkAndAsk(run: Run<'upgrade'>, machines: Host[]) {
   const { options, check, report, agree } = run
   const etcd = etcdService(run)
   const members = machines.filter(({ role }) => role === 'member')
@@ -157,7 +152,7 @@ async function checkAndAsk(run: Run, machines: Host[]) {
   )
 }
 
-async function upgrade(run: Run, machine: Host) {
+async function upgrade(run: Run<'upgrade'>, machine: Host) {
   const { name } = machine
   const packages = await pendingUpgrades(machine)
   const notes = [
@@ -177,7 +172,7 @@ async function upgrade(run: Run, machine: Host) {
   )
 }
 
-async function reboot(run: Run, machine: Host) {
+async function reboot(run: Run<'upgrade' | 'boot-timeout'>, machine: Host) {
   const timeout = bootTimeout(run.options)
   const work = async () => {
     const oldBoot = await machine.text(BOOT_ID)
@@ -195,7 +190,7 @@ async function reboot(run: Run, machine: Host) {
 }
 
 /** Runs `work` while other machines serve the clients, then waits until this machine is healthy. */
-async function whileOutOfService(run: Run, machine: Host, work: () => Promise<unknown>) {
+async function whileOutOfService(run: Run<'upgrade'>, machine: Host, work: () => Promise<unknown>) {
   const { member, loadBalancer } = rolesOf(machine)
 
   // The question or the previous machine can take minutes.

@@ -20,20 +20,21 @@ import type { Manifest } from './etcd/backup/manifest.ts'
 import { backUpAndFetch } from './etcd/backup/save.ts'
 import { backupTimeout } from './etcd/backup/service.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
+import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { differentMembers } from './etcd/cluster/identity.ts'
 import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
-import { unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { reportDiagnosis } from './etcd/health/members.ts'
 import { removedCluster } from './etcd/health/recovery.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { firewallService, noFirewall } from './etcd/service/firewall.ts'
 import { type Marker, markerOf, timestampOf, writeJson } from './etcd/service/marker.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
-import { firewallService, noFirewall } from './tasks/00-preflight/firewall.ts'
-import { dataIsMountPoint } from './tasks/09-restore/checks.ts'
-import { leftOut } from './tasks/09-restore/options.ts'
 import { notGone, notThisMember, ofAnotherCluster } from './tasks/19-remove/checks.ts'
 import { noManagedFiles, ownDirectories, pathsIn } from './tasks/19-remove/files.ts'
 import { noManagedPackages, stoppedServices } from './tasks/19-remove/services.ts'
+
+type RemoveRun = Run<'without' | 'skip-backup'>
 
 const REQUIRED = { required: true }
 
@@ -66,7 +67,7 @@ To resume an interrupted removal, run this runbook again. Until then other runbo
     ],
     takes: ['confirm-cluster'],
     wholeCluster: true,
-    needs: ({ hosts, options }) => hosts.filter(({ name }) => !leftOut(options).includes(name)),
+    needs: ({ hosts, options }) => hosts.filter(({ name }) => !options.own.list('without').includes(name)),
   },
   async run => {
     const { cluster, options, check, change, ensure, rolling } = run
@@ -76,14 +77,13 @@ To resume an interrupted removal, run this runbook again. Until then other runbo
 
     const state = await inspect(cluster)
     const members = reachable(state.members)
-    await check('Check that no other runbook is unfinished', unfinishedRestore(state, run.name))
     await check(
       'Check that the hosts belong to this cluster',
       firstFailure(
         hosts.map(ofAnotherCluster),
         members.map(notThisMember),
         differentMembers(state),
-        leftOut(options).map(name => notGone(state, name)),
+        options.own.list('without').map(name => notGone(state, name)),
       ),
     )
     const machines = await hostsWhere(allMachines, hasSomethingToRemove)
@@ -96,7 +96,10 @@ To resume an interrupted removal, run this runbook again. Until then other runbo
     if (needsBackup && !interrupted)
       await check('Check that a last backup is possible', (await removedCluster(state)) ?? cannotBackUp(run))
     await confirm(run, machines)
-    if (needsBackup && !interrupted) await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
+    if (needsBackup && !interrupted) {
+      await reportDiagnosis(run)
+      await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
+    }
 
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
@@ -147,9 +150,9 @@ async function lastBackup(cluster: Cluster, onMembers: Backup[] = []) {
   return pickLatest(await inspect(cluster), [...fetched, ...onMembers])?.manifest
 }
 
-async function cannotBackUp({ cluster, options }: Run) {
+async function cannotBackUp({ cluster, options }: RemoveRun) {
   const member = await newestMember(cluster)
-  const without = leftOut(options).length ? ` --without ${leftOut(options)}` : ''
+  const without = options.own.list('without').length ? ` --without ${options.own.list('without')}` : ''
   const orSkip = `Or keep only the renamed data and the older backups:\nzx runbooks/19-remove.ts --skip-backup${without}`
   if (!member)
     return refused('No member can save a last backup', {
@@ -166,7 +169,7 @@ async function cannotBackUp({ cluster, options }: Run) {
     )
 }
 
-async function confirm({ cluster, options, report, agreeByName }: Run, machines: Host[]) {
+async function confirm({ cluster, options, report, agreeByName }: RemoveRun, machines: Host[]) {
   const connected = await connectedClients(cluster)
   const users = Object.keys(cluster.access ?? {})
   await report(
@@ -179,7 +182,7 @@ The data directories are renamed, and the backups stay.`)
 }
 
 /** A member without quorum accepts no writes, but it can still save a snapshot. */
-async function stopCluster(run: Run, needsBackup: boolean) {
+async function stopCluster(run: RemoveRun, needsBackup: boolean) {
   const { cluster, change } = run
   const stop = (member: Host) => member.change`
     disable_unit ${paths.UNIT}
@@ -201,7 +204,7 @@ async function stopCluster(run: Run, needsBackup: boolean) {
 }
 
 /** A failure is only a warning, because the member and this machine have the backup. */
-async function copyElsewhere({ cluster, change, report }: Run, member: Host) {
+async function copyElsewhere({ cluster, change, report }: RemoveRun, member: Host) {
   const timeout = backupTimeout(cluster)
   const copy = async () => {
     const output = await member.change({ timeout, nothrow: true })`run_backup ${paths.copyService}`
@@ -212,7 +215,7 @@ async function copyElsewhere({ cluster, change, report }: Run, member: Host) {
   await change('Try to copy the last backup to restic', [member], copy, { timeout })
 }
 
-async function renameData({ members, change }: Run, timestamp: string) {
+async function renameData({ members, change }: RemoveRun, timestamp: string) {
   const withData = (await inspectMembers(members)).filter(member => member.hasData || member.hasWal)
   const renamed = (path: string) => `${path}.removed-${timestamp}`
   const rename = (host: Host) => host.change`
@@ -225,7 +228,7 @@ async function renameData({ members, change }: Run, timestamp: string) {
 }
 
 /** The next system user can get the same ID, and must not be able to read the data. So root takes over the files first. */
-async function removeUser({ cluster, change }: Run, machines: Host[]) {
+async function removeUser({ cluster, change }: RemoveRun, machines: Host[]) {
   const otherUnits = [paths.removalGuardFile, `${paths.unitFile}.before`, `/lib/systemd/system/${paths.UNIT}`]
   const hasUnusedUser = async (host: Host) =>
     (await host.output('getent passwd etcd'))?.includes(MANAGED) &&
@@ -253,7 +256,7 @@ async function keptOn(member: Host) {
   return (await member.file(backups)) ? [...rows, [member.name, 'backups', backups]] : rows
 }
 
-async function showWhatStays({ cluster, hosts, members, options, table, report }: Run) {
+async function showWhatStays({ cluster, hosts, members, options, table, report }: RemoveRun) {
   const rows = (await onAll(reachable(members), keptOn)).flat()
   if (localBackups(cluster).length) rows.push(['here', 'backups', relative('.', cluster.backup.fetchTo)])
   if (rows.length) table({ columns: ['host', 'keeps', 'path'], rows })

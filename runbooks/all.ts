@@ -17,7 +17,7 @@ import { refusesWrites } from './etcd/cluster/writes.ts'
 import { removedCluster } from './etcd/health/recovery.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { CA_KINDS, isManagedCa } from './etcd/pki/ca.ts'
+import { onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
 import { advertisedAddresses } from './etcd/pki/host-certificates.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
@@ -44,13 +44,13 @@ It also updates existing client folders, and names the folders to hand out again
     },
     takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     wholeCluster: true,
+    prefetch: ({ cluster }) => prefetch(cluster),
     includes: [preflight, install, unit, datadir, pki, startCluster, tls, haproxy, backup],
     next: ['zx runbooks/status.ts', 'sudo -i etcdctl member list   # on a member', 'docs/onboarding.md'],
   },
   async run => {
     const { cluster, options, include, check, report, summary } = run
 
-    await prefetch(cluster)
     const isNew = !(await inspect(cluster)).members.some(isEstablished)
     if (!options.own.has('new-cluster')) await stopIf(removedCluster(await inspect(cluster)))
 
@@ -84,9 +84,7 @@ async function addressesInUse({ members }: Cluster) {
 function firstSteps(cluster: Cluster) {
   const { members, loadBalancers } = endpointsOf(cluster)
   return [
-    !cluster.backup.elsewhere?.pki &&
-      CA_KINDS.some(kind => isManagedCa(cluster, kind)) &&
-      notice(`Back up ${cluster.pki.directory} now. It has the only copy of the CA keys.`),
+    onlyCopyOfKeys(cluster),
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}
 Each client needs a certificate. List the clients under access in the inventory, then run:
 zx runbooks/13-client-access.ts`),

@@ -39,14 +39,15 @@ const SHORT: Record<string, string> = { 'dry-run': 'n', yes: 'y', verbose: 'v', 
 export const optionLabel = (option: string): string =>
   `${SHORT[option] ? `-${SHORT[option]}, ` : ''}--${option}`
 
-type Name<Option> = Option extends `${infer Word} ${string}` ? Word : Option
+/** `snapshot` for `snapshot FILE`. */
+export type Name<Option> = Option extends `${infer Word} ${string}` ? Word : Option
 export type Common = Name<keyof typeof COMMON>
 const nameOf = (option: string): string => option.split(' ')[0]!
 
 /** The part of a runbook's definition that decides which options it takes. */
-export type OptionSpec = {
+export type OptionSpec<Declared extends string = string> = {
   /** Its own options: `{ now: 'take a backup now', 'snapshot FILE': 'restore this file' }`. `[VALUE]` is optional. */
-  options?: Record<string, string>
+  options?: Record<Declared, string>
   /** Common options that only some runbooks take. See `unsupportedOptions`. */
   takes?: Common[]
   /** It needs every host, so --limit is refused. */
@@ -94,6 +95,20 @@ export const seconds = (text: string, option = 'wait'): number => {
 export const infoOption = (words: string[]): Common | undefined => {
   if (words.some(word => /^(--help|-[nyvq]*h[nyvq]*)(?![a-z])/.test(word))) return 'help'
   return minimist(words).version === true ? 'version' : undefined
+}
+
+/** The options that a runbook declares itself. Any other name does not compile. */
+type OwnOptions<Own extends string> = {
+  has: (name: Own) => boolean
+  get: (name: Own) => string | undefined
+  /** The words of a value such as `etcd2,etcd3`. Empty without the option. */
+  list: (name: Own) => string[]
+}
+
+const ownOptions = (declared: string[], parsed: minimist.ParsedArgs): OwnOptions<string> => {
+  const has = (name: string) => declared.includes(name) && ![undefined, false].includes(parsed[name])
+  const get = (name: string) => (has(name) ? String(parsed[name]) : undefined)
+  return { has, get, list: name => get(name)?.match(/[^\s,]+/g) ?? [] }
 }
 
 /** Parses the command-line arguments. @throws Problem exit 2, with the most similar valid option */
@@ -171,14 +186,11 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
     adopt: flag('adopt'),
     sudoPasswordFd: descriptor('sudo-password-fd'),
     pkiPassphraseFd: descriptor('pki-passphrase-fd'),
-    /** The runbook's own options that were given, with their values. */
-    own: new Map(
-      Object.keys(runbook.options ?? {})
-        .map(nameOf)
-        .filter(name => ![undefined, false].includes(parsed[name]))
-        .map(name => [name, String(parsed[name])]),
-    ),
+    own: ownOptions(Object.keys(runbook.options ?? {}).map(nameOf), parsed),
   }
 }
-/** The parsed command line. */
-export type Options = ReturnType<typeof parseOptions>
+
+/** The parsed command line. `Own` has the names of the runbook's own options that the reader needs. */
+export type Options<Own extends string = never> = Omit<ReturnType<typeof parseOptions>, 'own'> & {
+  own: OwnOptions<Own>
+}

@@ -1,7 +1,6 @@
 # shellcheck shell=sh
 # Changes files, users and units. After a kill, each function leaves the old or the new state, never a mix. Uploads
 # are in $SESSION.
-set -eu
 
 die() {
   printf '%s\n' "$*" >&2

@@ -1,11 +1,12 @@
 # shellcheck shell=sh
 # Waits for units and commands. The timeout of the script ends each wait.
 # After wait_ready, every later wait of the script also ends when that unit fails.
+# Each wait also calls the function that $while_waiting names.
 
 pause() { # SECONDS: the echo fails once the connection is gone, which ends the script and frees the lock
   echo
   [ -z "${ready_unit-}" ] || is_still_up || unit_failed "$ready_unit"
-  [ -z "${startup_unit-}" ] || check_startup
+  [ -z "${while_waiting-}" ] || "$while_waiting"
   # Without the trap, a timeout would print only "Terminated".
   (trap '' TERM && exec sleep "$1")
 }
@@ -55,8 +56,7 @@ is_still_up() { # whether the unit of the last wait_ready has run since then
   ! has_failed "$ready_restarts"
 }
 
-wait_ready() { # UNIT [METRICS_PORT [IDLE_SECONDS]]: until it is active; etcd reports READY=1 once it has joined with quorum
-  [ $# = 1 ] || watch_startup "$@"
+wait_ready() { # UNIT: until it is active
   ready_unit=''
   awaiting "$1 is ready"
   while read_unit_state "$1"; do
@@ -68,13 +68,6 @@ wait_ready() { # UNIT [METRICS_PORT [IDLE_SECONDS]]: until it is active; etcd re
     pause 0.2 # faster polling would slow down the start
   done
   ready_unit=$1 ready_restarts=$restarts
-  trap - TERM
-}
-
-until_answering() { # UNIT METRICS_PORT: until etcd answers its peers, or has failed; it opens this port last
-  watch_startup "$@"
-  awaiting "$1 answers its peers"
-  until listening "$2" || { read_unit_state "$1" && has_failed; }; do pause 0.1; done
   trap - TERM
 }
 

@@ -10,9 +10,9 @@ import type { Progress } from './progress.ts'
 
 /** The operator's side of a run. */
 export type Terminal = {
-  options: Options
+  options: Options<string>
   emit: Emit
-  prompts: Pick<Prompter, 'agree' | 'before' | 'typed'>
+  prompts: Prompter
   interrupts: Pick<Interrupts, 'checkpoint' | 'busy'>
   ctrlC?: AbortSignal
 }

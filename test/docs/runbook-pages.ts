@@ -66,10 +66,5 @@ const pages = (books: Runbook[]): Map<string, string> =>
     }),
   )
 
-/** Puts the runbooks that all.ts includes first, in its order: 04 needs 05. */
-const inSetupOrder = (books: Runbook[]): Runbook[] => [
-  ...new Set([...books.find(({ name }) => name === 'all')!.includes!, ...books]),
-]
-
 /** The pages as they should be now. */
-export const collectPages = async (): Promise<Map<string, string>> => pages(inSetupOrder(await runbooks()))
+export const collectPages = async (): Promise<Map<string, string>> => pages(await runbooks())

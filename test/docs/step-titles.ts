@@ -20,7 +20,7 @@ export const stepTitles = (runbook: URL): string[] => {
   const visited = new Set<string>()
   const titlesIn = (name: string, caller: URL): string[] => {
     const found = declarationOf(name, caller)
-    if (!found || visited.has(found.text) || !/\b[Rr]un\b|^export default/.test(found.text)) return []
+    if (!found || visited.has(found.text) || !/(\br|R)un\b|^export default/.test(found.text)) return []
     visited.add(found.text)
     return [...found.text.matchAll(TOKEN)].flatMap(([, title, included, called]) => {
       if (title) return title.slice(1, -1).replace(/\$\{[^}]*\}/g, '…')

@@ -20,8 +20,8 @@ teardown_file() {
   run -0 runbook 02-unit
   [[ $output == *'the flags depend on the certificates, so 04-cluster writes the unit'* ]]
   run ! on etcd1 test -e /etc/systemd/system/etcd.service
-  run -5 runbook 04-cluster
-  [[ $output == *'etcd1 has no certificates yet'*'zx runbooks/05-pki.ts '*'first'* ]]
+  run -10 runbook 04-cluster --dry-run
+  [[ $output == *'no certificates yet, so 05-pki runs first'* ]]
   runbook all --yes
   on etcd1 systemctl is-enabled etcd
   on etcd1 grep -x -- '  --name=etcd1 \\' /etc/systemd/system/etcd.service

@@ -39,10 +39,9 @@ setup() {
   [ "$(on etcd2 stat -c '%U %a' /var/lib/etcd/etcd2.etcd)" = 'etcd 700' ]
 }
 
-@test '04 refuses to start without certificates, and prints the alternatives' {
-  run -5 runbook 04-cluster
-  [[ $output == *'etcd1 has no certificates yet'* ]]
-  [[ $output == *"zx runbooks/05-pki.ts --hosts $INVENTORY"*"first"*"04-cluster.ts --hosts $INVENTORY --plaintext"* ]]
+@test 'a dry run of 04 plans the certificates first, and writes nothing' {
+  run -10 runbook 04-cluster --dry-run
+  [[ $output == *'no certificates yet, so 05-pki runs first'*'Create the client and peer CA'*'Start etcd'* ]]
   run ! on etcd1 test -e /etc/etcd/etcd.yaml
 }
 

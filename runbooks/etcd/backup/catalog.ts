@@ -1,16 +1,12 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { refused } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { count } from '../../../lib/util/text.ts'
-import { restoreCommand } from '../../tasks/09-restore/options.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
-import { type ClusterState, inspect, inspectMember, leader, serving } from '../cluster/state.ts'
+import { type ClusterState, inspect, inspectMember, leader } from '../cluster/state.ts'
 import { backupsOn, type Manifest, newestFirst, parseManifest } from './manifest.ts'
-import { copiesElsewhere } from './restic/copies.ts'
 import type { Snapshot } from './snapshot.ts'
 
 // Finds the backups of a cluster, picks the latest, and compares backups with the running cluster.
@@ -65,7 +61,8 @@ export const currentContent = async (cluster: Cluster): Promise<Content> => {
   return { revision, keys: attempt(() => JSON.parse(response ?? '').count ?? 0) }
 }
 
-const highestFirst = (a: Manifest, b: Manifest) => b.revision - a.revision || newestFirst(a, b)
+/** Sorts backups by revision, then by time. */
+export const highestFirst = (a: Manifest, b: Manifest) => b.revision - a.revision || newestFirst(a, b)
 
 /**
  * The highest revision of the current cluster. Time cannot decide, because a partitioned member keeps saving old data.
@@ -100,40 +97,4 @@ export const difference = (snapshot: Content, now: Content): string => {
     ...change('revision', snapshot.revision, now.revision),
   ]
   return changes.join(', ') || 'unknown'
-}
-
-/** Refuses `latest` when another backup is probably the right one. Only the operator can decide that. */
-export const doubtAboutLatest = async (run: Run, latest: Manifest) => {
-  const { cluster } = run
-  const refuse = (message: string, other: Manifest) =>
-    refused(message, {
-      because: `${latest.file} has ${describeContent(latest)}. ${other.file} has ${describeContent(other)}`,
-      next: `Compare the backups, then restore one by its name:\n${RESTORE} list\nzx runbooks/${restoreCommand(run, ['--snapshot', other.file])}`,
-    })
-  const local = localBackups(cluster)
-  const copies = (await copiesElsewhere(cluster)).copies.map(({ manifest }) => manifest)
-  const all = [
-    ...(await memberBackups(cluster)).map(({ manifest }) => manifest),
-    ...local,
-    ...copies,
-  ].toSorted(highestFirst)
-  const { keys = Number.POSITIVE_INFINITY, revision, clusterId } = latest
-  // If the restore would change nothing, one missing key is suspicious. Otherwise half of the keys are.
-  const changesNothing =
-    serving(await inspect(cluster)).length > 0 && (await currentContent(cluster)).revision === revision
-  const fuller = all.find(
-    other =>
-      (other.clusterId === clusterId ? other.revision < revision : keys === 0) &&
-      (other.keys ?? 0) > (changesNothing ? keys : 2 * keys),
-  )
-  if (fuller) return refuse('The latest backup was taken after keys were deleted', fuller)
-  const higher = all.find(
-    other =>
-      (local.includes(other) || copies.includes(other)) &&
-      other.clusterId === clusterId &&
-      other.revision > revision,
-  )
-  if (!higher) return
-  const place = local.includes(higher) ? 'This machine' : 'The restic repository'
-  return refuse(`${place} has a backup with a higher revision than the members have`, higher)
 }

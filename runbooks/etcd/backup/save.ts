@@ -3,7 +3,6 @@ import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { readQuorum } from '../cluster/quorum.ts'
 import { inspect, membersOf } from '../cluster/state.ts'
-import { reportDiagnosis } from '../health/members.ts'
 import { dataTimeout } from '../inventory/data-timeout.ts'
 import { backupDirectory, backupService } from '../inventory/paths.ts'
 import { fetchBackup } from './fetch.ts'
@@ -16,7 +15,6 @@ import { noRoomForBackup } from './space.ts'
  * The newest `manual` backup always stays. Later steps rely on such a backup, so --confirm cannot skip it.
  */
 export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {}): Promise<Host> => {
-  await reportDiagnosis(run)
   const state = await inspect(run.cluster)
   const candidates = membersOf(state, hosts)
   const full = await hostsWhere(candidates, member => noRoomForBackup(member))

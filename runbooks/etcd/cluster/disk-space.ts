@@ -86,3 +86,10 @@ zx runbooks/08-backup.ts`,
   }
   return (data && refuse(data, size + WAL_FILES)) ?? (wal && refuse(wal, WAL_FILES))
 }
+
+/** The data directory cannot be renamed. */
+export const dataIsMountPoint = async (host: Host) =>
+  (await host.output(sh`mountpoint -q ${dataDirectory(host.cluster, host)}`)) !== undefined &&
+  refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
+    next: 'mount the disk one directory higher, at etcd.dataBase of the inventory',
+  })

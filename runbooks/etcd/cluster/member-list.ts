@@ -3,6 +3,7 @@ import type { HostSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import type { ClusterState, Member } from './state.ts'
+import { serving } from './state.ts'
 
 // Matches etcd's member list with the hosts of the inventory.
 
@@ -42,3 +43,7 @@ export const hostAt = (
   const machine = `${address}:${like.ssh.port ?? 22}`
   return { ...like, name, address, peerAddress: address, machine, ssh: { ...like.ssh, host: address } }
 }
+
+/** Whether any serving member has a connection to this member. */
+export const isConnected = (state: ClusterState, { id }: ListedMember): boolean =>
+  serving(state).some(member => member.status!.links.includes(id))

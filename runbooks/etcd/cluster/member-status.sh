@@ -60,3 +60,21 @@ probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...
   esac
   echo "$verdict"
 }
+
+# etcd opens its metrics port after its database. It reports READY=1 after it has caught up with the leader.
+startup_task() { # UNIT METRICS_PORT: prints the work of a starting etcd. Prints nothing if etcd only waits, or is not starting
+  read_unit_state "$1"
+  case ${state-} in *' SubState=start'*) ;; *) return 0 ;; esac
+  page=$(metrics "$2" '/^etcd_/p' 2>/dev/null) || {
+    echo 'loading its database'
+    return
+  }
+  printf '%s\n' "$page" | awk '
+    /^etcd_(network_snapshot_receive_inflights|server_snapshot_apply_in_progress)_total/ { snapshots += $2 }
+    /^etcd_server_proposals_committed_total / { behind += $2 }
+    /^etcd_server_proposals_applied_total / { behind -= $2 }
+    END {
+      if (snapshots > 0) print "receiving a snapshot from the leader"
+      else if (behind > 0) print "applying its raft log"
+    }'
+}

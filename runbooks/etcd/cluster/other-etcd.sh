@@ -33,3 +33,11 @@ find_etcd_data() ( # DATA_BASE: prints the directories, their members and versio
   setting_in key-file "$@" | sed -n '1s/^/tls --key=/p'
   ! find_etcdctl || echo "etcdctl $etcdctl"
 )
+
+describe_process() { # UNIT: fails unless the unit's main process is etcd
+  proc=/proc/$(systemctl show -p MainPID --value "$1")
+  grep -qx etcd "$proc/comm" || return
+  printf 'user %s\nbinary %s\ncwd %s\n' "$(stat -c %U "$proc")" "$(readlink "$proc/exe")" "$(readlink "$proc/cwd")"
+  tr '\0' '\n' <"$proc/cmdline" | sed 's/^/argument /'
+  tr '\0' '\n' <"$proc/environ" | sed -n 's/^ETCD_/variable &/p'
+}

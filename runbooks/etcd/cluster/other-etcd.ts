@@ -5,9 +5,9 @@ import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
-import { runsWithoutData } from '../health/data.ts'
 import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import type { Member } from './state.ts'
+import { runsWithoutData } from './state.ts'
 
 // Checks for the data and processes of an etcd that these runbooks did not set up.
 

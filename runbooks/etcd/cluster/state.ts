@@ -4,10 +4,11 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { type Flags, type TlsPhase, tlsPhaseOf } from '../config/etcd-yaml.ts'
+import { type Flags, TLS_PHASES, type TlsPhase, tlsPhaseOf } from '../config/etcd-yaml.ts'
 import { flagsIn, styleIn } from '../config/styles.ts'
 import type { EtcdStyle } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
+import { dataDirectory } from '../inventory/paths.ts'
 import { type MemberList, readMemberList } from './etcdctl-json.ts'
 import { type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
@@ -167,3 +168,16 @@ export const isEstablished = (member: Member): boolean =>
 /** The work of an etcd that is still starting, such as `loading its database`. Undefined if etcd only waits, or is not starting. */
 export const startupTask = async ({ output, cluster }: Host): Promise<string | undefined> =>
   (await output(sh`startup_task ${paths.UNIT} ${cluster.etcd.metricsPort}`)) || undefined
+
+/** The data directory was deleted while etcd runs. etcd serves from its open files for a while. */
+export const runsWithoutData = (member: Member): boolean =>
+  !member.hasData &&
+  member.isActive &&
+  member.settings?.['data-dir'] === dataDirectory(member.cluster, member) &&
+  member.hasManagedUnit
+
+/** The member's current phase, so that only 06-tls changes it. A new member gets the latest phase of its peers. */
+export const tlsPhaseFor = ({ tlsPhase, cluster }: Member, plaintext = false): TlsPhase =>
+  tlsPhase ??
+  TLS_PHASES.findLast(phase => cluster.members.some(peer => peer.tlsPhase === phase)) ??
+  (plaintext ? 'plain' : 'tls')

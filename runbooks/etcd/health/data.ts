@@ -1,7 +1,7 @@
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { type ClusterState, leader, type Member, quorum, serving } from '../cluster/state.ts'
+import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
 
@@ -60,13 +60,6 @@ export const survivorsOf = ({ members }: ClusterState): Promise<Member[]> =>
     members,
     async member => member.hasData && (await lastDataFault(member)) !== 'a corrupt database',
   )
-
-/** The data directory was deleted while etcd runs. etcd serves from its open files for a while. */
-export const runsWithoutData = (member: Member): boolean =>
-  !member.hasData &&
-  member.isActive &&
-  member.settings?.['data-dir'] === dataDirectory(member.cluster, member) &&
-  member.hasManagedUnit
 
 /** A majority was set back in time and has elected a leader. Only this member has the lost writes. */
 export const isAheadOfLeader = async (member: Member): Promise<boolean> => {

@@ -25,7 +25,7 @@ const readHealthPage = async ({ output, address, cluster: { etcd } }: Host): Pro
 }
 
 const readLastError = async (host: Host): Promise<string | undefined> =>
-  (await host.output(sh`last_errors ${paths.UNIT}`))?.split('\n').at(-1) || undefined
+  (await host.output(sh`last_etcd_errors ${paths.UNIT}`))?.split('\n').at(-1) || undefined
 
 /** `unknown`: etcd runs, but etcdctl cannot query it. A health page or a TLS error proves that it runs. */
 const roleOf = (status?: EndpointStatus, healthy?: boolean, error = '') => {

@@ -10,11 +10,10 @@ import { names } from '../../../lib/util/text.ts'
 import { localBackups, pickLatest } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { listEntry } from '../cluster/member-list.ts'
-import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
+import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
-import { tlsPhaseFor } from '../service/settings.ts'
 import { dataFault, survivorsOf } from './data.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { usage } from '../../../lib/errors/problem.ts'
 import { directory } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
@@ -7,8 +7,10 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
+import { inspectMember } from '../cluster/state.ts'
+import { commandOf } from '../config/formats.ts'
 import type { Architecture, ClusterSpec } from '../inventory/cluster.ts'
-import { binary, releaseDirectory } from '../inventory/paths.ts'
+import { binary, releaseDirectory, unitFile } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
 import { archiveName, expectedSha256 } from './checksums.ts'
 import { BINARIES, matchesManifest } from './manifest.ts'
@@ -80,4 +82,15 @@ export const requireArchive = (cluster: ClusterSpec): void => {
     return from === 'push' ? localArchive(cluster, architecture) : sha256
   }
   if (!Object.values(ARCHITECTURES).some(one => attempt(() => requireFor(one)))) requireFor('amd64')
+}
+
+/** The etcd that the member's unit starts, or else the inventory's. In 3.4, `etcdutl` is the path of etcdctl. */
+export const installedEtcd = async (host: Host) => {
+  const { settingsTexts } = await inspectMember(host)
+  const [path = binary(host.cluster, 'etcd')] = commandOf(settingsTexts[unitFile] ?? '')
+  const version =
+    /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1] ??
+    /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1] ??
+    host.cluster.etcd.version
+  return { path, version, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
 }

@@ -19,7 +19,7 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
     console.log(info === 'help' ? help(runbook) : version())
     return EXIT.done
   }
-  let options: Options | undefined
+  let options: Options<string> | undefined
   try {
     options = parseOptions(words, runbook)
     const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)

@@ -1,9 +1,10 @@
 import { createPublicKey, type X509Certificate } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
-import { failed, Problem } from '../../../lib/errors/problem.ts'
+import { failed, notice, Problem } from '../../../lib/errors/problem.ts'
 import { backupPath, replaceFile, sync, writeOnce } from '../../../lib/resources/local-files.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import {
+  CA_KINDS,
   type Ca,
   type CaKind,
   caExists,
@@ -119,3 +120,9 @@ export const removeOldCa = (cluster: ClusterSpec, kind: CaKind): void => {
   if (kind === 'peer') rmSync(crossSignedPath(files), { force: true })
   replaceFile(files.certificate, loadCa(files, new Date()).certificate, 0o644)
 }
+
+/** The advice to back up new CA keys, unless the runbooks copy them to restic. */
+export const onlyCopyOfKeys = (cluster: ClusterSpec) =>
+  !cluster.backup.elsewhere?.pki &&
+  CA_KINDS.some(kind => isManagedCa(cluster, kind)) &&
+  notice(`Back up ${cluster.pki.directory} now. It has the only copy of the CA keys.`)

@@ -7,12 +7,12 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { hostIn } from '../cluster/member-list.ts'
 import type { Member } from '../cluster/state.ts'
+import { tlsPhaseFor } from '../cluster/state.ts'
 import { clientScheme, peerScheme, type TlsPhase } from '../config/etcd-yaml.ts'
 import { type ClusterSpec, srvTarget } from '../inventory/cluster.ts'
 import type { Scheme } from '../inventory/formats.ts'
 import { binary, pair } from '../inventory/paths.ts'
 import { covers } from '../pki/certificate.ts'
-import { tlsPhaseFor } from './settings.ts'
 
 // Checks the records for DNS discovery (etcd docs, "Clustering"). With a missing or extra record, etcd would wait silently.
 

@@ -1,9 +1,10 @@
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Member } from '../cluster/state.ts'
+import { tlsPhaseFor } from '../cluster/state.ts'
 import { ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
-import { etcdUser, tlsPhaseFor } from './settings.ts'
+import { etcdUser } from './settings.ts'
 
 /** What a member needs before it can start, and the runbook that provides it. */
 export const missingPrerequisite = async (
@@ -41,9 +42,7 @@ export const missingCertificates = async (
   const [first] = await hostsWhere(secure, async member => !(await hasCertificates(member)))
   if (!first) return
   return refused(`${first.name} has no certificates yet`, {
-    because: 'members use TLS by default',
-    next: `zx runbooks/05-pki.ts   # run this first
-or start without TLS, and migrate later with 06-tls:
-zx runbooks/04-cluster.ts --plaintext`,
+    because: 'the cluster uses TLS',
+    next: 'issue them, then run the same command again:\nzx runbooks/05-pki.ts',
   })
 }

@@ -5,8 +5,8 @@ import { user } from '../../../lib/resources/users.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { bootstrapToken } from '../cluster/bootstrap-token.ts'
-import { inspectMember, isEstablished, type Member } from '../cluster/state.ts'
-import { type Settings, TLS_PHASES, type TlsPhase } from '../config/etcd-yaml.ts'
+import { inspectMember, isEstablished, type Member, tlsPhaseFor } from '../cluster/state.ts'
+import type { Settings, TlsPhase } from '../config/etcd-yaml.ts'
 import { STYLES } from '../config/styles.ts'
 import { effectiveUnit, renderUnit } from '../config/unit.ts'
 import { renderWrapper } from '../install/etcdctl-wrapper.ts'
@@ -31,12 +31,6 @@ export const dataDirectories = (host: Host): Resource[] => {
     directory(path, { owner: ETCD_USER, mode: '0700' }),
   )
 }
-
-/** The member's current phase, so that only 06-tls changes it. A new member gets the latest phase of its peers. */
-export const tlsPhaseFor = ({ tlsPhase, cluster }: Member, plaintext = false): TlsPhase =>
-  tlsPhase ??
-  TLS_PHASES.findLast(phase => cluster.members.some(peer => peer.tlsPhase === phase)) ??
-  (plaintext ? 'plain' : 'tls')
 
 /** The file with a member's settings, which is the unit in style `flags`. `joining` replaces `initial-cluster`. */
 export const settingsFiles = (

@@ -2,11 +2,11 @@ import { allProblems, refused } from '../../../lib/errors/problem.ts'
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { databaseFileSize, inventoryQuota, overQuota, quotaIn, quotaValue } from '../../etcd/cluster/quota.ts'
 import { inspectMember, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
+import type { RestoreRun } from './options.ts'
 import { includedMembers } from './options.ts'
 import { staging } from './staging.ts'
 
@@ -18,7 +18,7 @@ const QUOTA_SETTING = /^([^#\n]*quota[-_]backend[-_]bytes(?:: |="?))\d+/im
 
 /** The step that checks the quota and the disks. Each form of a restore runs it before its first change. */
 export const checkCapacity = async (
-  run: Run,
+  run: RestoreRun,
   snapshot: Expected,
   hosts = includedMembers(run),
 ): Promise<void> => {

@@ -1,25 +1,26 @@
 import { failed, firstFailure, refused } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
-import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
+import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
 import { otherEtcdData } from '../../etcd/cluster/other-etcd.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
+import { installedEtcd } from '../../etcd/install/release.ts'
 import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeout.ts'
-import { dataDirectory } from '../../etcd/inventory/paths.ts'
 import { markerOf, type NewCluster } from '../../etcd/service/marker.ts'
 import { missingCertificates, missingPrerequisite } from '../../etcd/service/prerequisites.ts'
 import { neededBump } from './new-cluster.ts'
-import { includedMembers, leftOut, restoreCommand, wantsLatest } from './options.ts'
+import type { RestoreRun } from './options.ts'
+import { includedMembers, restoreCommand, wantsLatest } from './options.ts'
 import { membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
-import { installedEtcd } from './version.ts'
 
 /** A restore needs every reachable member, everything that etcd needs to start, and data that can be renamed. */
-export const cannotRestore = async (run: Run) => {
-  const skipped = reachable(run.cluster.members).find(({ name }) => leftOut(run.options).includes(name))
+export const cannotRestore = async (run: RestoreRun) => {
+  const skipped = reachable(run.cluster.members).find(({ name }) =>
+    run.options.own.list('without').includes(name),
+  )
   if (skipped)
     return refused(`${skipped.name} is reachable, so it must be restored too`, {
       because: 'it would run with its old data next to the restored cluster',
@@ -50,15 +51,12 @@ const cannotStart = async (member: Member) => {
     })
 }
 
-/** The data directory cannot be renamed. */
-export const dataIsMountPoint = async (host: Host) =>
-  (await host.output(sh`mountpoint -q ${dataDirectory(host.cluster, host)}`)) !== undefined &&
-  refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
-    next: 'mount the disk one directory higher, at etcd.dataBase of the inventory',
-  })
-
 /** An interrupted restore resumes only with its own snapshot, and with a majority of its members. */
-export const cannotResume = (run: Run, { stage, again, newCluster }: RestoreMarker, snapshot?: Snapshot) => {
+export const cannotResume = (
+  run: RestoreRun,
+  { stage, again, newCluster }: RestoreMarker,
+  snapshot?: Snapshot,
+) => {
   if (stage === 'giving-up')
     return refused('A restore was given up, and its rollback is not finished', {
       next: `zx runbooks/${again}`,
@@ -70,12 +68,12 @@ export const cannotResume = (run: Run, { stage, again, newCluster }: RestoreMark
   const [present, all] = [membersIn(run, newCluster).length, peersOf(newCluster).size]
   if (present < quorum(all))
     return refused(`${present} of the ${all} restored members are not a majority`, {
-      next: `make ${leftOut(run.options).join(', ')} reachable, then:\n  zx runbooks/${again}`,
+      next: `make ${run.options.own.list('without').join(', ')} reachable, then:\n  zx runbooks/${again}`,
     })
 }
 
 /** These members need the snapshot file. */
-export const cannotCopy = (run: Run, members: Host[], { sha256 }: NewCluster, snapshot?: Snapshot) => {
+export const cannotCopy = (run: RestoreRun, members: Host[], { sha256 }: NewCluster, snapshot?: Snapshot) => {
   if (members.length && snapshot?.sha256 !== sha256)
     return failed(`The snapshot is missing on ${names(members)}`, {
       state: 'nothing was changed',
@@ -84,7 +82,7 @@ export const cannotCopy = (run: Run, members: Host[], { sha256 }: NewCluster, sn
 }
 
 /** The last check before the members stop. The question may have been open for a long time. */
-export const outdatedPreparation = async (run: Run, newCluster: NewCluster) => {
+export const outdatedPreparation = async (run: RestoreRun, newCluster: NewCluster) => {
   const members = includedMembers(run)
   const unprepared = await notYet('prepared', members, newCluster)
   const details = { state: 'no member was stopped', next: 'run the same command again' }
@@ -94,7 +92,7 @@ export const outdatedPreparation = async (run: Run, newCluster: NewCluster) => {
 }
 
 /** All members must report the same hash, compacted revision and cluster id (etcd docs, "hashkv"). */
-export const differentKeys = async (run: Run, { newCluster, again }: RestoreMarker) => {
+export const differentKeys = async (run: RestoreRun, { newCluster, again }: RestoreMarker) => {
   const state = await inspect(run.cluster)
   // Without a write, the current revision counts as compacted. Then only 0, which means the newest, is accepted.
   const revision = (await isFull(state))

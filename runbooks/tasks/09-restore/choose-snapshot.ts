@@ -1,13 +1,12 @@
 import { join } from 'node:path'
 import { failed, notice, refused, usage } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import {
   type Backup,
   currentContent,
   describeContent,
-  doubtAboutLatest,
+  highestFirst,
   localBackups,
   memberBackups,
   otherPlaces,
@@ -20,18 +19,19 @@ import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import { goodBackups, type Manifest } from '../../etcd/backup/manifest.ts'
 import { copiesElsewhere, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
-import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
 import { writeJson } from '../../etcd/service/marker.ts'
 import { checkCapacity } from './capacity.ts'
+import type { RestoreRun } from './options.ts'
 import { includedMembers, restoreCommand, snapshotName, snapshotPath, wantsLatest } from './options.ts'
 import { restoreQuestion } from './preview.ts'
 import { lastRestore } from './progress.ts'
 import { slow, snapshotCopy, staging, suspectCopy } from './staging.ts'
 
 /** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */
-export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
+export async function chooseSnapshot(run: RestoreRun): Promise<Source | undefined> {
   const { options, check, change } = run
   const snapshot = await findSnapshot(run)
   const repeated = await alreadyRestored(run, snapshot)
@@ -60,7 +60,7 @@ export async function chooseSnapshot(run: Run): Promise<Source | undefined> {
 }
 
 /** Protects a member's backup from the timer's cleanup, fetches it, and verifies it. */
-export async function fetchPinned({ cluster, options, emit }: Run, member: Host, manifest: Manifest) {
+export async function fetchPinned({ cluster, options, emit }: RestoreRun, member: Host, manifest: Manifest) {
   await member.change(slow(cluster))`
     pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
     ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
@@ -69,7 +69,7 @@ export async function fetchPinned({ cluster, options, emit }: Run, member: Host,
 }
 
 /** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */
-export async function findSnapshot({ cluster, options }: Run): Promise<Source | undefined> {
+export async function findSnapshot({ cluster, options }: RestoreRun): Promise<Source | undefined> {
   const name = snapshotName(options)
   const { fetchTo } = cluster.backup
   if (name === undefined) return
@@ -117,7 +117,7 @@ export async function latestBackup(cluster: Cluster): Promise<Backup | undefined
 }
 
 /** Why `findSnapshot` has found nothing. */
-export const noSnapshot = async ({ cluster, options }: Run) =>
+export const noSnapshot = async ({ cluster, options }: RestoreRun) =>
   wantsLatest(options)
     ? ((await copiesElsewhere(cluster)).problem ??
       failed('No reachable member has a good backup', {
@@ -139,7 +139,7 @@ async function isUnchanged(host: Host): Promise<boolean> {
 }
 
 /** A second accident looks like a rerun of a finished restore. A rerun must not discard writes, so the operator decides. */
-async function alreadyRestored(run: Run, snapshot?: Snapshot) {
+async function alreadyRestored(run: RestoreRun, snapshot?: Snapshot) {
   const { cluster, options } = run
   const members = includedMembers(run)
   // The timer may have removed the restored backup by now.
@@ -160,4 +160,40 @@ async function alreadyRestored(run: Run, snapshot?: Snapshot) {
 zx runbooks/${restoreCommand(run, ['--snapshot', name], snapshot)} --again`
       : `${RESTORE} list`,
   })
+}
+
+/** Refuses `latest` when another backup is probably the right one. Only the operator can decide that. */
+const doubtAboutLatest = async (run: RestoreRun, latest: Manifest) => {
+  const { cluster } = run
+  const refuse = (message: string, other: Manifest) =>
+    refused(message, {
+      because: `${latest.file} has ${describeContent(latest)}. ${other.file} has ${describeContent(other)}`,
+      next: `Compare the backups, then restore one by its name:\n${RESTORE} list\nzx runbooks/${restoreCommand(run, ['--snapshot', other.file])}`,
+    })
+  const local = localBackups(cluster)
+  const copies = (await copiesElsewhere(cluster)).copies.map(({ manifest }) => manifest)
+  const all = [
+    ...(await memberBackups(cluster)).map(({ manifest }) => manifest),
+    ...local,
+    ...copies,
+  ].toSorted(highestFirst)
+  const { keys = Number.POSITIVE_INFINITY, revision, clusterId } = latest
+  // If the restore would change nothing, one missing key is suspicious. Otherwise half of the keys are.
+  const changesNothing =
+    serving(await inspect(cluster)).length > 0 && (await currentContent(cluster)).revision === revision
+  const fuller = all.find(
+    other =>
+      (other.clusterId === clusterId ? other.revision < revision : keys === 0) &&
+      (other.keys ?? 0) > (changesNothing ? keys : 2 * keys),
+  )
+  if (fuller) return refuse('The latest backup was taken after keys were deleted', fuller)
+  const higher = all.find(
+    other =>
+      (local.includes(other) || copies.includes(other)) &&
+      other.clusterId === clusterId &&
+      other.revision > revision,
+  )
+  if (!higher) return
+  const place = local.includes(higher) ? 'This machine' : 'The restic repository'
+  return refuse(`${place} has a backup with a higher revision than the members have`, higher)
 }

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { failed, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -21,19 +20,20 @@ import { restoreDemotes } from '../../etcd/clients/patroni.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
 import { isAheadOfLeader, lastDataFault, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
+import { installedEtcd } from '../../etcd/install/release.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { timestampOf } from '../../etcd/service/marker.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { fetchPinned } from './choose-snapshot.ts'
-import { leftOut } from './options.ts'
+import type { RestoreRun } from './options.ts'
 import { slow, staging } from './staging.ts'
-import { installedEtcd, oldestVersionOn } from './version.ts'
+import { oldestVersionOn } from './version.ts'
 
 /**
  * --from-survivor: turns the database of each member with data into a snapshot, and fetches the highest revision. Within one
  * cluster, that snapshot contains all the others. A backup with a higher revision wins. Undefined in a dry run.
  */
-export async function snapshotOfSurvivor(run: Run): Promise<Source | undefined> {
+export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | undefined> {
   const { cluster, check, change } = run
   const checkQuorum = () => check('Check that quorum is lost for good', quorumNotLost(run))
 
@@ -99,7 +99,7 @@ const LOGGED_CLUSTER_ID = `journalctl -u ${UNIT} -n 5000 -o cat | grep -o '"clus
 
 /** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
 async function newerBackup(
-  { cluster, report }: Run,
+  { cluster, report }: RestoreRun,
   host: Host,
   revision: number,
 ): Promise<Backup | undefined> {
@@ -119,7 +119,7 @@ async function newerBackup(
 }
 
 /** The result has no `member`, so the operator confirms this backup before it replaces any data. */
-async function useBackup(run: Run, { member, resticId, manifest }: Backup, survivor: Manifest) {
+async function useBackup(run: RestoreRun, { member, resticId, manifest }: Backup, survivor: Manifest) {
   const { file, revision } = manifest
   await run.report(
     warning(
@@ -133,7 +133,7 @@ async function useBackup(run: Run, { member, resticId, manifest }: Backup, survi
 }
 
 /** A survivor that started again, or a disk that came back, can hold writes that the snapshot lacks. */
-export async function uncopiedSurvivors(run: Run) {
+export async function uncopiedSurvivors(run: RestoreRun) {
   const { unsaved } = await findSurvivors(run)
   if (unsaved.length)
     return refused(`The data on ${names(unsaved)} may be newer than the snapshot`, {
@@ -143,12 +143,12 @@ export async function uncopiedSurvivors(run: Run) {
     })
 }
 
-async function findSurvivors({ cluster }: Run) {
+async function findSurvivors({ cluster }: RestoreRun) {
   const survivors: Host[] = await survivorsOf(await inspect(cluster))
   return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
 }
 
-async function quorumNotLost(run: Run) {
+async function quorumNotLost(run: RestoreRun) {
   const { members } = await inspect(run.cluster)
   if ((await hostsWhere(members, isAheadOfLeader)).length) return
   if (await waitsForUnlistedPeer(members[0]!)) return
@@ -176,8 +176,8 @@ async function quorumNotLost(run: Run) {
     })
 }
 
-async function question({ cluster, options }: Run, survivors: Host[]): Promise<string> {
-  const absent = leftOut(options).join(', ')
+async function question({ cluster, options }: RestoreRun, survivors: Host[]): Promise<string> {
+  const absent = options.own.list('without').join(', ')
   const lines = [
     `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
     (await inspect(cluster)).lists.length &&

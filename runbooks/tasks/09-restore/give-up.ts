@@ -1,6 +1,5 @@
 import { refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { inspect, inspectMember, quorum } from '../../etcd/cluster/state.ts'
@@ -14,11 +13,12 @@ import {
 import { markerOf, writeMarker } from '../../etcd/service/marker.ts'
 import { dataPaths, oldDataPath, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy } from '../../etcd/service/restart.ts'
+import type { RestoreRun } from './options.ts'
 import { interruptedRestore, notYet, peersOf, type RestoreMarker } from './progress.ts'
 import { QUICK, stagedPath, stagedPaths, staging } from './staging.ts'
 
 /** --give-up: rolls back an unfinished restore, and starts the members with their previous data. */
-export async function giveUp(run: Run): Promise<void> {
+export async function giveUp(run: RestoreRun): Promise<void> {
   const marker = await interruptedRestore(run.cluster)
   if (marker) await rollBack(run, withoutGiveUp(marker))
 
@@ -41,7 +41,7 @@ export async function giveUp(run: Run): Promise<void> {
     )
 }
 
-async function rollBack({ cluster, check, change, agree }: Run, marker: RestoreMarker) {
+async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: RestoreMarker) {
   const { newCluster, timestamp } = marker
   const again = `${marker.again} --give-up`
   const options = {
@@ -99,7 +99,10 @@ async function rollBack({ cluster, check, change, agree }: Run, marker: RestoreM
  * If a majority was started by hand after --give-up was recorded, the restored data may have acknowledged writes. Then the
  * restore can only be finished, so this withdraws the decision.
  */
-export async function cancelGiveUp({ cluster, change }: Run, marker: RestoreMarker): Promise<RestoreMarker> {
+export async function cancelGiveUp(
+  { cluster, change }: RestoreRun,
+  marker: RestoreMarker,
+): Promise<RestoreMarker> {
   if (marker.stage !== 'giving-up') return marker
   const peers = peersOf(marker.newCluster)
   const members = reachable(cluster.members).filter(({ name }) => peers.has(name))

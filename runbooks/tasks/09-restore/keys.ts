@@ -1,6 +1,5 @@
 import { failed, notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { bytes, count, linesOf } from '../../../lib/util/text.ts'
 import { localBackups, memberBackups, RESTORE, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
@@ -11,9 +10,15 @@ import { clientUrl } from '../../etcd/cluster/member-list.ts'
 import { currentQuota, fitsQuota, largestDatabase, raiseQuota } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
+import {
+  removeScratchEtcd,
+  type ScratchEtcd,
+  scratchWork,
+  startScratchEtcd,
+} from '../../etcd/service/scratch-etcd.ts'
 import { findSnapshot, noSnapshot } from './choose-snapshot.ts'
+import type { RestoreRun } from './options.ts'
 import { restoreCommand, snapshotPath } from './options.ts'
-import { removeScratchEtcd, type ScratchEtcd, scratchWork, startScratchEtcd } from './scratch-etcd.ts'
 import { slow } from './staging.ts'
 
 /** etcd's defaults for max-txn-ops and max-request-bytes. */
@@ -26,7 +31,7 @@ const KEY_OVERHEAD = 64
 const ACTIONS = { deleted: 'restore', changed: 'overwrite', new: 'keep', leased: 'skip' }
 
 /** --keys: writes the backup's keys under a prefix to the running cluster. It deletes no key, and stops no member. */
-export async function restoreKeys(run: Run, prefix: string) {
+export async function restoreKeys(run: RestoreRun, prefix: string) {
   const { cluster, check, report } = run
   await check('Check that the cluster accepts writes', cannotWrite(await inspect(cluster)))
   const snapshot = await findSnapshot(run)
@@ -57,7 +62,7 @@ export async function restoreKeys(run: Run, prefix: string) {
 }
 
 async function compareKeys(
-  { cluster, options, change }: Run,
+  { cluster, options, change }: RestoreRun,
   scratch: ScratchEtcd,
   prefix: string,
   { size }: Source,
@@ -85,7 +90,7 @@ async function compareKeys(
 }
 type Difference = Awaited<ReturnType<typeof compareKeys>>
 
-async function showDifference({ options, table, report }: Run, difference: Difference) {
+async function showDifference({ options, table, report }: RestoreRun, difference: Difference) {
   const states = Object.keys(ACTIONS) as (keyof typeof ACTIONS)[]
   const hint = options.verbose ? '' : ': add --verbose'
   const rows = states.flatMap(state => {
@@ -103,7 +108,7 @@ async function showDifference({ options, table, report }: Run, difference: Diffe
 }
 
 async function writeKeys(
-  run: Run,
+  run: RestoreRun,
   scratch: ScratchEtcd,
   prefix: string,
   { deleted, changed, size }: Difference,
@@ -168,7 +173,7 @@ async function listKeys({ host, directory }: ScratchEtcd, list: string, limit = 
 }
 
 /** Advice that names the newest earlier backup with other content. */
-async function earlierBackup(run: Run, { member, manifest, modified }: Source) {
+async function earlierBackup(run: RestoreRun, { member, manifest, modified }: Source) {
   // A silent repository must not delay a restore from a member.
   const copies = member ? [] : (await copiesElsewhere(run.cluster)).copies
   const remote = [...(await memberBackups(run.cluster)), ...copies].map(backup => backup.manifest)

@@ -1,11 +1,10 @@
 import { type Host, onAll } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { revisionOf } from '../../etcd/backup/catalog.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { inspectMembers } from '../../etcd/cluster/state.ts'
+import { inspectMembers, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
 import { type NewCluster, timestampOf } from '../../etcd/service/marker.ts'
-import { tlsPhaseFor } from '../../etcd/service/settings.ts'
+import type { RestoreRun } from './options.ts'
 import { includedMembers, restoreCommand, wantsLatest } from './options.ts'
 import { lastRestore, membersIn, peersOf, type RestoreMarker } from './progress.ts'
 import { preparedOn, stagedPaths } from './staging.ts'
@@ -23,7 +22,7 @@ export const neededBump = async (members: Host[]): Promise<number> => {
 }
 
 /** Chooses the members, the token and the revision bump. It reuses what an earlier run has prepared, if that still fits. */
-export const planNewCluster = async (run: Run, { sha256 }: Snapshot): Promise<NewCluster> => {
+export const planNewCluster = async (run: RestoreRun, { sha256 }: Snapshot): Promise<NewCluster> => {
   const { cluster } = run
   const members = await inspectMembers(includedMembers(run))
   const initialCluster = members
@@ -39,7 +38,11 @@ export const planNewCluster = async (run: Run, { sha256 }: Snapshot): Promise<Ne
 }
 
 /** The flags of `etcdutl snapshot restore` (etcd docs, "Disaster recovery", "Restoring a cluster"). */
-export const restoreFlags = async (run: Run, member: Host, newCluster: NewCluster): Promise<string[]> => {
+export const restoreFlags = async (
+  run: RestoreRun,
+  member: Host,
+  newCluster: NewCluster,
+): Promise<string[]> => {
   const [data, wal] = stagedPaths(member)
   const bumps = await canBumpRevision(membersIn(run, newCluster))
   return [
@@ -55,7 +58,7 @@ export const restoreFlags = async (run: Run, member: Host, newCluster: NewCluste
 
 /** Without a manifest, the revision is known only after a member has restored the snapshot. */
 export const snapshotRevision = async (
-  run: Run,
+  run: RestoreRun,
   { manifest, sha256 }: Snapshot,
 ): Promise<number | undefined> =>
   manifest?.revision ??
@@ -63,7 +66,7 @@ export const snapshotRevision = async (
 
 /** The first marker of a restore. */
 export const markerFor = async (
-  run: Run,
+  run: RestoreRun,
   newCluster: NewCluster,
   snapshot: Snapshot,
 ): Promise<RestoreMarker> => {

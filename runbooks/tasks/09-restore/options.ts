@@ -8,26 +8,36 @@ import { names } from '../../../lib/util/text.ts'
 import { isBackupName } from '../../etcd/backup/manifest.ts'
 import { requireSameCluster, type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 
-/** The names in --without. */
-export const leftOut = ({ own }: Options): string[] =>
-  (own.get('without') ?? '').split(',').flatMap(name => name.trim() || [])
+type Own =
+  | 'snapshot'
+  | 'keys'
+  | 'rehearse'
+  | 'from-survivor'
+  | 'without'
+  | 'set-up'
+  | 'give-up'
+  | 'foreign'
+  | 'again'
+
+/** A run of 09-restore, with its options. */
+export type RestoreRun = Run<Own>
 
 /** The members that --without does not name. They are all reachable. */
-export const includedMembers = ({ cluster, options }: Run): Host[] =>
-  cluster.members.filter(({ name }) => !leftOut(options).includes(name))
+export const includedMembers = ({ cluster, options }: RestoreRun): Host[] =>
+  cluster.members.filter(({ name }) => !options.own.list('without').includes(name))
 
 /** Whether the snapshot runs only as a scratch etcd, so that no member stops. */
-export const usesScratchEtcd = ({ own }: Options): boolean => own.has('keys') || own.has('rehearse')
+export const usesScratchEtcd = ({ own }: Options<Own>): boolean => own.has('keys') || own.has('rehearse')
 
 /** The value of --snapshot. With --keys and --rehearse, the default is `latest`. */
-export const snapshotName = (options: Options): string | undefined =>
+export const snapshotName = (options: Options<Own>): string | undefined =>
   options.own.get('snapshot') ?? (usesScratchEtcd(options) ? 'latest' : undefined)
 
 /** Whether --snapshot is `latest`. */
-export const wantsLatest = (options: Options): boolean => snapshotName(options) === 'latest'
+export const wantsLatest = (options: Options<Own>): boolean => snapshotName(options) === 'latest'
 
 /** The value of --snapshot, if it is a path on this machine. */
-export const snapshotPath = ({ own }: Options): string | undefined => {
+export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
   const value = own.get('snapshot')
   if (value === undefined || value === 'latest' || value === 'list') return
   return isBackupName(value) && !existsSync(value) ? undefined : value
@@ -35,7 +45,7 @@ export const snapshotPath = ({ own }: Options): string | undefined => {
 
 /** `09-restore.ts WORDS…` for advice. It adds --foreign if the snapshot needs it, and this run's --keys, --rehearse and --without. */
 export const restoreCommand = (
-  { cluster, options }: Run,
+  { cluster, options }: RestoreRun,
   words: string[] = [],
   snapshot?: Snapshot,
 ): string =>
@@ -45,11 +55,11 @@ export const restoreCommand = (
     ...(options.own.has('rehearse') ? ['--rehearse'] : []),
     ...words,
     ...(snapshot && snapshot.manifest?.cluster !== cluster.name ? ['--foreign'] : []),
-    ...(leftOut(options).length ? ['--without', leftOut(options).join()] : []),
+    ...(options.own.list('without').length ? ['--without', options.own.list('without').join()] : []),
   ])
 
 /** A run can have only one option of each list. */
-const EXCLUSIVE = [
+const EXCLUSIVE: Own[][] = [
   ['give-up', 'snapshot', 'from-survivor'],
   ['keys', 'rehearse', 'give-up', 'from-survivor'],
   ['keys', 'rehearse', 'set-up'],
@@ -58,7 +68,7 @@ const EXCLUSIVE = [
 ]
 
 /** Also verifies a snapshot file. @throws Problem exit 2 */
-export const validateOptions: NonNullable<Definition['prepare']> = (cluster, options, prompts) => {
+export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster, options, prompts) => {
   for (const exclusive of EXCLUSIVE) {
     const [first, second] = exclusive.filter(name => options.own.has(name))
     if (second)
@@ -67,7 +77,7 @@ export const validateOptions: NonNullable<Definition['prepare']> = (cluster, opt
       })
   }
 
-  const without = leftOut(options)
+  const without = options.own.list('without')
   const unknown = without.find(name => !cluster.members.some(member => member.name === name))
   if (unknown)
     throw usage(`--without ${unknown}: there is no such member`, {

@@ -1,6 +1,5 @@
 import { notice, warning } from '../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
@@ -20,14 +19,15 @@ import { restoreDemotes } from '../../etcd/clients/patroni.ts'
 import { inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
 import { snapshotRevision } from './new-cluster.ts'
-import { includedMembers, leftOut } from './options.ts'
+import type { RestoreRun } from './options.ts'
+import { includedMembers } from './options.ts'
 import type { RestoreMarker } from './progress.ts'
 import { canBumpRevision, oldestVersionOn } from './version.ts'
 
 // What the operator reads about a restore. Nothing here changes a host.
 
 /** --snapshot list: shows all backups on the members, on this machine and in restic, the newest first. */
-export async function listBackups({ cluster, report, table }: Run, latest?: Backup): Promise<void> {
+export async function listBackups({ cluster, report, table }: RestoreRun, latest?: Backup): Promise<void> {
   const copies = [
     ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
     ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
@@ -63,7 +63,7 @@ export async function listBackups({ cluster, report, table }: Run, latest?: Back
   await report(unreachable, unlistedCopies(cluster))
 }
 
-async function compare(run: Run, snapshot: Snapshot) {
+async function compare(run: RestoreRun, snapshot: Snapshot) {
   const { path, modified, sha256, manifest } = snapshot
   const saved: Content = { revision: await snapshotRevision(run, snapshot), keys: manifest?.keys }
   const time = utcMinute(manifest?.at ?? modified)
@@ -74,7 +74,11 @@ async function compare(run: Run, snapshot: Snapshot) {
 }
 
 /** Shows the cluster now, the snapshot, and the cluster after the restore. */
-export async function showComparison(run: Run, snapshot: Snapshot, newRevision?: number): Promise<void> {
+export async function showComparison(
+  run: RestoreRun,
+  snapshot: Snapshot,
+  newRevision?: number,
+): Promise<void> {
   const { cluster, report, table } = run
   const { saved, time, description, now } = await compare(run, snapshot)
   const asOf = snapshot.manifest ? time : `${time}, the file's time`
@@ -97,9 +101,9 @@ export async function showComparison(run: Run, snapshot: Snapshot, newRevision?:
 }
 
 /** What the operator confirms with the cluster's name. */
-export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<string> {
+export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Promise<string> {
   const { saved, description, now } = await compare(run, snapshot)
-  const absent = leftOut(run.options).join(', ')
+  const absent = run.options.own.list('without').join(', ')
   const hasOldData = (await inspectMembers(includedMembers(run))).some(member => member.hasData)
   const lines = [
     `The snapshot is ${description}.`,
@@ -118,7 +122,11 @@ export async function restoreQuestion(run: Run, snapshot: Snapshot): Promise<str
 }
 
 /** Shows the new names of the old data. An empty member has none. */
-export async function showOldData({ options, table }: Run, members: Host[], { timestamp }: RestoreMarker) {
+export async function showOldData(
+  { options, table }: RestoreRun,
+  members: Host[],
+  { timestamp }: RestoreMarker,
+) {
   const renamedOn = async (member: Host) => {
     // A real run is here during the outage, so it reads only the paths.
     const wouldRename = options.dryRun && (await inspectMember(member)).hasData

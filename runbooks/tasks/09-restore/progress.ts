@@ -2,12 +2,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { refused } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import { restoredMarker } from '../../etcd/inventory/paths.ts'
 import { type Marker, markerOf, type NewCluster, parseMarker } from '../../etcd/service/marker.ts'
+import type { RestoreRun } from './options.ts'
 import { includedMembers } from './options.ts'
 import { preparedOn, snapshotCopy, staging } from './staging.ts'
 
@@ -35,7 +35,7 @@ export const peersOf = ({ initialCluster }: NewCluster): Map<string, string> =>
   new Map(initialCluster.split(',').map(entry => entry.split('=') as [string, string]))
 
 /** The members of the new cluster, except those in --without. */
-export const membersIn = (run: Run, newCluster: NewCluster): Host[] =>
+export const membersIn = (run: RestoreRun, newCluster: NewCluster): Host[] =>
   includedMembers(run).filter(({ name }) => peersOf(newCluster).has(name))
 
 const MILESTONES = ['none', 'copied', 'prepared', 'exchanged', 'started', 'finished'] as const

@@ -1,12 +1,12 @@
 import { notice } from '../../../lib/errors/problem.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { count, duration } from '../../../lib/util/text.ts'
 import type { Source } from '../../etcd/backup/catalog.ts'
+import { countKeys, removeScratchEtcd, startScratchEtcd } from '../../etcd/service/scratch-etcd.ts'
+import type { RestoreRun } from './options.ts'
 import { includedMembers } from './options.ts'
-import { countKeys, removeScratchEtcd, startScratchEtcd } from './scratch-etcd.ts'
 
 /** --rehearse: restores the snapshot as a scratch etcd, and estimates the time of a real restore. */
-export async function rehearseRestore(run: Run, snapshot: Source) {
+export async function rehearseRestore(run: RestoreRun, snapshot: Source) {
   const scratch = await startScratchEtcd(run, snapshot)
   const keys = await countKeys(scratch)
   await removeScratchEtcd(run, scratch)

@@ -1,21 +1,6 @@
 # shellcheck shell=sh
 # A staging directory holds only copies, so it may be deleted. A member's own data is only renamed.
 
-trailer_of() { # SNAPSHOT: prints the SHA-256 in its last 32 bytes
-  tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n'
-}
-
-begin_copy() { # STAGING SHA256
-  (umask 077 && mkdir -p "$1")
-  rm -f "$1/$2.part"
-}
-
-# The trailer shows that the copy is complete. etcdutl checks all other bytes against it, before any member stops.
-finish_copy() { # STAGING SHA256
-  [ "$(trailer_of "$1/$2.part")" = "$2" ] || die 'the copy of the snapshot is damaged'
-  switch_in "$1/$2.part" "$1/$2.db"
-}
-
 discard_if_damaged() { # STAGING SHA256: fails if the copy was damaged. The next run then starts without it
   copy=$1/$2.db
   [ "$(trailer_of "$copy") $(head -c -32 "$copy" | sha256sum)" != "$2 $2  -" ] || return 0

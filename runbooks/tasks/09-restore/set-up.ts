@@ -1,20 +1,21 @@
 import { directory } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import type { Definition, Run } from '../../../lib/steps/run.ts'
+import type { Definition } from '../../../lib/steps/run.ts'
 import install from '../../01-install.ts'
 import unit from '../../02-unit.ts'
 import datadir from '../../03-datadir.ts'
 import pki from '../../05-pki.ts'
-import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
 import { etcdDirectory } from '../../etcd/inventory/paths.ts'
-import { dataDirectories, settingsFiles, tlsPhaseFor } from '../../etcd/service/settings.ts'
+import { dataDirectories, settingsFiles } from '../../etcd/service/settings.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { findSnapshot } from './choose-snapshot.ts'
+import type { RestoreRun } from './options.ts'
 
 /** --set-up: gives members without data everything that etcd needs to start. It starts nothing. */
-export async function setUpNewMachines(run: Run): Promise<void> {
+export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   const { cluster, include } = run
   const state = await inspect(cluster)
   const empty = state.members.filter(isEmpty)
@@ -29,7 +30,7 @@ export async function setUpNewMachines(run: Run): Promise<void> {
 }
 
 /** A new machine has no settings, because 04-cluster has not run there. This step does not need --set-up. */
-export async function writeMissingSettings({ ensure }: Run, members: Host[]): Promise<void> {
+export async function writeMissingSettings({ ensure }: RestoreRun, members: Host[]): Promise<void> {
   const missingSettings = async (host: Host) => {
     const member = await inspectMember(host)
     if (member.tlsPhase) return []

@@ -1,8 +1,5 @@
-import type { Emit } from '../../../lib/output/events.ts'
-import { progressMeter } from '../../../lib/output/meter.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { chunksOf, type Snapshot } from '../../etcd/backup/snapshot.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'
 import { isNewCluster } from '../../etcd/service/marker.ts'
@@ -37,19 +34,6 @@ export const preparedOn = async (host: Host) => {
   return isNewCluster(newCluster)
     ? { newCluster, revision: status?.revision as number | undefined }
     : undefined
-}
-
-/** Sends a snapshot to a member, as `DIRECTORY/SHA256.db`. @throws Problem exit 1 if the copy is incomplete */
-export const uploadSnapshot = async (
-  host: Host,
-  { path, size, sha256 }: Snapshot,
-  emit: Emit,
-  directory = staging(host),
-): Promise<void> => {
-  const chunks = chunksOf(path, progressMeter(emit, host.name, 'upload', size))
-  const append = { path: `${directory}/${sha256}.part`, chunks }
-  await host.change`begin_copy ${directory} ${sha256}`
-  await host.change({ ...dataTimeout(host.cluster), append })`finish_copy ${directory} ${sha256}`
 }
 
 /**

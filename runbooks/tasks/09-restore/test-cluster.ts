@@ -1,16 +1,16 @@
 import { warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
 import { fullDatabase } from '../../etcd/cluster/quota.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { smokeTest } from '../../etcd/service/smoke-test.ts'
 import { differentKeys } from './checks.ts'
+import type { RestoreRun } from './options.ts'
 import type { RestoreMarker } from './progress.ts'
 import { QUICK } from './staging.ts'
 
 /** Tests that the restored cluster accepts a write, and that all members have the same keys. */
-export async function testNewCluster(run: Run, members: Host[], marker: RestoreMarker) {
+export async function testNewCluster(run: RestoreRun, members: Host[], marker: RestoreMarker) {
   const { cluster, options, change, check } = run
   if (options.dryRun) return
 

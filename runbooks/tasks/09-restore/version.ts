@@ -1,28 +1,13 @@
-import { posix } from 'node:path'
 import { refused } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
-import type { Run } from '../../../lib/steps/run.ts'
-import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
-import { commandOf } from '../../etcd/config/formats.ts'
-import { binariesOf } from '../../etcd/install/release.ts'
-import { binary, unitFile } from '../../etcd/inventory/paths.ts'
+import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { installedEtcd } from '../../etcd/install/release.ts'
 import { compareVersions, minor, minorNumber, newestOf, supports } from '../../etcd/inventory/releases.ts'
 import { dataVersion } from './data-version.ts'
-import { includedMembers, leftOut, restoreCommand } from './options.ts'
-
-/** The etcd that the member's unit starts, or else the inventory's. In 3.4, `etcdutl` is the path of etcdctl. */
-export const installedEtcd = async (host: Host) => {
-  const { settingsTexts } = await inspectMember(host)
-  const [path = binary(host.cluster, 'etcd')] = commandOf(settingsTexts[unitFile] ?? '')
-  const version =
-    /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1] ??
-    /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1] ??
-    host.cluster.etcd.version
-  return { path, version, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
-}
+import type { RestoreRun } from './options.ts'
+import { includedMembers, restoreCommand } from './options.ts'
 
 /** The oldest version that a member's unit starts. */
 export const oldestVersionOn = async (members: Host[]): Promise<string> =>
@@ -33,9 +18,9 @@ export const canBumpRevision = async (members: Host[]): Promise<boolean> =>
   supports(await oldestVersionOn(members), 'bumpRevision')
 
 /** The commands that bring the members from one minor version to another. */
-const howToChangeVersion = async (run: Run, from: string, to: string): Promise<string> => {
+const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Promise<string> => {
   const members = includedMembers(run)
-  const limit = leftOut(run.options).length ? ` --limit ${members.map(({ name }) => name)}` : ''
+  const limit = run.options.own.list('without').length ? ` --limit ${members.map(({ name }) => name)}` : ''
   if (!serving(await inspect(run.cluster)).length)
     return `stop etcd on ${names(members)}:
   systemctl stop etcd
@@ -54,7 +39,7 @@ set etcd.version to ${to} in the inventory, then:
  * Every member must start the snapshot's minor version, or the next one (etcd docs, "Upgrade"). A test restore does not
  * detect a mismatch. etcd 3.5 even starts on data of 3.7, but that cluster can no longer be upgraded to 3.6.
  */
-export const versionMismatch = async (run: Run, snapshot: Snapshot) => {
+export const versionMismatch = async (run: RestoreRun, snapshot: Snapshot) => {
   const { path, manifest } = snapshot
   // During an upgrade, a member with the new version still writes data for the old version.
   const [saved] = [manifest?.version ?? [], dataVersion(path) ?? []]
@@ -67,7 +52,8 @@ export const versionMismatch = async (run: Run, snapshot: Snapshot) => {
   const refuse = async (hosts: Host[], target: string, because: string) => {
     const version = await oldestVersionOn(hosts)
     // The advice names the file: an upgrade takes a backup, which changes what `latest` means.
-    const words = leftOut(run.options).length < members.length ? ['--snapshot', path] : ['--from-survivor']
+    const words =
+      run.options.own.list('without').length < members.length ? ['--snapshot', path] : ['--from-survivor']
     return refused(`${path} was saved by etcd ${saved}, but ${names(hosts)} would start it with ${version}`, {
       because,
       state: 'no data was replaced',

@@ -14,10 +14,13 @@ import {
   scratchWork,
   startScratchEtcd,
   timed,
-} from '../09-restore/scratch-etcd.ts'
+} from '../../etcd/service/scratch-etcd.ts'
 
 /** @throws Problem exit 2 */
-export const validateRehearsal: NonNullable<Definition['prepare']> = ({ install }, { own, dryRun }) => {
+export const validateRehearsal: NonNullable<Definition<'rehearse' | 'back'>['prepare']> = (
+  { install },
+  { own, dryRun },
+) => {
   if (!own.has('rehearse')) return
   if (own.has('back') || dryRun)
     throw usage(`--rehearse cannot be combined with --${dryRun ? 'dry-run' : 'back'}`, {

@@ -2,9 +2,9 @@ import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
-import { hostAt, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { hostAt, isConnected, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
-import { type ClusterState, inspectMember, serving } from '../../etcd/cluster/state.ts'
+import { type ClusterState, inspectMember } from '../../etcd/cluster/state.ts'
 import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { url } from '../../etcd/inventory/formats.ts'
 import { halfRetired } from './former-machines.ts'
@@ -13,10 +13,6 @@ import { halfRetired } from './former-machines.ts'
 
 /** A member that never started has only an ID. */
 export const nameOrId = ({ name, id }: ListedMember): string => name || id
-
-/** Whether any serving member has a connection to this member. */
-export const isConnected = (state: ClusterState, { id }: ListedMember): boolean =>
-  serving(state).some(member => member.status!.links.includes(id))
 
 /** False for a learner, and for a member that is down or never started. Such a member blocks every join. */
 export const votes = (state: ClusterState, entry: ListedMember): boolean =>

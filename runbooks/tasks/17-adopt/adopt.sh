@@ -2,14 +2,6 @@
 # shellcheck disable=SC2154 # $place comes from split
 # Reads an unmanaged etcd, and moves its data.
 
-describe_process() { # UNIT: fails unless the unit's main process is etcd
-  proc=/proc/$(systemctl show -p MainPID --value "$1")
-  grep -qx etcd "$proc/comm" || return
-  printf 'user %s\nbinary %s\ncwd %s\n' "$(stat -c %U "$proc")" "$(readlink "$proc/exe")" "$(readlink "$proc/cwd")"
-  tr '\0' '\n' <"$proc/cmdline" | sed 's/^/argument /'
-  tr '\0' '\n' <"$proc/environ" | sed -n 's/^ETCD_/variable &/p'
-}
-
 # Leaves a link at each old path, so the old unit still finds its data after a rollback.
 stop_and_move_data() { # MARKER UNIT OWNER FROM TO [FROM TO]: the marker file records the paths for a resumed run
   marker=$1 unit=$2 owner=$3

@@ -18,19 +18,19 @@ import { clientsOf } from '../../etcd/clients/endpoints.ts'
 import { canDemote, patroniInKnownNamespaces, pauseAdvice } from '../../etcd/clients/patroni.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { notServing } from '../../etcd/cluster/writes.ts'
+import { diskProblems, NEXT_BOOT } from '../../etcd/health/preflight/disks.ts'
+import { serviceProblems } from '../../etcd/health/preflight/services.ts'
 import { readPackages } from '../../etcd/install/packages.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import { firewallUnit, haproxyUnit, keepalivedUnit, UNIT } from '../../etcd/inventory/paths.ts'
 import { backendsDown } from '../../etcd/network/haproxy.ts'
 import { cannotRestart, quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
-import { diskProblems, NEXT_BOOT } from '../00-preflight/disks.ts'
-import { serviceProblems } from '../00-preflight/services.ts'
 import { hostsOn, rolesOf } from './machine.ts'
 
 const STATUS = 'zx runbooks/status.ts'
 
 /** The first reason why this machine must not go down now. */
-export const cannotReboot = async (run: Run, machine: Host): Promise<Problem | undefined> => {
+export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<Problem | undefined> => {
   const { allowDowntime, own } = run.options
   const { loadBalancer } = rolesOf(machine)
   const member = machine.role === 'member' && (await inspectMember(machine))

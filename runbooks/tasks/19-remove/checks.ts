@@ -1,11 +1,10 @@
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import { listEntry } from '../../etcd/cluster/member-list.ts'
+import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { readCaFiles } from '../../etcd/pki/trusted-cas.ts'
-import { isConnected } from '../11-members/leaving.ts'
 
 const CORRECT = 'correct its address in the inventory, or remove the host from the inventory'
 

@@ -9,6 +9,7 @@ import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/back
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
+import { findingsOn } from '../../etcd/health/preflight/findings.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { readDrains } from '../../etcd/network/drain.ts'
@@ -16,7 +17,6 @@ import { revokedOnMembers } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
 import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
 import { etcdUser } from '../../etcd/service/settings.ts'
-import { findingsOn } from '../00-preflight/findings.ts'
 
 /**
  * Reads what runbooks 00 to 08 compare, in two round trips instead of twelve.

@@ -2,8 +2,10 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { shellFunctions } from '../../../lib/ssh/connection.ts'
+import { definedIn } from '../../../lib/ssh/shell-functions.ts'
+import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
 import { ROOT } from '../../lab/paths.ts'
+import { shellFunctions } from '../simulation/sandbox.ts'
 
 const sources = new Map(
   ['lib', 'runbooks']
@@ -24,13 +26,45 @@ test('no files import each other in a circle, not even for types', () => {
   for (const path of sources.keys()) visit(path, [])
 })
 
-test('lib imports no runbook, and the core imports no etcd subject', () => {
-  for (const path of sources.keys())
-    for (const imported of importsOf(path)) {
-      if (path.startsWith('lib/')) assert.match(imported, /^lib\//, path)
-      if (/^lib\/(core|ssh|system|output|errors|util)\//.test(path))
-        assert.match(imported, /^lib\/(core|ssh|system|output|errors|util|cli|inventory)\//, path)
-    }
+/** The folders from the bottom to the top. */
+const LAYERS = [
+  'lib/',
+  ...'inventory pki config cluster install backup network clients health service launcher'
+    .split(' ')
+    .map(folder => `runbooks/etcd/${folder}/`),
+  'runbooks/etcd/index.ts',
+  'runbooks/',
+]
+const layerOf = (path: string) => LAYERS.findIndex(layer => path.startsWith(layer))
+/** `09-restore` for that script and for its tasks. */
+const runbookOf = (path: string) => /^runbooks\/(?:tasks\/)?([^/.]+)/.exec(path)?.[1]
+
+const mayUse = (from: string, to: string) =>
+  layerOf(to) <= layerOf(from) && (!to.startsWith('runbooks/tasks/') || runbookOf(from) === runbookOf(to))
+
+test('a file imports only from its own layer and from lower layers, and from no tasks of another runbook', () => {
+  const paths = [...sources.keys()]
+  const withoutLayer = paths.filter(
+    path => path.startsWith('runbooks/etcd/') && LAYERS[layerOf(path)] === 'runbooks/',
+  )
+  const wrong = paths.flatMap(from =>
+    importsOf(from).flatMap(to => (mayUse(from, to) ? [] : `${from} → ${to}`)),
+  )
+  assert.deepEqual([...withoutLayer, ...wrong], [])
+})
+
+test('shell functions are called in the same direction', () => {
+  const definitions = [...SHELL_FILES].flatMap(([path, text]) =>
+    // Names without an underscore are also ordinary words.
+    definedIn(text).flatMap(name => (name.includes('_') ? [{ name, path }] : [])),
+  )
+  const wrong = [...sources, ...SHELL_FILES].flatMap(([caller, text]) => {
+    const words = new Set(text.replace(/^ *(\/\/|\/?\*).*/gm, '').match(/\w+/g))
+    return definitions.flatMap(({ name, path }) =>
+      words.has(name) && !mayUse(caller, path) ? `${caller} → ${name} in ${path}` : [],
+    )
+  })
+  assert.deepEqual(wrong, [])
 })
 
 /** Programs and shell functions that only read. Add one only if it cannot change anything. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
+import { emptyCluster } from '../etcd/pki/running-cluster.ts'
 import { Killed, simulate } from '../simulation/simulation.ts'
 import { CHAIN, PLAINTEXT, started, withConfig } from '../simulation/started.ts'
 
@@ -126,7 +127,7 @@ for (const [code, task, message, next, rollsBack] of [
   test(`a timeout is not a refused value, and the next run resumes: ${message} (${code})`, async () => {
     const exits: number[] = []
     const w = await started(before, {
-      functions: { wait_ready: () => exits.pop() },
+      functions: { wait_joined: () => exits.pop() },
       output: (_, script) => (script.startsWith('startup_task') ? task : undefined),
     })
     exits.push(code)
@@ -141,4 +142,23 @@ for (const [code, task, message, next, rollsBack] of [
 test('a new dataTimeoutSeconds changes no member', async () => {
   const w = await started(before)
   assert.equal(await w.run(cluster, [], { ...before, etcd: { ...before.etcd, dataTimeoutSeconds: 9 } }), 0)
+})
+
+test('a new cluster without certificates gets them first, and starts with TLS', async () => {
+  const { w, demo } = emptyCluster()
+  demo.hostsFile = false
+  await w.run(CHAIN.slice(0, -1))
+  await w.run(cluster)
+  assert.match(w.log.join('\n'), /put_pair.*mark_bootstrap/s)
+  for (const { loaded } of w.machines.values()) assert.match(loaded!, /client-cert-auth: true/)
+})
+
+test('members that lost all their data get no certificates', async () => {
+  const { w, demo } = emptyCluster()
+  await w.run(CHAIN, PLAINTEXT)
+  for (const { name } of demo.members) w.wipe(name)
+  await w.run(CHAIN.slice(0, -1))
+  w.log.length = 0
+  await assert.rejects(w.run(cluster), { exit: 5 })
+  assert.deepEqual(w.log, [])
 })

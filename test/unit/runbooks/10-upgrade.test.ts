@@ -126,7 +126,7 @@ const started = async (spec = cluster()) => {
 }
 
 /** 10-upgrade without 07 and 08, which have their own tests. */
-const upgradeWith = (replace: (run: Run) => Partial<Run> = () => ({})): Runbook => ({
+const upgradeWith = (replace: (run: Run) => Partial<Omit<Run, 'options'>> = () => ({})): Runbook => ({
   ...upgrade,
   script: run => {
     const include: Run['include'] = async (part, variables) => {

@@ -41,6 +41,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     },
     refuse: () => 'it took too long',
     wait_ready: m => (m.runs ? undefined : 'etcd.service does not stay up: nonsense'),
+    wait_joined: (...words) => functions['wait_ready']!(...words),
     until_answering: () => {},
     until_ok: async () => {
       // The other members may still be starting.

@@ -3,8 +3,8 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { shellFunctions } from '../../../lib/ssh/connection.ts'
 import { render, type Script, sh, upload } from '../../../lib/steps/script.ts'
+import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
 
 const me = userInfo().username
 const group = spawnSync('id', ['-gn'], { encoding: 'utf8' }).stdout.trim()
@@ -99,3 +99,6 @@ export const sandbox = (t: TestContext, moved: Record<string, string> = {}) => {
     write: (name: string, text: string) => writeFileSync(at(name), text),
   }
 }
+
+/** All shell functions as one text. */
+export const shellFunctions = (): string => [...SHELL_FILES.values()].join('\n')

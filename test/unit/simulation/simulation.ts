@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { parseOptions } from '../../../lib/cli/options.ts'
+import { prompter } from '../../../lib/cli/prompts.ts'
 import { unreachable } from '../../../lib/errors/problem.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import type { Connection, Request } from '../../../lib/ssh/connection.ts'
@@ -148,7 +149,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
       answering()
       return !skipped.has(title)
     }
-    const prompts = { agree: answered, typed: answered, before }
+    const prompts = { ...prompter(parseOptions([]), spec.name), agree: answered, typed: answered, before }
     const terminal = {
       options: parseOptions(words, runbook),
       emit,

@@ -103,7 +103,7 @@ export const simulateHosts = async (size: number) => {
       if (node.isHung) return 'etcd does not stop'
       node.disk.runs = false
     },
-    wait_ready: async node => {
+    wait_joined: async node => {
       // The other members may still be starting.
       for (let turn = 0; turn < 9 && !node.isReady; turn++) await new Promise(setImmediate)
       return node.isReady ? undefined : 'etcd.service is not ready'
@@ -134,7 +134,7 @@ export const simulateHosts = async (size: number) => {
     const survivor = node.disk.files.get(survivorFile(node))?.text
     const own = backups.get(node) ?? []
     if (script.includes('"cluster-id"')) return raft.dataOf(node)?.cluster.toString()
-    if (/^(journalctl|last_errors)/.test(script)) return node.journal
+    if (/^(journalctl|last_etcd_errors)/.test(script)) return node.journal
     if (script.startsWith('probe_ports')) return peerPorts(raft, node)
     if (script.startsWith('saved_survivor')) return survivor
     if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)

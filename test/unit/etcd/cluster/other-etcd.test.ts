@@ -4,11 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
-import { shellFunctions } from '../../../../lib/ssh/connection.ts'
 import { parseOtherEtcd, unmanagedData } from '../../../../runbooks/etcd/cluster/other-etcd.ts'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
+import { shellFunctions } from '../../simulation/sandbox.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const three = clusterOf(3)

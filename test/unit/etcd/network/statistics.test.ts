@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { $ } from 'zx'
-import { shellFunctions } from '../../../../lib/ssh/connection.ts'
 import { keepalivedCheck } from '../../../../runbooks/etcd/network/keepalived-check.ts'
+import { shellFunctions } from '../../simulation/sandbox.ts'
 import { inventory } from './fixture.ts'
 
 const run = (shell: string, input: string) => $({ input, nothrow: true, quiet: true })`${shell}`

@@ -25,12 +25,12 @@ for (const [task, metrics] of [
   ['receiving a snapshot from the leader', 'echo etcd_network_snapshot_receive_inflights_total{From=a} 1'],
 ] as const)
   test(`the wait continues while etcd is ${task}`, async t => {
-    const { code, stderr } = await starting(t, metrics, 400).run([sh`wait_ready etcd 2381 120 >&2`])
+    const { code, stderr } = await starting(t, metrics, 400).run([sh`wait_joined etcd 2381 120 >&2`])
     assert.deepEqual([code, stderr.trim()], [0, `etcd is ${task}`])
   })
 
 test('the wait ends early if etcd is stuck, or crashes while it loads', async t => {
-  const wait = [sh`wait_ready etcd 2381 120`]
+  const wait = [sh`wait_joined etcd 2381 120`]
   assert.deepEqual(await starting(t, log('2e+06'), 400).run(wait), {
     code: 110,
     stderr: 'timed out waiting until etcd is ready: no progress for 120 s\n',

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { compare } from '../../../../lib/steps/ensure.ts'
 import unit from '../../../../runbooks/02-unit.ts'
+import { tlsPhaseFor } from '../../../../runbooks/etcd/cluster/state.ts'
 import {
   clientScheme,
   peerScheme,
@@ -14,7 +15,7 @@ import { flagsIn } from '../../../../runbooks/etcd/config/styles.ts'
 import type { ClusterSpec, EtcdStyle } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { clientCaFile, pair, startedLink, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { missingCertificates } from '../../../../runbooks/etcd/service/prerequisites.ts'
-import { etcdUnit, settingsAndUnit, tlsPhaseFor } from '../../../../runbooks/etcd/service/settings.ts'
+import { etcdUnit, settingsAndUnit } from '../../../../runbooks/etcd/service/settings.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
 import { simulate } from '../../simulation/simulation.ts'

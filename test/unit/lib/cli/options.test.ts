@@ -5,7 +5,8 @@ import { parseOptions, seconds } from '../../../../lib/cli/options.ts'
 const runbook = { options: { plaintext: '', now: '' } }
 
 test('without options nothing is asked for, and the inventory is hosts.yaml', () => {
-  assert.deepEqual(parseOptions([]), {
+  const { own: _, ...common } = parseOptions([])
+  assert.deepEqual(common, {
     hosts: 'hosts.yaml',
     cluster: undefined,
     limit: [],
@@ -22,7 +23,6 @@ test('without options nothing is asked for, and the inventory is hosts.yaml', ()
     adopt: false,
     sudoPasswordFd: undefined,
     pkiPassphraseFd: undefined,
-    own: new Map(),
   })
 })
 
@@ -35,13 +35,14 @@ test('every option is read, with a space or an equals sign, and short where ther
   assert.equal(read.dryRun && read.yes, true)
   assert.equal(read.wait, 300)
   assert.equal(read.sudoPasswordFd, 0)
-  assert.deepEqual([...read.own.keys()], ['now'])
+  assert.ok(read.own.has('now'))
 })
 
 test('an option of the runbook itself may take a value, once, and only there', () => {
   const options = { now: '', 'from HOST': '', 'to HOST': '' }
   const read = parseOptions(['--from', '007'], { options })
-  assert.deepEqual([...read.own], [['from', '007']])
+  assert.deepEqual(['now', 'from', 'to', 'hosts'].map(read.own.get), [undefined, '007', undefined, undefined])
+  assert.deepEqual(parseOptions(['--to', 'a, b,'], { options }).own.list('to'), ['a', 'b'])
   assert.throws(() => parseOptions(['--from'], { options }), { message: '--from needs a value' })
   assert.throws(() => parseOptions(['--from=a', '--from=b'], { options }), {
     message: '--from was given twice',

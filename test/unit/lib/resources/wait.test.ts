@@ -4,10 +4,9 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
-import { shellFunctions } from '../../../../lib/ssh/connection.ts'
-import { call, sandbox } from '../../simulation/sandbox.ts'
+import { call, sandbox, shellFunctions } from '../../simulation/sandbox.ts'
 
-const ready = [call(['wait_ready', 'etcd.service'])]
+const ready = [call(['wait_joined', 'etcd.service'])]
 
 const FAILING = 'echo ActiveState=activating SubState=auto-restart NRestarts=1'
 

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { batch } from '../../../../lib/ssh/batch.ts'
-import { shellFunctions } from '../../../../lib/ssh/connection.ts'
+import { shellFunctions } from '../../simulation/sandbox.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const HERE = new URL(import.meta.url).pathname

@@ -6,12 +6,14 @@ import { sshConnector } from '../../../../lib/ssh/connection.ts'
 import { connectCluster } from '../../../../lib/steps/connect.ts'
 import { factCache } from '../../../../lib/steps/facts.ts'
 import { upload } from '../../../../lib/steps/script.ts'
-import { sudoLogProblem } from '../../../../runbooks/tasks/00-preflight/sudo-log.ts'
+import { sudoLogProblem } from '../../../../runbooks/etcd/health/preflight/sudo-log.ts'
+import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
 import { localSsh } from './local-ssh.ts'
 
 const demo = loaded('clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')[0]!
-const ssh = sshConnector('CLIENT_PORT=2379', {}, () => {})
+const library = { files: SHELL_FILES, variables: { CLIENT_PORT: 2379 } }
+const ssh = sshConnector(library, {}, () => {})
 const skip = process.getuid?.() !== 0
 
 test('a host answers queries, gets uploads, and stops a script at the first failure', { skip }, async t => {
@@ -40,7 +42,7 @@ test('growing files emit progress, and change neither this answer nor the next',
   }
   const { cluster, connections } = await connectCluster(
     demo,
-    sshConnector('CLIENT_PORT=2379', {}, emit),
+    sshConnector(library, {}, emit),
     factCache(),
     () => true,
   )
@@ -91,3 +93,22 @@ for (const [logs, sudo, level, exit] of [
       assert.equal(result.exit ?? result.exitCode, exit)
     }
   })
+
+test('a syntax error names its file and line, and breaks only the scripts that use the file', {
+  skip,
+}, async t => {
+  localSsh(t)
+  const files = new Map([
+    ['good/answer.sh', 'answer() { double 21; }'],
+    ['good/double.sh', 'double() { echo $(($1 * 2)); }'],
+    ['tasks/typo.sh', '\n\nbroken() { if true; }'],
+  ])
+  const connector = sshConnector({ files, variables: {} }, {}, () => {})
+  const { cluster, connections } = await connectCluster(demo, connector, factCache())
+  const host = cluster.members[0]!
+  const { stderr } = await host.$({ nothrow: true })`broken`
+  const answers = [await host.output('answer'), (await host.$`answer`).stdout]
+  await connections.get(host.machine)!.close()
+  assert.match(stderr, / 3: \S+\/tasks\/typo\.sh: Syntax error/)
+  assert.deepEqual(answers, ['42', '42\n'])
+})

@@ -24,7 +24,7 @@ test('a wait shows its reason once, and its error names the limit', async () => 
 })
 
 test('the wait for peer connections ends with the error of a member that has crashed', async () => {
-  const crashed = { unit: { SubState: 'auto-restart' }, outputs: { last_errors: 'bad cipher' } }
+  const crashed = { unit: { SubState: 'auto-restart' }, outputs: { last_etcd_errors: 'bad cipher' } }
   const problem = await asked(cluster(), [crashed], ({ members }) => {
     const run: Partial<Run> = { cluster: members[0]!.cluster }
     return firstFailure(etcdService(run as Run).unavailable?.(members[0]!))

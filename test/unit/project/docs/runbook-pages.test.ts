@@ -21,11 +21,11 @@ test('Every runbook has a page, and no page is left of one that is gone', () => 
   assert.deepEqual(readdirSync(PAGES).sort(), scripts.sort())
 })
 
-test('A page lists the steps of local functions, of lib and of included runbooks, and links to its neighbours', () => {
+test('A page lists the steps of local functions, of imported functions and of included runbooks, and links to its neighbours', () => {
   const page = (name: string) => readFileSync(new URL(`${name}.md`, PAGES), 'utf8')
   assert.match(
     page('04-cluster'),
-    /`--plaintext`.*\n1\. Check that no other runbook.*\. Start etcd\n.*Before: \[05 .*Next: \[06 /s,
+    /`--plaintext`.*\n1\. Check that the members.*\. Start etcd\n.*Before: \[03 .*Next: \[05 /s,
   )
   assert.match(page('all'), /Run \[05-pki\].*\n6\. Run \[04-cluster\]/)
 })

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { shellFunctions } from '../../../../lib/ssh/connection.ts'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { killed, moments } from '../../simulation/kill.ts'
+import { shellFunctions } from '../../simulation/sandbox.ts'
 import { Killed } from '../../simulation/simulation.ts'
 import { restorable } from './restorable.ts'
 

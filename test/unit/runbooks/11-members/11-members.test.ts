@@ -210,7 +210,7 @@ test('a learner is enabled before its promotion, so a reboot cannot leave a voti
   const w = restorable()
   lose(w, 1)
   await w.join()
-  assert.match(w.log.join('\n'), /etcd2: wait_ready.*etcd2: enable_unit.*member promote/s)
+  assert.match(w.log.join('\n'), /etcd2: wait_joined.*etcd2: enable_unit.*member promote/s)
 })
 
 test('a member stops before its removal, unless the removal needs its vote', async () => {

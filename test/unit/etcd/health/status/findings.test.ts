@@ -33,7 +33,7 @@ const onMember = (title: string, etcd2: Hosts[string], ...patterns: RegExp[]) =>
 const service = (ActiveState: string, Result = 'success', NRestarts = '0', log = ''): Overrides => ({
   ...DOWN,
   units: { [paths.UNIT]: { ActiveState, Result, NRestarts } },
-  outputs: { last_errors: log },
+  outputs: { last_etcd_errors: log },
 })
 const PANIC = 'failed to open database: permission denied'
 const crashing = (log: string, restarts = '1') => service('activating', 'exit-code', restarts, log)

@@ -41,7 +41,7 @@ test('rules are loaded under a timer, one host at a time, and on the leader last
       .slice(-7)
       .map(line => line.split(' ')[1])
       .join(' '),
-    'start_rollback_timer sh wait_ready until_ok login stop_rollback_timer forget_old',
+    'start_rollback_timer sh wait_joined until_ok login stop_rollback_timer forget_old',
   )
   assert.equal(await w.run(preflight), 0)
 })

@@ -24,9 +24,9 @@ const CASES: [title: string, journal: (string | string[])[], errors: string][] =
   ['a panic of the runtime', [TRACE, EXIT], 'panic: again'],
 ]
 for (const [title, journal, errors] of CASES)
-  test(`last_errors: ${title}`, async t => {
+  test(`last_etcd_errors: ${title}`, async t => {
     const { run, stub, read } = sandbox(t)
     stub('journalctl', `cat <<'END'\n${[START, ...journal].flat().join('\n')}\nEND`)
-    assert.deepEqual(await run([call(['last_errors', 'etcd.service'])]), { code: 0, stderr: '' })
+    assert.deepEqual(await run([call(['last_etcd_errors', 'etcd.service'])]), { code: 0, stderr: '' })
     assert.equal(read('printed')?.trim(), errors)
   })

@@ -1,11 +1,11 @@
-import { notice, Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
-import { sh } from '../../../lib/steps/script.ts'
-import { bytes, linesOf } from '../../../lib/util/text.ts'
-import { isMember, type Member } from '../../etcd/cluster/state.ts'
-import { expectedSha256 } from '../../etcd/install/checksums.ts'
-import { ARCHITECTURES } from '../../etcd/install/release.ts'
-import { haproxyUnit, UNIT } from '../../etcd/inventory/paths.ts'
+import { notice, Problem, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { bytes, linesOf } from '../../../../lib/util/text.ts'
+import { isMember, type Member } from '../../cluster/state.ts'
+import { expectedSha256 } from '../../install/checksums.ts'
+import { ARCHITECTURES } from '../../install/release.ts'
+import { haproxyUnit, UNIT } from '../../inventory/paths.ts'
 
 /** Checks the distribution, its tools and its limits. */
 export const systemProblems = (host: Host): Problems => [

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { renderUnit } from '../../../../runbooks/etcd/config/unit.ts'
+import { renderUnit } from '../../../../../runbooks/etcd/config/unit.ts'
 import { brief, cluster, foundWith, type Machine, mounts, NO_UNIT, ROOM, rooms } from './machines.ts'
 
 const noexec = { prints: rooms(ROOM, '78377132 0 0 /opt'), texts: mounts('sdb /opt ext4 rw,noexec 0 0\n') }

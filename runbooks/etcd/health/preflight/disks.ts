@@ -1,8 +1,8 @@
 import { dirname } from 'node:path'
-import { notice, type Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
-import { sh } from '../../../lib/steps/script.ts'
-import { bytes, linesOf } from '../../../lib/util/text.ts'
+import { notice, type Problem, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { bytes, linesOf } from '../../../../lib/util/text.ts'
 import {
   directoriesOf,
   isData,
@@ -10,9 +10,9 @@ import {
   readMounts,
   type Volume,
   volumesOf,
-} from '../../etcd/cluster/disk-space.ts'
-import { isMember, type Member } from '../../etcd/cluster/state.ts'
-import { dataDirectory, isInDirectory } from '../../etcd/inventory/paths.ts'
+} from '../../cluster/disk-space.ts'
+import { isMember, type Member } from '../../cluster/state.ts'
+import { dataDirectory, isInDirectory } from '../../inventory/paths.ts'
 
 const MB = 1_000_000
 const MIN_INODES = 1000

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
-import { sh } from '../../../../lib/steps/script.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { sh } from '../../../../../lib/steps/script.ts'
+import { sandbox } from '../../../simulation/sandbox.ts'
 import {
   brief,
   cluster,

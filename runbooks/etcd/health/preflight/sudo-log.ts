@@ -1,6 +1,6 @@
-import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
-import { disableSudoLog } from '../../../lib/ssh/sudo.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
+import { disableSudoLog } from '../../../../lib/ssh/sudo.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
 
 /** Checks that no secret reaches sudo's I/O log. Such logs are kept for a long time, often on another machine. */
 export const sudoLogProblem = (host: Host): Problem | undefined => {

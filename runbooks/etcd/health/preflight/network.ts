@@ -1,13 +1,13 @@
 import { isIP, isIPv6 } from 'node:net'
-import { notice, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
-import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../lib/resources/network.ts'
-import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
-import { sh } from '../../../lib/steps/script.ts'
-import { linesOf } from '../../../lib/util/text.ts'
-import { isMember, type Member } from '../../etcd/cluster/state.ts'
-import { hostsOf, portsOf } from '../../etcd/inventory/cluster.ts'
-import { firewallDirectory } from '../../etcd/inventory/paths.ts'
-import { haproxyService, hasHaproxy } from '../../etcd/network/haproxy.ts'
+import { notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../../lib/resources/network.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { linesOf } from '../../../../lib/util/text.ts'
+import { isMember, type Member } from '../../cluster/state.ts'
+import { hostsOf, portsOf } from '../../inventory/cluster.ts'
+import { firewallDirectory } from '../../inventory/paths.ts'
+import { haproxyService, hasHaproxy } from '../../network/haproxy.ts'
 
 /** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
 export const networkProblems = (host: Host): Problems => [

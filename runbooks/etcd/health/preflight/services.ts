@@ -1,8 +1,8 @@
-import { notice, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
-import { namespacesDisabled, PRIVATE_USERS } from '../../../lib/resources/namespaces.ts'
-import type { Host } from '../../../lib/steps/host.ts'
-import { isMember, type Member } from '../../etcd/cluster/state.ts'
-import * as paths from '../../etcd/inventory/paths.ts'
+import { notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import { namespacesDisabled, PRIVATE_USERS } from '../../../../lib/resources/namespaces.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { isMember, type Member } from '../../cluster/state.ts'
+import * as paths from '../../inventory/paths.ts'
 
 /** Checks that systemd can start the host's services, now and after a reboot. */
 export const serviceProblems = (host: Host): Problems => [

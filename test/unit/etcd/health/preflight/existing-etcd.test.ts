@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MANAGED } from '../../../../lib/resources/files.ts'
+import { MANAGED } from '../../../../../lib/resources/files.ts'
 import { brief, cluster, listens, type Machine, NO_UNIT, onlyFinding } from './machines.ts'
 
 const unit = (rest: object) => ({ 'etcd.service': { ...NO_UNIT, LoadState: 'loaded', ...rest } })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { formatOffset } from '../../../../runbooks/tasks/00-preflight/clock.ts'
+import { formatOffset } from '../../../../../runbooks/etcd/health/preflight/clock.ts'
 import { brief, cluster, foundWith, type Machine, NO_UNIT, onlyFinding, system } from './machines.ts'
 
 const on = (etcd1: Machine) => brief({ etcd1 })

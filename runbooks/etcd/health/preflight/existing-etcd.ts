@@ -1,10 +1,10 @@
-import { allProblems, notice, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
-import { KUBERNETES_ETCD_PATHS, otherEtcdData, otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
-import type { Member } from '../../etcd/cluster/state.ts'
-import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
-import { UNIT, unitFile } from '../../etcd/inventory/paths.ts'
-import { checkVersion, compareVersions, minor } from '../../etcd/inventory/releases.ts'
-import { uncoveredSourceAddress } from '../../etcd/pki/host-certificates.ts'
+import { allProblems, notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import { KUBERNETES_ETCD_PATHS, otherEtcdData, otherEtcdProcess } from '../../cluster/other-etcd.ts'
+import type { Member } from '../../cluster/state.ts'
+import { wouldEndUpgrade } from '../../cluster/versions.ts'
+import { UNIT, unitFile } from '../../inventory/paths.ts'
+import { checkVersion, compareVersions, minor } from '../../inventory/releases.ts'
+import { uncoveredSourceAddress } from '../../pki/host-certificates.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
 export const existingEtcdProblems = (member: Member): Problems =>

@@ -2,13 +2,14 @@ import type { Growth } from '../../../lib/ssh/growth.ts'
 import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
-import { RESTORE, type Source } from '../../etcd/backup/catalog.ts'
-import { fetchFromRepository } from '../../etcd/backup/restic/copies.ts'
-import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
-import { inspect, serving } from '../../etcd/cluster/state.ts'
-import { backupDirectory, scratchDirectory } from '../../etcd/inventory/paths.ts'
-import { slow, uploadSnapshot } from './staging.ts'
-import { installedEtcd } from './version.ts'
+import { RESTORE, type Source } from '../backup/catalog.ts'
+import { fetchFromRepository } from '../backup/restic/copies.ts'
+import { uploadSnapshot } from '../backup/upload.ts'
+import { tooLittleSpace } from '../cluster/disk-space.ts'
+import { inspect, serving } from '../cluster/state.ts'
+import { installedEtcd } from '../install/release.ts'
+import { dataTimeout } from '../inventory/data-timeout.ts'
+import { backupDirectory, scratchDirectory } from '../inventory/paths.ts'
 
 // Runs a snapshot as a cluster of one member that only root on its host can reach. See scratch-etcd.sh.
 
@@ -16,7 +17,8 @@ const CHOOSE_ANOTHER = `fix the cause, or choose another backup:\n${RESTORE} lis
 
 /** Options for the steps and commands of a scratch etcd. They also run in a dry run. */
 export const scratchWork = (cluster: Cluster) => ({
-  ...slow(cluster),
+  ...dataTimeout(cluster),
+  required: true,
   temporary: true,
   state: 'the cluster and its backups are unchanged',
 })
@@ -75,6 +77,6 @@ export const removeScratchEtcd = (run: Run, { host }: ScratchEtcd): Promise<void
   run.change(
     'Remove the scratch etcd',
     [host],
-    () => host.change(slow(run.cluster))`systemctl stop etcd-scratch-cleanup`,
+    () => host.change(dataTimeout(run.cluster))`systemctl stop etcd-scratch-cleanup`,
     scratchWork(run.cluster),
   )

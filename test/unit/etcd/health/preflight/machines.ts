@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
-import type { Unit } from '../../../../lib/ssh/batch.ts'
-import type { Clock } from '../../../../lib/ssh/connection.ts'
-import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
-import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { type Finding, findingsOn } from '../../../../runbooks/tasks/00-preflight/findings.ts'
-import { cluster as demo, loadBalancer } from '../../simulation/cluster-spec.ts'
-import { fakeCluster } from '../../simulation/fake-hosts.ts'
+import type { Unit } from '../../../../../lib/ssh/batch.ts'
+import type { Clock } from '../../../../../lib/ssh/connection.ts'
+import { inspect } from '../../../../../runbooks/etcd/cluster/state.ts'
+import { type Finding, findingsOn } from '../../../../../runbooks/etcd/health/preflight/findings.ts'
+import type { ClusterSpec, HostSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
+import { cluster as demo, loadBalancer } from '../../../simulation/cluster-spec.ts'
+import { fakeCluster } from '../../../simulation/fake-hosts.ts'
 
 /** The cluster `demo` with a load balancer, its names in /etc/hosts, and a version whose sums are pinned. */
 export const cluster = (rest: Partial<ClusterSpec> = {}): ClusterSpec => ({

@@ -40,14 +40,14 @@ start_scratch() { # DIRECTORY ETCD: returns when etcd serves
     -p OOMScoreAdjust=1000 -p "MemoryMax=$(awk '/^MemAvailable:/ { print int($2 / 2048) }' /proc/meminfo)M" \
     "$@" --data-dir="$data" --logger=zap --quota-backend-bytes=-1 \
     --listen-client-urls=$scheme://127.0.0.1:2379 --advertise-client-urls=$scheme://127.0.0.1:2379 2>"$SESSION/out" || {
-    last_errors etcd-scratch.service >>"$SESSION/out"
+    last_etcd_errors etcd-scratch.service >>"$SESSION/out"
     die_with_output 'the scratch etcd did not start'
   }
 }
 
 scratch_etcdctl() { # WORDS...
   pid=$(systemctl show -p MainPID --value etcd-scratch)
-  [ "$pid" != 0 ] || unit_failed etcd-scratch.service
+  [ "$pid" != 0 ] || log_filter=etcd_errors unit_failed etcd-scratch.service
   # shellcheck disable=SC2016 # for the inner shell
   nsenter --net --target "$pid" sh -c '. "$SESSION/functions" && etcdctl_at http://127.0.0.1:2379 "$@"' sh "$@"
 }

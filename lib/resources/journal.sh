@@ -11,22 +11,9 @@ failed_invocation() { # UNIT: prints the log of the invocation that has failed, 
     END { printf "%s", (previous == "" ? current : previous) }'
 }
 
-last_errors() { # UNIT: prints up to three errors of the service, of the Go runtime or of systemd
-  json_string='"(([^"\\]|\\.)*)"'
+last_errors() { # UNIT: prints up to three errors of the service or of systemd. $log_filter names a function that selects them
   failed_invocation "$1" | awk -v unit="$1" '
     /^[ \t]|^$|^(Started|Stopping|Stopped|Reloading|Reloaded|Failed to start) / { next }
     $0 ~ "^" unit ": " && !/ failed: |Failed to (locate|execute|set up) |code=(killed|dumped)|OOM killer/ { next }
-    # etcd logs a refused setting only as a warning.
-    /^[{]"level":"(debug|info|warn)"/ && !/"failed to verify flags"/ { next }
-    # From 3.6 on, etcd logs this error whenever it stops. It repeats a real cause as "listener failed".
-    /setting up serving from embedded etcd failed/ { next }
-    /^Usage:/ { exit }
-    { print }
-    # Only stack traces follow.
-    /^(panic|fatal error): |^[{]"level":"panic"/ { exit }' |
-    sed -E "/^\\{.*\"msg\":/ {
-      s/.*\"msg\":$json_string.*\"(error|panic)\":$json_string.*/\\1: \\4/
-      s/^\\{.*\"msg\":$json_string.*/\\1/
-      s/\\\\\"/\"/g
-    }" | uniq | tail -n 3
+    { print }' | "${log_filter:-cat}" | uniq | tail -n 3
 }

@@ -1,9 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Problem } from '../../../../lib/errors/problem.ts'
-import preflight from '../../../../runbooks/00-preflight.ts'
-import { simulate } from '../../simulation/simulation.ts'
-import { answersOf, brief, cluster, type Machine, onlyFinding, ROOM, rooms } from './machines.ts'
+import type { Problem } from '../../../lib/errors/problem.ts'
+import preflight from '../../../runbooks/00-preflight.ts'
+import {
+  answersOf,
+  brief,
+  cluster,
+  type Machine,
+  onlyFinding,
+  ROOM,
+  rooms,
+} from '../etcd/health/preflight/machines.ts'
+import { simulate } from '../simulation/simulation.ts'
 
 const hosts = (given: Record<string, Machine>) =>
   simulate(cluster({ hostsFile: false }), { query: answersOf(given) })

@@ -1,7 +1,7 @@
-import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
-import type { Clock } from '../../../lib/ssh/connection.ts'
-import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
-import { hostsOf } from '../../etcd/inventory/cluster.ts'
+import { type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
+import type { Clock } from '../../../../lib/ssh/connection.ts'
+import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { hostsOf } from '../../inventory/cluster.ts'
 
 /** etcd warns if two members differ by more than 1 s (rafthttp's prober). */
 const WARN_MS = 500
