@@ -15,6 +15,7 @@ import { differentMembers, renamedCluster, severalClusters } from './etcd/cluste
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, isMember, membersOf } from './etcd/cluster/state.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
+import { template } from './etcd/config/template.ts'
 import { formatOffset } from './etcd/health/preflight/clock.ts'
 import { fsyncMs } from './etcd/health/preflight/disks.ts'
 import { type Finding, findingsOn, refusal, warnings } from './etcd/health/preflight/findings.ts'
@@ -28,7 +29,7 @@ import {
   haproxyConfig,
 } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { FIREWALL_SCRIPT, firewallSettings, renderFirewallUnit } from './etcd/network/firewall/firewall.ts'
+import { firewallSettings } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
 import { haproxySettings } from './etcd/network/haproxy-config.ts'
 import { hostname, hostsEntries } from './etcd/network/hostnames.ts'
@@ -175,8 +176,11 @@ async function setUpFirewall(run: Run, machines: Host[], tool: 'nftables' | 'ufw
     machines,
     () => [
       osPackage(tool),
-      file(firewallProgram(cluster), FIREWALL_SCRIPT, { mode: '0755' }),
-      file(firewallUnitFile, renderFirewallUnit(cluster)),
+      file(firewallProgram(cluster), template('etcd-firewall.sh'), { mode: '0755' }),
+      file(
+        firewallUnitFile,
+        template('etcd-firewall.service', { cluster: cluster.name, program: firewallProgram(cluster) }),
+      ),
       unit(firewallUnit),
       running(firewallUnit),
     ],

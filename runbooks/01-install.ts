@@ -7,7 +7,8 @@ import { linesOf, names } from '../lib/util/text.ts'
 import { otherEtcdData, otherEtcdProcess } from './etcd/cluster/other-etcd.ts'
 import { inspect, inspectMembers, type Member } from './etcd/cluster/state.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
-import { renderProfile } from './etcd/install/etcdctl-wrapper.ts'
+import { template } from './etcd/config/template.ts'
+import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { readPackages } from './etcd/install/packages.ts'
 import { binariesOf, etcdBinaries, requireArchive } from './etcd/install/release.ts'
 import { binary, profileFile, program, unitFile } from './etcd/inventory/paths.ts'
@@ -53,7 +54,7 @@ This runbook restarts nothing. 04-cluster moves running members to a new version
     await ensure('Add the etcd binaries to PATH', members, () => [
       directory(install.bin),
       ...binariesOf(etcd.version).map(name => link(`${install.bin}/${name}`, binary(cluster, name))),
-      file(profileFile, renderProfile(cluster)),
+      file(profileFile, template('profile.d/etcd.sh', profileValues(cluster))),
     ])
   },
 )

@@ -18,9 +18,15 @@ import {
 } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
 import { invalidSchedule } from './etcd/backup/schedule.ts'
-import { backupTimeout, renderProgram, renderService, renderTimer } from './etcd/backup/service.ts'
+import {
+  backupProgramValues,
+  backupServiceValues,
+  backupTimeout,
+  backupTimerValues,
+} from './etcd/backup/service.ts'
 import { backupRoom, noRoomForBackup, retentionTooLong } from './etcd/backup/space.ts'
 import { inspect, type Member, membersOf } from './etcd/cluster/state.ts'
+import { template } from './etcd/config/template.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import {
@@ -93,11 +99,17 @@ A backup taken after an accident does not replace the good one. Each member keep
       directory(cluster.install.directory),
       directory(dirname(backupScript(cluster))),
       // Only root may read the program, because backup.copy can hold a password.
-      file(backupScript(cluster), renderProgram(cluster, member, await backupRoom(member)), { mode: '0700' }),
+      file(
+        backupScript(cluster),
+        template('etcd-backup.sh', backupProgramValues(cluster, member, await backupRoom(member))),
+        { mode: '0700' },
+      ),
     ])
     await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [
-      serviceFile(`/etc/systemd/system/${backupService}`, renderService(cluster, member)),
-      file(`/etc/systemd/system/${backupTimer}`, renderTimer(cluster)),
+      serviceFile(`/etc/systemd/system/${backupService}`, kernel =>
+        template('etcd-backup.service', { ...backupServiceValues(cluster, member), ...kernel }),
+      ),
+      file(`/etc/systemd/system/${backupTimer}`, template('etcd-backup.timer', backupTimerValues(cluster))),
       unit(backupTimer),
       running(backupTimer),
     ])

@@ -1,8 +1,6 @@
-import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { notice, warning } from '../lib/errors/problem.ts'
-import { HEADER } from '../lib/resources/files.ts'
 import { ensureLocalFiles } from '../lib/resources/local-files.ts'
 import { hostsWhere } from '../lib/steps/host.ts'
 import { quote } from '../lib/util/quote.ts'
@@ -13,6 +11,7 @@ import backup from './08-backup.ts'
 import { schedulePeriod } from './etcd/backup/schedule.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { quorum } from './etcd/cluster/state.ts'
+import { template } from './etcd/config/template.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { bracket } from './etcd/inventory/formats.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -57,8 +56,11 @@ node_exporter.`,
     const folder = `monitoring/${cluster.name}`
     await ensureLocalFiles(run, `Write ${folder}`, join(cluster.inventory.directory, folder), {
       'targets.json': renderTargets(cluster),
-      'prometheus.yml': renderScrapeConfig(cluster),
-      'alerts.yml': renderAlerts(cluster, await schedulePeriod(cluster.members)),
+      'prometheus.yml': template('prometheus.yml', {
+        cluster: cluster.name,
+        isLoopbackOnly: !cluster.monitoring.from.length,
+      }),
+      'alerts.yml': template('alerts.yml', alertValues(cluster, await schedulePeriod(cluster.members))),
       'dashboard.json': `${JSON.stringify(dashboard, null, 2)}\n`,
     })
 
@@ -104,28 +106,6 @@ function renderTargets({ name, members, etcd, monitoring }: ClusterSpec) {
   return `[\n  ${lines.join(',\n  ')}\n]\n`
 }
 
-const LOOPBACK_NOTE = `
-# Without monitoring.from in the inventory, only an agent on a member itself can read its metrics.
-# Keep only that member's line in the agent's targets.json.`
-
-/** The lines for prometheus.yml. */
-function renderScrapeConfig({ name, monitoring }: ClusterSpec) {
-  return `${HEADER}
-# Copy this folder to /etc/prometheus/etcd/${name}.
-# Add the items below to the lists rule_files and scrape_configs in /etc/prometheus/prometheus.yml.
-# Do not append this file: Prometheus refuses a key that appears twice. Test the result:
-#   promtool check config /etc/prometheus/prometheus.yml
-# For another cluster, add a line to both lists.${monitoring.from.length ? '' : LOOPBACK_NOTE}
-rule_files:
-  - etcd/${name}/alerts.yml
-scrape_configs:
-  - job_name: etcd # the alerts use this name
-    file_sd_configs:
-      - files:
-          - etcd/${name}/targets.json
-`
-}
-
 /** The options that select this cluster, for a command that is typed in the root of the repository. */
 function targetOptions({ name, inventory }: ClusterSpec) {
   const inside = relative(fileURLToPath(new URL('..', import.meta.url)), inventory.file)
@@ -133,18 +113,16 @@ function targetOptions({ name, inventory }: ClusterSpec) {
   return `${file === 'hosts.yaml' ? '' : `--hosts ${quote(file)} `}--cluster ${name}`
 }
 
-/** alerts.yml for a cluster that takes a backup every `backupPeriod` seconds. */
-function renderAlerts(cluster: ClusterSpec, backupPeriod = DAY) {
+/** The values of alerts.yml, for a cluster that takes a backup every `backupSeconds`. */
+function alertValues(cluster: ClusterSpec, backupSeconds = DAY) {
   const { name, members, pki } = cluster
-  const values: Record<string, string | number> = {
-    CLUSTER: name,
-    TARGET: targetOptions(cluster),
-    MEMBERS: members.length,
-    QUORUM: quorum(members.length),
+  return {
+    cluster: name,
+    clusterOptions: targetOptions(cluster),
+    members: members.length,
+    quorum: quorum(members.length),
     // Short-lived certificates must not fire the alert all the time.
-    RENEWAL: Math.min(14, pki.leafDays / 4) * DAY,
-    PERIOD: backupPeriod,
+    renewalSeconds: Math.min(14, pki.leafDays / 4) * DAY,
+    backupSeconds,
   }
-  const template = readFileSync(new URL('./templates/alerts.yml', import.meta.url), 'utf8')
-  return template.replace(/\b(CLUSTER|TARGET|MEMBERS|QUORUM|RENEWAL|PERIOD)\b/g, word => String(values[word]))
 }

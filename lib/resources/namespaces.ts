@@ -1,3 +1,4 @@
+import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
 import { linesOf } from '../util/text.ts'
 import { file } from './files.ts'
@@ -10,14 +11,16 @@ export const namespacesDisabled = async (host: Host, type: 'user' | 'mnt' | 'uts
   return (['now', 'boot'] as const).find(when => lines.includes(`${type} ${when}`))
 }
 
-/** The line of a unit that needs user namespaces. Hardening guides such as the DISA STIGs disable them. */
-export const PRIVATE_USERS = 'PrivateUsers=yes'
+/** What the kernel of a host allows a sandbox to use. */
+export type Kernel = { hasUserNamespaces: boolean }
 
-/** Like `file`, for a unit with a sandbox. It leaves out PrivateUsers on a host without user namespaces. */
-export const serviceFile: typeof file = (path, content, options) => async host => {
-  const [disabled] = await Promise.all([namespacesDisabled(host, 'user'), host.file(path)])
-  const text = disabled
-    ? String(content).replace(PRIVATE_USERS, '# No PrivateUsers: this host disables user namespaces.')
-    : content
-  return file(path, text, options)(host)
-}
+/**
+ * Like `file`, for a unit whose sandbox depends on the kernel. It reads the kernel's limits in the same round trip as the
+ * file, and passes them to `textFor`.
+ */
+export const serviceFile =
+  (path: string, textFor: (kernel: Kernel) => string, options?: Parameters<typeof file>[2]): Resource =>
+  async host => {
+    const [disabled] = await Promise.all([namespacesDisabled(host, 'user'), host.file(path)])
+    return file(path, textFor({ hasUserNamespaces: !disabled }), options)(host)
+  }

@@ -29,38 +29,3 @@ export const running =
     if (['active', 'activating', 'reloading'].includes(ActiveState)) return
     return { resource: `unit ${name}`, how: 'start', script: sh`start_unit ${name}` }
   }
-
-/**
- * Sandbox settings for all services (systemd.exec(5), "Sandboxing"). Each unit adds its own paths and address
- * families.
- */
-export const HARDENING = `PrivateDevices=yes
-PrivateMounts=yes
-ProtectClock=yes
-ProtectControlGroups=yes
-ProtectHostname=yes
-ProtectKernelLogs=yes
-ProtectKernelModules=yes
-ProtectKernelTunables=yes
-ProtectProc=invisible
-CapabilityBoundingSet=
-AmbientCapabilities=
-NoNewPrivileges=yes
-DevicePolicy=closed
-KeyringMode=private
-LockPersonality=yes
-RestrictNamespaces=yes
-RestrictRealtime=yes
-RestrictSUIDSGID=yes
-SystemCallArchitectures=native
-SystemCallFilter=@system-service
-SystemCallFilter=~@privileged @resources
-SystemCallErrorNumber=EPERM`
-
-/** Overrides the defaults in systemd-system.conf(5) that would hide a service's log, or kill it as it grows. */
-export const SERVICE_DEFAULTS = `StandardOutput=journal
-StandardError=inherit
-LimitAS=infinity
-LimitCPU=infinity
-LimitDATA=infinity
-LimitFSIZE=infinity`

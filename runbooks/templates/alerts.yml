@@ -1,115 +1,115 @@
 # Managed by etcd-runbooks. A change made here is undone by the next run.
-# Alerts for cluster CLUSTER. A rolling restart fires none of them.
+# Alerts for cluster {{ cluster }}. A rolling restart fires none of them.
 groups:
-  - name: etcd CLUSTER
+  - name: etcd {{ cluster }}
     rules:
       - alert: EtcdNoQuorum
-        expr: (count(etcd_server_has_leader{cluster="CLUSTER"} == 1) or vector(0)) < QUORUM
+        expr: (count(etcd_server_has_leader{cluster="{{ cluster }}"} == 1) or vector(0)) < {{ quorum }}
         for: 1m
-        labels: { severity: critical, cluster: 'CLUSTER' }
+        labels: { severity: critical, cluster: '{{ cluster }}' }
         annotations:
-          summary: etcd CLUSTER accepts no writes, or Prometheus cannot reach it
+          summary: etcd {{ cluster }} accepts no writes, or Prometheus cannot reach it
           description: >-
-            {{ $value }} of MEMBERS members have a leader, and QUORUM are needed.
-            Find the cause: zx runbooks/status.ts TARGET
+            {{ $value }} of {{ members }} members have a leader, and {{ quorum }} are needed.
+            Find the cause: zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdMemberDown
-        expr: up{job="etcd", cluster="CLUSTER"} == 0 or etcd_server_has_leader{cluster="CLUSTER"} == 0
+        expr: up{job="etcd", cluster="{{ cluster }}"} == 0 or etcd_server_has_leader{cluster="{{ cluster }}"} == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} of etcd CLUSTER does not serve clients'
+          summary: '{{ $labels.instance }} of etcd {{ cluster }} does not serve clients'
           description: >-
             {{ $labels.instance }} is down, or cannot connect to its peers. The cluster now tolerates fewer failures.
-            Find the cause: zx runbooks/status.ts TARGET
+            Find the cause: zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdFull
         # etcd refuses writes until the NOSPACE alarm is disarmed, even with free space. The alarm has no reliable metric:
         # etcd_debugging_server_alarms counts some alarms twice, and forgets them all when a member restarts.
         expr: >-
-          max by (cluster) (etcd_mvcc_db_total_size_in_bytes{cluster="CLUSTER"} / etcd_server_quota_backend_bytes) > 0.95 or
-          sum by (cluster) (rate(grpc_server_handled_total{cluster="CLUSTER", grpc_method=~"Put|Txn", grpc_code="ResourceExhausted"}[2m])) > 0
+          max by (cluster) (etcd_mvcc_db_total_size_in_bytes{cluster="{{ cluster }}"} / etcd_server_quota_backend_bytes) > 0.95 or
+          sum by (cluster) (rate(grpc_server_handled_total{cluster="{{ cluster }}", grpc_method=~"Put|Txn", grpc_code="ResourceExhausted"}[2m])) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: etcd CLUSTER is full
+          summary: etcd {{ cluster }} is full
           description: >-
             It refuses writes, or soon will.
-            Free space and disarm the alarm: zx runbooks/14-maintenance.ts TARGET
+            Free space and disarm the alarm: zx runbooks/14-maintenance.ts {{ clusterOptions }}
 
       - alert: EtcdNearlyFull
-        expr: etcd_mvcc_db_total_size_in_bytes{cluster="CLUSTER"} / etcd_server_quota_backend_bytes > 0.8
+        expr: etcd_mvcc_db_total_size_in_bytes{cluster="{{ cluster }}"} / etcd_server_quota_backend_bytes > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} of etcd CLUSTER has used {{ $value | humanizePercentage }} of its quota'
+          summary: '{{ $labels.instance }} of etcd {{ cluster }} has used {{ $value | humanizePercentage }} of its quota'
           description: >-
             At 100 % the cluster refuses writes.
-            Compact and defragment: zx runbooks/14-maintenance.ts TARGET
+            Compact and defragment: zx runbooks/14-maintenance.ts {{ clusterOptions }}
 
       - alert: EtcdCorrupt
-        expr: max by (cluster) (etcd_debugging_server_alarms{cluster="CLUSTER", alarm_type="CORRUPT"}) > 0
+        expr: max by (cluster) (etcd_debugging_server_alarms{cluster="{{ cluster }}", alarm_type="CORRUPT"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Members of etcd CLUSTER have different data
+          summary: Members of etcd {{ cluster }} have different data
           description: >-
             Do not restart any member now. After the repair, this alert may fire until the members restart.
-            Find the corrupt member: zx runbooks/status.ts TARGET
+            Find the corrupt member: zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdCertificateExpiring
         # A CA fires earlier, because all its clients need new certificates.
         expr: >-
-          etcd_certificate_not_after_timestamp_seconds{cluster="CLUSTER"} - time() < RENEWAL or
-          etcd_certificate_not_after_timestamp_seconds{cluster="CLUSTER", certificate=~".*-ca.crt"} - time() < 60 * 86400
+          etcd_certificate_not_after_timestamp_seconds{cluster="{{ cluster }}"} - time() < {{ renewalSeconds }} or
+          etcd_certificate_not_after_timestamp_seconds{cluster="{{ cluster }}", certificate=~".*-ca.crt"} - time() < 60 * 86400
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.certificate }} on {{ $labels.member }} of etcd CLUSTER expires in {{ $value | humanizeDuration }}'
+          summary: '{{ $labels.certificate }} on {{ $labels.member }} of etcd {{ cluster }} expires in {{ $value | humanizeDuration }}'
           description: >-
             Connections fail after it expires. Renew it without downtime. The next backup then clears this alert:
-            zx runbooks/12-rotate-certificates.ts{{ if match "-ca" $labels.certificate }} --ca{{ end }} TARGET
+            zx runbooks/12-rotate-certificates.ts{{ if match "-ca" $labels.certificate }} --ca{{ end }} {{ clusterOptions }}
 
       - alert: EtcdNoBackup
-        expr: time() - max by (cluster) (etcd_backup_last_success_timestamp_seconds{cluster="CLUSTER"}) > 2 * PERIOD
+        expr: time() - max by (cluster) (etcd_backup_last_success_timestamp_seconds{cluster="{{ cluster }}"}) > 2 * {{ backupSeconds }}
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: etcd CLUSTER has no good backup{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
+          summary: etcd {{ cluster }} has no good backup{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
           description: >-
             Every member has missed at least two backups.
-            Take a backup now, or see its error: zx runbooks/08-backup.ts --now TARGET
+            Take a backup now, or see its error: zx runbooks/08-backup.ts --now {{ clusterOptions }}
 
       - alert: EtcdNoBackupCopy
         # Members report this metric only with backup.elsewhere.
-        expr: time() - max by (cluster) (etcd_backup_last_copy_timestamp_seconds{cluster="CLUSTER"}) > 2 * PERIOD
+        expr: time() - max by (cluster) (etcd_backup_last_copy_timestamp_seconds{cluster="{{ cluster }}"}) > 2 * {{ backupSeconds }}
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: etcd CLUSTER has no copy in restic{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
+          summary: etcd {{ cluster }} has no copy in restic{{ if lt $value 1e9 }} newer than {{ $value | humanizeDuration }}{{ end }}
           description: >-
             Recent backups would be lost with the members.
-            Copy a backup now, or see its error: zx runbooks/08-backup.ts --now TARGET
+            Copy a backup now, or see its error: zx runbooks/08-backup.ts --now {{ clusterOptions }}
 
       - alert: EtcdSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (instance, le)
-          (rate(etcd_disk_wal_fsync_duration_seconds_bucket{cluster="CLUSTER"}[5m]))) > 0.5
+          (rate(etcd_disk_wal_fsync_duration_seconds_bucket{cluster="{{ cluster }}"}[5m]))) > 0.5
         for: 10m
-        labels: { severity: warning, cluster: 'CLUSTER' }
+        labels: { severity: warning, cluster: '{{ cluster }}' }
         annotations:
-          summary: The disk of {{ $labels.instance }} of etcd CLUSTER takes {{ $value | humanizeDuration }} to fsync
+          summary: The disk of {{ $labels.instance }} of etcd {{ cluster }} takes {{ $value | humanizeDuration }} to fsync
           description: >-
             Slow disk syncs delay every write and cause leader elections.
             Stop other work on that disk, or give etcd its own SSD.
-            Check the members: zx runbooks/status.ts TARGET
+            Check the members: zx runbooks/status.ts {{ clusterOptions }}
 
       - alert: EtcdLeaderChanges
-        expr: max by (cluster) (increase(etcd_server_leader_changes_seen_total{cluster="CLUSTER"}[15m])) > 8
+        expr: max by (cluster) (increase(etcd_server_leader_changes_seen_total{cluster="{{ cluster }}"}[15m])) > 8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: etcd CLUSTER has changed its leader {{ $value | printf "%.0f" }} times in 15 minutes
+          summary: etcd {{ cluster }} has changed its leader {{ $value | printf "%.0f" }} times in 15 minutes
           description: >-
             Clients wait during each election. The usual causes are slow disks, high load and network problems.
-            Check the disks and the peer connections: zx runbooks/status.ts TARGET
+            Check the disks and the peer connections: zx runbooks/status.ts {{ clusterOptions }}

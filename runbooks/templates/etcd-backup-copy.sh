@@ -1,4 +1,17 @@
 #!/bin/sh
+# Managed by etcd-runbooks. A change made here is undone by the next run.
+CLUSTER={{cluster}}
+MEMBER={{member}}
+DIRECTORY={{directory}}
+ENVIRONMENT=/etc/etcd/restic/environment
+STATE=/var/lib/etcd-backup-copy
+METRICS={{metricsFile}}
+KEEP_HOURLY={{keepHourly}}
+KEEP_DAILY={{keepDaily}}
+PRUNE={{prune}}
+OPEN_TIMEOUT={{openTimeout}}
+STEP_TIMEOUT={{stepTimeout}}
+
 # Copies this member's newest backup to a restic repository, reads it back, and removes old copies once a day.
 # Usage: systemctl start etcd-backup-copy
 #        etcd-backup-copy restic WORDS...    runs restic on the repository, as root

@@ -1,4 +1,22 @@
 #!/bin/sh
+# Managed by etcd-runbooks. A change made here is undone by the next run.
+CLUSTER={{cluster}}
+MEMBER={{member}}
+DIRECTORY={{directory}}
+ENDPOINT={{endpoint}}
+CA=/etc/etcd/ssl/client-ca.crt
+CERTIFICATE=/etc/etcd/ssl/client/tls.crt
+KEY=/etc/etcd/ssl/client/tls.key
+ETCDCTL={{etcdctl}}
+RESTORER={{restorer}}
+KEEP_HOURLY={{keepHourly}}
+KEEP_DAILY={{keepDaily}}
+ROOM_DATABASES={{room.databases}}
+ROOM_SPARE={{room.spare}}
+COPY={{copy}}
+TEXTFILES={{textfiles}}
+STEP_TIMEOUT={{stepTimeout}}
+
 # Saves a snapshot of this host's member, test-restores it, and prunes old snapshots.
 # Usage: etcd-backup      as root
 #

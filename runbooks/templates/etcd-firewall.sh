@@ -1,4 +1,5 @@
 #!/bin/sh
+# Managed by etcd-runbooks. A change made here is undone by the next run.
 # Loads the managed firewall rules, and rolls back a change that was not verified.
 # Usage: etcd-firewall load | check | rollback | boot      as root
 # The rules are in firewall.nft or firewall.ufw. Without the file they are removed. Unmanaged rules always stay.
@@ -16,8 +17,7 @@ UFW_WAS_OFF=$DIRECTORY/.ufw-was-off
 TABLE='inet etcd_runbooks'
 MANAGED=" comment 'etcd-runbooks: "
 
-# shellcheck source=lib/steps/rollback.sh
-. "${0%/*}/../core/rollback.sh" # replaced by the text of that file on hosts
+# {% include '../../lib/steps/rollback.sh' %}
 
 has() { # PROGRAM
   command -v "$1" >/dev/null

@@ -4,6 +4,7 @@ import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { SECTION_FLAGS } from '../inventory/etcd-keys.ts'
 import { typeOf } from '../inventory/etcd-values.ts'
 import { BOOTSTRAP_ONLY, type Flags, type Settings, type SettingsInput, settingsOf } from './etcd-yaml.ts'
+import { template } from './template.ts'
 
 const require = createRequire(import.meta.url)
 /** Loaded on first use, to keep --help fast. */
@@ -60,13 +61,6 @@ export const canonical = (settings: object): string =>
       : value,
   )
 
-const NOTE = `${HEADER}\n# Put your own settings under etcd.config in the inventory.`
-
-const groupsOf = (input: SettingsInput, lines: (values: Record<string, unknown>) => string): string =>
-  settingsOf(input)
-    .map(({ comment, values }) => `\n${comment && `# ${comment}\n`}${lines(values)}`)
-    .join('')
-
 /** Converts JSON to YAML. etcd's parser mixes YAML 1.1 and 1.2, so strings are quoted if either version needs it. */
 export const asYaml = memoize((json): string => {
   const { Document, visit } = yaml()
@@ -81,7 +75,12 @@ export const asYaml = memoize((json): string => {
 
 /** The complete etcd.yaml of a member, for `etcd.style: file`. */
 export const renderConfig = (input: SettingsInput): string =>
-  `${NOTE}\n${groupsOf(input, values => asYaml(JSON.stringify(values)))}`
+  [
+    `${HEADER}\n# Put your own settings under etcd.config in the inventory.\n`,
+    ...settingsOf(input).map(
+      ({ comment, values }) => `${comment && `# ${comment}\n`}${asYaml(JSON.stringify(values))}`,
+    ),
+  ].join('\n')
 
 /** Parses etcd.yaml. Undefined if the text is not a YAML mapping. */
 export const parseConfig = memoize((text): Readonly<Settings> | undefined => {
@@ -94,11 +93,15 @@ export const environmentValue = (value: string): string => `"${value.replace(/["
 
 /** The complete /etc/default/etcd of a member, for `etcd.style: env` (etcd docs, "Configuration options"). */
 export const renderEnvironment = (input: SettingsInput): string =>
-  `${NOTE}\n${groupsOf(input, values =>
-    Object.entries(flagsOf(values))
-      .map(([flag, value]) => `ETCD_${flag.toUpperCase().replaceAll('-', '_')}=${environmentValue(value)}\n`)
-      .join(''),
-  )}`
+  template('default/etcd', {
+    sections: settingsOf(input).map(({ comment, values }) => ({
+      comment,
+      variables: Object.entries(flagsOf(values)).map(([flag, value]) => ({
+        name: flag.toUpperCase().replaceAll('-', '_'),
+        value: environmentValue(value),
+      })),
+    })),
+  })
 
 /** Removes quotes. `escaped` matches the escapes that apply inside double quotes. */
 const unquoted = (word: string, escaped: RegExp): string =>

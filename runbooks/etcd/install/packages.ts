@@ -1,11 +1,12 @@
 import { refused } from '../../../lib/errors/problem.ts'
-import { directory, file, HEADER } from '../../../lib/resources/files.ts'
+import { directory, file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import { guardDirectory, guardFile, manifestFile, program, UNIT, unitFile } from '../inventory/paths.ts'
+import { template } from '../config/template.ts'
+import { guardDirectory, guardFile, manifestFile, program, UNIT } from '../inventory/paths.ts'
 import { releaseOf } from '../inventory/releases.ts'
 import { BINARIES, matchesManifest } from './manifest.ts'
 
@@ -53,16 +54,9 @@ export const readPackages = async (host: Host) => {
 }
 
 /** The package's unit would bootstrap a single-member cluster, at installation and at each boot. Write this first. */
-export const blockedPackageUnit: Resource[] = [
+export const blockedPackageUnit = (): Resource[] => [
   directory(guardDirectory),
-  file(
-    guardFile,
-    `${HEADER}
-# Keeps the unit of the distribution's package from starting.
-[Unit]
-ConditionPathExists=${unitFile}
-`,
-  ),
+  file(guardFile, template('etcd.service.d/etcd-runbooks.conf')),
 ]
 
 /** The packages of `etcd.version`, held against unattended upgrades. @throws Problem exit 5 if the host has no such version */

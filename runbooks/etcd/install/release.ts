@@ -35,7 +35,7 @@ export const snapshotTool = (cluster: ClusterSpec): string =>
 /** The binaries of `etcd.version`, from the source that `install.from` names. */
 export const etcdBinaries = ({ cluster }: Host): Resource[] => [
   directory(cluster.install.directory),
-  ...(cluster.install.from === 'package' ? [...blockedPackageUnit, etcdPackages] : [release]),
+  ...(cluster.install.from === 'package' ? [...blockedPackageUnit(), etcdPackages] : [release]),
 ]
 
 /** A release in its own directory, from an archive with a known SHA-256. */

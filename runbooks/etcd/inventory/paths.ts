@@ -1,6 +1,6 @@
 import type { ClusterSpec, HostSpec } from './cluster.ts'
 
-// The absolute paths and the unit names that the runbooks manage on hosts.
+// The absolute paths and the unit names that the runbooks manage on hosts. The templates repeat the fixed paths.
 
 /** Whether `inner` is `outer`, or is below it. */
 export const isInDirectory = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`)
@@ -120,6 +120,7 @@ export const copyScript = (cluster: ClusterSpec) => `${backupScript(cluster)}-co
 export const copyState = '/var/lib/etcd-backup-copy'
 /** The credentials of the restic repository. */
 export const resticDirectory = `${etcdDirectory}/restic`
+export const resticEnvironment = `${resticDirectory}/environment`
 
 /** Has the rules for each firewall tool, so the host can load them at boot. */
 export const firewallDirectory = '/etc/etcd-runbooks'

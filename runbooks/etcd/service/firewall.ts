@@ -8,9 +8,9 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { inspect, inspectMembers, serving } from '../cluster/state.ts'
+import { template } from '../config/template.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { firewallProgram, firewallRules, firewallUnit, firewallUnitFile } from '../inventory/paths.ts'
-import { FIREWALL_SCRIPT } from '../network/firewall/firewall.ts'
 import { type OpenPort, openPorts } from '../network/firewall/open-ports.ts'
 import { leaderLast, untilHealthy } from './restart.ts'
 import { quorumWouldBeLost } from './restart-checks.ts'
@@ -57,7 +57,7 @@ Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a n
         quorumWouldBeLost(member, true, `Not changing the firewall of ${host.name}`),
       ),
     restart: async host => sh`
-      start_rollback_timer ${ROLLBACK_SECONDS} ${SCRIPT_COPY} ${upload(FIREWALL_SCRIPT)}
+      start_rollback_timer ${ROLLBACK_SECONDS} ${SCRIPT_COPY} ${upload(template('etcd-firewall.sh'))}
       sh ${SCRIPT_COPY} load
       ${(await servingOn(host)).map(untilHealthy)}`,
     // No `waitFor`: a blocked port stays blocked, and the timer is running.

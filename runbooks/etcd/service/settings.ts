@@ -8,8 +8,9 @@ import { bootstrapToken } from '../cluster/bootstrap-token.ts'
 import { inspectMember, isEstablished, type Member, tlsPhaseFor } from '../cluster/state.ts'
 import type { Settings, TlsPhase } from '../config/etcd-yaml.ts'
 import { STYLES } from '../config/styles.ts'
+import { template } from '../config/template.ts'
 import { effectiveUnit, renderUnit } from '../config/unit.ts'
-import { renderWrapper } from '../install/etcdctl-wrapper.ts'
+import { wrapperValues } from '../install/etcdctl-wrapper.ts'
 import { etcdBinaries } from '../install/release.ts'
 import * as paths from '../inventory/paths.ts'
 import { revocationList } from '../pki/revocation.ts'
@@ -42,15 +43,18 @@ export const settingsFiles = (
   const { path, effective, render } = STYLES[cluster.etcd.style]
   // Member IDs are derived from the token, so a member that starts late needs the same token.
   const etcd = { ...cluster.etcd, token: bootstrapToken(cluster) ?? cluster.etcd.token }
-  const resource = path === unitFile ? serviceFile : file
+  const input = { cluster: { ...cluster, etcd }, member, phase, joining }
   return [
     // etcd refuses all clients if its settings name a missing list.
     ...(phase === 'plain' ? [] : [revocationList]),
-    resource(path, render({ cluster: { ...cluster, etcd }, member, phase, joining }), {
-      ...(path !== unitFile && { group: ETCD_USER, mode: '0640' }),
-      ...(path === environmentFile && { from: 'etcd-server' }),
-      effective,
-    }),
+    path === unitFile
+      ? serviceFile(path, kernel => render(input, kernel), { effective })
+      : file(path, render(input), {
+          group: ETCD_USER,
+          mode: '0640',
+          ...(path === environmentFile && { from: 'etcd-server' }),
+          effective,
+        }),
   ]
 }
 
@@ -58,7 +62,11 @@ export const settingsFiles = (
 export const etcdUnit = (member: Member, phase: TlsPhase, joining?: Settings): Resource[] => [
   ...(member.cluster.etcd.style === 'flags'
     ? settingsFiles(member, phase, joining)
-    : [serviceFile(unitFile, renderUnit(member.cluster, member), { effective: effectiveUnit })]),
+    : [
+        serviceFile(unitFile, kernel => renderUnit(member.cluster, member, kernel), {
+          effective: effectiveUnit,
+        }),
+      ]),
   noFile(paths.removalGuardFile),
   unit(UNIT, { atBoot: member.hasData || !member.cluster.members.some(isEstablished) }),
 ]
@@ -88,7 +96,7 @@ export const memberSettings = async (
 }
 
 /** The wrapper that gives operators etcdctl with endpoints and certificates. */
-export const etcdctls = (member: Member): Resource =>
-  file(paths.wrapperFile(member.cluster), renderWrapper(member.cluster, member, member.tlsPhase ?? 'tls'), {
-    mode: '0755',
-  })
+export const etcdctls = (member: Member): Resource => {
+  const values = wrapperValues(member.cluster, member, member.tlsPhase ?? 'tls')
+  return file(paths.wrapperFile(member.cluster), template('etcdctls.sh', values), { mode: '0755' })
+}

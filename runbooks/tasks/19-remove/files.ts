@@ -1,10 +1,11 @@
 import { basename, dirname } from 'node:path'
-import { file, HEADER, isManaged, UNITS } from '../../../lib/resources/files.ts'
+import { file, isManaged, UNITS } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { noCopyService } from '../../etcd/backup/restic/service.ts'
+import { template } from '../../etcd/config/template.ts'
 import { BINARIES } from '../../etcd/install/manifest.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { noHostsEntries } from '../../etcd/network/hostnames.ts'
@@ -86,12 +87,8 @@ const blockedOldUnit: Resource = async host => {
   const oldUnits = [`${paths.unitFile}.before`, `/lib/systemd/system/${paths.UNIT}`]
   const isReplaced = (await isManaged(host, paths.unitFile)) || (await isManaged(host, paths.guardFile))
   if (!isReplaced || !(await Promise.all(oldUnits.map(host.file))).some(Boolean)) return
-  const dropIn = `${HEADER}
-# The cluster ${host.cluster.name} was removed. Delete this file to let etcd start without that data.
-[Unit]
-AssertPathExists=${paths.dataDirectory(host.cluster, host)}/member
-`
-  return file(paths.removalGuardFile, dropIn)(host)
+  const values = { cluster: host.cluster.name, dataDirectory: paths.dataDirectory(host.cluster, host) }
+  return file(paths.removalGuardFile, template('etcd.service.d/removed-cluster.conf', values))(host)
 }
 
 const hasBackupMetrics = async (host: Host, path: string) =>

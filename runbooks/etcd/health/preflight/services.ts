@@ -1,5 +1,5 @@
 import { notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
-import { namespacesDisabled, PRIVATE_USERS } from '../../../../lib/resources/namespaces.ts'
+import { namespacesDisabled } from '../../../../lib/resources/namespaces.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
@@ -44,6 +44,8 @@ const noRequiredNamespaces = (host: Host) =>
       next: next[when],
     })
   })
+
+const PRIVATE_USERS = 'PrivateUsers=yes'
 
 const noUserNamespaces = async (member: Member) => {
   const when = await namespacesDisabled(member, 'user')

@@ -3,7 +3,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from '
 import { join } from 'node:path'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
-import { renderProgram } from '../../../../runbooks/etcd/backup/service.ts'
+import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -100,7 +101,10 @@ export const host = (
   const script = join(place, 'etcd-backup')
   const etc = join(place, 'etc')
   const ssl = join(etc, 'ssl')
-  executable(script, renderProgram(of, of.members[0]!).replaceAll('/etc/etcd', etc))
+  executable(
+    script,
+    template('etcd-backup.sh', backupProgramValues(of, of.members[0]!)).replaceAll('/etc/etcd', etc),
+  )
   return {
     place,
     directory,

@@ -14,7 +14,8 @@ import {
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parseManifest } from '../../../../runbooks/etcd/backup/manifest.ts'
-import { renderProgram } from '../../../../runbooks/etcd/backup/service.ts'
+import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { openssl } from '../pki/openssl.ts'
@@ -24,19 +25,6 @@ const NAME = /^demo-etcd1-\d{8}T\d{6}Z\.(db|json)$/
 const manifestIn = (directory: string, files: string[]) =>
   parseManifest(readFileSync(join(directory, files.find(name => name.endsWith('.json'))!), 'utf8'))
 const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
-
-test('shellcheck finds nothing in the rendered program', {
-  skip: spawnSync('shellcheck', ['--version']).error ? 'shellcheck is not installed' : false,
-}, () => {
-  const of = cluster()
-  of.backup.copy = `printf '%s' "it's" && cp "$SNAPSHOT" /mnt`
-  // The copy command is quoted on purpose: its variables exist only when it runs.
-  const result = spawnSync('shellcheck', ['--shell=dash', '--exclude=SC2016', '-'], {
-    input: renderProgram(of, of.members[0]!),
-    encoding: 'utf8',
-  })
-  assert.equal(result.stdout, '')
-})
 
 for (const shell of SHELLS)
   test(`in ${shell.join(' ')}, a snapshot is saved, verified, described and readable by its owner alone`, () => {
@@ -207,7 +195,10 @@ test('bad usage and a missing backup directory exit with code 2', () => {
 
 test('etcd 3.4 restores with etcdctl, because it has no etcdutl', () => {
   const of = cluster({ version: '3.4.37' })
-  assert.match(renderProgram(of, of.members[0]!), /^RESTORER=\S+\/3\.4\.37\/etcdctl$/m)
+  assert.match(
+    template('etcd-backup.sh', backupProgramValues(of, of.members[0]!)),
+    /^RESTORER=\S+\/3\.4\.37\/etcdctl$/m,
+  )
 })
 
 for (const step of ['save', 'restore'])

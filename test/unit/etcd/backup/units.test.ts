@@ -3,7 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { renderService, renderTimer } from '../../../../runbooks/etcd/backup/service.ts'
+import { backupServiceValues, backupTimerValues } from '../../../../runbooks/etcd/backup/service.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
@@ -14,7 +15,10 @@ const skip = analyze('--version').error ? 'systemd-analyze is not installed' : f
 
 const service = (copy?: string, of = cluster()) => {
   of.backup.copy = copy
-  return renderService(of, of.members[0]!)
+  return template('etcd-backup.service', {
+    ...backupServiceValues(of, of.members[0]!),
+    hasUserNamespaces: true,
+  })
 }
 const lines = (text: string) => text.split('\n')
 
@@ -53,7 +57,7 @@ test('backups below a home stay visible', () => {
 })
 
 test('the timer follows the schedule, staggers the members, and catches up on missed runs', () => {
-  const text = lines(renderTimer(cluster()))
+  const text = lines(template('etcd-backup.timer', backupTimerValues(cluster())))
   for (const line of [
     'OnCalendar=hourly',
     'RandomizedDelaySec=5m',
@@ -66,7 +70,7 @@ test('the timer follows the schedule, staggers the members, and catches up on mi
 test('systemd accepts both units and rates the service well', { skip }, () => {
   const write = (name: string, text: string) =>
     writeFileSync(join(directory, name), text.replace('/opt/etcd/libexec/etcd-backup', '/bin/true'))
-  write('etcd-backup.timer', renderTimer(cluster()))
+  write('etcd-backup.timer', template('etcd-backup.timer', backupTimerValues(cluster())))
   for (const [copy, limit] of [
     [undefined, 12],
     ['true', 22],

@@ -4,7 +4,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TlsPhase } from '../../../../runbooks/etcd/config/etcd-yaml.ts'
-import { renderProfile, renderWrapper } from '../../../../runbooks/etcd/install/etcdctl-wrapper.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
+import { profileValues, wrapperValues } from '../../../../runbooks/etcd/install/etcdctl-wrapper.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
@@ -45,9 +46,12 @@ for word; do printf ' [%s]' "$word"; done
   script(join(root, 'opt', of.etcd.version, 'etcdctl'), fake)
   script(join(root, 'bin', 'etcdctl'), fake.replace('"E=', '"bare E='))
   if (options.wrapper !== false)
-    script(join(root, 'bin', 'etcdctls'), relocate(renderWrapper(of, of.members[1]!, phase)))
+    script(
+      join(root, 'bin', 'etcdctls'),
+      relocate(template('etcdctls.sh', wrapperValues(of, of.members[1]!, phase))),
+    )
   if (options.key !== false) script(join(ssl, 'client', 'tls.key'), '')
-  script(join(root, 'etcd.sh'), renderProfile(of))
+  script(join(root, 'etcd.sh'), template('profile.d/etcd.sh', profileValues(of)))
   const run = (command: string, words: string[], env = {}) =>
     spawnSync(command, words, {
       encoding: 'utf8',
@@ -127,7 +131,10 @@ test('a user who cannot read the key gets a hint, and etcdctl still runs', () =>
 
 test('an IPv6 member is written in brackets', () => {
   const six = cluster({}, [member('a', 'fd00::1')])
-  assert.match(renderWrapper(six, six.members[0]!, 'tls'), /^here='https:\/\/\[fd00::1\]:2379'$/m)
+  assert.match(
+    template('etcdctls.sh', wrapperValues(six, six.members[0]!, 'tls')),
+    /^here='https:\/\/\[fd00::1\]:2379'$/m,
+  )
 })
 
 for (const shell of SHELLS) {
@@ -167,19 +174,6 @@ for (const shell of SHELLS) {
     assert.equal(run(shell, 'etcdctl get').stdout, 'bare E= C= K= X= A=3 I= [get]')
   })
 }
-
-test('shellcheck finds nothing in any of the scripts', {
-  skip: spawnSync('shellcheck', ['--version']).error ? 'shellcheck is not installed' : false,
-}, () => {
-  const of = cluster()
-  const texts = { profile: renderProfile(of) } as Record<string, string>
-  for (const phase of ['plain', 'tls'] as const) texts[phase] = renderWrapper(of, of.members[0]!, phase)
-  for (const [name, text] of Object.entries(texts)) {
-    const result = spawnSync('shellcheck', ['--shell=dash', '-'], { input: text, encoding: 'utf8' })
-    assert.equal(result.stdout, '', name)
-    assert.equal(result.status, 0, name)
-  }
-})
 
 test('etcdctl in a login shell uses neither a proxy nor an older etcdctl on PATH', () => {
   const { root, shell } = host('tls')

@@ -5,9 +5,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { allProblems } from '../../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../../lib/resources/files.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { balancerSsl, haproxySocket } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { backendsDown } from '../../../../runbooks/etcd/network/haproxy.ts'
-import { renderHaproxy } from '../../../../runbooks/etcd/network/haproxy-config.ts'
+import { haproxyValues } from '../../../../runbooks/etcd/network/haproxy-config.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { type Answers, answering, hasCheckCertificate, inventory, withoutTls } from './fixture.ts'
@@ -21,7 +22,8 @@ const HAPROXY = [process.env.ETCD_RUNBOOKS_TEST_BIN ?? '', '/usr/sbin', '/usr/lo
 const withSettings = (settings: object) => ({ ...cluster(), haproxy: { ...cluster().haproxy, ...settings } })
 const lb1 = async (answers: Answers, spec = cluster()) =>
   (await answering(answers, { ...spec, loadBalancers: inventory().loadBalancers })).loadBalancers[0]!
-const configured = async (answers: Answers, spec = cluster()) => renderHaproxy(await lb1(answers, spec))
+const configured = async (answers: Answers, spec = cluster()) =>
+  template('haproxy.cfg', await haproxyValues(await lb1(answers, spec)))
 const lines = (text: string) => text.split('\n').map(line => line.trim())
 
 test('the first line marks the file as managed', async () => {

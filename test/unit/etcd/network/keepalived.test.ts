@@ -2,13 +2,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unreachable } from '../../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../../lib/resources/files.ts'
-import { renderKeepalived } from '../../../../runbooks/etcd/network/keepalived-config.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
+import { keepalivedValues } from '../../../../runbooks/etcd/network/keepalived-config.ts'
 import { holdersLast, notOneHolder } from '../../../../runbooks/etcd/network/virtual-ip.ts'
 import { type Answers, answering, hasKeepalived, holdsVirtualIp, inventory } from './fixture.ts'
 
 const ETH0 = '2: eth0    inet 10.0.0.21/24 brd 10.0.0.255 scope global eth0'
 const configured = async (addresses: string, spec = inventory(), at = 0) =>
-  renderKeepalived((await answering({ lb: addresses }, spec)).loadBalancers[at]!)
+  template(
+    'keepalived.conf',
+    await keepalivedValues((await answering({ lb: addresses }, spec)).loadBalancers[at]!),
+  )
 const lines = (text: string) => text.split('\n').map(line => line.trim())
 
 test('all hosts start on standby, with priorities in inventory order', async () => {

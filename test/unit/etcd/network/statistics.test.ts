@@ -3,9 +3,8 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { $ } from 'zx'
-import { keepalivedCheck } from '../../../../runbooks/etcd/network/keepalived-check.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
-import { inventory } from './fixture.ts'
 
 const run = (shell: string, input: string) => $({ input, nothrow: true, quiet: true })`${shell}`
 const call = (...words: string[]) => run('dash', `${shellFunctions()}\n${words.join(' ')}`)
@@ -46,7 +45,7 @@ test('haproxy_backends waits for a DOWN member that accepts connections', async 
 })
 
 const isAlive = async (statsPort: number, port = 2) =>
-  (await run('bash', keepalivedCheck(inventory(`haproxy: { statsPort: ${statsPort}, port: ${port} }`)))).ok
+  (await run('bash', template('etcd-balancer.sh', { statsPort, port }))).ok
 
 test('the keepalived check passes only if HAProxy sees a member up', async t => {
   const says = async (text: string) => isAlive(await listening(t, () => text))

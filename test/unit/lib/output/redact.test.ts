@@ -5,7 +5,8 @@ import { unifiedDiff } from '../../../../lib/output/diff.ts'
 import { emitter, type Stamped } from '../../../../lib/output/events.ts'
 import { redact } from '../../../../lib/output/redact.ts'
 import { file } from '../../../../lib/resources/files.ts'
-import { renderProgram } from '../../../../runbooks/etcd/backup/service.ts'
+import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
+import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked } from '../../simulation/fake-members.ts'
@@ -28,7 +29,10 @@ test('diffs and errors hide secrets, and a diff still shows that a secret change
     '  stats auth admin:hunter2',
     '  user admin insecure-password hunter2',
     '  http-check send hdr Authorization "Basic hunter2"',
-    renderProgram({ ...demo, backup: { ...demo.backup, copy } }, demo.members[0]!),
+    template(
+      'etcd-backup.sh',
+      backupProgramValues({ ...demo, backup: { ...demo.backup, copy } }, demo.members[0]!),
+    ),
   ]) {
     const diff = unifiedDiff(`${text}\n`, `${text.replace('hunter2', 'hunter3')}\n`)
     assert.match(diff, /^-.*<hidden-.*\n\+.*<hidden-/m, text)

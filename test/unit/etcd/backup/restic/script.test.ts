@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { renderCopyProgram } from '../../../../../runbooks/etcd/backup/restic/service.ts'
+import { copyProgramValues } from '../../../../../runbooks/etcd/backup/restic/service.ts'
+import { template } from '../../../../../runbooks/etcd/config/template.ts'
 import { copyState, resticDirectory } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { cluster } from '../../../simulation/cluster-spec.ts'
 import { host, snapshotOf } from '../fixture.ts'
@@ -15,12 +16,13 @@ const copy = ({ fails = ['none', ''], days = 0, prune = true }) => {
   const demo = cluster()
   demo.backup.directory = join(place, 'backups')
   demo.monitoring.textfiles = place
-  const program = renderCopyProgram(demo, demo.members[0]!, {
+  const values = copyProgramValues(demo, demo.members[0]!, {
     repository: '',
     passwordFile: '',
     keepDaily: 30,
     prune,
   })
+  const program = template('etcd-backup-copy.sh', values)
   writeFileSync(script, program.replace(copyState, place).replace(resticDirectory, place))
   writeFileSync(join(place, 'environment'), 'with_flags() { "$@"; }')
   writeFileSync(join(place, 'pruned'), '')

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { FIREWALL_SCRIPT } from '../../../../../runbooks/etcd/network/firewall/firewall.ts'
+import { template } from '../../../../../runbooks/etcd/config/template.ts'
 import { sandbox } from '../../../simulation/sandbox.ts'
 
 // Rules one a line, as `ufw show added` shows them; the same words with another comment are the same rule.
@@ -46,7 +46,8 @@ const host = (t: TestContext) => {
   write('rules', '')
   write(
     'program',
-    FIREWALL_SCRIPT.replaceAll('/run/etcd-runbooks', at('run'))
+    template('etcd-firewall.sh')
+      .replaceAll('/run/etcd-runbooks', at('run'))
       .replaceAll('/var/lib/etcd-runbooks', at('var'))
       .replace('/etc/etcd-runbooks', at('etc')),
   )

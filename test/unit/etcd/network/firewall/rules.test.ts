@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
+import { template } from '../../../../../runbooks/etcd/config/template.ts'
 import type { ClusterSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
 import {
   type OpenPort,
@@ -8,7 +9,7 @@ import {
   PRINT_SSH,
   sshPorts,
 } from '../../../../../runbooks/etcd/network/firewall/open-ports.ts'
-import { renderNftables, renderUfw } from '../../../../../runbooks/etcd/network/firewall/rules.ts'
+import { ruleValues } from '../../../../../runbooks/etcd/network/firewall/rules.ts'
 import { cluster, loadBalancer, member } from '../../../simulation/cluster-spec.ts'
 
 const VIRTUAL = { virtualAddress: { address: '10.0.0.20', prefix: 32, routerId: 20 } }
@@ -111,7 +112,10 @@ test('firewall.ssh limits ssh, but never excludes the current connection', () =>
 const rules = (text: string) => text.split('\n').flatMap(line => (/^ {4}/.test(line) ? [line.trim()] : []))
 
 test('nftables: ssh and open connections come before the filtered ports', () => {
-  const text = renderNftables(sshPorts(guarded(), 'port 22\nport 2222'), openPorts(guarded(), 'etcd2'))
+  const text = template(
+    'firewall.nft',
+    ruleValues(sshPorts(guarded(), 'port 22\nport 2222'), openPorts(guarded(), 'etcd2')),
+  )
   assert.deepEqual(rules(text).slice(1), [
     'tcp dport 22 accept comment "ssh"',
     'tcp dport 2222 accept comment "ssh"',
@@ -126,7 +130,7 @@ test('nftables: ssh and open connections come before the filtered ports', () => 
 })
 
 test('nftables: replaces only its own table, and accepts other traffic', () => {
-  const text = renderNftables([], openPorts(guarded(), 'etcd2'))
+  const text = template('firewall.nft', ruleValues([], openPorts(guarded(), 'etcd2')))
   assert.doesNotMatch(text, /flush/)
   assert.match(
     text,
@@ -144,7 +148,7 @@ test('nftables: IPv6 sources and VRRP', () => {
     { purpose: 'clients', port: 2379, from: [{ address: '2001:db8::/32', label: 'listed' }] },
     { purpose: 'VRRP', from: [{ address: '10.0.0.22', label: 'lb2' }] },
   ]
-  assert.deepEqual(rules(renderNftables([], openings)).slice(-4), [
+  assert.deepEqual(rules(template('firewall.nft', ruleValues([], openings))).slice(-4), [
     'ip6 saddr 2001:db8::/32 tcp dport 2379 accept comment "clients: listed"',
     'tcp dport 2379 counter drop',
     'ip saddr 10.0.0.22 meta l4proto vrrp accept comment "VRRP: lb2"',
@@ -154,14 +158,14 @@ test('nftables: IPv6 sources and VRRP', () => {
 
 test('ufw: ssh comes first, and every rule has a comment', () => {
   const cluster = guarded({ tool: 'ufw' }, VIRTUAL)
-  const text = renderUfw(sshPorts(cluster), openPorts(cluster, 'lb1'))
+  const text = template('firewall.ufw', ruleValues(sshPorts(cluster), openPorts(cluster, 'lb1')))
   assert.deepEqual(text.trimEnd().split('\n').slice(2), [
     "allow 22/tcp comment 'etcd-runbooks: ssh'",
     "allow 2379/tcp comment 'etcd-runbooks: HAProxy'",
     "allow from 10.0.0.22 proto vrrp comment 'etcd-runbooks: VRRP: lb2'",
   ])
   assert.match(
-    renderUfw([], openPorts(cluster, 'etcd3')),
+    template('firewall.ufw', ruleValues([], openPorts(cluster, 'etcd3'))),
     /^allow from 10\.0\.0\.11 to any port 2380 proto tcp comment 'etcd-runbooks: peers: etcd1'\n/m,
   )
 })

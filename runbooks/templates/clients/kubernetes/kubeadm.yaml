@@ -1,0 +1,12 @@
+# For kubeadm init --config. Before Kubernetes 1.31, write v1beta3.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+etcd:
+  external:
+    endpoints:
+      {% for url in memberUrls %}
+      - {{ url | yaml }}
+      {% endfor %}
+    caFile: /etc/kubernetes/pki/etcd/ca.crt
+    certFile: /etc/kubernetes/pki/apiserver-etcd-client.crt
+    keyFile: /etc/kubernetes/pki/apiserver-etcd-client.key

@@ -1,0 +1,22 @@
+{% # Source: autobase's templates patroni.yml.j2 and confd.toml.j2. %}
+# Add these variables to group_vars/all. Encrypt a password with ansible-vault.
+dcs_type: etcd
+dcs_exists: true
+etcd_tls_enable: true
+patroni_etcd_namespace: {{ namespace | remove_first: '/' | remove_last: '/' | yaml }}
+patroni_etcd_hosts:
+  {% for host in memberHosts %}
+  - host: {{ host | yaml }}
+    port: {{ port }}
+  {% endfor %}
+patroni_etcd_protocol: https
+patroni_etcd_cacert: /etc/patroni/etcd/ca.crt
+patroni_etcd_cert: /etc/patroni/etcd/{{ user }}.crt
+patroni_etcd_key: /etc/patroni/etcd/{{ user }}.key
+{% if password %}
+patroni_etcd_username: {{ user | yaml }}
+patroni_etcd_password: {{ password | yaml }}
+{% endif %}
+confd_etcd_tls_dir: /etc/patroni/etcd
+confd_etcd_client_cert: {{ user }}.crt
+confd_etcd_client_key: {{ user }}.key

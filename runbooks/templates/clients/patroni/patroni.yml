@@ -1,0 +1,16 @@
+{% # Source: Patroni's docs/yaml_configuration.rst. %}
+# Replace these two keys in patroni.yml. Keep that file private.
+namespace: {{ namespace | yaml }}
+etcd3:
+  hosts:
+    {% for host in memberHosts %}
+    - {{ host | append: ':' | append: port | yaml }}
+    {% endfor %}
+  protocol: https
+  cacert: /etc/patroni/etcd/ca.crt
+  cert: /etc/patroni/etcd/{{ user }}.crt
+  key: /etc/patroni/etcd/{{ user }}.key
+  {% if password %}
+  username: {{ user | yaml }}
+  password: {{ password | yaml }}
+  {% endif %}
