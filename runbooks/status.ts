@@ -19,6 +19,7 @@ role "unknown". The usual cause is a wrong certificate.
 
 Each finding is printed below the table, with the next command. ✗ is urgent, and ! can wait until the morning. The findings
 include the etcd items of the CIS Kubernetes Benchmark: file permissions, and ports that require no certificate.
+A file that cannot be read is a finding too. It is urgent, unless it belongs to a feature that the cluster does not use.
 Hashes are compared to find a member with corrupt data. Above 100 MB, these are the hashes of the last compaction.
 
 It changes nothing, takes no lock, and also works when members or hosts are down. The exit code is 0 if the cluster is

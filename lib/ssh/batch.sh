@@ -33,7 +33,7 @@ print_texts() { # SEPARATOR PATH...: prints the numbers of the regular files, th
 }
 
 # For host.output, where a failure usually means "no": `getent passwd etcd || read_failed getent 2`.
-read_failed() { # NAME [CODE...]: stops the run, unless the last exit code is one of these
+read_failed() { # NAME [CODE...]: fails the read, unless the last exit code is one of these
   code=$?
   case " $* " in *" $code "*) return "$code" ;; esac
   echo "$1 exited with code $code" >&5

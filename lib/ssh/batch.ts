@@ -95,8 +95,8 @@ const KINDS = { file: files, text: texts, unit: units }
 const FATAL = [125, 137]
 
 /**
- * Builds a read-only script for queries such as `file /etc/hosts`. `read` parses its output. It returns undefined if a
- * read failed or the output is truncated, so that no file seems to be missing or different.
+ * Builds a read-only script for queries such as `file /etc/hosts`. `read` parses its output. It leaves out the
+ * queries of a part that failed or is truncated, so that no file seems to be missing or different.
  */
 export const batch = (queries: string[]) => {
   // Random, so no output can contain it.
@@ -119,15 +119,13 @@ export const batch = (queries: string[]) => {
     script: parts
       .map(({ script }) => `(\n${script}\n) </dev/null\nprintf '\\n@%s %s\\n' ${mark} $?`)
       .join('\n'),
-    read: (printed: string): Map<string, unknown> | undefined => {
+    read: (printed: string): Map<string, unknown> => {
       const pieces = printed.split(new RegExp(`\\n@${mark} (\\d+)\\n`))
-      if (pieces.length !== 2 * parts.length + 1) return undefined
-      const code = (at: number) => Number(pieces[2 * at + 1])
-      if (parts.some(({ mayFail }, at) => (mayFail ? FATAL.includes(code(at)) : code(at) !== 0)))
-        return undefined
       return new Map(
-        parts.flatMap(({ asked, read }, at) => {
-          const answers = code(at) === 0 ? read(pieces[2 * at]!) : []
+        parts.slice(0, (pieces.length - 1) / 2).flatMap(({ asked, mayFail, read }, at) => {
+          const code = Number(pieces[2 * at + 1])
+          if (mayFail ? FATAL.includes(code) : code !== 0) return []
+          const answers = code === 0 ? read(pieces[2 * at]!) : []
           return asked.map((query, n): [string, unknown] => [query, answers[n]])
         }),
       )

@@ -1,10 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { EXIT } from '../errors/exit-codes.ts'
 import { Problem, unreachable } from '../errors/problem.ts'
 import type { Connection } from './connection.ts'
 
 /**
- * A connection for runs that only read. A query that fails, or takes more than `seconds`, still throws. But the host is then
- * `unreachable`, so the run can continue without it, and `reconnect` logs in again.
+ * A connection for runs that only read. A query still throws if its session ends, or if the host answers neither the query
+ * nor a new login within `seconds` each. But the host is then `unreachable`, so the run can continue without it, and
+ * `reconnect` logs in again.
  */
 export const reconnectable = async (
   logIn: () => Promise<Connection>,
@@ -16,23 +18,29 @@ export const reconnectable = async (
   let login: Promise<void> | undefined
 
   const deadline = () => sleep(seconds * 1000, undefined, { ref: false })
-  const timeout = async (): Promise<never> => {
-    await deadline()
-    throw unreachable(`${current.name} does not answer`, { because: `no answer within ${seconds} s` })
+  const answerOrTimeout = async <T>(answer: Promise<T>, used: Connection): Promise<T> => {
+    const isAnswered = answer.then(() => true)
+    // A hung service or disk also delays the answer. Then the host's own timeout ends the query.
+    const isAlive =
+      (await Promise.race([isAnswered, deadline()])) ||
+      (await Promise.race([isAnswered, used.testLogin().then(failure => !failure), deadline()]))
+    if (isAlive) return answer
+    throw unreachable(`${used.name} does not answer`, { because: `no answer within ${seconds} s` })
   }
 
   return {
     ...current,
     get unreachable() {
-      return problem
+      return problem?.exit === EXIT.unreachable ? problem : undefined
     },
     run: request => current.run(request),
     query: async queries => {
       if (problem) throw problem
       const used = current
-      return Promise.race([used.query(queries), timeout()]).catch(error => {
+      return answerOrTimeout(used.query(queries), used).catch(error => {
         if (error instanceof Problem && used === current && !problem) {
-          problem = unreachable(error.message, { because: error.details.because ?? error.message })
+          const { because = error.message } = error.details
+          problem = error.exit === EXIT.unreachable ? unreachable(error.message, { because }) : error
           closing = used.close()
         }
         throw error

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { EXIT } from '../errors/exit-codes.ts'
 import { failed, Problem, unreachable } from '../errors/problem.ts'
 import { byHand } from '../ssh/arguments.ts'
 import type { Connection } from '../ssh/connection.ts'
@@ -12,7 +13,7 @@ const LOGIN_INTERVAL = 7000
 
 /**
  * Logs in until the host has another boot ID than `oldBoot`. The new session has no lock.
- * @throws Problem after `seconds`: exit 3 if the login fails, exit 1 if the host has not rebooted
+ * @throws Problem after `seconds`: exit 3 if the login fails, exit 1 if the host has not rebooted or cannot be read
  */
 export const logInAfterBoot = async (
   host: Host,
@@ -31,8 +32,10 @@ export const logInAfterBoot = async (
       throw error
     })
     if (typeof boot === 'string' && boot !== oldBoot) return
-    if (Date.now() >= deadline)
-      throw boot instanceof Problem ? notBack(host, seconds, boot) : notRebooted(host, seconds)
+    if (Date.now() >= deadline) {
+      if (!(boot instanceof Problem)) throw notRebooted(host, seconds)
+      throw boot.exit === EXIT.unreachable ? notBack(host, seconds, boot) : boot
+    }
     await sleep(Math.min(LOGIN_INTERVAL, deadline - Date.now()))
   }
 }

@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
+import { Problem } from '../errors/problem.ts'
 
 /** Answers queries such as `file /etc/hosts` with one script. */
 type Source = { query: (queries: string[]) => Promise<Map<string, unknown>> }
@@ -37,7 +38,9 @@ export const factCache = () => {
         batch.queries.push(query)
         cached.set(source, known.set(query, batch))
       }
-      return (await known.get(query)!.answers).get(query) as T
+      const answer = (await known.get(query)!.answers).get(query)
+      if (answer instanceof Problem) throw answer
+      return answer as T
     },
 
     /** Caches what `compute` makes of facts, for as long as the facts are cached. Callers must not change it. */

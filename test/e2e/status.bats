@@ -78,6 +78,19 @@ rest() {
 }
 
 # bats test_tags=thorough
+@test "a file that cannot be read is a finding, and is urgent only if the cluster uses it" {
+  on etcd2 ln -s etcd-backup-copy /var/lib/etcd-backup-copy
+  run runbook status
+  on etcd2 rm /var/lib/etcd-backup-copy
+  [[ $status == 0 && $output == *'! Cannot read /var/lib/etcd-backup-copy/copied on etcd2: Too many levels'* ]]
+  on etcd2 sh -c 'cd /etc/etcd && mv etcd.yaml kept && ln -s etcd.yaml etcd.yaml'
+  run runbook status
+  on etcd2 mv -T /etc/etcd/kept /etc/etcd/etcd.yaml
+  [[ $status == 1 && $output == *'✗ Cannot read /etc/etcd/etcd.yaml on etcd2: '*'3 of 3 members serve'* ]]
+  [[ $output != *'over ssh'* ]]
+}
+
+# bats test_tags=thorough
 @test "B4: --watch survives an unreachable host, reconnects, and stops at Ctrl-C" {
   begin status --watch
   eventually 20 latest '"health":"healthy"'

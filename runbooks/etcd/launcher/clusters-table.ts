@@ -14,8 +14,7 @@ import { earliestEnd, newestBackup, type Status, untilEnd } from '../health/stat
 
 // The terminal output of a run on several clusters.
 
-const needsAttention = ({ exit, health = 'healthy' }: ClusterRow) =>
-  ![0, 10].includes(exit) || health !== 'healthy'
+const needsAttention = ({ exit, health }: ClusterRow) => ![0, 10].includes(exit) || health !== 'healthy'
 
 /** The worst last, right above the prompt. */
 const bySeverity = (rows: ClusterRow[]): ClusterRow[] =>

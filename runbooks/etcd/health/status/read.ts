@@ -73,6 +73,8 @@ const readUpkeep = (host: Member, now: Date) =>
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),
+    // `readBackup` skips a directory that it cannot enter. This read reports it.
+    backupDirectory: host.file(`${paths.backupDirectory(host.cluster)}/`),
     noRoomForBackup: noRoomForBackup(host),
     backupFailed: readFailure(host, paths.backupService),
     copyFailed: host.cluster.backup.elsewhere && hasCopyFailed(host, now),

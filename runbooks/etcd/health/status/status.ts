@@ -5,8 +5,9 @@ import { memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
 import { membership, unfinishedSetup, versions } from './drift.ts'
+import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
 import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
-import { type ClusterReading, readCluster } from './read.ts'
+import type { ClusterReading } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import {
   alarms,
@@ -25,13 +26,14 @@ import { summarize } from './summary.ts'
 import type { Finding, Status } from './table.ts'
 
 /** All findings. Urgent findings come first, and causes come before their effects. */
-const findingsIn = (cluster: ClusterReading): Finding[] => {
+const findingsIn = (cluster: Reading): Finding[] => {
   const { state, members, loadBalancers } = cluster
   const each = <One extends { name: string }>(
     hosts: One[],
     find: (host: One, cluster: ClusterReading) => Findings,
   ) => onEach(hosts, host => find(host, cluster))
   const all = [
+    ...failedReads(cluster),
     ...memberFindings(cluster),
     ...alarms(cluster),
     ...differentData(cluster),
@@ -55,14 +57,14 @@ const findingsIn = (cluster: ClusterReading): Finding[] => {
     ...each(members, failedBackup),
     ...missingBackup(cluster),
     ...missingCopy(cluster),
-  ]
+  ].filter(finding => isVerified(finding, cluster))
   return [...all.filter(({ level }) => level === 'fail'), ...all.filter(({ level }) => level === 'warn')]
 }
 
 /** Starts again without a host that becomes unreachable during the read. The other hosts' answers are cached. */
-const readReachable = async (cluster: Cluster, now: Date): Promise<ClusterReading> => {
+const readReachable = async (cluster: Cluster, now: Date): Promise<Reading> => {
   const hosts = reachable(hostsOf(cluster))
-  return readCluster(cluster, now).catch(error => {
+  return readDespiteFailures(cluster, now).catch(error => {
     if (hosts.some(host => host.unreachable)) return readReachable(cluster, now)
     throw error
   })

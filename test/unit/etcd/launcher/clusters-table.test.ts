@@ -42,6 +42,10 @@ test('the last line reports success, and a shard may be empty', () => {
   assert.deepEqual(lines([]), ['', '0 clusters in 12 s: none needs you.'])
 })
 
+test('a cluster whose status could not be read needs attention', () => {
+  assert.equal(lines([row('a', { health: undefined })]).at(-1), '1 cluster in 12 s: 1 needs you.')
+})
+
 test('long news stay readable in 80 columns', () => {
   const shown = lines([row('a', { exit: 1, news: ['word '.repeat(40), 'another'] })], 1, 80)
   assert.ok(shown.every(line => line.length <= 80) && shown.length <= 8, shown.join('\n'))

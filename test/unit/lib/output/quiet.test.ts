@@ -24,7 +24,10 @@ test('--quiet prints the table of several clusters only if a cluster needs atten
     let printed = ''
     const screen = sharedTerminal({ write: text => (printed += text) }, 2, true)
     const clusters = ['a', 'b'].map(screen.one)
-    for (const cluster of clusters) cluster.end(true)
+    for (const cluster of clusters) {
+      cluster.status = { health: 'healthy', summary: '', members: [], loadBalancers: [], findings: [] }
+      cluster.end(true)
+    }
     emitter([screen.sink])({ event: 'clusters', exit, ms: 1, clusters: clusters.map(({ row }) => row(exit)) })
     assert.match(printed, exit ? /2 clusters/ : /^$/)
   }

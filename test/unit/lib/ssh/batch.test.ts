@@ -33,7 +33,7 @@ test('one script answers all queries, and truncated output is not an answer', ()
   // The stat of uutils ignores QUOTING_STYLE.
   const stat = 'stat() { env -u QUOTING_STYLE stat "$@"; }'
   const { stdout: printed, read } = ask(questions, systemctl + stat)
-  const answers = read(printed)!
+  const answers = read(printed)
   const [passwd, none, noFile, output, etc, some, noText, here, text, failed, link] = questions.map(
     question => answers.get(question),
   )
@@ -49,7 +49,7 @@ test('one script answers all queries, and truncated output is not an answer', ()
     [none, some].map(unit => (unit as { ActiveState: string }).ActiveState),
     ['inactive', 'active'],
   )
-  assert.equal(read(printed.slice(0, -10)), undefined)
+  assert.ok(!read(printed.slice(0, -10)).has('unit some.service'))
 })
 
 for (const [query, stubs, error] of [
@@ -63,7 +63,7 @@ for (const [query, stubs, error] of [
   ['output connected 2379 || read_failed ss', 'ss() { return 255; }', /ss exited with code 255/],
 ] as const)
   test(`a failed read does not count as missing or different: ${error.source}`, () => {
-    const { stdout, stderr, read } = ask([query], stubs)
-    assert.equal(read(stdout), undefined)
+    const { stdout, stderr, read } = ask([query, 'output echo other'], stubs)
+    assert.deepEqual([...read(stdout)], [['output echo other', 'other']])
     assert.match(stderr, error)
   })

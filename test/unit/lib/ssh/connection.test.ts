@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Event } from '../../../../lib/output/events.ts'
 import { sshConnector } from '../../../../lib/ssh/connection.ts'
 import { connectCluster } from '../../../../lib/steps/connect.ts'
@@ -29,6 +30,28 @@ test('a host answers queries, gets uploads, and stops a script at the first fail
   await connections.get(host.machine)!.close()
   assert.ok(Math.abs(offsetMs) <= uncertaintyMs + 200, `${offsetMs} ± ${uncertaintyMs}`)
   assert.deepEqual([exitCode, stdout, stderr], [3, 'ok\n', 'one two'])
+})
+
+test('a failed read throws its own error, and the other reads of its batch work', { skip }, async t => {
+  const { folder } = localSsh(t)
+  symlinkSync('loop', `${folder}/loop`)
+  writeFileSync(`${folder}/good`, 'good')
+  const { cluster, connections } = await connectCluster(demo, ssh, factCache())
+  const host = cluster.members[0]!
+  t.after(connections.get(host.machine)!.close)
+  const reads = [
+    ...['loop', 'good', 'missing'].map(name => host.text(`${folder}/${name}`)),
+    host.output('false || read_failed df'),
+    host.output('echo other'),
+  ]
+  const shown = ({ exit, message, details }: Problem) => `${exit} ${message}: ${details.because}`
+  assert.deepEqual(await Promise.all(reads.map(read => read.catch(shown))), [
+    `1 Cannot read ${folder}/loop on etcd1: Too many levels of symbolic links`,
+    'good',
+    undefined,
+    '1 Cannot read the state of etcd1: df exited with code 1',
+    'other',
+  ])
 })
 
 test('growing files emit progress, and change neither this answer nor the next', { skip }, async t => {

@@ -1,0 +1,33 @@
+import { failed, type Problem } from '../errors/problem.ts'
+import { quote } from '../util/quote.ts'
+import { linesOf } from '../util/text.ts'
+import { byHand } from './arguments.ts'
+import type { Machine } from './target.ts'
+
+/**
+ * Why a query failed on a host that ssh reaches. Exit 1. The kind is `unreadable-path` if `stderr` is about the path of
+ * a `file` or `text` query.
+ */
+export const readError = (machine: Machine, query: string, stderr: string): Problem => {
+  const { name } = machine
+  const error = linesOf(stderr).at(-1) ?? 'a command failed without a message'
+  const [, path] = /^(?:file|text) (.*)/.exec(query) ?? []
+  const kernelLog = byHand(machine, 'journalctl -k -p warning -n 20 --no-pager')
+  if (!path || !error.includes(path))
+    return failed(`Cannot read the state of ${name}`, {
+      host: name,
+      because: error,
+      next: `check the load, the mounts and the name resolution of ${name}. Look for disk errors and killed processes:
+${kernelLog}
+Fix the cause, then run the same command again`,
+    })
+  return failed(`Cannot read ${path} on ${name}`, {
+    kind: 'unreadable-path',
+    host: name,
+    because: error.split(': ').at(-1),
+    next: `find the part of the path that fails, and look for disk errors:
+${byHand(machine, `namei -l ${quote(quote(path))}`)}
+${kernelLog}
+Fix the cause, then run the same command again`,
+  })
+}
