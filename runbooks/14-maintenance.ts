@@ -261,7 +261,8 @@ zx runbooks/04-cluster.ts`,
 async function showSizes({ cluster, table }: Run) {
   const rows = await onAll((await inspect(cluster)).members, async member => {
     const { size = 0, used = 0, quota = 0 } = member.status ?? {}
-    return [member.name, bytes(size), bytes(used), bytes(quota), await lastResult(member)]
+    const limit = Number.isFinite(quota) ? bytes(quota) : 'none'
+    return [member.name, bytes(size), bytes(used), limit, await lastResult(member)]
   })
   table({ columns: ['member', 'db', 'in use', 'quota', 'last defragmented'], rows, optional: ['quota'] })
 }

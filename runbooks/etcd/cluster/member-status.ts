@@ -1,6 +1,7 @@
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
+import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
 import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
@@ -14,7 +15,7 @@ export type MemberStatus = {
   revision: number
   /** The revision of the last compaction. */
   compacted: number
-  /** Bytes: the database file, the part of it that is in use, and its limit. */
+  /** Bytes: the database file, the part of it that is in use, and its limit, which can be infinite. */
   size: number
   used: number
   quota: number
@@ -41,14 +42,18 @@ export const statusFromMetrics = async (host: Host): Promise<MemberStatus | unde
     compacted: number('compacted'),
     size: number('size'),
     used: number('used'),
-    quota: number('quota'),
+    quota: quotaLimit(number('quota')),
     links: values('link'),
     list: readMemberList(page),
   }
 }
 
 /** Reads the status of an unmanaged member, which may have no metrics port. All its peers count as connected. */
-export const statusFromEtcdctl = async (host: Host, etcdctl: string[]): Promise<MemberStatus | undefined> => {
+export const statusFromEtcdctl = async (
+  host: Host,
+  etcdctl: string[],
+  settings: Flags,
+): Promise<MemberStatus | undefined> => {
   const output = await host.output(sh`${etcdctl} endpoint status -w json && ${etcdctl} member list -w json`)
   const own = readEndpointStatus(output)
   const list = readMemberList(output)
@@ -63,7 +68,7 @@ export const statusFromEtcdctl = async (host: Host, etcdctl: string[]): Promise<
     compacted: 0,
     size: own.dbSize,
     used: own.dbSizeInUse,
-    quota: 0,
+    quota: quotaLimit(settings['quota-backend-bytes']),
     links: list.members.map(({ id }) => id),
     list,
   }

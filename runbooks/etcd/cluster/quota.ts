@@ -1,7 +1,7 @@
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { bytes, names } from '../../../lib/util/text.ts'
-import { DEFAULT_QUOTA } from '../config/etcd-yaml.ts'
+import { quotaLimit } from '../config/etcd-yaml.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { dataDirectory } from '../inventory/paths.ts'
 import type { ClusterState, Member } from './state.ts'
@@ -10,17 +10,13 @@ const KEY = 'quota-backend-bytes'
 /** A quota must leave room for the writes that arrive during a rolling restart or a join. */
 const MAX_USAGE = 0.9
 
-/** etcd reads 0 as the default, and a negative value as no limit. */
-const limitOf = (value: unknown): number =>
-  Number(value) < 0 ? Number.POSITIVE_INFINITY : Number(value) || DEFAULT_QUOTA
-
 /** The quota in these settings, in bytes. It can be infinite. */
-export const quotaIn = (settings: Record<string, unknown> = {}): number => limitOf(settings[KEY])
+export const quotaIn = (settings: Record<string, unknown> = {}): number => quotaLimit(settings[KEY])
 
 /** The quota that a member gets with its next settings. */
 export const inventoryQuota = ({ etcd }: Pick<ClusterSpec, 'etcd'>): number => quotaIn(etcd.config)
 
-/** A quota as etcd's settings write it. */
+/** A quota as etcd's settings write it. Events also use this form, because JSON has no infinity. */
 export const quotaValue = (quota: number): number => (Number.isFinite(quota) ? quota : -1)
 
 /** Whether a database leaves room for writes. Both values are in bytes. */
@@ -39,12 +35,13 @@ export const overQuota = (message: string, size: number, quota: number): Problem
   })
 }
 
-/** The quota that a member runs with, or would start with. 0 for a host without settings. */
-export const currentQuota = ({ status, unmanaged, settings }: Member): number => {
-  if (status?.quota) return limitOf(status.quota)
-  const flags = unmanaged?.settings ?? settings
-  return flags ? quotaIn(flags) : 0
-}
+/** The quota that a member runs with, or would start with. It can be infinite. */
+export const quotaOf = ({ status, unmanaged, settings }: Member): number =>
+  status?.quota ?? quotaIn(unmanaged?.settings ?? settings)
+
+/** Like `quotaOf`, but 0 for a host without etcd and without settings. */
+export const currentQuota = (member: Member): number =>
+  member.status || member.unmanaged || member.settings ? quotaOf(member) : 0
 
 /** Bytes, or 0 on a member without data. */
 export const databaseFileSize = async (host: Host): Promise<number> =>
@@ -58,12 +55,12 @@ export const largestDatabase = async (state: ClusterState): Promise<number> => {
 
 /** The status of a running member whose quota leaves no room for writes. */
 export const fullDatabase = ({ members }: ClusterState): Member['status'] =>
-  members.find(({ status }) => status && !fitsQuota(status.size, limitOf(status.quota)))?.status
+  members.find(({ status }) => status && !fitsQuota(status.size, status.quota))?.status
 
 /** The inventory lowers the quota too far. Keeping or raising it is always allowed, also on a full cluster. */
 export const quotaTooSmall = async (state: ClusterState): Promise<Problem | undefined> => {
   const configured = state.etcd.config[KEY]
-  const wanted = limitOf(configured)
+  const wanted = quotaLimit(configured)
   const lowered = state.members.filter(member => wanted < currentQuota(member))
   if (!lowered.length) return
   const size = await largestDatabase(state)

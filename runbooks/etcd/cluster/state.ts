@@ -87,7 +87,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
     bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
     restoreMarker: host.text(paths.restoreMarker(cluster, host)),
     texts: Promise.all(SETTINGS_FILES.map(host.text)),
-    status: unmanaged ? statusFromEtcdctl(host, etcdctl) : statusFromMetrics(host),
+    status: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),
   })
   // The files of another etcd are not the settings of a future member.
   const own = texts.map(text => ((data && !unmanaged) || text?.includes(MANAGED) ? text : undefined))

@@ -165,6 +165,10 @@ export const settingsOf = (input: SettingsInput) => {
 /** etcd's own default for `quota-backend-bytes`. */
 export const DEFAULT_QUOTA = 2 * 1024 ** 3
 
+/** A value of `quota-backend-bytes` in bytes. etcd reads 0 as the default, and a negative value as no limit. */
+export const quotaLimit = (value: unknown): number =>
+  Number(value) < 0 ? Number.POSITIVE_INFINITY : Number(value) || DEFAULT_QUOTA
+
 /** Keys that etcd reads only if the data directory is empty (etcd docs, "Configuration options"). */
 export const BOOTSTRAP_ONLY =
   /^(initial-(advertise-peer-urls|cluster|cluster-state|cluster-token)|discovery(-.*)?)$/

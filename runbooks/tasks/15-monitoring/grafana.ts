@@ -6,7 +6,12 @@ type Panel = [title: string, unit: string, query: string, legend?: string]
 /** The first row. In a query, `{C}` selects the chosen cluster. */
 const STATS: Panel[] = [
   ['Members with a leader', 'none', 'sum(etcd_server_has_leader{C})'],
-  ['Quota used', 'percentunit', 'max(etcd_mvcc_db_total_size_in_bytes{C} / etcd_server_quota_backend_bytes)'],
+  // A disabled quota is -1.
+  [
+    'Quota used',
+    'percentunit',
+    'max(etcd_mvcc_db_total_size_in_bytes{C} / (etcd_server_quota_backend_bytes > 0))',
+  ],
   ['Age of the newest backup', 's', 'time() - max(etcd_backup_last_success_timestamp_seconds{C})'],
   ['First certificate expires in', 's', 'min(etcd_certificate_not_after_timestamp_seconds{C}) - time()'],
 ]

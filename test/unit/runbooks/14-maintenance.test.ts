@@ -25,6 +25,15 @@ test('without fragmentation, it only shows the sizes', async () => {
   )
 })
 
+test('without a quota, a small database is not defragmented', async () => {
+  const w = await serving()
+  for (const machine of w.machines.values()) machine.loaded = 'quota-backend-bytes: -1'
+  w.database.used = 1e6
+  assert.equal(await w.run(maintenance), 0)
+  const [row] = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
+  assert.deepEqual(row, ['etcd1', '10 MB', '1.0 MB', 'none', '–'])
+})
+
 test('a full cluster is compacted, defragmented with its leader last, and takes writes again, killed anywhere', async () => {
   const whole = await serving()
   whole.fill()

@@ -80,6 +80,11 @@ test('panels are side by side, and query only the selected cluster', () => {
   assert.equal(places.size, dashboard.panels.length)
 })
 
+test('no panel divides by a disabled quota, which etcd reports as -1', () => {
+  const uses = JSON.stringify(dashboard).match(/etcd_server_quota_backend_bytes( > 0)?/g)
+  assert.deepEqual(uses, ['etcd_server_quota_backend_bytes > 0'])
+})
+
 const on = (metric: string, member: number) =>
   `${metric}{job="etcd", cluster="demo", instance="etcd${member}"}`
 const HAS_LEADER = 'etcd_server_has_leader'

@@ -84,7 +84,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       `isLeader ${leader === self.name ? 1 : 0}`,
       `size ${m.size}`,
       `used ${database.used}`,
-      `quota ${/^quota-backend-bytes: (\d+)/m.exec(m.loaded ?? '')?.[1] ?? QUOTA}`,
+      `quota ${/^quota-backend-bytes: (-?\d+)/m.exec(m.loaded ?? '')?.[1] ?? QUOTA}`,
       'revision 7',
       `compacted ${database.compacted}`,
       ...links.map(host => `link ${idOf(host)}`),

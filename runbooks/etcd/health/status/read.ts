@@ -9,7 +9,6 @@ import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
-import { DEFAULT_QUOTA } from '../../config/etcd-yaml.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, haproxyService, hasHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
@@ -23,10 +22,6 @@ import { readProtectedFiles } from './cis-benchmark.ts'
 export type MemberReading = ClusterReading['members'][number]
 export type LoadBalancerReading = Awaited<ReturnType<typeof readLoadBalancer>>
 export type ClusterReading = Awaited<ReturnType<typeof readCluster>>
-
-/** The database size in bytes at which a member refuses writes. 0 means the default (etcd docs, "Space quota"). */
-export const quotaOf = ({ settings }: Member): number =>
-  Number(settings?.['quota-backend-bytes']) || DEFAULT_QUOTA
 
 const ageOf = ({ at }: Manifest, now: Date): number =>
   Math.max(0, Math.round((now.getTime() - Date.parse(at)) / 1000))

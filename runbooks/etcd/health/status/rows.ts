@@ -3,10 +3,11 @@ import { gather } from '../../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
 import type { EndpointStatus } from '../../cluster/etcdctl-json.ts'
 import { listEntry } from '../../cluster/member-list.ts'
+import { quotaOf, quotaValue } from '../../cluster/quota.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import { backends } from '../../network/haproxy.ts'
 import { type HostCertificates, readCertificates } from './certificates.ts'
-import { type ClusterReading, type LoadBalancerReading, quotaOf, readBackup } from './read.ts'
+import { type ClusterReading, type LoadBalancerReading, readBackup } from './read.ts'
 import { statusTable } from './table.ts'
 
 // The rows of the status table and of the `status` event. docs/events.md describes their fields.
@@ -34,7 +35,7 @@ export const memberRow = (host: Member, { members, loadBalancers }: ClusterReadi
     role: reading?.role ?? 'unreachable',
     id: memberId ?? listEntry(host)?.id,
     ...numbers,
-    quota: quotaOf(host),
+    quota: quotaValue(quotaOf(host)),
     scheme: reading?.scheme,
     healthy: reading?.healthy,
     unit: ActiveState ? { state: ActiveState, result: Result, restarts: Number(NRestarts) } : undefined,
@@ -81,7 +82,7 @@ export const memberTable = async (cluster: Cluster): Promise<Table> => {
       id: status?.id,
       version: status?.version,
       dbSize: status?.size,
-      quota: quotaOf(host),
+      quota: quotaValue(quotaOf(host)),
       certificates: host.unreachable ? [] : readCertificates(host, now),
       backends: backendStates(host, loadBalancers),
       backup: host.unreachable ? undefined : readBackup(host, now),

@@ -2,11 +2,11 @@ import { byHand } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
 import { listEntry } from '../../cluster/member-list.ts'
-import { isFragmented, raiseQuota } from '../../cluster/quota.ts'
+import { isFragmented, quotaOf, raiseQuota } from '../../cluster/quota.ts'
 import { setDataAside } from '../data.ts'
 import { type Findings, fail, showLog, warn } from '../finding.ts'
 import { isServing } from '../members.ts'
-import { type ClusterReading, type MemberReading, quotaOf } from './read.ts'
+import type { ClusterReading, MemberReading } from './read.ts'
 
 // Findings about alarms, the database, the raft log, the disk and backups.
 

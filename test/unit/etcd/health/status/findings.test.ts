@@ -248,3 +248,16 @@ test('the advice for an expired certificate depends on its issuer', async () => 
   assert.match(await next(), /^zx runbooks\/05-pki.ts/)
   assert.match(await next('/certificates'), /^put a new certificate from your CA into \/certificates/)
 })
+
+const NO_QUOTA = { [paths.configFile]: config().replace('1000000', '-1') }
+const HALF_FREE = { texts: NO_QUOTA, status: { dbSize: 5e6, dbSizeInUse: 2e6 } }
+onMember('a small database without a quota', HALF_FREE)
+onMember('a stopped member without a quota', { ...service('inactive'), texts: NO_QUOTA }, /member-down/)
+
+test('a disabled quota is -1 in the status, because JSON has no infinity', async () => {
+  const { members } = await statusWith({ etcd2: HALF_FREE, etcd3: { ...DOWN, texts: NO_QUOTA } })
+  assert.deepEqual(
+    members.map(({ quota }) => quota),
+    [1_000_000, -1, -1],
+  )
+})

@@ -74,6 +74,7 @@ const etcdOutputs = (id: string, own: Overrides): Record<string, string> => {
       `isLeader ${Number(leaderId === id)}`,
       `isLearner ${Number(status.isLearner)}`,
       `size ${status.dbSize}`,
+      `quota ${/^quota-backend-bytes: (.*)/m.exec(own.texts?.[paths.configFile] ?? config())?.[1]}`,
       ...links.map(peer => `link ${peer}`),
       leaderId === id ? members : '',
     ].join('\n'),
