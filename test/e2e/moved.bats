@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# All members get new addresses.
+# All members get new addresses. The load balancer moves to the new network with them.
 
 # bats file_tags=thorough
 bats_require_minimum_version 1.5.0
@@ -14,10 +14,11 @@ teardown_file() { lab_down; }
   ids() { etcdctls etcd1 --endpoints=https://127.0.0.1:2379 member list | cut -d, -f1 | sort; }
   before=$(ids)
   etcdctls etcd1 put /moved yes
-  for old in $(sed -n 's/^      etcd[0-9]: \(10\.213\..*\)/\1/p' "$INVENTORY"); do
+  for old in $(sed -n 's/^      [a-z]*[0-9]: \(10\.213\..*\)/\1/p' "$INVENTORY"); do
     new=${old/10.213./10.212.}
     sed -n "s/^$old /$new /p" "$LAB_KEYS/known_hosts" >>"$LAB_KEYS/known_hosts"
     sed -i "s/: $old\$/: $new/" "$INVENTORY"
+    sed -i "s/ $old\$/ $new/" "$LAB_KEYS/config"
   done
   for member in $MEMBERS; do
     # shellcheck disable=SC2016 # expands over there
@@ -26,8 +27,8 @@ teardown_file() { lab_down; }
   done
   eventually 30 eval '! ctl etcd1 endpoint health && ! ctl etcd2 endpoint health && ! ctl etcd3 endpoint health'
   run -5 runbook 11-members --yes
-  grep -o 'ip address add .*' <<<"$output" >"$BATS_TEST_TMPDIR/advice"
-  [ "$(wc -l <"$BATS_TEST_TMPDIR/advice")" = 3 ]
+  grep -oE 'ip (address|route) add .*' <<<"$output" >"$BATS_TEST_TMPDIR/advice"
+  [ "$(wc -l <"$BATS_TEST_TMPDIR/advice")" = 9 ]
   while read -r line <&4; do as_root "${line##* }" sh -c "$line" 4<&-; done 4<"$BATS_TEST_TMPDIR/advice"
   eventually 60 all_serve
   run -0 runbook 11-members --yes

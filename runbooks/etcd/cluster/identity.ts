@@ -40,16 +40,25 @@ const lostPeerAddresses = async ({ members }: ClusterState): Promise<Problem | u
     return !(await interfaceWith(member, old))
   })
   if (moved.length < quorum(members.length)) return
+  // The old prefix length is unknown. Routes to single addresses need none, and redirect no other traffic.
   const commands = await onAll(moved, async member => {
     const device = (await interfaceWith(member, member.peerAddress)) ?? 'eth0'
-    return `ip address add ${configuredPeerAddress(member)}/24 dev ${device}   # on ${member.name}`
+    const old = configuredPeerAddress(member)
+    const peers = moved.map(configuredPeerAddress).filter(peer => peer !== old && isIP(peer) === isIP(old))
+    return [
+      // An IPv6 address cannot be the source of a route during its duplicate address detection.
+      isIP(old) === 6
+        ? `ip address add ${old}/128 dev ${device} nodad`
+        : `ip address add ${old}/32 dev ${device}`,
+      ...peers.map(peer => `ip route add ${peer} dev ${device} src ${old}`),
+    ].map(command => `${command}   # on ${member.name}`)
   })
   return refused(`${names(moved)} lost the peer addresses that are in the member list`, {
     because: 'the cluster needs quorum at the old addresses before its members can move',
     next: [
       'add each old address again, on an interface that the other members reach:',
-      ...commands,
-      'then move the members, and remove the old addresses afterwards:',
+      ...commands.flat(),
+      'then move the members, and remove these addresses and routes afterwards:',
       'zx runbooks/11-members.ts',
     ].join('\n'),
   })

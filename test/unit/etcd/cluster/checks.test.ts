@@ -5,6 +5,7 @@ import { withTimestamp } from '../../../../runbooks/etcd/cluster/bootstrap-token
 import { differentMembers, renamedCluster } from '../../../../runbooks/etcd/cluster/identity.ts'
 import { unfinishedRestore } from '../../../../runbooks/etcd/cluster/unfinished-restore.ts'
 import { otherMinorVersion } from '../../../../runbooks/etcd/cluster/versions.ts'
+import { url } from '../../../../runbooks/etcd/inventory/formats.ts'
 import { restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { notReady } from '../../../../runbooks/etcd/service/prerequisites.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
@@ -83,7 +84,9 @@ test('a stopped member needs its unit, user and binary', async () => {
 test('a majority that lost its peer addresses gets the commands that add them again', async () => {
   const asks = (before: string, now: string, isServing = false) => {
     const answers = [1, 2, 3].map(n => {
-      const texts = { '/etc/etcd/etcd.yaml': `initial-advertise-peer-urls: https://${before}${n}:2380` }
+      const texts = {
+        '/etc/etcd/etcd.yaml': `initial-advertise-peer-urls: ${url('https', before + n, 2380)}`,
+      }
       const outputs = { 'ip -o addr': `2: ens3 inet ${now}${n}/24` }
       const stopped = { files: withData(three, n - 1), texts, outputs }
       return isServing ? serving(n, 3, stopped) : stopped
@@ -92,7 +95,17 @@ test('a majority that lost its peer addresses gets the commands that add them ag
   }
   const refusal = await asks('10.9.0.1', '10.0.0.1')
   assert.match(refusal?.message ?? '', /^etcd1, etcd2, etcd3 lost the peer addresses/)
-  assert.match(refusal?.details.next ?? '', /^ip address add 10\.9\.0\.12\/24 dev ens3 +# on etcd2$/m)
+  const onEtcd2 = (problem: typeof refusal) => problem?.details.next?.match(/^.*(?= {3}# on etcd2$)/gm)
+  assert.deepEqual(onEtcd2(refusal), [
+    'ip address add 10.9.0.12/32 dev ens3',
+    'ip route add 10.9.0.11 dev ens3 src 10.9.0.12',
+    'ip route add 10.9.0.13 dev ens3 src 10.9.0.12',
+  ])
+  assert.deepEqual(onEtcd2(await asks('fd00::1', '10.0.0.1')), [
+    'ip address add fd00::12/128 dev ens3 nodad',
+    'ip route add fd00::11 dev ens3 src fd00::12',
+    'ip route add fd00::13 dev ens3 src fd00::12',
+  ])
   assert.equal(await asks('10.9.0.1', '10.9.0.1'), undefined, 'they still have them')
   assert.equal(await asks('10.9.0.1', '10.0.0.1', true), undefined, 'they serve')
   assert.equal(await asks('10.0.0.1', '10.0.0.1'), undefined, 'nothing has moved')
