@@ -235,7 +235,8 @@ async function addLearner({ members, change }: Run, host: Host, peer: Host) {
     for (const { id } of await replacedEntries(host, members))
       await peer.change(onFailure)`retry_unless 'member not found' etcdctl member remove ${id}`
     await peer.change(onFailure)`
-      until_ok 'the learner is added' etcdctl member add ${name} --peer-urls=${url} --learner`
+      retry_unless 'Peer URLs already exists' etcdctl member add ${name} --peer-urls=${url} --learner
+      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url}`
   }
   await change(`Add ${name} as a learner`, [peer], add, { required })
 }

@@ -49,7 +49,8 @@ etcdctl() { # WORDS...: asks this host's member over loopback, which also works 
   etcdctl_at "http://127.0.0.1:${CLIENT_PORT:?}" "$@"
 }
 
-must_print() { # EXPECTED COMMAND...: retries while the member is unavailable, until the script times out
+# A try that timed out may have been committed. So the pattern must also match the output of a second try.
+must_print() { # PATTERN COMMAND...: retries while the member is unavailable, until the script times out
   wanted=$1
   shift
   awaiting "this works: $*"
@@ -59,7 +60,8 @@ must_print() { # EXPECTED COMMAND...: retries while the member is unavailable, u
     pause 0.2
   done
   trap - TERM
-  [ "$got" = "$wanted" ] || die "expected '$wanted', read '$got'"
+  # shellcheck disable=SC2254 # a pattern
+  case $got in $wanted) ;; *) die "expected '$wanted', read '$got'" ;; esac
 }
 
 update_peer_url() { # ID ADDRESS:PORT ETCDCTL...: takes the scheme from the member's settings

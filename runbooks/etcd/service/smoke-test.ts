@@ -22,6 +22,6 @@ export const smokeTest = async ({ cluster, verify }: Run): Promise<void> => {
     await member.change({ timeout: 30, state })`
       must_print OK etcdctl_at ${url(0)} put ${KEY} ${value}
       must_print ${value} etcdctl_at ${url(1)} get ${KEY} --print-value-only
-      must_print 1 etcdctl_at ${url(2)} del ${KEY}`
+      must_print '[01]' etcdctl_at ${url(2)} del ${KEY}`
   })
 }

@@ -11,6 +11,13 @@ is_done() { # COMMAND...: until_ok collects its output
   "$@" || grep -q "$harmless" "$SESSION/out"
 }
 
+# A `member add` that timed out may have been committed. Its URL then exists, but so does the URL of any other member.
+is_new_learner() { # PEER_URL: prints the entry with this URL
+  entry=$(etcdctl member list | grep -F ", $1, ") || return
+  printf '%s\n' "$entry"
+  case $entry in *', unstarted, '*', true') ;; *) return 1 ;; esac
+}
+
 # A follower forwards a promotion without the user, which fails when authentication is on.
 etcdctl_at_leader() { # URL,URL... ARGUMENTS...
   voters=$1

@@ -54,6 +54,8 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   /** Replaces the default `backup.fetchTo`, so that no test writes into the repository or sees another test's cluster. */
   const fetchTo = join(scratch, String(worlds++))
   const log: string[] = []
+  /** The scripts that changed a host, as a shell gets them. */
+  const scripts: string[] = []
   const events: Event[] = []
   const asked: string[] = []
   let answering = () => {}
@@ -104,6 +106,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   }
 
   const perform = async (host: HostSpec, request: Request): Promise<Result> => {
+    scripts.push(request.text)
     for (const { name, words, uploads } of commandsIn(request)) {
       if (counts.commands >= lastCommand) throw new Killed()
       counts.commands++
@@ -166,6 +169,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     database,
     machines,
     log,
+    scripts,
     events,
     asked,
     counts,

@@ -111,6 +111,15 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     m.files.set(flag('wal-dir') ?? `${flag('data-dir')}/member/wal`, entry())
   }
 
+  const addLearner = (name: string) => {
+    const living = keysOf(up()[0]!)!
+    if (learners.size) return 'too many learner members in cluster'
+    if ([...listed.get(living)!].some(voter => !w.machines.get(voter)!.runs)) return 'unhealthy cluster'
+    named.delete(`${living} ${name}`)
+    listed.set(living, (listed.get(living) ?? new Set()).add(name))
+    learners.add(name)
+  }
+
   const functions: More['functions'] = {
     ...dataFunctions,
     start_unit: (m, [unit], host) => (unit === paths.UNIT ? start(m, host) : undefined),
@@ -145,6 +154,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       )
     },
     retry_unless: (_, words) => {
+      if (words.includes('add')) return addLearner(words[words.indexOf('add') + 1]!)
       const name = Buffer.from(words.at(-1)!, 'hex').toString()
       if (words.includes('promote')) learners.delete(name)
       if (!words.includes('remove')) return
@@ -155,18 +165,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     },
     close_connections: (m, [note = '']) => void m.files.set(note, { ...entry('closed'), modified: 1 }),
     must_print: () => {},
-    until_ok: (_, words) => {
-      const living = keysOf(up()[0]!)!
-      const name = words[words.indexOf('add') + 1]!
-      if (words.includes('add')) {
-        if (learners.size) return 'too many learner members in cluster'
-        if ([...listed.get(living)!].some(voter => !w.machines.get(voter)!.runs)) return 'unhealthy cluster'
-        named.delete(`${living} ${name}`)
-        listed.set(living, (listed.get(living) ?? new Set()).add(name))
-        learners.add(name)
-      }
-      return undefined
-    },
+    until_ok: () => {},
   }
 
   const idOf = (name: string) => Buffer.from(name).toString('hex')

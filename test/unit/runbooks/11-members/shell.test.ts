@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
+import { restorable } from '../09-restore/restorable.ts'
 
 const promote = call([
   'retry_unless',
@@ -31,6 +32,29 @@ exit 1`,
   const { code, stderr } = await run([promote])
   assert.equal(code, 0, stderr)
   assert.equal(readFileSync(at('asked'), 'utf8'), '12\n1\n')
+})
+
+test('a `member add` that times out, but was committed, is done. Another member at its URL is not', async t => {
+  const w = restorable()
+  w.wipe('etcd2')
+  w.furnish(w.cluster.members[1]!, false)
+  await w.join()
+  const script = w.scripts.find(text => text.includes('member add'))!
+  const [, url] = /--peer-urls=(\S+)/.exec(script)!
+  const addWith = (entry: string) => {
+    const { run, stub, at } = sandbox(t)
+    stub(
+      'etcdctl',
+      `case $* in *'member list'*) echo '${entry}'; exit ;; esac
+if [ -e ${at('added')} ]; then echo 'Error: etcdserver: Peer URLs already exists'; else echo 'Error: context deadline exceeded'; fi >&2
+: >${at('added')}; exit 1`,
+    )
+    // The second pause stands for the timeout.
+    stub('sleep', `[ ! -e ${at('paused')} ] || kill -TERM $PPID; : >${at('paused')}`)
+    return run([call(['eval', script])])
+  }
+  assert.deepEqual(await addWith(`a1, unstarted, , ${url}, , true`), { code: 0, stderr: '' })
+  assert.match((await addWith(`b2, started, etcd4, ${url}, https://c, false`)).stderr, /etcd4.*\n.*timed out/)
 })
 
 test('a peer that etcd counts twice is connected, and a peer that it counts zero times is not', async t => {
