@@ -128,6 +128,7 @@ async function checkHosts({ options, check, table }: Run, hosts: Host[]) {
   await check(
     'Check names, addresses, clocks, ports and disks',
     warnings(findings),
+    options.verbose && notices(findings),
     refusal(findings) ?? later,
   )
 }

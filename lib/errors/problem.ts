@@ -13,7 +13,7 @@ export type Details = {
   next?: string
 }
 
-/** `kind` is a stable name for scripts, such as `member-down`. */
+/** `kind` lets other code recognise a problem, such as `member-down`. It is not printed. */
 type More = Details & { kind?: string }
 
 /** Only `fail` stops a run. */

@@ -199,7 +199,7 @@ section > header { margin-bottom: .5rem }
   font-variant-numeric: tabular-nums; height: 1.75em; white-space: nowrap }
 .bar { flex: 1; height: .38rem } .bar i { display: block; height: 100%; min-width: 2px; margin-left: auto;
   border-radius: 9rem; background: currentColor; opacity: .45 }
-.note { color: var(--soft); font-size: .92em }
+.note { color: var(--soft); font-size: .92em } .note, .warning { white-space: pre-wrap }
 details { margin: .45rem 0 } summary { cursor: pointer; color: var(--soft); font-size: .92em }
 pre { background: var(--code); border: 1px solid var(--line); border-radius: .55rem; margin: .5rem 0; padding: .7rem 0;
   overflow-x: auto; line-height: 1.5 }

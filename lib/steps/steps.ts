@@ -4,6 +4,7 @@ import type { Prompter } from '../cli/prompts.ts'
 import { EXIT } from '../errors/exit-codes.ts'
 import { allProblems, interrupted, Problem, type Problems } from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
+import { withDetails } from '../output/lines.ts'
 import type { FactCache } from './facts.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
 import type { Progress } from './progress.ts'
@@ -139,12 +140,12 @@ export const createSteps = (
     })
 
   const report = async (...problems: Problems[]): Promise<void> => {
-    for (const { level, message, details } of await allProblems(problems)) {
+    for (const problem of await allProblems(problems)) {
+      const message = withDetails(problem)
       if (shown.has(message)) continue
       shown.add(message)
       progress.startSection()
-      if (level === 'info') emit({ event: 'note', message })
-      else emit({ event: 'warning', message: [message, details.next].filter(Boolean).join('\n') })
+      emit({ event: problem.level === 'info' ? 'note' : 'warning', message })
     }
   }
 

@@ -65,7 +65,11 @@ export const updateFolders = async (run: Run, folders: ClientFolder[]): Promise<
   const obstacle = cannotIssue ?? (options.dryRun ? undefined : await notApplied(cluster))
   if (obstacle)
     await report(
-      warning(`Cannot update ${folderNames(cluster, outdated)} yet: ${obstacle.message}`, obstacle.details),
+      warning(`Cannot update ${folderNames(cluster, outdated)} yet: ${obstacle.message}`, {
+        ...obstacle.details,
+        // Earlier steps of this run may have changed hosts.
+        state: undefined,
+      }),
     )
   else for (const folder of outdated) await ensureClientFolder(run, folder)
   return !obstacle

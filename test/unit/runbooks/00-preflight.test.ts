@@ -34,6 +34,13 @@ test('notices alone print nothing', async () => {
   assert.deepEqual(await run({ etcd1: named }), { rows: [], warnings: [], error: undefined })
 })
 
+test('--verbose shows the cause and the advice of a notice', async () => {
+  const w = hosts({ etcd1: named })
+  await w.run(preflight, ['--verbose'])
+  const [note] = w.events.flatMap(event => (event.event === 'note' ? event.message : []))
+  assert.match(note ?? '', /^etcd1: its host name is vm-11: the runbooks use etcd1.*\nto change it/)
+})
+
 test('each host is read in two round trips', async () => {
   const w = hosts({})
   await w.run(preflight)

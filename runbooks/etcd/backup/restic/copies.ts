@@ -40,8 +40,7 @@ export const unlistedCopies = async (cluster: Cluster): Promise<Problem | undefi
   const { problem } = await copiesElsewhere(cluster)
   if (!problem) return
   const { output, because = output, next } = problem.details
-  const lines = [`${problem.message}, so the copies are left out`, because]
-  return warning(lines.filter(Boolean).join('\n'), { next })
+  return warning(`${problem.message}, so the copies are left out`, { because, next })
 }
 
 /** The step that downloads a copy to `backup.fetchTo`, and verifies it. Other backups need no step. */

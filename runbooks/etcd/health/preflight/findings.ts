@@ -1,4 +1,4 @@
-import { allProblems, type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
+import { allProblems, notice, type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../../lib/steps/host.ts'
 import { listed } from '../../../../lib/util/text.ts'
 import { isMember } from '../../cluster/state.ts'
@@ -34,7 +34,8 @@ const hostsIn = (findings: Finding[]) => listed([...new Set(findings.map(({ host
 
 /** One sentence and one piece of advice for each finding, with all hosts that have it. */
 export const merged = (findings: Finding[]): { sentence: string; next: string }[] => {
-  const textOf = ({ problem }: Finding) => `${problem.message}: ${problem.details.because ?? ''}`
+  const textOf = ({ problem }: Finding) =>
+    [problem.message, problem.details.because].filter(Boolean).join(': ')
   return [...new Set(findings.map(textOf))].map(text => {
     const equal = findings.filter(finding => textOf(finding) === text)
     const { host, problem } = equal[0]!
@@ -47,6 +48,12 @@ export const merged = (findings: Finding[]): { sentence: string; next: string }[
 export const warnings = (findings: Finding[]): Problem[] =>
   merged(findings.filter(({ problem }) => problem.level === 'warn')).map(({ sentence, next }) =>
     warning(sentence, { next }),
+  )
+
+/** The merged notices. */
+export const notices = (findings: Finding[]): Problem[] =>
+  merged(findings.filter(({ problem }) => problem.level === 'info')).map(({ sentence, next }) =>
+    notice(sentence, { next }),
   )
 
 /** One error (exit 5) with all failures, so the operator can fix them together. */

@@ -71,3 +71,9 @@ test('the report marks an unfinished run', () => {
 test('a report without any event is still a page', () => {
   assert.match(report([]), /<h1>A run<\/h1>/)
 })
+
+test('a report keeps the lines of warnings and notes, so that a command stands on its own line', () => {
+  const page = report(stamped([{ event: 'warning', message: 'Slow\nbecause: b' }]))
+  assert.match(page, /<p class="warning">Slow\nbecause: b</)
+  assert.match(page, /\.note, \.warning \{ white-space: pre-wrap/)
+})

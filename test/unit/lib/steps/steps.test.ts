@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Problem, refused, warning } from '../../../../lib/errors/problem.ts'
+import { notice, Problem, refused, warning } from '../../../../lib/errors/problem.ts'
 import { directory, file, MANAGED, whole } from '../../../../lib/resources/files.ts'
 import { running, unit } from '../../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
@@ -220,6 +220,22 @@ test('a repeated check is shown once, but can still stop the run', async () => {
   }
   await assert.rejects(w.run(script), { message: 'no\nnever' })
   assert.deepEqual([titles(w, 'ok'), messages(w)], [['Check'], ['slow disk']])
+})
+
+test('warnings and notices show all their details, and another cause is shown again', async () => {
+  const w = simulate(demo)
+  const details = { host: 'h', command: 'c', output: 'o1\no2', because: 'b', state: 's', next: 'n' }
+  const lines = '\nhost: h\ncommand: c\noutput: o1\n        o2\nbecause: b\nstate: s\nn'
+  await w.run(({ report }) =>
+    report(warning('Slow', details), notice('Old', details), warning('Slow', { because: 'other' })),
+  )
+  assert.deepEqual(messages(w), [`Slow${lines}`, `Old${lines}`, 'Slow\nbecause: other'])
+})
+
+test('a dry run shows why a restart would be refused', async () => {
+  const w = await deployed()
+  await w.run(deploy('new', { blocked: () => refused('No', { because: 'b' }) }), ['--dry-run'])
+  assert.ok(messages(w).includes('it would be refused now: No\nbecause: b\nstate: nothing was changed'))
 })
 
 test('waitFor repeats a failing check, and does not wait for a warning', async () => {
