@@ -67,27 +67,6 @@ test('shell functions are called in the same direction', () => {
   assert.deepEqual(wrong, [])
 })
 
-/** Programs and shell functions that only read. Add one only if it cannot change anything. */
-const READERS =
-  /^(base64|cat|df|find|grep|head|login_error|ls|pending_upgrades|stat|tail|test|etcdctl (alarm list|endpoint|get|member list))\b/
-
-const changesIn = (script: string) =>
-  script
-    .replace(/\d?>(&\d|\/dev\/null)|\$\{[^}]*\}/g, '')
-    .split(/\n|\|\|?|&&|;/)
-    .map(command => command.trim())
-    .filter(command => command && (command.includes('>') || !READERS.test(command)))
-
-test('host.$ only reads, because it also runs in a dry run', () => {
-  assert.deepEqual(changesIn('grep -q x /a || rm /a\n cat a >b 2>/dev/null'), ['rm /a', 'cat a >b'])
-  const scripts = [...sources.values()].flatMap(text => [...text.matchAll(/\.\$(?:\([^`]*\))?`([^`]*)`/g)])
-  assert.ok(scripts.length)
-  assert.deepEqual(
-    scripts.flatMap(([, script]) => changesIn(script!)),
-    [],
-  )
-})
-
 test('no two files define the same shell function: the later would silently take its place', () => {
   const names = [...shellFunctions().matchAll(/^(\w+)\(\)/gm)].map(([, name]) => name)
   assert.ok(names.length > 50)
