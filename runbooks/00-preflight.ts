@@ -18,7 +18,7 @@ import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { template } from './etcd/config/template.ts'
 import { formatOffset } from './etcd/health/preflight/clock.ts'
 import { fsyncMs } from './etcd/health/preflight/disks.ts'
-import { type Finding, findingsOn, refusal, warnings } from './etcd/health/preflight/findings.ts'
+import { type Finding, findingsOn, notices, refusal, warnings } from './etcd/health/preflight/findings.ts'
 import { osRelease } from './etcd/health/preflight/operating-system.ts'
 import { mustJoinFirst } from './etcd/health/recovery.ts'
 import {

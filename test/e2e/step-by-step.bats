@@ -30,3 +30,17 @@ teardown_file() {
   unchanged all
   runbook status
 }
+
+@test 'the example runbook of CONTRIBUTING.md works as it is written' {
+  copy=$BATS_TEST_TMPDIR/clone
+  mkdir "$copy"
+  cp -r "$ROOT"/{bin,lib,runbooks,package.json} "$copy"
+  ln -s "$ROOT/node_modules" "$copy"
+  example() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`\`\`/!p;}" "$ROOT/CONTRIBUTING.md"; }
+  example ini >"$copy/runbooks/templates/journald.conf"
+  example ts >"$copy/runbooks/20-journal.ts"
+  ROOT=$copy run -0 runbook 20-journal --size 2G
+  [[ $output == *'Restart journald'* ]]
+  each grep -x SystemMaxUse=2G /etc/systemd/journald.conf.d/etcd.conf
+  ROOT=$copy unchanged 20-journal --size 2G
+}
