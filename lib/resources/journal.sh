@@ -11,9 +11,13 @@ failed_invocation() { # UNIT: prints the log of the invocation that has failed, 
     END { printf "%s", (previous == "" ? current : previous) }'
 }
 
-last_errors() { # UNIT: prints up to three errors of the service or of systemd. $log_filter names a function that selects them
+failure_log() { # UNIT: prints the lines of the service, and the errors of systemd
   failed_invocation "$1" | awk -v unit="$1" '
     /^[ \t]|^$|^(Started|Stopping|Stopped|Reloading|Reloaded|Failed to start) / { next }
     $0 ~ "^" unit ": " && !/ failed: |Failed to (locate|execute|set up) |code=(killed|dumped)|OOM killer/ { next }
-    { print }' | "${log_filter:-cat}" | uniq | tail -n 3
+    { print }'
+}
+
+last_errors() { # UNIT
+  failure_log "$1" | uniq | tail -n 3
 }

@@ -71,7 +71,7 @@ wait_ready() { # UNIT: until it is active
   trap - TERM
 }
 
-unit_failed() { # UNIT: exits with its last errors
-  last_errors "$1" >&2
+unit_failed() { # UNIT: exits with its last errors. $print_errors can name a better function for that
+  "${print_errors:-last_errors}" "$1" >&2
   die "$1 does not stay up"
 }

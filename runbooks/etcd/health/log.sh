@@ -20,5 +20,5 @@ etcd_errors() { # prints the errors of etcd and of the Go runtime in the log on 
 }
 
 last_etcd_errors() { # UNIT
-  log_filter=etcd_errors last_errors "$1"
+  failure_log "$1" | etcd_errors | uniq | tail -n 3
 }

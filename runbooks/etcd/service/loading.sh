@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Waits for a starting etcd. It distinguishes an etcd that is slow from an etcd that is stuck.
-# shellcheck disable=SC2034 # pause and last_errors read $while_waiting and $log_filter
+# shellcheck disable=SC2034 # wait.sh reads $while_waiting and $print_errors
 
 read_uptime() { # sets $uptime, in seconds
   IFS=. read -r uptime _ </proc/uptime
@@ -9,7 +9,7 @@ read_uptime() { # sets $uptime, in seconds
 # With IDLE_SECONDS, a wait exits with code 110 (ETIMEDOUT) after that long without a startup task.
 watch_startup() { # UNIT METRICS_PORT [IDLE_SECONDS]: later waits of the script print the startup task
   read_uptime
-  while_waiting=check_startup log_filter=etcd_errors
+  while_waiting=check_startup print_errors=last_etcd_errors
   startup_unit=$1 startup_port=$2 idle_limit=${3-} shown_task='' busy_at=$uptime checked_at=$uptime
 }
 
@@ -30,7 +30,7 @@ check_startup() {
 
 # etcd reports READY=1 once it has joined with quorum.
 wait_joined() { # UNIT [METRICS_PORT [IDLE_SECONDS]]
-  log_filter=etcd_errors
+  print_errors=last_etcd_errors
   [ $# = 1 ] || watch_startup "$@"
   wait_ready "$1"
 }

@@ -47,7 +47,7 @@ start_scratch() { # DIRECTORY ETCD: returns when etcd serves
 
 scratch_etcdctl() { # WORDS...
   pid=$(systemctl show -p MainPID --value etcd-scratch)
-  [ "$pid" != 0 ] || log_filter=etcd_errors unit_failed etcd-scratch.service
+  [ "$pid" != 0 ] || print_errors=last_etcd_errors unit_failed etcd-scratch.service
   # shellcheck disable=SC2016 # for the inner shell
   nsenter --net --target "$pid" sh -c '. "$SESSION/functions" && etcdctl_at http://127.0.0.1:2379 "$@"' sh "$@"
 }

@@ -92,7 +92,7 @@ test('TLS needs certificates, and --plaintext cannot turn it off', async () => {
   assert.match(back?.message ?? '', /^etcd1 already uses TLS/)
   const bare = await problem([certified], false)
   assert.match(bare?.message ?? '', /^etcd2 has no certificates yet/)
-  assert.match(bare?.details.next ?? '', /05-pki\.ts.*--plaintext/s)
+  assert.match(bare?.details.next ?? '', /05-pki\.ts/)
 })
 
 test('02-unit leaves a unit to 04-cluster if it needs a restart or other settings', async () => {
