@@ -33,6 +33,7 @@ export const javascriptOf = async script => {
     platform: 'node',
     target: 'node20',
     sourcemap: 'inline',
+    sourceRoot: pathToFileURL('./').href,
     sourcesContent: false,
     write: false,
     logLevel: 'silent',

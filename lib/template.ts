@@ -16,7 +16,8 @@ type Value = string | number | boolean | readonly Value[] | Values
 export type Values = { readonly [name: string]: Value }
 
 const TAG_LINE = /^[ \t]*(?:# *)?(\{%(?:(?!%\}).)*?)(-?%\})[ \t]*$\n?/gm
-const SHELLCHECK_DIRECTIVE = /^# shellcheck shell=\w+\n/
+/** Comments for shellcheck and for the plan, in a file of shell functions. */
+const SHELL_DIRECTIVE = /^# (shellcheck shell=\w+|Shown as: .*)\n/gm
 /** Prometheus' own templates: `{{ $value }}`, `{{ if lt $value 1 }}`, `{{ end }}`. A raw block is matched to skip it. */
 const GO_ACTION = /\{%-? *raw\b.*?endraw|(\{\{(?:[^{}]*\$\w[^{}]*| *(?:else|end) *)\}\})/gs
 
@@ -26,7 +27,7 @@ const paths = new Map<string, string>()
 /** A line that vanishes moves its newline into a tag, so errors have the line numbers of the file. */
 const liquidSource = (path: string): string => {
   const source = readFileSync(path, 'utf8')
-    .replace(SHELLCHECK_DIRECTIVE, '{% #\n%}')
+    .replace(SHELL_DIRECTIVE, '{% #\n%}')
     .replace(TAG_LINE, '$1\n$2')
     .replace(GO_ACTION, (match, action) => (action ? `{% raw %}${action}{% endraw %}` : match))
   paths.set(source, path)

@@ -1,12 +1,14 @@
-import { allProblems, firstFailure } from '../lib/errors/problem.ts'
+import { allProblems, firstFailure, zx } from '../lib/errors/problem.ts'
 import { file } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
-import { running, unit } from '../lib/resources/systemd.ts'
+import { running } from '../lib/resources/systemd.ts'
 import { compare } from '../lib/steps/ensure.ts'
-import { type Host, onAll, reachable } from '../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
+import { sh } from '../lib/steps/script.ts'
 import { bytes } from '../lib/util/text.ts'
+import { haproxySettings } from './07-haproxy.ts'
 import { missingCopyProgram } from './etcd/backup/copy.ts'
 import { invalidSchedule } from './etcd/backup/schedule.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
@@ -31,7 +33,6 @@ import {
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallSettings } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
-import { haproxySettings } from './etcd/network/haproxy-config.ts'
 import { hostname, hostsEntries } from './etcd/network/hostnames.ts'
 import { virtualIpInUse } from './etcd/network/virtual-ip.ts'
 import { firewallFiles, firewallService, noFirewall } from './etcd/service/firewall.ts'
@@ -43,22 +44,6 @@ export default runbook(
   {
     title: 'Preflight',
     summary: 'Check the hosts; set names and firewall',
-    about: `
-Checks every host before anything changes: ssh and root access, systemd, tools, limits, clock, addresses, DNS, ports and
-disks. Members must reach each other, and must not have another etcd. A running cluster must have the inventory's name,
-members and minor version. On new members it measures fsync with a temporary file, because slow disks cause leader elections.
-
-It also looks for settings that would stop etcd after a reboot: in sysctl.d, in /etc/fstab, and masked units.
-
-The findings appear in one table. A warning (!) does not stop the run. All problems that would endanger the cluster are
-reported together, with exit code 5.
-
-Then it writes the cluster's names into a marked block in /etc/hosts, unless the inventory has hostsFile: false. The runbooks
-do not depend on this block. A host name changes only if the inventory sets hostname.
-
-The firewall changes only if the inventory sets firewall. The rules allow the cluster and its clients, and are loaded on one
-host at a time. A host rolls back automatically unless etcd is healthy and a new ssh login works. To remove the rules, set
-firewall: off.`,
     takes: ['confirm-cluster'],
     examples: [
       'zx runbooks/00-preflight.ts            # check all hosts',
@@ -66,7 +51,7 @@ firewall: off.`,
       'zx runbooks/00-preflight.ts --dry-run  # change nothing; skip the fsync test',
       'zx runbooks/00-preflight.ts --confirm-cluster demo  # change the firewall without a question',
     ],
-    next: ['zx runbooks/01-install.ts', 'zx runbooks/all.ts   # or all runbooks in order'],
+    next: [zx('01-install'), 'or run all runbooks in order:', zx('all')],
     prefetch: ({ hosts }) => onAll(reachable(hosts), prefetch),
   },
   async (run, { membersWillChange, membersWillStart }: Variables = {}) => {
@@ -94,9 +79,15 @@ firewall: off.`,
     const named = hosts.filter(host => host.hostname)
     await ensure('Set the host names', named, host => hostname(host.hostname!))
 
-    if (cluster.firewall.tool === 'off')
-      await run.rolling('Remove managed firewall rules, if any', machines, noFirewall, firewallService(run))
-    else await setUpFirewall(run, machines, cluster.firewall.tool)
+    if (cluster.firewall.tool !== 'off') return setUpFirewall(run, machines, cluster.firewall.tool)
+    const hasRules = async (host: Host) =>
+      (await compare(host, noFirewall(host))).length || hasUnverifiedChange(host, firewallUnit)
+    await run.rolling(
+      'Remove the managed firewall rules',
+      await hostsWhere(machines, hasRules),
+      noFirewall,
+      firewallService(run),
+    )
   },
 )
 
@@ -182,8 +173,7 @@ async function setUpFirewall(run: Run, machines: Host[], tool: 'nftables' | 'ufw
         firewallUnitFile,
         template('etcd-firewall.service', { cluster: cluster.name, program: firewallProgram(cluster) }),
       ),
-      unit(firewallUnit),
-      running(firewallUnit),
+      running(firewallUnit, sh`systemctl enable --now etcd-firewall.service --no-block`),
     ],
     { required: true },
   )

@@ -1,44 +1,23 @@
-import { failed, notice, refused } from '../lib/errors/problem.ts'
-import { directory, file, link } from '../lib/resources/files.ts'
-import { compare } from '../lib/steps/ensure.ts'
-import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
-import type { Run } from '../lib/steps/run.ts'
-import { linesOf, names } from '../lib/util/text.ts'
-import { otherEtcdData, otherEtcdProcess } from './etcd/cluster/other-etcd.ts'
-import { inspect, inspectMembers, type Member } from './etcd/cluster/state.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
-import { template } from './etcd/config/template.ts'
+import { directory, file, type Host, inspect, link, paths, runbook, sh, template, zx } from './etcd/index.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
-import { readPackages } from './etcd/install/packages.ts'
-import { binariesOf, etcdBinaries, requireArchive } from './etcd/install/release.ts'
-import { binary, profileFile, program, unitFile } from './etcd/inventory/paths.ts'
-import { releaseOf } from './etcd/inventory/releases.ts'
-import { runbook } from './etcd/launcher/runbook.ts'
+import { matchesManifest } from './etcd/install/manifest.ts'
+import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
+import { installPackages } from './tasks/01-install/packages.ts'
 
+// Installs etcd, etcdctl and etcdutl from a release archive, or from the distribution's packages (install.from).
+// Nothing restarts: the unit names the directory of its version, and 04-cluster changes the unit.
 export default runbook(
   import.meta,
   {
     title: 'Install',
     summary: 'Install and verify the etcd binaries',
-    about: `
-Installs etcd, etcdctl and, since 3.5, etcdutl. The release archive comes from etcd's download sites, from your mirror
-(install.from: mirror), or from this machine (push). Its SHA-256 is verified before it is unpacked. The unpacked etcd must
-print the right version.
-
-Each version has its own directory, so the binary of a running member is never replaced. The unit names that directory.
-The links in install.bin are only for login shells. A second run downloads nothing.
-
-With install.from: package, apt or dnf installs the distribution's packages. Their version must match etcd.version.
-They are held, so an unattended upgrade restarts no member. The package's own unit never starts, and its defaults file and
-data directory stay unchanged.
-
-This runbook restarts nothing. 04-cluster moves running members to a new version or source, one at a time.`,
     examples: [
       'zx runbooks/01-install.ts --dry-run      # show what would change',
       'zx runbooks/01-install.ts                # install; nothing restarts',
       'zx runbooks/01-install.ts --limit etcd2  # install on one member',
     ],
-    next: ['zx runbooks/02-unit.ts'],
+    next: zx('02-unit'),
     prepare: requireArchive,
   },
   async (run, { minorUpgrade = false }: { minorUpgrade?: boolean } = {}) => {
@@ -49,105 +28,37 @@ This runbook restarts nothing. 04-cluster moves running members to a new version
     if (!minorUpgrade) await check('Check that the members can run this version', otherMinorVersion(state))
 
     if (install.from === 'package') await installPackages(run)
-    else await ensure(`Install etcd ${etcd.version} and check its sha256`, members, etcdBinaries)
+    else
+      await ensure(`Install etcd ${etcd.version} and check its sha256`, members, () => [
+        directory(install.directory),
+        release,
+      ])
 
     await ensure('Add the etcd binaries to PATH', members, () => [
       directory(install.bin),
-      ...binariesOf(etcd.version).map(name => link(`${install.bin}/${name}`, binary(cluster, name))),
-      file(profileFile, template('profile.d/etcd.sh', profileValues(cluster))),
+      ...binariesOf(etcd.version).map(name => link(`${install.bin}/${name}`, paths.binary(cluster, name))),
+      file('/etc/profile.d/etcd.sh', template('profile.d/etcd.sh', profileValues(cluster))),
     ])
   },
 )
 
-async function installPackages({ cluster, members, check, change, ensure, report }: Run) {
-  const { version } = cluster.etcd
-  await check('Check for an unmanaged etcd', unmanagedEtcd(await inspectMembers(members)))
+/** Each version has its own directory. It gets its binaries only after they are verified. */
+export async function release(host: Host) {
+  const { etcd, install } = host.cluster
+  const target = paths.releaseDirectory(host.cluster)
+  if (await matchesManifest(host, target, `${target}/.manifest`)) return
 
-  const outdated = await hostsWhere(members, needsRefresh)
-  await change('Refresh the package lists', outdated, refreshPackageLists, { timeout: 300 })
-  await check(
-    `Check that the distribution has etcd ${version}`,
-    members.map(noPackageManager),
-    missingPackages(members),
+  const { name, urls, local, sha256, folder } = await archiveFor(host)
+  const staging = `${install.directory}/.${etcd.version}.new`
+  const archive = `${staging}/archive.tar.gz`
+  const downloads = urls.map(
+    url => sh`curl -fsSL --connect-timeout 10 --speed-limit 1000 --speed-time 30 -o ${archive} ${url} ||`,
   )
-
-  // There is only one /usr/bin/etcd. A member that crashes would start the new binary unverified.
-  const inspected = await inspectMembers(members)
-  const running = await hostsWhere(inspected, runsFromPackage)
-  const others = inspected.filter(member => !running.includes(member))
-  await ensure(`Install and hold the packages of etcd ${version}`, others, etcdBinaries)
-  await report(running.map(postponedPackages))
-}
-
-async function needsRefresh(member: Host) {
-  const { packages, isRefreshed } = await readPackages(member)
-  return !isRefreshed && packages.some(({ wanted }) => !wanted)
-}
-
-async function refreshPackageLists(member: Host) {
-  const next = 'give the host access to its package sources, or set install.from: push'
-  try {
-    await member.change({ timeout: 300, state: 'nothing was installed', next })`refresh_packages`
-  } catch (error) {
-    // A broken package source does not matter if another source has the version.
-    if (await needsRefresh(member)) throw error
-  }
-}
-
-async function unmanagedEtcd(members: Member[]) {
-  return (await otherEtcdData(members)) ?? members.map(otherEtcdProcess)
-}
-
-async function runsFromPackage(member: Member) {
-  return (
-    member.hasProcess &&
-    linesOf(await member.text(unitFile)).some(line => line.split(' ')[0] === `ExecStart=${program('etcd')}`)
-  )
-}
-
-async function postponedPackages(member: Host) {
-  return (
-    (await compare(member, etcdBinaries(member))).length > 0 &&
-    notice(`${member.name}: etcd is running. 04-cluster changes its packages, one member at a time.`)
-  )
-}
-
-async function noPackageManager(member: Host) {
-  return (
-    !(await readPackages(member)).manager &&
-    failed(`${member.name} has no apt-get or dnf`, {
-      state: 'nothing was installed',
-      next: 'set install.from to release, mirror or push in the inventory',
-    })
-  )
-}
-
-async function missingPackages(members: Host[]) {
-  const lacking = (await onAll(members, readPackages)).filter(({ packages }) =>
-    packages.some(({ wanted }) => !wanted),
-  )
-  if (!lacking[0]) return
-  const { etcd, install } = lacking[0].host.cluster
-
-  const offers = new Map<string, Host[]>()
-  for (const { host, manager, packages } of lacking) {
-    const each = packages.map(
-      ({ name, versions }) => `${name} ${versions.slice(0, 3).join(' or ') || '(no such package)'}`,
-    )
-    const offer = `${manager} offers ${each.join(', ')}`
-    offers.set(offer, [...(offers.get(offer) ?? []), host])
-  }
-  const [newest] = lacking[0].packages[0]!.versions
-  const fix = !newest
-    ? 'set install.packages, or add a package source on the host'
-    : releaseOf(newest) === etcd.version
-      ? `set install.packageVersion: ${newest}, or leave it out`
-      : `set etcd.version: ${releaseOf(newest)} in the inventory`
-  const hosts = names(lacking.map(({ host }) => host))
-  return refused(`There is no package of etcd ${install.packageVersion ?? etcd.version} for ${hosts}`, {
-    output: [...offers].map(([offer, hosts]) => `${names(hosts)}: ${offer}`).join('\n'),
-    because: 'the package version must match the inventory',
-    state: 'nothing was installed',
-    next: `${fix}; or set install.from: release, which has every version`,
-  })
+  const script = sh`
+    empty_staging ${staging}
+    ${urls.length ? [...downloads, sh`downloads_failed ${urls}`] : sh`cp "$SESSION"/${local} ${archive}`}
+    require_sha256 ${archive} ${sha256} ${urls.join(' or ') || name}
+    tar -xzf ${archive} -C ${staging} --no-same-owner --strip-components=1 --wildcards ${`${folder}/etcd*`}
+    put_release ${staging} ${target} ${etcd.version}`
+  return { resource: `release ${target}`, how: `install ${etcd.version}`, script, timeout: 600 }
 }

@@ -1,31 +1,44 @@
-import { notice } from '../lib/errors/problem.ts'
-import { directory } from '../lib/resources/files.ts'
-import { compare } from '../lib/steps/ensure.ts'
 import { otherEtcdData } from './etcd/cluster/other-etcd.ts'
-import { inspect, inspectMember, type Member, membersOf, tlsPhaseFor } from './etcd/cluster/state.ts'
-import { etcdDirectory } from './etcd/inventory/paths.ts'
-import { runbook } from './etcd/launcher/runbook.ts'
-import { etcdUnit, etcdUser } from './etcd/service/settings.ts'
+import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
+import { effectiveUnit, unitValues } from './etcd/config/unit.ts'
+import {
+  compare,
+  directory,
+  type Host,
+  inspect,
+  inspectMember,
+  isEstablished,
+  type Kernel,
+  MANAGED,
+  type Member,
+  membersOf,
+  noFile,
+  notice,
+  paths,
+  type Resource,
+  readAccount,
+  runbook,
+  serviceFile,
+  sh,
+  template,
+  tlsPhaseFor,
+  unit,
+  zx,
+} from './etcd/index.ts'
+import { settingsFiles } from './etcd/service/settings.ts'
 
+// Creates the user etcd, and writes and enables etcd.service. Nothing starts or restarts: 04-cluster does that.
 export default runbook(
   import.meta,
   {
     title: 'Unit',
     summary: 'Write and enable the systemd unit of etcd',
-    about: `
-Writes and enables etcd.service. etcd runs in a sandbox, as its own user without privileges. The unit becomes active when
-the member has joined a cluster with quorum (Type=notify). It restarts after a failure, but not after the member is removed.
-
-This runbook starts and restarts nothing. 04-cluster starts the members. It also applies a changed unit to running members,
-one at a time.
-
-With etcd.style: flags, the settings are in the unit and depend on the certificates. Then 04-cluster writes the first unit.`,
     examples: [
       'zx runbooks/02-unit.ts --dry-run  # show what would change',
       'zx runbooks/02-unit.ts            # write the unit; nothing restarts',
       'systemd-analyze security etcd.service  # on a member: about 1.1',
     ],
-    next: ['zx runbooks/03-datadir.ts'],
+    next: zx('03-datadir'),
   },
   async run => {
     const { cluster, members, check, ensure, report } = run
@@ -33,10 +46,10 @@ With etcd.style: flags, the settings are in the unit and depend on the certifica
     const state = await inspect(cluster)
     await check('Check for data of another etcd', otherEtcdData(membersOf(state, members)))
 
-    await ensure('Create the etcd system user', members, member => [etcdUser(member)])
+    await ensure('Create the etcd system user', members, () => [etcdUser])
     await ensure('Write and enable the hardened unit', members, async host => {
       const member = await inspectMember(host)
-      const resources = [directory(etcdDirectory), ...etcdUnit(member, tlsPhaseFor(member))]
+      const resources = [directory('/etc/etcd'), ...etcdUnit(member, tlsPhaseFor(member))]
       const reason = reasonToPostpone(member)
       if (!reason) return resources
       if ((await compare(member, resources)).length) await report(notice(`${member.name}: ${reason}`))
@@ -44,6 +57,34 @@ With etcd.style: flags, the settings are in the unit and depend on the certifica
     })
   },
 )
+
+/** The system user that runs etcd. */
+export async function etcdUser(host: Host) {
+  const { hasUser, hasGroup } = await readAccount(host, 'etcd')
+  if (hasUser && hasGroup) return
+  const home = host.cluster.etcd.dataBase
+  const addUser = sh`useradd --system --gid etcd --home-dir ${home} --no-create-home --shell /usr/sbin/nologin`
+  // Without the sync, a power cut could leave files with an ID that the recreated user does not get.
+  const script = sh`
+    ${hasGroup ? [] : sh`groupadd --system etcd`}
+    ${hasUser ? [] : sh`${addUser} --comment ${MANAGED} etcd`}
+    sync /etc`
+  return { resource: hasUser ? 'group etcd' : 'user etcd', how: 'create', script }
+}
+
+/** etcd.service. On a member that has not joined yet, it is not enabled: 11-members does that after the promotion. */
+export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
+  const { cluster } = member
+  const text = (kernel: Kernel) => template('etcd.service', { ...unitValues(cluster, member), ...kernel })
+  const startsAtBoot = member.hasData || !cluster.members.some(isEstablished)
+  return [
+    ...(cluster.etcd.style === 'flags'
+      ? settingsFiles(member, phase)
+      : [serviceFile('/etc/systemd/system/etcd.service', text, { effective: effectiveUnit })]),
+    noFile(paths.removalGuardFile),
+    unit('etcd.service', startsAtBoot ? sh`systemctl enable etcd.service --no-reload` : undefined),
+  ]
+}
 
 /** Why only 04-cluster may write this member's unit. */
 function reasonToPostpone({ hasProcess, style, cluster }: Member) {

@@ -1,26 +1,30 @@
-import { warning } from '../lib/errors/problem.ts'
+import { etcdUser } from './02-unit.ts'
 import { unmanagedData } from './etcd/cluster/other-etcd.ts'
-import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
 import { lostData } from './etcd/health/recovery.ts'
-import { runbook } from './etcd/launcher/runbook.ts'
-import { dataDirectories, etcdUser } from './etcd/service/settings.ts'
+import {
+  type ClusterState,
+  directory,
+  type Host,
+  inspect,
+  membersOf,
+  paths,
+  runbook,
+  warning,
+  zx,
+} from './etcd/index.ts'
 
+// Creates /var/lib/etcd/<member>.etcd. No runbook empties or deletes it: a directory that must go is renamed.
 export default runbook(
   import.meta,
   {
     title: 'Data directory',
     summary: 'Create the data directories',
-    about: `
-Creates one data directory for each member, <dataBase>/<name>.etcd. Only the etcd user can read it.
-
-No runbook empties or deletes a data directory. A directory that must go is renamed, and the new name is printed. The run
-stops if a host has the data of an unmanaged etcd.`,
     examples: [
       'zx runbooks/03-datadir.ts --dry-run      # show what would change',
       'zx runbooks/03-datadir.ts                # create them on all members',
       'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
     ],
-    next: ['zx runbooks/04-cluster.ts'],
+    next: zx('04-cluster'),
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run
@@ -29,14 +33,21 @@ stops if a host has the data of an unmanaged etcd.`,
     await check('Check for data of another cluster', unmanagedData(membersOf(state, members)))
     if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
 
-    await ensure('Create the etcd system user', members, member => [etcdUser(member)])
+    await ensure('Create the etcd system user', members, () => [etcdUser])
     await ensure('Create the data directory', members, dataDirectories)
   },
 )
 
+/** The directories for the data and the write-ahead log. Only the etcd user can read them. */
+export function dataDirectories(host: Host) {
+  const { cluster } = host
+  const all = [cluster.etcd.dataBase, paths.dataDirectory(cluster, host), paths.walDirectory(cluster, host)]
+  return all.flatMap(path => (path ? directory(path, { owner: 'etcd', group: 'etcd', mode: '0700' }) : []))
+}
+
 /** Only a warning, because a restore needs the data directories. The advice leaves out this runbook. */
 async function warnOfLostData(state: ClusterState) {
-  const loss = await lostData(state)
-  const next = loss?.details.next?.replace(/^.*03-datadir.*\n/m, '')
-  return loss && warning(`${loss.message}. Members without usable data will not start.\n${next}`)
+  const loss = await lostData(state, state.members, '03-datadir')
+  const next = loss?.details.next
+  return loss && warning(`${loss.message}. Members without usable data will not start.`, { next })
 }

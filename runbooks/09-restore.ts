@@ -1,12 +1,16 @@
-import { type Problems, stopIf } from '../lib/errors/problem.ts'
+import { type Problems, zx } from '../lib/errors/problem.ts'
+import { clearFailedStart } from '../lib/resources/systemd.ts'
+import { showLog } from '../lib/ssh/arguments.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
-import { RESTORE } from './etcd/backup/catalog.ts'
-import type { Snapshot } from './etcd/backup/snapshot.ts'
+import { recheck } from '../lib/steps/wait.ts'
+import type { Source } from './etcd/backup/catalog.ts'
+import { CHOOSE_BACKUP } from './etcd/backup/catalog.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { staleTokens } from './etcd/clients/patroni.ts'
 import { inspectMember, inspectMembers } from './etcd/cluster/state.ts'
+import { resumeCommand } from './etcd/cluster/unfinished-restore.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
@@ -51,33 +55,6 @@ export default runbook(
   {
     title: 'Restore',
     summary: 'Restore a backup, or recover lost quorum',
-    about: `
-Restores a snapshot as a new cluster with the same members. The cluster loses all writes after the snapshot, so you must type
-its name. --yes does not answer that question.
-
---keys restores only the keys under a prefix, while the cluster keeps serving. It shows the difference, and asks before it
-writes. --rehearse runs the checks of a restore, and measures its time. Both start the snapshot as a scratch etcd on one
-member, and take the latest backup unless you add --snapshot.
-
---snapshot list shows all backups with their time, revision and number of keys. Pass a name from the list to --snapshot.
---snapshot latest takes the backup with the highest revision of the current cluster. Both include the copies in backup.elsewhere.
-
-Every member first restores the snapshot next to its data, while the old cluster keeps serving. Then all members stop, rename
-their old data, and start with the restored data. The old data is never deleted. Clients get no answer for a few seconds, or
-longer with gigabytes of data: see “Sizing” in docs/performance.md.
-
-The new cluster has its own token, so a member with old data cannot join it. The revision is bumped and marked as compacted, so
-watches end and clients list again (etcd 3.4.27, 3.5.10 and newer). Users, roles and leases come from the snapshot.
-
-To resume an interrupted restore, run this runbook again. Until then other runbooks refuse to change the cluster, and a reboot
-does not start etcd. --give-up brings the previous data back, unless the restored cluster may have acknowledged a write.
-
-The snapshot must use less than 90 % of the quota. If the inventory has a higher quota-backend-bytes than a member, the
-restore applies it. Each member needs free disk space for twice the snapshot.
-
---without leaves out a machine that is off. 11-members adds it again later. If a majority of the members is lost for good, use
---from-survivor. It also recovers from corrupt write-ahead logs, and from a majority that was set back in time. If a backup has
-a higher revision than every survivor, it restores that backup. docs/restore.md helps you choose.`,
     options: {
       'snapshot FILE': 'restore a local file, a backup by its name, or latest',
       'keys PREFIX': 'restore only the keys under this prefix; stop no member',
@@ -110,10 +87,7 @@ a higher revision than every survivor, it restores that backup. docs/restore.md 
     },
     needs: run =>
       run.options.own.get('snapshot') === 'list' || run.options.own.has('keys') ? [] : includedMembers(run),
-    next: options => {
-      if (options.own.get('snapshot') === 'list') return [`${RESTORE} NAME --keys PREFIX`, `${RESTORE} NAME`]
-      return usesScratchEtcd(options) ? [] : ['zx runbooks/status.ts', 'zx runbooks/08-backup.ts --now']
-    },
+    next: options => !usesScratchEtcd(options) && [zx('status'), zx('08-backup', '--now')],
   },
   async run => {
     const { cluster, options, check } = run
@@ -172,12 +146,14 @@ async function resume(run: RestoreRun, marker: RestoreMarker) {
 }
 
 /** Restores the snapshot next to each member's data. The old cluster keeps serving, so a bad snapshot does no harm. */
-async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: Snapshot) {
-  const { check, change } = run
+async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: Source) {
+  const { options, check, change } = run
   const members = membersIn(run, newCluster)
 
   await writeMissingSettings(run, members)
-  const withoutCopy = await notYet('copied', members, newCluster)
+  // In a real run, the fetch has left a copy on the member that has the backup.
+  const keepsCopy = ({ name }: Host) => options.dryRun && name === snapshot?.member?.name
+  const withoutCopy = (await notYet('copied', members, newCluster)).filter(host => !keepsCopy(host))
   await check('Check that the snapshot can be copied', cannotCopy(run, withoutCopy, newCluster, snapshot))
   await change(
     'Copy the snapshot to the members',
@@ -186,7 +162,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
     slow(run.cluster),
   )
 
-  const onFailure = { state: 'no member was stopped', next: `choose another backup:\n  ${RESTORE} list` }
+  const onFailure = { state: 'no member was stopped', next: CHOOSE_BACKUP }
   await change(
     'Restore the snapshot next to the old data',
     await notYet('prepared', members, newCluster),
@@ -253,10 +229,10 @@ async function stopOldCluster(
   const { change } = run
   const onFailure = {
     state: 'the old data is unchanged. Some members may be stopped',
-    next: `zx runbooks/${marker.again}`,
+    next: resumeCommand(marker),
   }
   const disable = async (member: Host) => {
-    await stopIf(notReady())
+    await recheck(run.cluster, notReady)
     await member.change({
       ...QUICK,
       ...onFailure,
@@ -271,16 +247,15 @@ async function stopOldCluster(
   await change('Stop all members', members, stop, QUICK)
 }
 
-const resumeOrGiveUp = ({ again }: RestoreMarker) => `fix the cause and resume:
-  zx runbooks/${again}
-or go back to the previous data:
-  zx runbooks/${again} --give-up`
+const resumeOrGiveUp = (marker: RestoreMarker) => [
+  'fix the cause and resume:',
+  resumeCommand(marker),
+  'or go back to the previous data:',
+  resumeCommand(marker, '--give-up'),
+]
 
 async function exchangeData({ change }: RestoreRun, members: Host[], marker: RestoreMarker) {
-  const onFailure = {
-    state: 'all members are stopped. No data was deleted',
-    next: resumeOrGiveUp(marker),
-  }
+  const onFailure = { state: 'all members are stopped. No data was deleted', next: resumeOrGiveUp(marker) }
   const exchange = (member: Host, path: string) =>
     sh`exchange_data ${stagedPath(member, path)} ${path} ${oldDataPath(path, marker.timestamp)} ${UNIT} ${staging(member)}`
   await change(
@@ -298,24 +273,26 @@ async function startNewCluster(
   members: Host[],
   marker: RestoreMarker,
 ) {
-  const onFailure = {
+  const onFailure = (member: Host) => ({
     state: 'the restored data is in place. Members that started keep running',
-    next: `read the log on the host:
-  journalctl -u etcd -n 50
-${resumeOrGiveUp(marker)}`,
-  }
+    next: ['read the log:', showLog(member, 'etcd', 50), resumeOrGiveUp(marker)],
+  })
   // etcd's optional initial corruption check waits 7 s for each peer that listens but does not answer.
   const checksPeers = /initial-?corrupt-?check\W+true/i.test(JSON.stringify(cluster.etcd.config))
   for (const group of checksPeers ? members.map(member => [member]) : [members])
     await change(
       'Start etcd with the restored data',
       group,
-      member => member.change({ ...slow(cluster), ...onFailure })`
-        start_or_restart ${UNIT} ${startupFiles}
+      member => member.change({ ...slow(cluster), ...onFailure(member) })`
+        ${clearFailedStart(UNIT, startupFiles)}
+        systemctl start etcd.service --no-block
         until_answering ${UNIT} ${cluster.etcd.metricsPort}`,
       slow(cluster),
     )
   await verify('Wait until the members are healthy', members, async member => {
-    await member.change({ ...slow(cluster), ...onFailure })`${untilHealthy(await inspectMember(member))}`
+    await member.change({
+      ...slow(cluster),
+      ...onFailure(member),
+    })`${untilHealthy(await inspectMember(member))}`
   })
 }

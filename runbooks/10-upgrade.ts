@@ -1,4 +1,4 @@
-import { notice, refused, warning } from '../lib/errors/problem.ts'
+import { notice, refused, warning, zx } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -6,6 +6,8 @@ import { sh } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { names } from '../lib/util/text.ts'
 import install from './01-install.ts'
+import { memberSettings } from './04-cluster.ts'
+import { etcdctls } from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
@@ -23,7 +25,6 @@ import { minor, minorNumber } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { unguardedMetricsPort } from './etcd/network/firewall/firewall.ts'
 import { etcdService, leaderLast } from './etcd/service/restart.ts'
-import { etcdctls, memberSettings } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import {
   incompatibleSetting,
@@ -40,25 +41,6 @@ export default runbook(
   {
     title: 'Upgrade',
     summary: 'Upgrade or downgrade by one minor version',
-    about: `
-Upgrades a running cluster to the next minor version, such as from 3.5 to 3.6, while clients write. Set etcd.version in
-hosts.yaml first. For a new patch release, run all.ts instead.
-
-All members must be healthy, and run a patch release that the new version supports. Every run that changes a version takes
-a new backup and test-restores it. Scheduled backups never replace that backup.
-
-etcd 3.6 and later need a recent raft snapshot. A member without one first restarts on its current version to write it.
-Then the followers are upgraded, one at a time. The leader transfers leadership and is upgraded last.
-
---rehearse runs the checks, and installs the new release next to the old one. It starts the latest backup as a scratch etcd,
-upgrades that, and prints the time. No member restarts. docs/restore.md, “Rehearse”, lists what it does not test.
-
---canary stops after the first follower, so you can watch it for a day. Until the last member is upgraded, a rollback is
-simple: set etcd.version to the old version, and use --back. From 3.6 on, --back also downgrades a fully upgraded cluster.
-There is no downgrade from 3.5 to 3.4.
-
-While the versions are mixed, all.ts renews certificates and starts stopped members with etcd.version. Then it exits with
-code 5, so it never upgrades or rolls back a running member.`,
     examples: [
       'zx runbooks/10-upgrade.ts --dry-run  # first set etcd.version in hosts.yaml',
       'zx runbooks/10-upgrade.ts --canary   # upgrade one follower',
@@ -74,7 +56,7 @@ code 5, so it never upgrades or rolls back a running member.`,
     wholeCluster: true,
     prepare: validateRehearsal,
     includes: [install, backup, haproxy],
-    next: ['zx runbooks/status.ts'],
+    next: zx('status'),
   },
   async run => {
     const { cluster, members, options, check, ensure, include, report } = run
@@ -109,7 +91,7 @@ code 5, so it never upgrades or rolls back a running member.`,
     if (options.own.has('back')) await downgrade(run)
     else await upgrade(run)
 
-    await ensure('Update the etcdctls wrapper', members, async host => [etcdctls(await inspectMember(host))])
+    await ensure('Update the etcdctls wrapper', members, etcdctls)
     await smokeTest(run)
     await report(remainingWork(await inspect(cluster)))
 
@@ -135,7 +117,7 @@ async function checkCapacity({ check }: Run, state: ClusterState) {
     'Check the quota and the disk space',
     overQuota('The database is too full for a version change', size, inventoryQuota(state)),
     // Only the first advice is printed, and on a shared disk a backup needs the most space.
-    state.members.map(member => noRoomForBackup(member, 'run the same command again')),
+    state.members.map(member => noRoomForBackup(member, 'Then run the same command again')),
     state.members.map(member => tooLittleSpace(member, size, 'a version change')),
   )
 }
@@ -196,9 +178,7 @@ async function convertStorage({ cluster, members, options, change, check }: Run)
     (await member.output(sh`etcdctl endpoint status -w json`))?.includes(json)
   const notConverted = async (member: Host) =>
     !(await reports(member, `"storageVersion":"${target}.0"`)) &&
-    refused(`${member.name} has not converted its data to the ${target} format`, {
-      next: 'zx runbooks/status.ts',
-    })
+    refused(`${member.name} has not converted its data to the ${target} format`, { next: zx('status') })
 
   const enabled = await hostsWhere(members, member => reports(member, '"enabled":true'))
   if (!enabled.length && (await notConverted(members[0]!)))
@@ -270,14 +250,14 @@ async function writeRaftSnapshots(run: Run<'canary'>) {
   const withSnapshot: Service = {
     ...service,
     confirm: hosts => agree(`Restart ${names(hosts)} on the current version, one at a time?`),
-    restart: async host => {
-      const restart = await service.restart(host)
+    untilStarted: async host => {
+      const started = await service.untilStarted!(host)
       const { settings } = await inspectMember(host)
       // This step also finishes the restart of a killed upgrade, which needs no snapshot.
-      if (settings?.['snapshot-count'] !== '1' && !(await resourcesOf(host)).length) return restart
+      if (settings?.['snapshot-count'] !== '1' && !(await resourcesOf(host)).length) return started
       // The key does not exist, but its deletion adds an entry to the raft log.
       return sh`
-        ${restart}
+        ${started}
         must_print 0 etcdctl del /etcd-runbooks/none
         until_ok ${`${host.name} has written a raft snapshot`} ${hasRaftSnapshot(host)}`
     },
@@ -301,7 +281,7 @@ async function raisedAlarm(state: ClusterState) {
   const [alarm] = await raisedAlarms(state)
   if (!alarm) return
   return refused(`The cluster has raised an alarm: ${alarm}`, {
-    next: alarm.includes('NOSPACE') ? 'zx runbooks/14-maintenance.ts' : 'zx runbooks/status.ts',
+    next: zx(alarm.includes('NOSPACE') ? '14-maintenance' : 'status'),
   })
 }
 
@@ -313,13 +293,13 @@ function remainingWork(state: ClusterState) {
     !onOtherVersion(state).length &&
       otherPatch.length > 0 &&
       warning(`etcd ${state.etcd.version} does not run on ${names(otherPatch)} yet`, {
-        next: 'This runbook changes only the minor version. To apply a patch release:\nzx runbooks/all.ts',
+        next: ['This runbook changes only the minor version. To apply a patch release:', zx('all')],
       }),
-    mixed && notice(`${mixed.what}. The cluster can run like this for days. ${mixed.next}`),
+    mixed && notice(`${mixed.what}. The cluster can run like this for days.`, { next: mixed.next }),
     mixed && passwordsAtRisk(state),
     down.length > 0 &&
       warning(`Skipped members that are down: ${names(down)}`, {
-        next: `start them with etcd ${state.etcd.version}:\nzx runbooks/all.ts`,
+        next: [`start them with etcd ${state.etcd.version}:`, zx('all')],
       }),
   ]
 }

@@ -1,7 +1,8 @@
-import { firstFailure, stopIf } from '../lib/errors/problem.ts'
+import { firstFailure, stopIf, zx } from '../lib/errors/problem.ts'
+import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { type Host, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
-import { waitFor } from '../lib/steps/wait.ts'
+import { recheck, waitFor } from '../lib/steps/wait.ts'
 import { listed, names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -25,11 +26,11 @@ import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { MIN_FREE } from './etcd/health/preflight/disks.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
-import { dataDirectory } from './etcd/inventory/paths.ts'
+import { dataDirectory, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
 import { recordSerials } from './etcd/pki/serial-record.ts'
-import { type Marker, markerOf, timestampOf, writeMarker } from './etcd/service/marker.ts'
+import { type Marker, markerOf, timestampFor, writeMarker } from './etcd/service/marker.ts'
 import { disableMember, enableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from './etcd/service/restart.ts'
 import {
@@ -67,28 +68,6 @@ export default runbook(
   {
     title: 'Members',
     summary: 'Add, remove, replace or move members',
-    about: `
-Adds, removes, replaces and moves members until the cluster matches the inventory. Edit members: in hosts.yaml, then run
-this. It shows its plan before it asks.
-
-To add a member, add its name. Its machine is prepared as in all.ts. It joins as a learner (non-voting member), and is
-promoted when it has all keys. Members join one at a time. The database must use less than 90 % of its quota.
-
-To remove a member, delete its name. You must type the cluster name to confirm. Load balancers drain the member, and it
-transfers leadership. On its host etcd is disabled, and the data directory is renamed, never deleted.
-
-To replace a lost machine, give its name the address of a new machine, or put in an empty disk. A member is also replaced
-if etcd cannot start because its data is corrupt, incomplete or set back in time.
-
-To move a member, change its address. It keeps its data, and updates its peer URL.
-
-Clients such as kube-apiserver read their endpoints only at startup. This runbook refuses to remove the last member that
-a client is connected to, even with --yes. Update and restart the client first: see docs/clients.md.
-
-The admin, server and peer certificates of a removed or replaced machine are revoked, even if it is unreachable. All
-clients reconnect once. docs/certificates.md has the limits, under “Machines that leave”.
-
-The run also updates /etc/hosts, firewalls, HAProxy and the settings of the other members. These members do not restart.`,
     takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     options: { 'clients-updated': 'confirm that every client has the address of a member that stays' },
     examples: [
@@ -97,7 +76,7 @@ The run also updates /etc/hosts, firewalls, HAProxy and the settings of the othe
       'zx runbooks/11-members.ts --yes --confirm-cluster demo  # without a terminal',
     ],
     includes: [preflight, install, unit, datadir, pki, settings, tls, haproxy, backup],
-    next: ['zx runbooks/status.ts'],
+    next: zx('status'),
   },
   async run => {
     const { cluster, options, check, connect, include } = run
@@ -197,11 +176,11 @@ async function addMembers(run: Run) {
   }
 }
 
-async function emptyDataDirectory({ cluster, agree, change, report }: Run, host: Host) {
+async function emptyDataDirectory({ cluster, options, agree, change, report }: Run, host: Host) {
   const member = await inspectMember(host)
   const { name, hasData } = member
   const data = dataDirectory(cluster, host)
-  const timestamp = markerOf(member)?.timestamp ?? timestampOf(new Date())
+  const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
   const marker: Marker = { format: 1, again: '11-members.ts', stage: 'stopping', timestamp }
 
   if (!markerOf(member))
@@ -211,7 +190,7 @@ async function emptyDataDirectory({ cluster, agree, change, report }: Run, host:
   if (hasData) await report(keptData(host, timestamp))
 
   const empty = async () => {
-    await stopIf(cannotJoin(host))
+    await recheck(cluster, () => cannotJoin(host))
     await host.change({ timeout })`
       ${disableMember(host, marker)}
       ${stopMember(host)}
@@ -228,7 +207,7 @@ async function addLearner({ members, change }: Run, host: Host, peer: Host) {
   const url = joiningUrl(await inspectMember(host))
   const onFailure = {
     state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
-    next: 'zx runbooks/status.ts   # shows which member is down; start it, then run this again',
+    next: ['start the member that is down, then run this again. To find it:', zx('status')],
   }
 
   const add = async () => {
@@ -248,7 +227,8 @@ async function startLearner({ cluster, change }: Run, host: Host) {
     files: { 'catch up': `${dataDirectory(cluster, host)}/member/snap/*` },
   }
   const start = () => host.change({ ...dataTimeout(cluster), growth })`
-    start_unit etcd.service
+    ${clearFailedStart(UNIT)}
+    systemctl start etcd.service --no-block
     ${untilReady(host)}`
   await change(`Start ${host.name}`, [host], start, { ...dataTimeout(cluster), required })
 }
@@ -257,11 +237,15 @@ async function startLearner({ cluster, change }: Run, host: Host) {
 async function promoteLearner({ cluster, change }: Run, host: Host, peer: Host) {
   const promote = async () => {
     await stopIf(waitFor(cluster, () => notInCluster(host)))
-    const { id, voters } = await promotionOf(host)
+    const { id, voters } = cluster.isPlan()
+      ? { id: '<ID of the learner>', voters: '<voters>' }
+      : await promotionOf(host)
     // Quorum may depend on the new vote, so a reboot must start this member from now on.
-    await host.change`enable_unit etcd.service`
+    await host.change`
+      systemctl enable etcd.service --no-reload
+      flush_links`
     await peer.change(dataTimeout(cluster))`
-      retry_unless 'can only promote a learner member$' etcdctl_at_leader ${voters} member promote ${id}`
+      retry_unless 'can only promote a learner member$' at_leader ${voters} etcdctl member promote ${id}`
   }
   await change(`Promote ${host.name} when it has all keys`, [peer], promote, {
     ...dataTimeout(cluster),
@@ -295,14 +279,17 @@ async function removeMember({ cluster, check, change }: Run, entry: ListedMember
 
   await change(`Remove ${nameOrId(entry)} from the cluster`, serving(before).slice(0, 1), async peer => {
     const state = await inspect(cluster)
-    await stopIf(cannotRemove(state))
-    if (host && (await isEnabled(host, 'etcd.service'))) await host.change`disable_unit etcd.service`
+    await recheck(cluster, () => cannotRemove(state))
+    if (host && (await isEnabled(host, 'etcd.service')))
+      await host.change`
+        systemctl disable etcd.service
+        flush_links`
     await drain(cluster, entry, { disconnect: true })
 
     // Only the leader can transfer leadership. If no remaining member is the leader, it may be this member.
     const [url] = entry.clientUrls
     if (url && !leader(state) && votes(state, entry))
-      await peer.change`retry_unless 'no leader endpoint given' etcdctl_at ${url} move-leader ${peer.status!.id}`
+      await peer.change`retry_unless 'no leader endpoint given' etcdctl --endpoints=${url} move-leader ${peer.status!.id}`
     // A member that is removed while it runs fails its open requests. A regular stop finishes them.
     if (host && (await canStopBeforeRemoval(host, entry))) await host.change`${stopMember(host)}`
     const onFailure = { state: `${nameOrId(entry)} may be stopped, but still counts towards quorum` }

@@ -1,9 +1,10 @@
 import { join, relative } from 'node:path'
-import { firstFailure, notice, refused, stopIf, warning } from '../lib/errors/problem.ts'
+import { firstFailure, NO_CHANGE, notice, paste, refused, warning, zx } from '../lib/errors/problem.ts'
 import { textOf } from '../lib/resources/local-files.ts'
 import { compare } from '../lib/steps/ensure.ts'
 import { type Host, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
+import { recheck } from '../lib/steps/wait.ts'
 import { listed, names } from '../lib/util/text.ts'
 import { copyPki } from './etcd/backup/restic/pki.ts'
 import {
@@ -29,6 +30,7 @@ import {
   readUsersAndRoles,
 } from './etcd/clients/users.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
+import { etcdctlOn } from './etcd/install/etcdctl-wrapper.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { revokedFile } from './etcd/inventory/paths.ts'
 import { compareVersions } from './etcd/inventory/releases.ts'
@@ -53,26 +55,6 @@ export default runbook(
   {
     title: 'Client access',
     summary: 'Connect and revoke clients',
-    about: `
-Gives each client under access in the inventory a user, a role for its key prefixes, and a folder in pki/<cluster>/access.
-The folder has a certificate, a README and the configuration for Patroni, APISIX, Kubernetes or etcdctl: see docs/clients.md.
-
-Run this regularly. It renews a certificate when a third of its lifetime is left. The previous folder is kept as
-<name>.before-<time>.
-
-Permissions apply only when authentication is on. The runbook switches it on once every valid certificate in pki/<cluster>
-has a user. Until then it lists the certificates without a user. To leave it off, set authentication: false in the inventory.
-
-Patroni, APISIX and Kubernetes are found by their keys. Authentication stays off until they are listed under access, and
-Patroni is paused, even with --yes. Each run prints your next step. docs/clients.md shows the whole order.
-
-To revoke a client, remove it from the inventory. Its folder moves to pki/<cluster>/revoked, members reject its
-certificates, and its user is deleted. All client connections are closed once, to end open watches. Other clients reconnect.
-
-To revoke one certificate, for example after its key leaked, copy it to pki/<cluster>/revoked. A client that is still in the
-inventory gets a new certificate. A revocation is permanent.
-
-A change of permissions does not affect an open watch until its client reconnects.`,
     examples: [
       'zx runbooks/13-client-access.ts --dry-run  # first edit access in hosts.yaml',
       'zx runbooks/13-client-access.ts            # apply it; renew certificates',
@@ -111,17 +93,16 @@ A change of permissions does not affect an open watch until its client reconnect
 
     // Users and roles are replicated, so one member is enough.
     const [member] = serving(await inspect(cluster))
+    const notLoaded = hosts.map(host => casNotLoaded(host, zx('all')))
     await check(
       'Check that the hosts trust the client CA',
-      reachable(hosts).map(host =>
-        firstFailure(trustsAnotherCa(host), casNotLoaded(host, 'zx runbooks/all.ts')),
-      ),
+      firstFailure(trustsAnotherCa(reachable(hosts)), notLoaded),
     )
     for (const folder of clientFolders(cluster)) await ensureClientFolder(run, folder)
     if (!member)
       throw refused(`No member of ${cluster.name} serves requests, so users and roles cannot be updated`, {
         state: 'revoked certificates stay revoked, and no permission was changed',
-        next: 'find the cause, then run the same command again:\nzx runbooks/status.ts',
+        next: ['find the cause, then run the same command again:', zx('status')],
       })
     const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
     if (withPassword.length) await check('Check that sudo logs no password', passwordWouldBeLogged(member))
@@ -170,7 +151,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host, withPasswor
   )
   await change('Switch authentication on', [member], async () => {
     // A question may have been open for hours, and --confirm can skip the users.
-    await stopIf(missingUsers(member), lockout())
+    await recheck(cluster, () => [missingUsers(member), lockout()])
     // etcd cannot verify a password while authentication is off, so each password is set again.
     await member.change`
       ${withPassword.map(resetPassword)}
@@ -193,8 +174,10 @@ async function hasAnotherPassword(member: Host, folder: ClientFolder) {
   return refused(`The user ${folder.user} does not have the password in its folder`, {
     because: 'replacing the password would lock out a client that uses the current password',
     state: 'no user was changed, and the folder does not work yet',
-    next: `write the current password into ${folder.path}/password, and run this again. Or replace the password:
-zx runbooks/13-client-access.ts --clients-updated`,
+    next: [
+      `write the current password into ${folder.path}/password, and run this again. Or replace the password:`,
+      zx('13-client-access', '--clients-updated'),
+    ],
   })
 }
 
@@ -204,9 +187,7 @@ function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec) {
     compareVersions(version, KUBEADM.oldestEtcd) < 0 &&
     warning(
       `kubeadm may refuse etcd ${version}. kubeadm ${KUBEADM.version} needs ${KUBEADM.oldestEtcd} or newer`,
-      {
-        next: 'if you use kubeadm, upgrade etcd first: see docs/runbooks/10-upgrade.md',
-      },
+      { next: 'if you use kubeadm, upgrade etcd first: see docs/runbooks/10-upgrade.md' },
     )
   )
 }
@@ -214,11 +195,13 @@ function tooOldForKubeadm({ access = {}, etcd: { version } }: ClusterSpec) {
 function accessIsMissing(clients: string[]) {
   return refused(`Removing access from the inventory would lock out ${listed(clients)}`, {
     because: 'removed clients are revoked permanently, and authentication is not switched off',
-    state: 'nothing was changed',
-    next: `put the access section back. To give a client full access, write:
-${clients[0]}: { all: true }
-To revoke all clients, write:
-access: {}`,
+    state: NO_CHANGE,
+    next: [
+      'put the access section back. To give a client full access, write:',
+      paste(`${clients[0]}: { all: true }`),
+      'To revoke all clients, write:',
+      paste('access: {}'),
+    ],
   })
 }
 
@@ -227,7 +210,7 @@ function cannotVerifyClients({ name, tlsPhase, settings, hasUnverifiedChange }: 
     (tlsPhase !== 'tls' || settings?.['client-crl-file'] !== revokedFile || hasUnverifiedChange) &&
     refused(`${name} does not verify client certificates yet`, {
       because: 'the member must use only TLS, and read the certificate revocation list',
-      next: 'zx runbooks/all.ts',
+      next: zx('all'),
     })
   )
 }
@@ -243,10 +226,9 @@ async function missingUsers(member: Host) {
 async function showClients({ cluster, table, report }: Run, member: Host) {
   const isEnabled = await isAuthEnabled(member)
   if (!clientNames(cluster).length) {
-    const effect = isEnabled
-      ? 'only the admin has access. To give every client certificate full access, run this on a member:\netcdctls auth disable'
-      : 'every client certificate has full access'
-    return report(notice(`The inventory lists no clients under access, so ${effect}`))
+    const effect = isEnabled ? 'only the admin has access' : 'every client certificate has full access'
+    const next = isEnabled && ['To give every client full access:', etcdctlOn(member, 'auth', 'disable')]
+    return report(notice(`The inventory lists no clients under access, so ${effect}`, { next }))
   }
   table({
     columns: ['client', 'may', 'expires', 'folder'],
@@ -283,7 +265,8 @@ async function showClients({ cluster, table, report }: Run, member: Host) {
       'Authentication stays off, because it would lock out these clients. Every client still has full access.',
     ),
     notice(
-      `Move their certificates to ${join(pki, REVOKED)}, or list them under access. Then run this again. For example:\n${withoutUser[0].commonName ?? 'NAME'}: { all: true }`,
+      `Move their certificates to ${join(pki, REVOKED)}, or list them under access. Then run this again. For example:`,
+      { next: paste(`${withoutUser[0].commonName ?? 'NAME'}: { all: true }`) },
     ),
   )
 }
@@ -299,9 +282,9 @@ async function showUnmanagedAccess({ cluster, members, report }: Run, member: Ho
   const unmanaged = [...users.keys()].filter(name => !managed.includes(name))
   if (unmanaged.length)
     await report(
-      notice(
-        `Unmanaged users keep their access: ${listed(unmanaged)}. To delete a user, run this on a member:\netcdctls user delete ${unmanaged[0]}`,
-      ),
+      notice(`Unmanaged users keep their access: ${listed(unmanaged)}`, {
+        next: ['To delete a user:', etcdctlOn(member, 'user', 'delete', unmanaged[0]!)],
+      }),
     )
 
   const skipped = cluster.members.filter(host => !members.includes(host))

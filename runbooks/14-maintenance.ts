@@ -1,8 +1,8 @@
-import { failed, firstFailure, stopIf, warning } from '../lib/errors/problem.ts'
+import { failed, firstFailure, stopIf, warning, zx } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
-import { sh } from '../lib/steps/script.ts'
-import { waitFor } from '../lib/steps/wait.ts'
+import { sh, withCleanup } from '../lib/steps/script.ts'
+import { recheck, waitFor } from '../lib/steps/wait.ts'
 import { attempt } from '../lib/util/functions.ts'
 import { ago, bytes, listed, names } from '../lib/util/text.ts'
 import { clientsOf } from './etcd/clients/endpoints.ts'
@@ -14,7 +14,7 @@ import { corruptAlarm, isFull, notServing } from './etcd/cluster/writes.ts'
 import { comparableHashes } from './etcd/health/hashes.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
-import { dataDirectory, ETCD_USER, UNIT } from './etcd/inventory/paths.ts'
+import { dataDirectory } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, whileDrained } from './etcd/network/drain.ts'
 import { writeJson } from './etcd/service/marker.ts'
@@ -31,23 +31,6 @@ export default runbook(
   {
     title: 'Maintenance',
     summary: 'Defragment; recover from a NOSPACE alarm',
-    about: `
-Defragments the members. Deleted keys leave free space inside the database file, and only a defragmentation returns it to
-the disk. A member is defragmented if half of its file and more than 200 MB are free. Above 80 % of the quota, a fifth of
-the file is enough.
-
-A member does not answer while it defragments. So it is one member at a time, and load balancers send its clients to the
-other members. The leader transfers leadership and goes last.
-
-Clients without a load balancer, such as kube-apiserver, would wait for that member. So a member with such clients and more
-than 32 MB in use is stopped, defragmented offline, and started again. It stays online if a restart is not safe.
-
-A cluster that is over its space quota (alarm NOSPACE) refuses writes. Then this runbook compacts all old revisions,
-defragments, and disarms the alarm. If that frees too little space, it prints what to do.
-
---compare also hashes all keys of each member, to find corrupt data. A hash can stall a member, so the same order applies.
-
-It changes nothing while a member is down, joining or catching up.`,
     wholeCluster: true,
     options: { compare: 'compare the data of the members, one member at a time' },
     takes: ['allow-downtime'],
@@ -55,7 +38,7 @@ It changes nothing while a member is down, joining or catching up.`,
       'zx runbooks/14-maintenance.ts --dry-run  # show the order of the members',
       'zx runbooks/14-maintenance.ts            # defragment, one member at a time',
     ],
-    next: ['zx runbooks/status.ts'],
+    next: zx('status'),
   },
   async run => {
     const { cluster, members, options, check, change, agree, report } = run
@@ -109,7 +92,7 @@ It changes nothing while a member is down, joining or catching up.`,
       await check('Check that the database fits the quota again', stillFull(run))
       await change('Disarm the NOSPACE alarm', oneMember, async member => {
         // This command would also disarm a CORRUPT alarm.
-        await stopIf(corruptAlarm(await inspect(cluster), 'Not disarming the alarm'))
+        await recheck(cluster, async () => corruptAlarm(await inspect(cluster), 'Not disarming the alarm'))
         await member.change`etcdctl alarm disarm`
       })
     }
@@ -129,7 +112,7 @@ async function defragment(run: Run, host: Host, isOffline: boolean) {
   const data = dataDirectory(cluster, host)
   const growth = { total: used, files: { defragment: `${data}/member/snap/db.tmp*` } }
   const command = isOffline
-    ? sh`defragment_offline ${UNIT} ${ETCD_USER} ${(await installedEtcd(host)).etcdutl} ${data}`
+    ? defragmentOffline((await installedEtcd(host)).etcdutl, data)
     : sh`etcdctl ${commandTimeoutFlag(cluster)} defrag`
 
   await whileDrained(run, member, { disconnect: true }, async () => {
@@ -137,7 +120,7 @@ async function defragment(run: Run, host: Host, isOffline: boolean) {
 
     const state = `${member.name} may still ${isOffline ? 'be starting' : 'defragment'}. It answers no requests until it has finished`
     const startedAt = Date.now()
-    await member.change({ ...dataTimeout(cluster), growth, state, next: 'zx runbooks/status.ts' })`
+    await member.change({ ...dataTimeout(cluster), growth, state, next: zx('status') })`
       ${command}
       ${untilHealthy(member)}`
     const busyMs = Date.now() - startedAt
@@ -146,6 +129,17 @@ async function defragment(run: Run, host: Host, isOffline: boolean) {
     const freedBytes = size - (await inspectMember(host)).status!.size
     await member.change`${writeJson(RECORD, { freedBytes, busyMs, compacted })}`
   })
+}
+
+/** etcdutl replaces the database with one rename. So etcd can start after a failure, a timeout or a power cut. */
+function defragmentOffline(etcdutl: string, data: string) {
+  const defragment = sh`
+    systemctl stop etcd.service
+    setpriv --reuid etcd --regid etcd --init-groups ${etcdutl} defrag --data-dir ${data} >&2`
+  const start = sh`
+    systemctl reset-failed etcd.service || :
+    systemctl start etcd.service --no-block`
+  return withCleanup(defragment, start)
 }
 
 /** Hashes the same revision on each member, while the other members serve its clients. */
@@ -168,7 +162,7 @@ async function compareData(run: Run) {
     await whileDrained(run, host, { disconnect: true }, async () => {
       await transferLeadership(host)
       const flag = commandTimeoutFlag(cluster)
-      const reply = await host.$(slow)`etcdctl endpoint hashkv -w json --rev ${revision} ${flag}`
+      const reply = await host.change(slow)`etcdctl endpoint hashkv -w json --rev ${revision} ${flag}`
       replies.push(reply.stdout)
       await host.change(slow)`${untilHealthy(await inspectMember(host))}`
     })
@@ -252,9 +246,10 @@ async function stillFull({ cluster }: Run) {
     return failed('The database is still full', {
       because: `it takes ${bytes(full.size)}, which is more than 90 % of its quota of ${bytes(full.quota)}`,
       state: 'clients can read and delete keys, but cannot write',
-      next: `delete keys, then run the same command again.
-Or first ${raiseQuota(full.size)}, and apply it:
-zx runbooks/04-cluster.ts`,
+      next: [
+        `delete keys, then run the same command again. Or first ${raiseQuota(full.size)}, and apply it:`,
+        zx('04-cluster'),
+      ],
     })
 }
 

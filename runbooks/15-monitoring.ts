@@ -1,6 +1,6 @@
-import { join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { notice, warning } from '../lib/errors/problem.ts'
+import { notice, warning, zx } from '../lib/errors/problem.ts'
 import { ensureLocalFiles } from '../lib/resources/local-files.ts'
 import { hostsWhere } from '../lib/steps/host.ts'
 import { quote } from '../lib/util/quote.ts'
@@ -24,26 +24,12 @@ export default runbook(
   {
     title: 'Monitoring',
     summary: 'Write Prometheus alerts and a dashboard',
-    about: `
-Writes the files that Prometheus and Grafana need into monitoring/<cluster>, next to the inventory: the targets, the scrape
-job, alerts and a dashboard. Run it again when members change.
-
-Each alert names the cluster and the member, and ends with the next command. Alerts cover stopped members, lost quorum, a
-full or corrupt database, expiring certificates, missing backups or copies, slow disks and frequent elections. A rolling restart
-fires no alert.
-
-Metrics are served only on loopback until monitoring.from in the inventory names your Prometheus. Then the metrics port opens
-to that address only, with a rolling restart. So this runbook first runs 00, 04 and 08, which also apply other changes of
-the inventory. Metrics hold no keys and no values.
-
-The backup service of 08 reports backup age and certificate expiry through node_exporter. No runbook installs
-node_exporter.`,
     takes: ['allow-downtime', 'confirm-cluster'],
     examples: [
       'zx runbooks/15-monitoring.ts --dry-run  # show what would change',
       'zx runbooks/15-monitoring.ts            # write monitoring/<cluster>',
     ],
-    next: ['zx runbooks/status.ts'],
+    next: zx('status'),
     includes: [preflight, startCluster, backup],
   },
   async run => {
@@ -106,10 +92,10 @@ function renderTargets({ name, members, etcd, monitoring }: ClusterSpec) {
   return `[\n  ${lines.join(',\n  ')}\n]\n`
 }
 
-/** The options that select this cluster, for a command that is typed in the root of the repository. */
+/** The options that select this cluster, in the root of the repository, or else in the inventory's folder. */
 function targetOptions({ name, inventory }: ClusterSpec) {
   const inside = relative(fileURLToPath(new URL('..', import.meta.url)), inventory.file)
-  const file = inside.startsWith('..') ? inventory.file : inside
+  const file = inside.startsWith('..') ? basename(inventory.file) : inside
   return `${file === 'hosts.yaml' ? '' : `--hosts ${quote(file)} `}--cluster ${name}`
 }
 

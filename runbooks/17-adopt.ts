@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { refused } from '../lib/errors/problem.ts'
+import { refused, zx } from '../lib/errors/problem.ts'
 import { unifiedDiff } from '../lib/output/diff.ts'
 import { replaceFile, textOf, writeOnce } from '../lib/resources/local-files.ts'
 import { keyWouldBeLogged } from '../lib/ssh/sudo.ts'
@@ -9,28 +9,31 @@ import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
+import { command } from '../lib/util/quote.ts'
 import { bytes, linesOf, names } from '../lib/util/text.ts'
 import install from './01-install.ts'
+import { etcdUser } from './02-unit.ts'
+import { dataDirectories } from './03-datadir.ts'
+import { settingsAndUnit } from './04-cluster.ts'
 import pki from './05-pki.ts'
+import { etcdctls } from './06-tls.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
 import { flagsIn, STYLES } from './etcd/config/styles.ts'
 import { recordBootstrap } from './etcd/health/recovery.ts'
-import { etcdBinaries } from './etcd/install/release.ts'
+import { packagedEtcd } from './etcd/install/packages.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
 import {
   dataDirectory,
   ETCD_USER,
   guardFile,
   restoreMarker,
-  UNIT,
   walFilesDirectory,
 } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { etcdService } from './etcd/service/restart.ts'
-import { dataDirectories, etcdctls, etcdUser, settingsAndUnit } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import {
   adoptionWarnings,
@@ -56,20 +59,6 @@ export default runbook(
   {
     title: 'Adopt',
     summary: 'Adopt a cluster that another tool set up',
-    about: `
-Adopts a cluster that was set up by hand, by a distribution's package or by Ansible. The cluster keeps its data, members,
-certificates and settings. Clients only notice a rolling restart.
-
-First run it with --from and the address of one member. This changes no host. It finds the other members, reads the running
-processes, and copies the certificates to this machine. Then it adds the cluster to the inventory. Review that entry.
-
-Then run it without --from. Each member stops once, the leader last. Its data directory is renamed on the same disk, and it
-starts with a managed unit and configuration. The member is rolled back unless it keeps its cluster ID and member ID. The old
-unit is kept as etcd.service.before. No old file is deleted.
-
-The version stays the same, and plain http stays plain http. Turn off the tool that set up the cluster before you start.
-
-An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that tool would start it again.`,
     examples: [
       'zx runbooks/17-adopt.ts --from admin@10.0.0.11  # write hosts.yaml',
       'zx runbooks/17-adopt.ts --dry-run               # show what would change',
@@ -79,10 +68,8 @@ An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     wholeCluster: true,
     ifUnfinished: ({ own }) => (own.has('from') ? 'ignore' : undefined),
-    next: ({ own, hosts }) =>
-      own.has('from')
-        ? [`less ${hosts}`, 'zx runbooks/17-adopt.ts --dry-run']
-        : ['zx runbooks/status.ts', 'zx runbooks/all.ts --dry-run   # shows what else would change'],
+    next: ({ own }) =>
+      !own.has('from') && [zx('status'), 'see what else would change:', zx('all', '--dry-run')],
     clusters: ({ own, hosts }) => (own.has('from') ? [clusterAt(own.get('from')!, hosts)] : undefined),
     prepare: async (cluster, options, prompts) => {
       cluster.adopting = true
@@ -110,7 +97,7 @@ An etcd that kubeadm, k3s, Docker or a snap runs cannot be adopted, because that
 
     await saveSnapshot(run)
     await adoptMembers(run)
-    await ensure('Install the etcdctls wrapper', members, async host => [etcdctls(await inspectMember(host))])
+    await ensure('Install the etcdctls wrapper', members, etcdctls)
     await smokeTest(run)
 
     if (cluster.install.from === 'package') await include(install)
@@ -131,7 +118,7 @@ async function saveSnapshot({ cluster, change }: Run) {
 
   const follower = members.find(({ status }) => status?.isLeader === false) ?? members[0]!
   const save = async (member: Member) => {
-    recordBootstrap(cluster)
+    if (!cluster.isPlan()) recordBootstrap(cluster)
     const growth = { total: member.status?.size, files: { save: `${path}.part` } }
     await member.change({ ...dataTimeout(cluster), growth })`
       make_directory ${directory} 700 root root
@@ -155,8 +142,8 @@ async function adoptMembers(run: Run) {
     // Moving the data stops etcd, so it must never happen without the restart.
     isRunning: async () => true,
     confirm: hosts => agree(`Each member restarts once. Adopt ${names(hosts)}, one at a time?`),
-    restart: async host => sh`
-      ${await etcd.restart(host)}
+    untilStarted: async host => sh`
+      ${await etcd.untilStarted!(host)}
       ${idChecks.get(host.name)!}
       remove_file ${restoreMarker(cluster, host)}`,
   }
@@ -176,9 +163,9 @@ async function managedMember(host: Host): Promise<Resource[]> {
   const { cluster } = member
   const phase = cluster.pki.from ? 'tls' : 'plain'
   const resources = [
-    etcdUser(member),
+    etcdUser,
     // Packages are slow to install, so the old etcd still runs meanwhile.
-    ...(cluster.install.from === 'package' ? etcdBinaries(member) : []),
+    ...(cluster.install.from === 'package' ? packagedEtcd(member) : []),
     () => moveData(member),
     ...dataDirectories(member),
     ...settingsAndUnit(member, phase),
@@ -194,7 +181,7 @@ async function managedMember(host: Host): Promise<Resource[]> {
       change && {
         ...change,
         unmanaged: undefined,
-        diff: change.resource === `file ${path}` ? diff : undefined,
+        ...(change.resource === `file ${path}` ? { diff, content: undefined } : { diff: undefined }),
       }
     )
   })
@@ -219,7 +206,10 @@ async function moveData(member: Member) {
   return {
     resource: `data ${dirname(moves[0])}`,
     how: `-> ${target}`,
-    script: sh`stop_and_move_data ${restoreMarker(cluster, member)} ${UNIT} ${ETCD_USER} ${moves}`,
+    script: sh`
+      prepare_move ${restoreMarker(cluster, member)} ${ETCD_USER} ${moves}
+      systemctl stop etcd.service
+      move_data`,
     restarts: true,
   }
 }
@@ -243,6 +233,8 @@ async function writeInventory(run: Run) {
   if (pkiFolder) await copyCertificates(run, members, pkiFolder)
 
   const { file } = cluster.inventory
+  const review = command`less ${run.options.hosts}`
+  run.suggest([review, zx('17-adopt', '--cluster', name, '--dry-run')])
   const updated = () => withEntry(file, name, yaml, textOf(file))
   if (updated() === textOf(file)) return
   await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, () => {

@@ -1,17 +1,18 @@
 import { type Options, seconds } from '../lib/cli/options.ts'
 import { EXIT } from '../lib/errors/exit-codes.ts'
-import { allProblems, failed, firstFailure, notice, stopIf } from '../lib/errors/problem.ts'
-import { pendingUpgrades } from '../lib/resources/packages.ts'
-import { byHand } from '../lib/ssh/arguments.ts'
+import { allProblems, failed, firstFailure, notice, stopIf, zx } from '../lib/errors/problem.ts'
+import { APT_UNATTENDED, packageManager, pendingUpgrades } from '../lib/resources/packages.ts'
+import { showLog } from '../lib/ssh/arguments.ts'
 import { BOOT_ID } from '../lib/steps/boot.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { DrainedWork } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
+import { sh, withCleanup } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { count, names } from '../lib/util/text.ts'
 import { inspectMember } from './etcd/cluster/state.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
-import { haproxyUnit, keepalivedUnit, rebootMarker } from './etcd/inventory/paths.ts'
+import { rebootMarker } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, undrain } from './etcd/network/drain.ts'
 import { holdsVirtualIp, notOneHolder } from './etcd/network/virtual-ip.ts'
@@ -32,30 +33,25 @@ const REFRESH_TIMEOUT = 600
 const UPGRADE_TIMEOUT = 3600
 const SERVICE_TIMEOUT = 120
 
+/** A source that apt cannot reach is an error, because it may have the security updates. */
+const REFRESH = {
+  apt: sh`apt-get update -qq -o APT::Update::Error-Mode=any >&2`,
+  dnf: sh`dnf -y -q --refresh makecache >&2`,
+}
+/** dpkg finishes an interrupted upgrade. A new kernel is a new package. Unlike dist-upgrade, this removes no package. */
+const UPGRADE = {
+  apt: sh`
+    ${APT_UNATTENDED}
+    dpkg --force-confold --configure -a >&2 || :
+    apt-get upgrade -qq -y --with-new-pkgs -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 >&2`,
+  dnf: sh`dnf -y -q upgrade >&2`,
+}
+
 export default runbook(
   import.meta,
   {
     title: 'Reboot',
     summary: 'Update and reboot one machine at a time',
-    about: `
-Reboots the members and the load balancers, one machine at a time. First the machine gives up its work: HAProxy drains the
-member, the leader transfers leadership, and the virtual IP moves. The next machine follows only when this machine has a new
-boot ID and is healthy.
-
-A reboot is refused if quorum would be lost, or if another host is down. If quorum allows it, --limit can leave out that host.
-A reboot is also refused if a service would not start at boot, or has an unverified change. The machine that runs this
-command is never rebooted. A machine with Patroni's PostgreSQL primary needs a switchover first, or --allow-downtime.
-
-With only one load balancer, its clients get no answer while it reboots. The run names these clients, and asks.
-
---upgrade first upgrades the machine's packages with apt-get or dnf. etcd keeps its version, and changed configuration files
-stay. needrestart does not run. A package upgrade is not rolled back.
-
---if-needed reboots only the machines that need it. On Debian, that means /run/reboot-required or a kernel that was installed
-since the boot. On RHEL, dnf needs-restarting decides. Without a reboot, running services keep their old libraries.
-
-If a machine does not come back, the run stops. Within 24 hours, the same command resumes and skips the rebooted machines.
-After a complete run, the same command reboots all machines again, unless it has --if-needed.`,
     options: {
       upgrade: 'first upgrade all packages except etcd',
       'if-needed': 'reboot only machines whose updates need it',
@@ -67,7 +63,7 @@ After a complete run, the same command reboots all machines again, unless it has
       'zx runbooks/18-reboot.ts --upgrade --if-needed  # install updates',
       'zx runbooks/18-reboot.ts --limit etcd2          # reboot one machine',
     ],
-    next: ['zx runbooks/status.ts'],
+    next: zx('status'),
     prepare: (_, options) => bootTimeout(options),
   },
   async run => {
@@ -123,7 +119,7 @@ async function findUpgrades({ options, change, report }: Run, machines: Host[]) 
     await change(
       'Refresh the package lists',
       machines,
-      machine => machine.change({ timeout })`refresh_all_sources`,
+      async machine => machine.change({ timeout })`${REFRESH[await packageManager(machine)]}`,
       { timeout, notes: [] },
     )
   return hostsWhere(machines, async machine => (await pendingUpgrades(machine)).length)
@@ -160,7 +156,12 @@ async function upgrade(run: Run<'upgrade'>, machine: Host) {
   ]
   const timeout = UPGRADE_TIMEOUT
   const state = `${name} may be partly upgraded, and was not rebooted. Later machines are unchanged`
-  const work = () => machine.change({ timeout, state })`upgrade_packages`
+  // A daemon that a package starts must not inherit the lock, which is descriptor 9.
+  const work = async () => machine.change({ timeout, state })`
+    exec 9>&-
+    umask 022
+    ${UPGRADE[await packageManager(machine)]}
+    sync -f / /etc /usr /var`
   await run.change(
     `Upgrade the packages of ${name}`,
     [machine],
@@ -207,13 +208,18 @@ async function whileOutOfService(run: Run<'upgrade'>, machine: Host, work: () =>
 async function moveVirtualIp(host: Host) {
   const [standby] = await standbysOf(host)
   if (!standby || !host.cluster.virtualAddress || !(await holdsVirtualIp(host))) return
-  await host.change`release_virtual_ip ${haproxyUnit} ${keepalivedUnit}`
+  // HAProxy stops first: without the address, it could not close idle connections, and their watches would hang.
+  // keepalived restarts on standby. It takes the virtual IP back only if no other load balancer takes it.
+  const release = sh`
+    systemctl stop haproxy.service
+    systemctl restart keepalived.service`
+  await host.change`${withCleanup(release, sh`systemctl start haproxy.service`)}`
 
   const notMoved = async () =>
     (await holdsVirtualIp(host)) &&
     failed(`The virtual IP did not move away from ${host.name}`, {
       state: `${host.name} still has the virtual IP, and was not rebooted`,
-      next: byHand(standby, 'journalctl -u keepalived -n 20 --no-pager'),
+      next: showLog(standby, 'keepalived'),
     })
   await stopIf(waitFor(host.cluster, () => [notOneHolder(host.cluster), notMoved()]))
 }
@@ -224,7 +230,7 @@ async function returnToService(run: Run, machine: Host, endDrain?: () => Promise
   const { member, loadBalancer } = rolesOf(machine)
   const advice = {
     state: 'no later machine was upgraded or rebooted',
-    next: `repair ${machine.name}, then run the same command again. To find the cause:\nzx runbooks/status.ts`,
+    next: [`repair ${machine.name}, then run the same command again. To find the cause:`, zx('status')],
   }
 
   if (member) {

@@ -1,10 +1,11 @@
 import { basename, dirname, relative } from 'node:path'
-import { firstFailure, notice, refused, warning } from '../lib/errors/problem.ts'
+import { firstFailure, listOption, notice, refused, warning, zx } from '../lib/errors/problem.ts'
 import { MANAGED } from '../lib/resources/files.ts'
 import { compare } from '../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere, lastLines, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
+import { REQUIRED } from '../lib/steps/steps.ts'
 import { listed, names } from '../lib/util/text.ts'
 import {
   type Backup,
@@ -12,13 +13,12 @@ import {
   localBackups,
   memberBackups,
   pickLatest,
-  RESTORE,
   revisionOf,
   utcMinute,
 } from './etcd/backup/catalog.ts'
 import type { Manifest } from './etcd/backup/manifest.ts'
 import { backUpAndFetch } from './etcd/backup/save.ts'
-import { backupTimeout } from './etcd/backup/service.ts'
+import { backupTimeout, runService } from './etcd/backup/service.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { differentMembers } from './etcd/cluster/identity.ts'
@@ -28,7 +28,7 @@ import { removedCluster } from './etcd/health/recovery.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallService, noFirewall } from './etcd/service/firewall.ts'
-import { type Marker, markerOf, timestampOf, writeJson } from './etcd/service/marker.ts'
+import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/service/marker.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
 import { notGone, notThisMember, ofAnotherCluster } from './tasks/19-remove/checks.ts'
 import { noManagedFiles, ownDirectories, pathsIn } from './tasks/19-remove/files.ts'
@@ -36,26 +36,11 @@ import { noManagedPackages, stoppedServices } from './tasks/19-remove/services.t
 
 type RemoveRun = Run<'without' | 'skip-backup'>
 
-const REQUIRED = { required: true }
-
 export default runbook(
   import.meta,
   {
     title: 'Remove',
     summary: 'Remove a cluster; keep data and backups',
-    about: `
-Removes the cluster from its machines. It names the connected clients, and you must type the cluster's name. To remove only
-one member, use 11-members.
-
-First it saves a last backup, test-restores it, and fetches it to this machine. If that fails, the cluster keeps serving.
-Then all members but one stop, which ends all writes. If clients wrote in between, that member saves another backup.
-A cluster with one member accepts writes until it stops, so stop its clients first.
-
-Then all services stop. The managed files, keys, firewall rules, packages and the etcd user are removed. Replaced files come
-back from their .before copies, but their services stay disabled. The data directories are renamed, and the backups stay. The
-run prints both places, and the commands that bring the cluster back. docs/hosts.md lists everything that stays.
-
-To resume an interrupted removal, run this runbook again. Until then other runbooks refuse to change the cluster.`,
     options: {
       'without NAME': 'leave out these unreachable hosts (NAME,…)',
       'skip-backup': 'take no last backup, as when etcd cannot start',
@@ -90,7 +75,7 @@ To resume an interrupted removal, run this runbook again. Until then other runbo
     if (!machines.length) return showWhatStays(run)
 
     const interrupted = members.map(markerOf).find(Boolean)
-    const timestamp = interrupted?.timestamp ?? timestampOf(new Date())
+    const timestamp = interrupted?.timestamp ?? timestampFor(options)
     const needsBackup = !options.own.has('skip-backup') && members.some(member => member.hasData)
     await check('Check that the data can be renamed', members.map(dataIsMountPoint))
     if (needsBackup && !interrupted)
@@ -117,7 +102,7 @@ To resume an interrupted removal, run this runbook again. Until then other runbo
     await removeUser(run, machines)
 
     const finish = (host: Host) => host.change`
-      reload_units
+      systemctl daemon-reload
       rm -rf ${paths.stateDirectory}/kept /var/lib/systemd/timers/stamp-${paths.backupTimer}
       remove_if_empty ${ownDirectories(host)}
       remove_file ${markerFile(host)}
@@ -152,16 +137,18 @@ async function lastBackup(cluster: Cluster, onMembers: Backup[] = []) {
 
 async function cannotBackUp({ cluster, options }: RemoveRun) {
   const member = await newestMember(cluster)
-  const without = options.own.list('without').length ? ` --without ${options.own.list('without')}` : ''
-  const orSkip = `Or keep only the renamed data and the older backups:\nzx runbooks/19-remove.ts --skip-backup${without}`
+  const orSkip = [
+    'Or keep only the renamed data and the older backups:',
+    zx('19-remove', '--skip-backup', listOption('--without', options.own.list('without'))),
+  ]
   if (!member)
     return refused('No member can save a last backup', {
       because: 'etcd is stopped, or still waits for quorum',
-      next: `start the cluster first. This command shows how:\nzx runbooks/status.ts\n${orSkip}`,
+      next: ['start the cluster first. This command shows how:', zx('status'), orSkip],
     })
   if (!(await member.file(paths.backupScript(cluster))))
     return refused(`${member.name} has no backup service`, {
-      next: `install it first:\nzx runbooks/08-backup.ts --limit ${reachable(cluster.members).map(({ name }) => name)}\n${orSkip}`,
+      next: ['install it first:', zx('08-backup', listOption('--limit', reachable(cluster.members))), orSkip],
     })
   if (!serving(member.cluster).length)
     return warning(
@@ -185,7 +172,8 @@ The data directories are renamed, and the backups stay.`)
 async function stopCluster(run: RemoveRun, needsBackup: boolean) {
   const { cluster, change } = run
   const stop = (member: Host) => member.change`
-    disable_unit ${paths.UNIT}
+    systemctl disable etcd.service
+    flush_links
     ${stopMember(member)}`
 
   const last = needsBackup ? await newestMember(cluster) : undefined
@@ -207,7 +195,7 @@ async function stopCluster(run: RemoveRun, needsBackup: boolean) {
 async function copyElsewhere({ cluster, change, report }: RemoveRun, member: Host) {
   const timeout = backupTimeout(cluster)
   const copy = async () => {
-    const output = await member.change({ timeout, nothrow: true })`run_backup ${paths.copyService}`
+    const output = await member.change({ timeout, nothrow: true })`${runService(paths.copyService)}`
     await report(
       !output.ok && warning(`The restic repository may lack the last backup:\n${lastLines(output, 4)}`),
     )
@@ -267,14 +255,14 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
   const gone = hosts.filter(host => host.unreachable)
   const backup = await lastBackup(cluster, await memberBackups(cluster))
   const replaced = [paths.unitFile, paths.configFile, paths.environmentFile, paths.profileFile]
-  const adopt = (await Promise.all(replaced.map(having))).flat().length ? ' --adopt' : ''
+  const adopt = (await Promise.all(replaced.map(having))).flat().length > 0 && '--adopt'
   const removals = rows.flatMap(([, , path]) => path!.split('.removed-')[1] ?? [])
   const isOlderThanData = ({ at }: Manifest) =>
     options.own.has('skip-backup') || removals.some(timestamp => timestampOf(new Date(at)) < timestamp)
   await report(
     gone.length > 0 &&
       warning(`Nothing was removed from ${names(gone)}`, {
-        next: 'if a machine comes back, run:\nzx runbooks/19-remove.ts --skip-backup',
+        next: ['if a machine comes back, run:', zx('19-remove', '--skip-backup')],
       }),
     packaged.length > 0 &&
       warning(`Do not purge the package etcd-server on ${names(packaged)}. A purge deletes /var/lib/etcd.`),
@@ -282,10 +270,13 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
       notice(`The previous ${paths.UNIT} is back on ${names(blocked)}. This file keeps it from starting without data:
 ${paths.removalGuardFile}`),
     backup &&
-      notice(`The last backup is from ${utcMinute(backup.at)}: ${describeContent(backup)}.
-To bring the cluster back, keep the inventory and the CAs.${gone.length ? ` Give ${names(gone)} a new machine.` : ''} Then run:
-${RESTORE} ${backup.file} --set-up${adopt}
-zx runbooks/all.ts${adopt}`),
+      notice(`The last backup is from ${utcMinute(backup.at)}: ${describeContent(backup)}.`, {
+        next: [
+          `To bring the cluster back, keep the inventory and the CAs.${gone.length ? ` Give ${names(gone)} a new machine.` : ''} Then run:`,
+          zx('09-restore', '--snapshot', backup.file, '--set-up', adopt),
+          zx('all', adopt),
+        ],
+      }),
     backup &&
       isOlderThanData(backup) &&
       warning('That backup is from before the removal, so these commands lose all later writes', {

@@ -1,4 +1,4 @@
-import { notice, stopIf } from '../lib/errors/problem.ts'
+import { notice, stopIf, zx } from '../lib/errors/problem.ts'
 import { type Cluster, onAll } from '../lib/steps/host.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -26,14 +26,6 @@ export default runbook(
   {
     title: 'All',
     summary: 'Set up a cluster, or apply changes',
-    about: `
-Sets up a cluster with TLS, load balancers and backups. It runs 00, 01, 02, 03, 05, 04, 06, 07
-and 08, with one ssh connection for each machine. 05 runs before 04, so the first start already uses TLS.
-
-Run it again after each change of the inventory. It changes only what differs. It asks before it restarts members, and
-before it migrates a running cluster to TLS. It exits with code 1 if the cluster does not accept writes at the end.
-
-It also updates existing client folders, and names the folders to hand out again: see docs/clients.md.`,
     examples: [
       'zx runbooks/all.ts --dry-run            # show what would change',
       'zx runbooks/all.ts                      # apply it',
@@ -46,7 +38,7 @@ It also updates existing client folders, and names the folders to hand out again
     wholeCluster: true,
     prefetch: ({ cluster }) => prefetch(cluster),
     includes: [preflight, install, unit, datadir, pki, startCluster, tls, haproxy, backup],
-    next: ['zx runbooks/status.ts', 'sudo -i etcdctl member list   # on a member', 'docs/onboarding.md'],
+    next: zx('status'),
   },
   async run => {
     const { cluster, options, include, check, report, summary } = run
@@ -74,6 +66,7 @@ It also updates existing client folders, and names the folders to hand out again
     await summary(() => memberTable(cluster))
     await handOutFolders(run)
     await copyPki(run)
+    if (!run.hasChanged()) run.suggest([])
   },
 )
 
@@ -85,8 +78,11 @@ function firstSteps(cluster: Cluster) {
   const { members, loadBalancers } = endpointsOf(cluster)
   return [
     onlyCopyOfKeys(cluster),
-    notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}
-Each client needs a certificate. List the clients under access in the inventory, then run:
-zx runbooks/13-client-access.ts`),
+    notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
+      next: [
+        'Each client needs a certificate. List the clients under access in the inventory, then run:',
+        zx('13-client-access'),
+      ],
+    }),
   ]
 }

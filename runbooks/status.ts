@@ -12,32 +12,6 @@ export default runbook(
   {
     title: 'Status',
     summary: 'Show health, problems and how to fix them',
-    about: `
-Shows each member's role, database size, certificate expiry, HAProxy state and last good backup. Each member is queried on
-its own host, on its client port, and must answer a linearizable read. A member that runs but cannot be queried has the
-role "unknown". The usual cause is a wrong certificate.
-
-Each finding is printed below the table, with the next command. ✗ is urgent, and ! can wait until the morning. The findings
-include the etcd items of the CIS Kubernetes Benchmark: file permissions, and ports that require no certificate.
-A file that cannot be read is a finding too. It is urgent, unless it belongs to a feature that the cluster does not use.
-Hashes are compared to find a member with corrupt data. Above 100 MB, these are the hashes of the last compaction.
-
-It changes nothing, takes no lock, and also works when members or hosts are down. The exit code is 0 if the cluster is
-healthy, 1 if it is degraded (any ✗), and 3 if no member answers. Without --cluster, it shows all clusters.
-
---watch refreshes the status every 5 seconds until Ctrl-C. Without a terminal, it prints a new block after each change. It
-reconnects to hosts that come back. The last status decides the exit code.
-
-To check by hand, use etcdctls or curl on any member. The v3 API answers POST requests under /v3/. The v2 API (/v2/members)
-is off. These runbooks refuse enable-v2 in etcd 3.4 and 3.5, and etcd 3.6 has removed it.
-
-  etcdctls endpoint health --cluster -w table
-  etcdctls member list -w table
-  cd /etc/etcd/ssl
-  set -- --cacert client-ca.crt --cert client/tls.crt --key client/tls.key
-  curl "$@" https://etcd1:2379/health
-  curl "$@" https://etcd1:2379/version
-  curl "$@" https://etcd1:2379/v3/cluster/member/list -d '{}'`,
     examples: [
       'zx runbooks/status.ts                         # show all clusters',
       'zx runbooks/status.ts --cluster demo --watch  # watch one cluster',

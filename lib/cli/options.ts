@@ -1,6 +1,7 @@
 import minimist from 'minimist'
 import { nearest } from '../errors/did-you-mean.ts'
 import { usage } from '../errors/problem.ts'
+import { quote } from '../util/quote.ts'
 
 const SAFETY = {
   'dry-run': 'show the changes, and change nothing',
@@ -17,7 +18,7 @@ const HOSTS = {
   'limit HOST,…': 'select hosts; quorum checks still read all members',
 }
 const OUTPUT = {
-  verbose: 'show every step, its changes and its output',
+  verbose: 'show the commands, new files and every step',
   quiet: 'print nothing until a warning, question or error',
   json: 'print all events as JSON, one on each line',
   timings: 'show the time and the round trips for each host',
@@ -139,7 +140,7 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
     if (!first.startsWith('-'))
       throw usage(`${first} needs an option before it`, {
         next: /\.ya?ml$/.test(first)
-          ? `use --hosts ${first}`
+          ? `use --hosts ${quote(first)}`
           : `for a cluster, use --cluster ${first}. For other options, see --help`,
       })
     const name = first.replace(/^--?/, '').replace(/=.*/, '')

@@ -1,10 +1,10 @@
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { interrupted, usage } from '../errors/problem.ts'
-import { wrapKeepingCommands } from '../output/commands.ts'
 import type { Emit } from '../output/events.ts'
 import { limiter } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
+import { wrap } from '../util/text.ts'
 import { SIGNALS } from './interrupts.ts'
 
 const ANSWER_WIDTH = ' yes'.length
@@ -20,10 +20,7 @@ const ownTerminal = (): Terminal | null => {
 /** One line of input; undefined at ^C, SIGTERM or end of input. */
 const line = ({ input, output }: Terminal, question: string, hidden: boolean): Promise<string | undefined> =>
   new Promise(resolve => {
-    const lines = wrapKeepingCommands(
-      question.trimEnd(),
-      (output.columns || Number.POSITIVE_INFINITY) - ANSWER_WIDTH,
-    )
+    const lines = wrap(question.trimEnd(), (output.columns || Number.POSITIVE_INFINITY) - ANSWER_WIDTH)
     const prompt = `${lines.pop()} `
     output.write(lines.map(text => `${text}\n`).join('') + (hidden ? prompt : ''))
     const terminal = (input as { isTTY?: boolean }).isTTY === true
@@ -69,9 +66,7 @@ export const prompter = (
   }
   const ask = async (question: string, insteadOf: string, hidden = false): Promise<string | undefined> => {
     if (!terminal)
-      throw usage(`“${question.trim()}” needs an answer, and there is no terminal`, {
-        next: insteadOf,
-      })
+      throw usage(`“${question.trim()}” needs an answer, and there is no terminal`, { next: insteadOf })
     return inTurn(async () => {
       stopAfterSignal()
       emit({ event: 'question', question })
@@ -113,7 +108,7 @@ export const prompter = (
       if (!terminal && !confirmCluster)
         throw usage(`The name ${cluster} must be typed, and there is no terminal`, {
           because,
-          next: `--confirm-cluster ${cluster}`,
+          next: `use --confirm-cluster ${cluster}`,
         })
     },
     /** Reads a line without showing it; `insteadOf` is how to answer without a terminal. @throws Problem exit 130 at ^C or end of input */

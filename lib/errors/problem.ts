@@ -1,4 +1,7 @@
+import type { Advice } from './advice.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
+
+export * from './advice.ts'
 
 /** The lines of an error below its message, in the printed order. */
 export type Details = {
@@ -9,12 +12,11 @@ export type Details = {
   because?: string
   /** What state things are in now. */
   state?: string
-  /** What to type next. */
-  next?: string
+  next?: Advice
 }
 
-/** `kind` lets other code recognise a problem, such as `member-down`. It is not printed. */
-type More = Details & { kind?: string }
+/** `kind`, such as `member-down`, lets code recognise a problem. `brief` is the message without its host or position. */
+type More = Details & { kind?: string; brief?: string }
 
 /** Only `fail` stops a run. */
 type Level = 'fail' | 'warn' | 'info'
@@ -26,12 +28,19 @@ export class Problem extends Error {
   readonly details: Details
   readonly level: Level
   readonly kind?: string
-  constructor(exit: ExitCode, message: string, { kind, ...details }: More = {}, level: Level = 'fail') {
+  readonly brief?: string
+  constructor(
+    exit: ExitCode,
+    message: string,
+    { kind, brief, ...details }: More = {},
+    level: Level = 'fail',
+  ) {
     super(message)
     this.exit = exit
     this.details = details
     this.level = level
     this.kind = kind
+    this.brief = brief
   }
 }
 
@@ -45,9 +54,13 @@ export const usage = (message: string, details?: More) => new Problem(EXIT.usage
 export const unreachable = (message: string, details?: More) =>
   new Problem(EXIT.unreachable, message, details)
 
+export const NO_CHANGE = 'nothing was changed'
+/** The `state` of a problem, where other steps or hosts may have changed something. */
+export const stateOfStep = (state?: string) => (state === NO_CHANGE ? 'this step changed nothing' : state)
+
 /** The change would endanger the cluster, or touch something unmanaged. */
 export const refused = (message: string, details?: More) =>
-  new Problem(EXIT.refused, message, { state: 'nothing was changed', ...details })
+  new Problem(EXIT.refused, message, { state: NO_CHANGE, ...details })
 
 /** The operator has stopped the run. Exit 130. */
 export const interrupted = (message: string, details?: More) =>
@@ -59,13 +72,13 @@ export const warning = (message: string, details?: More) =>
 /** Information that does not stop the run. */
 export const notice = (message: string, details?: More) => new Problem(EXIT.refused, message, details, 'info')
 
-/** Turns an unexpected error into a problem with exit code 1 and the top of its stack trace. */
-export const toProblem = (error: unknown): Problem => {
+/** Turns an unexpected error into a problem with exit code 1, the top of its stack trace, and its line in `script`. */
+export const toProblem = (error: unknown, script?: string): Problem => {
   if (error instanceof Problem) return error
   const { message, stack = '' } = error instanceof Error ? error : new Error(String(error))
   const frames = stack.match(/(?<=^ +)at .*\.ts:.*/gm) ?? []
   return failed(message, {
-    output: frames.slice(0, 3).join('\n'),
+    output: frames.filter((frame, at) => at < 3 || frame.includes(`/${script}.ts:`)).join('\n'),
     because: 'this error is unexpected: a fault on this machine, or a bug in the runbooks',
     state: 'a change may be half done. The next run resumes it',
     next: 'run the same command again. If the error repeats, see docs/troubleshooting.md, “Report a bug”',
@@ -87,8 +100,11 @@ export const allProblems = async (problems: Problems): Promise<Problem[]> => {
 export const firstFailure = async (...problems: Problems[]): Promise<Problem | undefined> =>
   (await allProblems(problems)).find(({ level }) => level === 'fail')
 
-/** Throws the first failure. It repeats a check inside a step, after the question of --confirm. */
+/** Throws the first failure. */
 export const stopIf = async (...problems: Problems[]): Promise<void> => {
   const failure = await firstFailure(problems)
   if (failure) throw failure
 }
+
+/** The `kind` of a problem that an earlier runbook of the chain removes. A dry run of that chain does not mention it. */
+export const NOT_SET_UP = 'not-set-up'

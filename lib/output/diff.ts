@@ -7,15 +7,28 @@ import type { Layout } from './screen.ts'
 const require = createRequire(import.meta.url)
 
 /** The hunks of a unified diff, without secrets. Empty when the texts are equal. */
-export const unifiedDiff = (before: string, after: string): string => {
+export const unifiedDiff = (before: string, after: string, context = 3): string => {
   if (before === after) return ''
   // Loaded late, as most runs show none.
   const { createTwoFilesPatch, OMIT_HEADERS }: typeof import('diff') = require('diff/lib/patch/create.js')
   return createTwoFilesPatch('', '', redact(before), redact(after), '', '', {
-    context: 3,
+    context,
     headerOptions: OMIT_HEADERS,
   })
 }
+
+/** Turns the text of each new file into a diff: in full for its first host, and only what differs for the other hosts. */
+export const withNewFiles = (changes: ChangeNote[]): ChangeNote[] =>
+  changes.map(change => {
+    if (change.content === undefined) return change
+    const first = changes.find(({ what, content }) => what === change.what && content !== undefined)!
+    if (first.content === change.content) return { ...change, diff: unifiedDiff('', change.content) }
+    return {
+      ...change,
+      how: `like on ${first.host}, except`,
+      diff: unifiedDiff(first.content!, change.content, 0),
+    }
+  })
 
 /** Groups identical changes on several hosts. */
 export const grouped = (changes: ChangeNote[]): (ChangeNote & { hosts: string[] })[] => {

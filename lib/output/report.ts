@@ -1,7 +1,11 @@
+import { readFileSync } from 'node:fs'
+import { type Advice, adviceLines } from '../errors/problem.ts'
 import { count, notable, plain } from '../util/text.ts'
-import { grouped } from './diff.ts'
+import type { CommandGroup } from './command-list.ts'
+import { groupCommands } from './command-list.ts'
+import { grouped, withNewFiles } from './diff.ts'
 import type { ChangeNote, Event, Of, Stamped } from './events.ts'
-import { DETAILS, resultOf, STATUS, timingTable } from './lines.ts'
+import { DETAILS, nextLines, resultOf, STATUS, timingTable } from './lines.ts'
 import type { Table } from './table.ts'
 
 /** Text that is already HTML; only `html` makes it. */
@@ -23,6 +27,8 @@ const html = (text: TemplateStringsArray, ...parts: Part[]): Markup => ({
 const resultMarkup = (end: Of<'end'> | undefined): Markup => {
   if (!end) return html`<p class="result failed">The run did not finish</p>`
   const { exit } = end
+  if (exit === 10)
+    return html`<p class="result would-change">A plan with ${count(end.changed, 'change')}. Nothing was touched.</p>`
   return html`<p class="result ${exit ? 'failed' : 'ok'}">${resultOf(end)}${exit > 0 && ` (exit ${exit})`}</p>`
 }
 
@@ -34,42 +40,72 @@ const tableMarkup = ({ columns, rows }: Table): Markup =>
   html`<div class="scroll"><table><thead><tr>${columns.map(name => html`<th>${name}</th>`)}</tr></thead>
 <tbody>${rows.map(row => html`<tr>${row.map(cell => html`<td>${cell}</td>`)}</tr>`)}</tbody></table></div>`
 
+const nextMarkup = (next: Advice): Markup[] =>
+  adviceLines(next).map(line =>
+    'text' in line ? html`<p>${line.text}</p>` : html`<pre class="plain">${nextLines(line)}</pre>`,
+  )
+
 const errorMarkup = ({ message, details }: Of<'error'>): Markup => {
   const facts = DETAILS.map((key): [string, Part] => {
     const value = details[key]
     if (!value || value === message) return [key, undefined]
-    if (key === 'next') return [key, html`<strong>${value}</strong>`]
     return [key, key === 'output' || key === 'command' ? html`<pre class="plain">${value}</pre>` : value]
   })
+  if (details.next) facts.push(['next', nextMarkup(details.next)])
   return html`<div class="error" role="alert"><p class="message">${message}</p>${factsMarkup(facts)}</div>`
 }
 
 const CLASS: Record<string, string> = { '@': 'hunk', '+': 'add', '-': 'del' }
 
-/** Groups identical changes. Short diffs are expanded. */
-const changeMarkup = ({ hosts, what, how, diff }: ChangeNote & { hosts: string[] }): Markup => {
+/** Groups identical changes. Short diffs of existing files are expanded. */
+const changeMarkup = ({ hosts, what, how, diff, content }: ChangeNote & { hosts: string[] }): Markup => {
   const label = html`<code>${what}</code> ${how} <span class="soft">on ${hosts.join(', ')}</span>`
   if (diff === undefined) return html`<p class="note">${label}</p>`
   const lines = diff.trimEnd().split('\n')
-  return html`<details${lines.length < 30 && html` open`}><summary>${label}</summary><pre>${lines.map(
+  return html`<details${lines.length < 30 && !content && html` open`}><summary>${label}</summary><pre>${lines.map(
     line => html`<span class="${CLASS[line.charAt(0)]}">${line || ' '}</span>`,
   )}</pre></details>`
 }
 
-/** A step; `longest` (ms) is the full length of a bar, the same for all steps of a run. */
-const stepMarkup = (step: Of<'step-end'>, notes: Markup[], longest: number): Markup => {
-  const { status, title, hosts, changes, ms } = step
-  const share = Math.max(1, Math.round((100 * ms) / longest))
-  const time = notable(ms)
+const commandsMarkup = ({ heading, lines }: CommandGroup): Markup =>
+  html`<p class="note">${heading}</p><pre>${lines.map(
+    ({ host, text, hasFailed }) =>
+      html`<span class="${hasFailed ? 'del' : !text.startsWith('$') && 'soft'}">${host && html`<b>${host}  </b>`}${text}</span>`,
+  )}</pre>`
+
+/** A step with its commands and notes. A step that has not ended counts as failed. */
+type Step = Omit<Of<'step-end'>, 'event'> & { commands: Of<'command'>[]; notes: Markup[] }
+const anchorOf = ({ runbook, n }: Step) => `${runbook}-${n}`
+
+const signMarkup = ({ status }: Step): Markup => {
   // Screen readers get the word instead of the sign.
   const { sign, word } = STATUS[status]
-  return html`<div class="step">
-<span class="sign ${status}" role="img" aria-label="${word}" title="${word}">${sign}</span>
-<span>${title}</span><span class="where">${hosts.join(', ')}</span>
-<span class="time">${time && html`<span class="bar ${status}"><i style="width:${share}%"></i></span>`}<span>${time}</span></span>
-<div class="more">${grouped(changes).map(changeMarkup)}${notes}
-${status === 'failed' && html`<p class="note"><a href="#failed">Why, and what to do</a></p>`}</div>
-</div>`
+  return html`<span class="sign ${status}" role="img" aria-label="${word}" title="${word}">${sign}</span>`
+}
+
+const stepMarkup = (step: Step, details: Part, title: Part = step.title): Markup =>
+  html`<div class="step">${signMarkup(step)}<span>${title}</span><span class="where">${step.hosts.join(', ')}</span>
+<span class="time">${notable(step.ms)}</span><div class="more">${details}</div></div>`
+
+const detailsMarkup = (step: Step): Markup => {
+  const changes = withNewFiles(step.changes.filter(({ how }) => how !== step.title))
+  return html`<div id="${anchorOf(step)}">${stepMarkup(step, [
+    step.notes,
+    grouped(changes).map(changeMarkup),
+    groupCommands(step, step.commands).map(commandsMarkup),
+    step.status === 'failed' && html`<p class="note"><a href="#failed">Why, and what to do</a></p>`,
+  ])}</div>`
+}
+
+/** A line of the overview. It names the turns of a rolling change, because clients can notice them. */
+const overviewMarkup = (step: Step): Markup => {
+  const turns = new Set(step.commands.map(command => command.step).filter(title => title !== step.title))
+  const link = html`<a href="#${anchorOf(step)}">${step.title}</a>`
+  return stepMarkup(
+    step,
+    turns.size > 0 && html`<p class="changed">One at a time: ${[...turns].join(', ')}</p>`,
+    link,
+  )
 }
 
 const sectionMarkup = (title: Part, ...parts: Part[]): Markup =>
@@ -85,52 +121,73 @@ export const report = (events: Stamped[]): string => {
   const [start] = all('start')
   const [end] = all('end')
   const timings = all('timing')
-  const longest = Math.max(1, ...all('step-end').map(({ ms }) => ms))
   const name = [start?.cluster, start?.runbook].filter(Boolean).join(' · ') || 'A run'
 
-  type Book = { name: string; title: string; steps: Of<'step-end'>[]; parts: Markup[] }
+  type Book = { name: string; title: string; steps: Step[]; tables: Markup[] }
   const books: Book[] = []
   let book: Book | undefined
-  /** What belongs to no runbook. */
-  const aside: Markup[] = []
+  let step: Step | undefined
+  /** Warnings, and the notices outside of steps. */
+  const remarks: Markup[] = []
   const tables: Markup[] = []
   const failures: Markup[] = []
-  let notes: Markup[] | undefined
-  const warn = (message: string) => (book?.parts ?? aside).push(html`<p class="warning">${message}</p>`)
+  const warn = ({ message, next }: { message: string; next?: Advice }) =>
+    remarks.push(html`<div class="warning">${message}${nextMarkup(next)}</div>`)
+  /** The commands that were sent to each host, and have no result yet. */
+  const pending = new Map<string, Of<'command'>[]>()
   for (const event of events)
     switch (event.event) {
       case 'runbook':
-        book = { name: event.number, title: event.title, steps: [], parts: [] }
+        book = { name: event.number, title: event.title, steps: [], tables: [] }
         books.push(book)
         break
       case 'step-start':
-        notes = []
+        step = { ...event, status: 'failed', changes: [], ms: 0, commands: [], notes: [] }
+        book?.steps.push(step)
+        break
+      case 'script':
+        pending.set(
+          event.host,
+          event.commands.map(one => ({ ...event, ...one, event: 'command', exit: null })),
+        )
+        break
+      case 'command':
+        step?.commands.push(event)
+        pending.get(event.host)?.shift()
         break
       case 'note':
-        ;(notes ?? aside).push(html`<p class="note">${event.message}</p>`)
+        if (step) step.notes.push(html`<div class="note">${event.message}${nextMarkup(event.next)}</div>`)
+        else warn(event)
         break
       case 'step-end':
-        book?.steps.push(event)
-        book?.parts.push(stepMarkup(event, notes ?? [], longest))
-        notes = undefined
+        // The hosts of the start decide how the commands are grouped.
+        if (step) Object.assign(step, event, step.commands.length > 0 && { hosts: step.hosts })
+        step = undefined
+        pending.clear()
         break
       case 'runbook-end':
         book = undefined
         break
       case 'table':
-        ;(book?.parts ?? tables).push(tableMarkup(event))
+        ;(book?.tables ?? tables).push(tableMarkup(event))
         break
       case 'warning':
-        warn(event.message)
+        warn(event)
         break
       case 'status':
-        for (const { message, next } of event.findings) warn(`${message}; ${next}`)
+        event.findings.forEach(warn)
         break
       case 'error': {
         const place = event.step && [book?.name, book?.title, '›', event.step].filter(Boolean).join(' ')
         failures.push(html`${place && html`<p class="soft">${place}</p>`}${errorMarkup(event)}`)
       }
     }
+
+  step?.commands.push(...[...pending.values()].flat())
+  const isNews = ({ status, commands, notes }: Step) => status !== 'ok' || commands.length + notes.length > 0
+  const changes = books.flatMap(({ steps }) =>
+    steps.filter(({ status }) => !['ok', 'skipped'].includes(status)),
+  )
 
   return html`<!doctype html>
 <html lang="en">
@@ -140,7 +197,7 @@ export const report = (events: Stamped[]): string => {
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <meta name="referrer" content="no-referrer">
 <title>${name}</title>
-<style>${{ markup: STYLE }}</style>
+<style>${{ markup: readFileSync(new URL('report.css', import.meta.url), 'utf8') }}</style>
 </head>
 <body><main>
 <header><h1>${name}</h1>${resultMarkup(end)}</header>
@@ -154,70 +211,26 @@ ${factsMarkup([
   ['load balancers', start?.loadBalancers.join(', ')],
   ['inventory', start?.inventory],
 ])}
-${aside}${tables.length > 0 && sectionMarkup('The cluster now', tables)}
-${books.map(({ name, title, steps, parts }) => {
-  const ms = steps.reduce((sum, step) => sum + step.ms, 0)
-  const length = [count(steps.length, 'step'), notable(ms)].filter(Boolean).join(', ')
-  return sectionMarkup(html`<small>${name}</small>${title}<small class="length">${length}</small>`, parts)
+${remarks.length > 0 && sectionMarkup('Read this first', remarks)}
+${adviceLines(end?.next).length > 0 && sectionMarkup('Next', nextMarkup(end?.next))}
+${tables.length > 0 && sectionMarkup('The cluster now', tables)}
+${changes.length > 0 && sectionMarkup(start?.dryRun ? 'What would change' : 'What changed', changes.map(overviewMarkup))}
+${books.map(({ name, title, steps, tables }) => {
+  const unchanged = steps.filter(one => !isNews(one))
+  return (
+    steps.length + tables.length > 0 &&
+    sectionMarkup(
+      html`<small>${name}</small>${title}`,
+      steps.filter(isNews).map(detailsMarkup),
+      tables,
+      unchanged.length > 0 &&
+        html`<details><summary>${count(unchanged.length, 'step')} without a change</summary>${unchanged.map(one => stepMarkup(one, false))}</details>`,
+    )
+  )
 })}
-${end?.next && sectionMarkup('Next', html`<ul class="commands">${end.next.map(line => html`<li><code>${line}</code></li>`)}</ul>`)}
 ${timings.length > 0 && sectionMarkup('Connections', tableMarkup(timingTable(timings)))}
 <footer>Every event of this run is in events.jsonl, next to this page.</footer>
 </main></body>
 </html>
 `.markup
 }
-
-const STYLE = `
-:root { color-scheme: light dark; --bg: #fbfaf8; --card: #fff; --ink: #1d1f24; --soft: #666b76; --line: #e5e2dc;
-  --ok: #2d7d46; --changed: #a86400; --failed: #b3261e; --would: #0b6e8a; --add: #e4f4e8; --del: #fbe6e4; --code: #f4f2ee; }
-@media (prefers-color-scheme: dark) { :root { --bg: #14161a; --card: #1b1e24; --ink: #e6e6e3; --soft: #9aa0ab;
-  --line: #2c3038; --ok: #6cc788; --changed: #e3a84e; --failed: #ff8a80; --would: #5cc3df; --add: #17301f;
-  --del: #3a1d1c; --code: #15171b; } }
-* { box-sizing: border-box }
-body { margin: 0; background: var(--bg); color: var(--ink); font: 16px/1.55 system-ui, "Segoe UI", Roboto, sans-serif }
-main { max-width: 62rem; margin: 0 auto; padding: 3.5rem 1.5rem 5rem }
-h1 { font-size: 2.1rem; line-height: 1.2; letter-spacing: -.02em; margin: 0 0 .35rem }
-h2 { font-size: 1.2rem; margin: 0; letter-spacing: -.005em } h2 small { color: var(--soft); font-weight: 500; margin-right: .5em }
-h2 .length { float: right; margin: 0; font-size: .8em }
-p { margin: .4rem 0 } .soft { color: var(--soft) }
-code, pre { font-family: ui-monospace, "SF Mono", Menlo, Consolas, monospace; font-size: .86em }
-.result { display: inline-block; margin: 1.4rem 0 0; padding: .5rem .95rem; border-radius: 99rem; font-weight: 600;
-  border: 1px solid currentColor; line-height: 1.3 }
-.ok { color: var(--ok) } .changed { color: var(--changed) } .failed { color: var(--failed) }
-.skipped { color: var(--soft) }
-.facts { display: grid; grid-template-columns: max-content 1fr; gap: .3rem 1.4rem; margin: 1.6rem 0 0 }
-.facts dt { color: var(--soft) } .facts dt::first-letter { text-transform: uppercase } .facts dd { margin: 0; overflow-wrap: anywhere }
-section { background: var(--card); border: 1px solid var(--line); border-radius: .9rem; margin: 1.6rem 0 0; padding: 1.4rem 1.6rem }
-section > header { margin-bottom: .5rem }
-.step { display: grid; grid-template-columns: 1.4rem 1fr 10.5rem 8.5rem; gap: 0 .8rem; padding: .5rem 0;
-  border-top: 1px solid var(--line) }
-.step:first-of-type { border-top: 0 }
-.step > .sign { font-weight: 700; text-align: center } .step > .where { color: var(--soft); font-size: .9em; line-height: 1.7 }
-.step > .more { grid-column: 2 / -1; min-width: 0 }
-.time { display: flex; gap: .55rem; align-items: center; justify-content: flex-end; color: var(--soft); font-size: .86em;
-  font-variant-numeric: tabular-nums; height: 1.75em; white-space: nowrap }
-.bar { flex: 1; height: .38rem } .bar i { display: block; height: 100%; min-width: 2px; margin-left: auto;
-  border-radius: 9rem; background: currentColor; opacity: .45 }
-.note { color: var(--soft); font-size: .92em } .note, .warning { white-space: pre-wrap }
-details { margin: .45rem 0 } summary { cursor: pointer; color: var(--soft); font-size: .92em }
-pre { background: var(--code); border: 1px solid var(--line); border-radius: .55rem; margin: .5rem 0; padding: .7rem 0;
-  overflow-x: auto; line-height: 1.5 }
-pre > span { display: block; padding: 0 .9rem; min-width: max-content } pre.plain { padding: .7rem .9rem }
-.add { background: var(--add) } .del { background: var(--del) } .hunk { color: var(--would) }
-.error { border-left: 4px solid var(--failed); padding: .2rem 0 .2rem 1.1rem; margin: .7rem 0 }
-.error .message { color: var(--failed); font-weight: 650 } .error .facts { margin-top: .6rem }
-.error pre { margin: 0 } .warning { border-left: 4px solid var(--changed); padding: .1rem 0 .1rem 1.1rem; margin: 1rem 0 }
-.scroll { overflow-x: auto } table { border-collapse: collapse; margin: .5rem 0; width: 100%; font-size: .94em;
-  font-variant-numeric: tabular-nums }
-th { text-align: left; color: var(--soft); font-weight: 500; font-size: .78em; letter-spacing: .06em; text-transform: uppercase }
-th, td { padding: .45rem 1.4rem .45rem 0; border-bottom: 1px solid var(--line); vertical-align: top; white-space: nowrap }
-td:last-child { white-space: normal; min-width: 9rem } tr:last-child td { border-bottom: 0 }
-.commands { list-style: none; margin: .6rem 0 0; padding: 0 } .commands code { display: block; background: var(--code);
-  border: 1px solid var(--line); border-radius: .55rem; margin: .5rem 0; padding: .55rem .9rem; overflow-x: auto }
-footer { color: var(--soft); font-size: .86em; margin-top: 2.4rem }
-@media (max-width: 46rem) { main { padding: 2rem 1rem 3rem } section { padding: 1.1rem } h1 { font-size: 1.65rem }
-  .step { grid-template-columns: 1.2rem 1fr auto } .step > .where { grid-column: 2 / -1; grid-row: 2 }
-  .bar { display: none } .error .facts { grid-template-columns: 1fr; gap: 0 } .error .facts dd { margin-bottom: .6rem } }
-@media print { section { break-inside: avoid } main { max-width: none; padding: 0 } }
-`

@@ -4,19 +4,25 @@ import type { Sink, Stamped } from './events.ts'
 import { report } from './report.ts'
 
 const OURS = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d-/
+/** The end of a dry run's name. */
+export const DRY_RUN = '-dry-run'
 /** Bad usage, a lock and Ctrl-C are not failures. */
 const NOT_FAILED = [2, 4, 130]
 
 const isWorthKeeping = (event: Stamped): boolean =>
   event.event === 'mutation' ||
+  event.event === 'script' ||
   (event.event === 'step-end' && (event.changes.length > 0 || event.status === 'failed')) ||
   (event.event === 'error' && !NOT_FAILED.includes(event.exit))
 
-/** Creates `<UTC time>-<name>`, with a number if that name is taken. Removes the oldest records. */
+/** Creates `<UTC time>-<name>`, with a number if that name is taken. Removes the oldest records of its kind. */
 const makeFolder = (runs: string, time: string, name: string, most: number): string => {
   mkdirSync(runs, { recursive: true, mode: 0o700 })
   const base = `${time.slice(0, 19).replaceAll(':', '-')}-${name}`
-  const others = readdirSync(runs).filter(one => OURS.test(one))
+  // A nightly drift check must not displace the records of changes.
+  const others = readdirSync(runs).filter(
+    one => OURS.test(one) && one.includes(DRY_RUN) === name.includes(DRY_RUN),
+  )
   let folder = base
   // mkdirSync returns undefined if the folder exists.
   for (let n = 2; !mkdirSync(join(runs, folder), { recursive: true, mode: 0o700 }); n++)
@@ -27,7 +33,7 @@ const makeFolder = (runs: string, time: string, name: string, most: number): str
 }
 
 /**
- * Records a run in `.runs/` next to the inventory, if it changes something or fails. Each event is written
+ * Records a run in `.runs/` next to the inventory, if it changes something, would change something, or fails. Each event is written
  * immediately, so a crash loses none. A write error does not stop the run.
  */
 export const runRecord = (directory: string, name: string, most = 50) => {

@@ -55,24 +55,23 @@ export const region = (stream: Output) => {
   let shown: string[] = []
   const columns = () => Math.max(20, stream.columns ?? 80)
   /** Counts rows at the current width, because a resized window rewraps the lines. */
+  const rowsOf = (lines: string[]) =>
+    lines.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns())), 0)
   const erase = () => {
     if (!shown.length) return
-    const rows = shown.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns())), 0)
+    const rows = rowsOf(shown)
     shown = []
     stream.write(`\r${rows > 1 ? `\x1b[${rows - 1}A` : ''}\x1b[J`)
   }
   return {
     erase,
-    /** Replaces what is shown; each line is cut to the window. */
-    draw: (lines: string[]) => {
+    /** Replaces what is shown. Lines are cut before the last column, after which some terminals wrap. */
+    draw: (lines: string[], width = columns() - 1) => {
       erase()
-      // Some terminals wrap after a character in the last column, so that column stays free.
-      const cut = lines.slice(0, Math.max(1, (stream.rows ?? 24) - 2)).map(line => {
-        const bare = truncate(stripVTControlCharacters(line), columns() - 1)
-        return { bare, line: bare === stripVTControlCharacters(line) ? line : bare }
-      })
-      shown = cut.map(({ bare }) => bare)
-      stream.write(cut.map(({ line }) => line).join('\n'))
+      const bare = lines.map(line => stripVTControlCharacters(line))
+      shown = bare.map(line => truncate(line, width))
+      while (shown.length > 1 && rowsOf(shown) > (stream.rows ?? 24) - 2) shown.pop()
+      stream.write(shown.map((cut, at) => (cut === bare[at] ? lines[at] : cut)).join('\n'))
     },
   }
 }

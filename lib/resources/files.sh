@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Changes files, users and units. After a kill, each function leaves the old or the new state, never a mix. Uploads
+# Changes files. After a kill, each function leaves the old or the new state, never a mix. Uploads
 # are in $SESSION.
 
 die() {
@@ -24,22 +24,26 @@ flush_name() { # PATH: syncs its parent directory
   sync "$place"
 }
 
+# Shown as: rename $1 to $2
 switch_in() { # STAGED PATH: an atomic rename that survives a power cut
   sync "$1"
   mv -fT "$1" "$2"
   flush_name "$2"
 }
 
+# Shown as: create the directory $1 ($2 $3:$4)
 make_directory() { # PATH MODE OWNER GROUP
   # Missing parents must let the owner through. Rust's coreutils apply the umask to them.
   (umask 022 && install -d -m "$2" -o "$3" -g "$4" "$1")
   flush_name "$1"
 }
 
+# Shown as: validate the next file with $*
 checked_by() { # COMMAND...: the next put_file runs this on the new file first
   CHECK=$*
 }
 
+# Shown as: write $1 ($2 $3:$4)
 put_file() { # PATH MODE OWNER GROUP SHA256 PAYLOAD
   [ -d "${1%/*}" ] || make_directory "${1%/*}" 755 root root
   split "$1"
@@ -59,6 +63,7 @@ END
 }
 
 # Finds the markers again, because another program may have changed the file since it was read.
+# Shown as: write the block "$2" in $1
 put_block() { # PATH BEGIN END UPLOAD: replaces the lines from BEGIN to END, or appends the upload
   split "$1"
   staged=$place/.$name.new old=$SESSION/old
@@ -79,11 +84,13 @@ put_block() { # PATH BEGIN END UPLOAD: replaces the lines from BEGIN to END, or 
   switch_in "$staged" "$1"
 }
 
+# Shown as: set $1 to $2 $3:$4
 set_attributes() { # PATH MODE OWNER GROUP
   chown "$3:$4" "$1"
   chmod "$2" "$1"
 }
 
+# Shown as: link $1 to $2
 put_link() { # PATH TARGET
   split "$1"
   staged=$place/.$name.new
@@ -92,7 +99,9 @@ put_link() { # PATH TARGET
   sync "$place"
 }
 
+# Shown as: keep any existing $1 as $1.before
 keep_before() { # PATH: keeps a copy as .before, and an older copy as .before.~1~
+  [ -e "$1" ] || [ -L "$1" ] || return 0
   if [ -d "$1" ] && [ ! -L "$1" ]; then
     mv -T --backup=numbered "$1" "$1.before" # nothing can be renamed over a directory
   else
@@ -104,72 +113,7 @@ keep_before() { # PATH: keeps a copy as .before, and an older copy as .before.~1
   flush_name "$1"
 }
 
-make_group() { # NAME
-  getent group "$1" >/dev/null || groupadd --system "$1"
-  sync /etc
-}
-
-# Without the sync, a power cut could leave files with an ID that the recreated user does not get.
-make_user() { # NAME HOME
-  make_group "$1"
-  getent passwd "$1" >/dev/null ||
-    useradd --system --gid "$1" --home-dir "$2" --no-create-home --shell /usr/sbin/nologin --comment 'Managed by etcd-runbooks' "$1"
-  sync /etc
-}
-
-set_hostname() { # NAME: without hostnamectl, which needs a message bus; systemd-hostnamed reads /etc/hostname when it is asked
-  if command -v hostname >/dev/null; then hostname "$1"; else printf '%s\n' "$1" >/proc/sys/kernel/hostname; fi
-}
-
-reload_units() {
-  systemctl daemon-reload
-}
-
-flush_links() { # systemctl does not sync its links
-  set -- /etc/systemd/system/*.wants
-  [ -d "$1" ] || shift
-  sync /etc/systemd/system "$@"
-}
-
-enable_unit() { # UNIT: needs reload_units afterwards
-  systemctl --quiet enable --no-reload "$1"
-  flush_links
-}
-
-disable_unit() { # [--now] UNIT
-  systemctl --quiet disable "$@" >&2
-  flush_links
-}
-
-# Between two automatic restarts, `start` would wait for the next. `restart` starts immediately.
-start_unit() { # UNIT: without waiting, since the first of several members is ready only when a majority is
-  if [ "$(systemctl show -p SubState --value "$1")" = auto-restart ]; then
-    restart_unit "$1"
-  else
-    systemctl reset-failed "$1" 2>/dev/null || :
-    systemctl start --no-block "$1"
-  fi
-}
-
-start_or_restart() { # UNIT FILE...: starts the unit, or restarts it if it is still starting with older files
-  unit=$1
-  shift
-  # systemd recreates this link at every start. A restored file can have an old mtime, so its ctime counts.
-  if [ "$(systemctl show -p ActiveState --value "$unit")" = activating ] &&
-    [ "$(find "$@" -newercm "/run/systemd/units/invocation:$unit" 2>/dev/null)" ]; then
-    restart_unit "$unit"
-  else
-    start_unit "$unit"
-  fi
-}
-
-restart_unit() { # UNIT: only once for each unverified change, because a start can take minutes
-  ! was_restarted "$1" || return 0
-  systemctl reset-failed "$1" 2>/dev/null || :
-  systemctl restart --no-block "$1"
-  mark_restarted "$1"
-}
-
+# Shown as: remove $1
 remove_file() { # PATH: only files these runbooks made; data directories are never removed
   rm -f "$1"
   flush_name "$1"

@@ -39,7 +39,7 @@ type FileOptions = Partial<Attributes> & {
   checkedBy?: string
   /** The package that ships this file. Its unchanged version is replaced without --adopt, and kept as .before. */
   from?: string
-  /** Also show the diff of a new file. */
+  /** Show a new file also without --verbose. */
   shown?: boolean
   /** Show only checksums. */
   secret?: boolean
@@ -81,13 +81,14 @@ export const file =
       isManaged || (from && (await isAsPackaged(host, path, from)))
         ? undefined
         : unmanagedFile(host, `${path} ${isMasked ? 'is masked' : 'was not written by these runbooks'}`, diff)
+    // In a dry run, the package has not written its file yet.
     return {
       resource,
       how: !found ? 'create' : isManaged ? 'update' : 'replace',
-      diff: found || shown ? diff : undefined,
+      ...(found || shown ? { diff } : { content: secret ? undefined : text }),
       unmanaged,
       script: sh`
-        ${isManaged ? [] : sh`keep_before ${path}`}
+        ${isManaged && (found || !from) ? [] : sh`keep_before ${path}`}
         ${checkedBy ? sh`checked_by ${checkedBy.split(' ')}` : []}
         put_file ${words} ${sum} ${upload(content)}`,
       daemonReload: path.startsWith(UNITS),
@@ -115,7 +116,7 @@ export const noFile =
       how: 'remove',
       diff: isUnit || text.startsWith('#!/bin/') ? undefined : unifiedDiff(text, ''),
       script: sh`
-        ${isUnit ? sh`disable_unit --now ${basename(path)}` : []}
+        ${isUnit ? sh`systemctl disable --now ${basename(path)}\nflush_links` : []}
         remove_file ${path}`,
       daemonReload: path.startsWith(UNITS),
       restarts,
@@ -163,6 +164,8 @@ export const link =
     }
   }
 
+const asText = (lines: string[]) => lines.map(line => `${line}\n`).join('')
+
 /** A marked block in an unmanaged file. Without `lines`, the block is removed. The rest of the file stays byte for byte. */
 export const block =
   (path: string, name: string, lines: string[]): Resource =>
@@ -185,8 +188,9 @@ export const block =
     return {
       resource: `block ${name} in ${path}`,
       how: last < 0 ? 'add the block' : `${lines.length ? 'update' : 'remove'} the block`,
-      diff: unifiedDiff(text, `${present.toSpliced(from, to - from, ...wanted).join('\n')}\n`),
-      script: sh`put_block ${path} ${begin} ${end} ${upload(wanted.map(line => `${line}\n`).join(''))}`,
+      // Without the lines around the block, all hosts have the same diff.
+      diff: unifiedDiff(asText(present.slice(from, to)), asText(wanted)),
+      script: sh`put_block ${path} ${begin} ${end} ${upload(asText(wanted))}`,
     }
   }
 

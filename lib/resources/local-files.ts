@@ -15,6 +15,7 @@ import { basename, dirname, join, relative } from 'node:path'
 import { type Details, failed, Problem, usage } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { Run } from '../steps/run.ts'
+import { command } from '../util/quote.ts'
 
 /** The problem for a local file that cannot be read. Rethrows errors that are not from the file system. */
 export const unreadable = (error: unknown, path: string, details: Details): Problem => {
@@ -30,7 +31,7 @@ export const isPrivate = (path: string): boolean => (statSync(path).mode & 0o077
 export const requirePrivate = (path: string, because: string): void => {
   if (isPrivate(path)) return
   const mode = (statSync(path).mode & 0o777).toString(8).padStart(4, '0')
-  throw usage(`${path} can be read by others (mode ${mode})`, { because, next: `chmod 600 ${path}` })
+  throw usage(`${path} can be read by others (mode ${mode})`, { because, next: command`chmod 600 ${path}` })
 }
 
 /** Undefined if the file does not exist. */

@@ -56,6 +56,7 @@ is_still_up() { # whether the unit of the last wait_ready has run since then
   ! has_failed "$ready_restarts"
 }
 
+# Shown as: wait until $1 is active
 wait_ready() { # UNIT: until it is active
   ready_unit=''
   awaiting "$1 is ready"
@@ -74,4 +75,13 @@ wait_ready() { # UNIT: until it is active
 unit_failed() { # UNIT: exits with its last errors. $print_errors can name a better function for that
   "${print_errors:-last_errors}" "$1" >&2
   die "$1 does not stay up"
+}
+
+retry() { # TRIES MESSAGE COMMAND...: twice a second
+  tries=$1 message=$2
+  shift 2
+  until "$@" >"$SESSION/out" 2>&1; do
+    [ $((tries -= 1)) -gt 0 ] || die_with_output "$message"
+    pause 0.5
+  done
 }

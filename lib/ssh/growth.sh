@@ -4,6 +4,7 @@
 watch_sizes() { # PATTERN...: prints the size of the largest file of each pattern every second, until the script ends
   print_sizes "$@" 2>/dev/null &
   size_watcher=$!
+  trap : TERM # after a timeout, the script may still clean up
   trap '{ kill -KILL "$size_watcher" && wait "$size_watcher"; } 2>/dev/null || :' EXIT
 }
 

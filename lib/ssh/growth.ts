@@ -39,7 +39,8 @@ export const withProgress = (
     const meters = Object.keys(files).map(what => fileMeter(emit, name, what, total))
     const result = await run({
       ...script,
-      text: `watch_sizes ${commandLine(Object.values(files))}\n${script.text}`,
+      // In a subshell, the traps of the script do not replace the traps of the watcher.
+      text: `watch_sizes ${commandLine(Object.values(files))}\n(\n${script.text}\n)`,
       onOutput: lines => {
         for (const [, sizes] of lines.matchAll(SIZES))
           for (const [at, size] of sizes!.split(' ').entries()) meters[at]?.(Number(size))

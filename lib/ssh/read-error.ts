@@ -1,7 +1,7 @@
 import { failed, type Problem } from '../errors/problem.ts'
 import { quote } from '../util/quote.ts'
 import { linesOf } from '../util/text.ts'
-import { byHand } from './arguments.ts'
+import { onHost } from './arguments.ts'
 import type { Machine } from './target.ts'
 
 /**
@@ -12,22 +12,27 @@ export const readError = (machine: Machine, query: string, stderr: string): Prob
   const { name } = machine
   const error = linesOf(stderr).at(-1) ?? 'a command failed without a message'
   const [, path] = /^(?:file|text) (.*)/.exec(query) ?? []
-  const kernelLog = byHand(machine, 'journalctl -k -p warning -n 20 --no-pager')
+  const kernelLog = [
+    onHost(machine, 'journalctl -k -p warning -n 20 --no-pager'),
+    'Fix the cause, then run the same command again',
+  ]
   if (!path || !error.includes(path))
     return failed(`Cannot read the state of ${name}`, {
       host: name,
       because: error,
-      next: `check the load, the mounts and the name resolution of ${name}. Look for disk errors and killed processes:
-${kernelLog}
-Fix the cause, then run the same command again`,
+      next: [
+        `check the load, the mounts and the name resolution of ${name}. Look for disk errors and killed processes:`,
+        kernelLog,
+      ],
     })
   return failed(`Cannot read ${path} on ${name}`, {
     kind: 'unreadable-path',
     host: name,
     because: error.split(': ').at(-1),
-    next: `find the part of the path that fails, and look for disk errors:
-${byHand(machine, `namei -l ${quote(quote(path))}`)}
-${kernelLog}
-Fix the cause, then run the same command again`,
+    next: [
+      'find the part of the path that fails, and look for disk errors:',
+      onHost(machine, `namei -l ${quote(path)}`),
+      kernelLog,
+    ],
   })
 }

@@ -33,8 +33,8 @@ begin() {
   mkdir -p "$SESSION" || exit 1
   trap leave EXIT
   trap 'exit 129' HUP
-  logged=''
-  ! is_logged 0 || logged=' input'
+  logged=${SUDO_UID:+ sudo}
+  ! is_logged 0 || logged="$logged input"
   ! is_logged 1 || logged="$logged output"
   printf '\n@%s ready%s\n' "$NONCE" "$logged"
 }

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { memoize } from '../util/functions.ts'
 import { commandLine, quote } from '../util/quote.ts'
+import { wordsOf } from './commands.ts'
 import type { Session } from './session.ts'
 
 // A script can call the functions of any `.sh` file. It sources only the files that it needs, each by its own path. So a
@@ -10,7 +11,7 @@ import type { Session } from './session.ts'
 /** Texts of shell files by their relative paths, and the variables that every script gets. */
 export type ShellLibrary = { files: Map<string, string>; variables: Record<string, string | number> }
 
-/** Reads the `.sh` files below these folders of `root`, without comments. Programs start with `#!`, and are left out. */
+/** Reads the `.sh` files below these folders of `root`. Programs start with `#!`, and are left out. */
 export const readShellFiles = (root: string, folders: string[]): ShellLibrary['files'] =>
   new Map(
     folders
@@ -20,14 +21,16 @@ export const readShellFiles = (root: string, folders: string[]): ShellLibrary['f
       .filter(path => path.endsWith('.sh'))
       .sort()
       .map((path): [string, string] => [path, readFileSync(join(root, path), 'utf8')])
-      .filter(([, text]) => !text.startsWith('#!'))
-      .map(([path, text]) => [path, text.replace(/^ *#.*|(?<=^\w+\(\) [{(]) #.*/gm, '')]),
+      .filter(([, text]) => !text.startsWith('#!')),
   )
 
 /** The names of the functions and variables that a file defines. */
 export const definedIn = memoize((text: string): string[] => text.match(/^\w+(?=\(\)|=)/gm) ?? [])
 
-const wordsIn = memoize((text: string) => new Set(text.match(/\w+/g)))
+/** The line numbers stay. */
+export const withoutComments = (text: string): string => text.replace(/^ *#.*|(?<=^\w+\(\) [{(]) #.*/gm, '')
+
+const wordsIn = memoize((text: string) => new Set(withoutComments(text).match(/\w+/g)))
 
 /** The paths of the files that a script needs, also through other files. Any word of a script may be a call. */
 export const filesFor = (files: ShellLibrary['files'], script: string): string[] => {
@@ -46,7 +49,7 @@ export const filesFor = (files: ShellLibrary['files'], script: string): string[]
 export const withFunctions = ({ files, variables }: ShellLibrary, run: Session['run']): Session['run'] => {
   const stored = new Set<string>()
   // printf is built in. An upload for each file would start two processes.
-  const store = (path: string, text = '') => `printf %s ${quote(text)} >"$SESSION"/${quote(path)} || exit`
+  const store = (path: string, text: string) => `printf %s ${quote(text)} >"$SESSION"/${quote(path)} || exit`
 
   return async script => {
     const needed = filesFor(files, script.text)
@@ -57,7 +60,7 @@ export const withFunctions = ({ files, variables }: ShellLibrary, run: Session['
     ]
     const lines = [
       ...(missing.length ? [`(cd "$SESSION" && exec mkdir -p ${commandLine(missing.map(dirname))})`] : []),
-      ...missing.map(path => store(path, files.get(path))),
+      ...missing.map(path => store(path, withoutComments(files.get(path)!))),
       store('functions', loader.join('\n')),
       '. "$SESSION/functions"',
     ]
@@ -65,4 +68,12 @@ export const withFunctions = ({ files, variables }: ShellLibrary, run: Session['
     if (result.code === 0) for (const path of missing) stored.add(path)
     return result
   }
+}
+
+/** Plans and records show a call of a function as the comment above it describes: `# Shown as: write $1 ($2 $3:$4)`. */
+export const describeCall = ({ files }: ShellLibrary, command: string): string | undefined => {
+  const [name = '', ...words] = wordsOf(command) ?? []
+  const text = [...files.values()].find(text => definedIn(text).includes(name))
+  const label = text && new RegExp(`^# Shown as: (.*)\\n${name}\\(`, 'm').exec(text)?.[1]
+  return label?.replace(/\$(\d|\*)/g, (_, n) => (n === '*' ? words.join(' ') : (words[n - 1] ?? '')))
 }

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
-import { failed, Problem, unreachable } from '../errors/problem.ts'
-import { byHand } from '../ssh/arguments.ts'
+import { failed, Problem, unreachable, zx } from '../errors/problem.ts'
+import { onHost } from '../ssh/arguments.ts'
 import type { Connection } from '../ssh/connection.ts'
 import type { Host } from './host.ts'
 
@@ -44,8 +44,10 @@ const notBack = ({ name }: Host, seconds: number, login: Problem) =>
   unreachable(`${name} is not back ${seconds} s after its reboot`, {
     ...login.details,
     state: `${name} may still be booting. No later machine was rebooted`,
-    next: `check the console of ${name}. When ssh works, run the same command again to resume. To check the cluster:
-zx runbooks/status.ts`,
+    next: [
+      `check the console of ${name}. When ssh works, run the same command again to resume. To check the cluster:`,
+      zx('status'),
+    ],
   })
 
 const notRebooted = (host: Host, seconds: number) =>
@@ -53,5 +55,8 @@ const notRebooted = (host: Host, seconds: number) =>
     host: host.name,
     because: 'its boot ID is unchanged',
     state: `${host.name} may still be shutting down. No later machine was rebooted`,
-    next: `find the job that delays the shutdown, then run the same command again:\n${byHand(host, 'systemctl list-jobs')}`,
+    next: [
+      'find the job that delays the shutdown, then run the same command again:',
+      onHost(host, 'systemctl list-jobs'),
+    ],
   })

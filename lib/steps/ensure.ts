@@ -1,8 +1,7 @@
 import { failed, type Problem } from '../errors/problem.ts'
 import type { ChangeNote } from '../output/events.ts'
-import { linesOf } from '../util/text.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
-import { render, type Script, sh } from './script.ts'
+import { type Script, sh } from './script.ts'
 import type { Apply, Steps } from './steps.ts'
 
 /** How a host differs from a resource, and the script that fixes it. */
@@ -15,10 +14,12 @@ export type Change = {
   script?: Script
   /** A unified diff without secrets. */
   diff?: string
+  /** The text of a new file, unless it is a secret. */
+  content?: string
   /** A running service must restart to see the change. */
   restarts?: boolean
-  /** systemd must reload its units afterwards. */
-  daemonReload?: boolean
+  /** systemd must reload its units afterwards. `included`: the script does that, also for the change before it. */
+  daemonReload?: boolean | 'included'
   /** These runbooks did not write what is there. Only --adopt replaces it. */
   unmanaged?: Problem
   /** Seconds, if the script takes more than a minute. */
@@ -38,15 +39,23 @@ export type Drift = { host: Host; changes: Change[] }
 export const compare = async (host: Host, resources: Resource[]): Promise<Change[]> =>
   (await Promise.all(resources.map(resource => resource(host)))).flatMap(change => change ?? [])
 
+const noteOf = ({ name }: Host, { resource, how, diff, content }: Change): ChangeNote => ({
+  host: name,
+  what: resource,
+  how,
+  diff,
+  content,
+})
+
 /** @throws Problem exit 5 for an unmanaged file, unless --adopt was given */
 export const findDrift = async (
-  { options }: Steps,
+  { options, wasPreviewed }: Steps,
   hosts: Host[],
   resourcesOf: ResourcesOf,
 ): Promise<Drift[]> => {
   const all = await onAll(hosts, async host => ({
     host,
-    changes: await compare(host, await resourcesOf(host)),
+    changes: (await compare(host, await resourcesOf(host))).filter(one => !wasPreviewed(noteOf(host, one))),
   }))
   const unmanaged = all.flatMap(({ changes }) => changes).find(change => change.unmanaged)?.unmanaged
   if (unmanaged && !options.adopt) throw unmanaged
@@ -57,24 +66,14 @@ export const findDrift = async (
 export const scriptOf = (changes: Change[]): Script =>
   sh`${changes.flatMap(({ script, daemonReload }, at) => [
     ...(script ? [script] : []),
-    ...(daemonReload && !changes[at + 1]?.daemonReload ? [sh`reload_units`] : []),
+    ...(daemonReload === true && !changes[at + 1]?.daemonReload ? [sh`systemctl daemon-reload`] : []),
   ])}`
 
-/** The notes for people, and the longest timeout in seconds. With --dry-run --verbose it also shows the commands. */
-export const describe = ({ options, emit }: Steps, drift: Drift[], minimumTimeout = COMMAND_TIMEOUT) => {
-  for (const { host, changes } of options.dryRun && options.verbose ? drift : [])
-    for (const line of linesOf(render(scriptOf(changes)).text))
-      emit({ event: 'output', host: host.name, line: line.trim() })
-  return {
-    notes: drift.flatMap(({ host, changes }) =>
-      changes.map(({ resource, how, diff }): ChangeNote => ({ host: host.name, what: resource, how, diff })),
-    ),
-    timeout: Math.max(
-      minimumTimeout,
-      ...drift.flatMap(({ changes }) => changes.map(one => one.timeout ?? 0)),
-    ),
-  }
-}
+/** The notes for people, and the longest timeout in seconds. */
+export const describe = (drift: Drift[], minimumTimeout = COMMAND_TIMEOUT) => ({
+  notes: drift.flatMap(({ host, changes }) => changes.map(change => noteOf(host, change))),
+  timeout: Math.max(minimumTimeout, ...drift.flatMap(({ changes }) => changes.map(one => one.timeout ?? 0))),
+})
 
 /** Changes all these hosts at the same time. Returns whether anything was written. */
 export const writeAll = async (
@@ -85,7 +84,7 @@ export const writeAll = async (
   required = false,
 ): Promise<boolean> => {
   if (!drift.length) return false
-  const { notes, timeout } = describe(steps, drift)
+  const { notes, timeout } = describe(drift)
   const scripts = new Map(drift.map(({ host, changes }) => [host, scriptOf(changes)]))
   return apply(title, { notes, timeout, required }, () =>
     steps.mutate(title, [...scripts.keys()], notes, host => host.change({ timeout })`${scripts.get(host)!}`),

@@ -1,7 +1,7 @@
 import { hostname, userInfo } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
-import { Problem } from '../errors/problem.ts'
+import { NO_CHANGE, Problem } from '../errors/problem.ts'
 import type { Connection } from '../ssh/connection.ts'
 
 /** `root@ops-1` */
@@ -56,7 +56,7 @@ export const takeLocks = async (
     if (Date.now() >= startedAt + limit * 1000) {
       for (const { unlock } of sorted.slice(0, locked)) unlock()
       const advice = `Wait with --wait ${killed ? '30m' : '5m'}, or try later.`
-      throw new Problem(EXIT.locked, `${reason}. ${advice}`, { state: 'nothing was changed' })
+      throw new Problem(EXIT.locked, `${reason}. ${advice}`, { state: NO_CHANGE })
     }
     const key = killed ? name : holder
     if (!reported.has(key)) onWait(`${reason}; waiting for it to end, up to ${limit} s`)

@@ -1,3 +1,4 @@
+import { stateOfStep } from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
 import { count } from '../util/text.ts'
 
@@ -81,10 +82,7 @@ export const trackProgress = (emit: Emit) => {
         changed ? `${changed} in ${number} ${title}` : [],
       )
       if (!parts.length) return state
-      const own = state?.replace(
-        /^nothing was changed(?! on (?!any))( on any host)?/,
-        'this step changed nothing',
-      )
+      const own = stateOfStep(state)
       const all = `so far this run has changed ${count(totals.changed, 'thing')}`
       return [own, parts.length > 1 ? `${all}: ${parts.join(', ')}` : all].filter(Boolean).join('; ')
     },

@@ -3,6 +3,7 @@
 # rolling restart includes this host.
 KEPT=/var/lib/etcd-runbooks/kept
 
+# Shown as: keep the old files of $1 for a rollback
 keep_old() { # UNIT PATH...: copies from a killed run stay, because they are the version that worked
   kept=$KEPT/$1
   shift
@@ -23,10 +24,12 @@ keep_old() { # UNIT PATH...: copies from a killed run stay, because they are the
   sync "$kept/.paths" "$kept" "$KEPT"
 }
 
+# Shown as: keep more old files of $1 for a rollback
 keep_also() { # UNIT PATH...: adds files to an unverified change, if there is one
   [ ! -e "$KEPT/$1/.paths" ] || keep_old "$@"
 }
 
+# Shown as: record the restart of $1
 mark_restarted() { # UNIT
   [ ! -e "$KEPT/$1/.paths" ] || : >"$KEPT/$1/.restarted"
 }
@@ -40,6 +43,7 @@ was_restarted() { # UNIT: whether it runs with the files of its unverified chang
   ! has_failed
 }
 
+# Shown as: roll back the files of $1
 roll_back() { # UNIT
   [ -e "$KEPT/$1/.paths" ] || return 0
   rm -f "$KEPT/$1/.restarted"
@@ -55,6 +59,7 @@ roll_back() { # UNIT
   done <"$KEPT/$1/.paths"
 }
 
+# Shown as: discard the old files of $1
 forget_old() { # UNIT: renames first, so that a half-deleted set is never rolled back
   rm -rf "$KEPT/$1.gone"
   [ ! -d "$KEPT/$1" ] || mv -T "$KEPT/$1" "$KEPT/$1.gone"

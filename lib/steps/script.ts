@@ -45,3 +45,11 @@ export const render = ({ parts }: Script): { text: string; uploads: Map<string, 
   })
   return { text: texts.join('').trim(), uploads }
 }
+
+/** Runs `cleanup` after `script`, also if that fails or times out. `cleanup` has only simple commands, and may run twice. */
+export const withCleanup = (script: Script, cleanup: Script): Script => sh`
+  trap 'exit 143' TERM
+  trap ${render(cleanup).text.replace(/\n\s*/g, '; ')} EXIT
+  ${script}
+  ${cleanup}
+  trap - EXIT TERM`

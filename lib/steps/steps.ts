@@ -2,9 +2,10 @@ import type { Interrupts } from '../cli/interrupts.ts'
 import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
 import { EXIT } from '../errors/exit-codes.ts'
-import { allProblems, interrupted, Problem, type Problems } from '../errors/problem.ts'
+import { allProblems, interrupted, NOT_SET_UP, Problem, type Problems } from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
-import { withDetails } from '../output/lines.ts'
+import { remarkOf } from '../output/lines.ts'
+import { commandLog } from './command-log.ts'
 import type { FactCache } from './facts.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
 import type { Progress } from './progress.ts'
@@ -44,23 +45,30 @@ export const createSteps = (
   const shown = new Set<string>()
   const previewed = new Set<string>()
   let lastChange = 'the first checks'
-  let isChanging = false
+  const log = commandLog(emit)
 
   /** In a dry run, a problem may exist only because earlier changes were not made. Then it is a note. */
   const excuse = (error: unknown): boolean => {
     if (!dryRun || !progress.totals.changed || !(error instanceof Problem)) return false
     if (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable) return false
-    emit({ event: 'note', message: `the changes above may fix this: ${error.message}` })
+    emit({ event: 'note', message: `this is checked again after the changes above: ${error.message}` })
     return true
   }
 
   /** A dry run writes nothing, so later steps find the same difference again. Only the first step would change it. */
-  const isFirstPreview = (note: ChangeNote): boolean => {
-    const key = JSON.stringify(note)
-    const isFirst = note.what === 'action' || !previewed.has(key)
-    previewed.add(key)
-    return isFirst
-  }
+  const wasPreviewed = (note: ChangeNote): boolean => previewed.has(JSON.stringify(note))
+
+  /** Lists the commands of a step. Its work may need a result that only a real run has. */
+  const plan = (title: string, work: () => Promise<unknown>) =>
+    log.during(title, true, work).catch(error => {
+      if (error instanceof Problem && [EXIT.interrupted, EXIT.unreachable].some(exit => exit === error.exit))
+        throw error
+      const cause = error instanceof Problem ? `: ${error.message}` : ''
+      emit({
+        event: 'note',
+        message: `its remaining commands depend on the result of earlier changes${cause}`,
+      })
+    })
 
   /** The hosts can change while the operator thinks, so they are read again afterwards. */
   const ask = async <T>(question: string, prompt: (question: string) => Promise<T>) => {
@@ -83,6 +91,7 @@ export const createSteps = (
     )
     const changes: ChangeNote[] = []
     let isWanted: boolean | undefined
+    let isPlanned = false
     const confirm = async (required = false) => {
       interrupts.checkpoint(lastChange)
       requireLock(stepTitle)
@@ -98,21 +107,22 @@ export const createSteps = (
       work,
     ) => {
       if (!(await confirm(required))) return false
-      if (!dryRun || temporary) {
+      if (dryRun && !temporary) {
+        if (hosts.length) await plan(title, work)
+        for (const note of notes) previewed.add(JSON.stringify(note))
+      } else {
         interrupts.busy(`“${title}”`, timeout)
-        isChanging = true
-        await work().finally(() => {
-          isChanging = false
-          if (hosts.length) facts.expire()
-        })
+        await log.during(title, false, work).finally(() => hosts.length && facts.expire())
         lastChange = `“${title}”`
       }
-      if (!temporary) changes.push(...(dryRun ? notes.filter(isFirstPreview) : notes))
+      if (!temporary) changes.push(...notes)
+      isPlanned ||= dryRun && !temporary
       return !dryRun
     }
 
     const status = (isSkipped: boolean): StepStatus => {
-      if (changes.length) return dryRun ? 'would-change' : 'changed'
+      if (isPlanned) return 'would-change'
+      if (changes.length) return 'changed'
       return isSkipped ? 'skipped' : 'ok'
     }
 
@@ -129,6 +139,7 @@ export const createSteps = (
   /** Runs `work` on each host, between the two events that mark a change there. */
   const mutate = <One extends Host>(title: string, hosts: One[], notes: ChangeNote[], work: Work<One>) =>
     onAll(hosts, async host => {
+      if (log.isPlan()) return work(host)
       const resources = notes.filter(note => note.host === host.name && note.what !== 'action')
       const about = {
         host: host.name,
@@ -141,11 +152,11 @@ export const createSteps = (
 
   const report = async (...problems: Problems[]): Promise<void> => {
     for (const problem of await allProblems(problems)) {
-      const message = withDetails(problem)
-      if (shown.has(message)) continue
-      shown.add(message)
+      const remark = remarkOf(problem)
+      if (shown.has(JSON.stringify(remark))) continue
+      shown.add(JSON.stringify(remark))
       progress.startSection()
-      emit({ event: problem.level === 'info' ? 'note' : 'warning', message })
+      emit({ event: problem.level === 'info' ? 'note' : 'warning', ...remark })
     }
   }
 
@@ -163,9 +174,13 @@ export const createSteps = (
   }
 
   const forRunbooks = {
-    /** Stops the run if a check finds a problem. Warnings and notices are only shown. */
+    /** Stops the run if a check finds a problem. Warnings and notices are only shown. A check that is `false` does not apply. */
     check: async (title: string, ...checks: Problems[]): Promise<void> => {
-      const found = allProblems(checks)
+      if (checks.every(one => one === false)) return
+      const willBeSetUp = dryRun && progress.totals.changed > 0
+      const found = allProblems(checks).then(all =>
+        all.filter(({ kind }) => !willBeSetUp || kind !== NOT_SET_UP),
+      )
       const settled = found.catch(() => undefined)
       // Included runbooks repeat some checks. A check that passes again is not shown again.
       if (shown.has(title) && (await settled)?.every(({ level }) => level !== 'fail')) return report(found)
@@ -184,7 +199,10 @@ export const createSteps = (
       await report((await settled)?.filter(({ level }) => level === 'warn'))
     },
 
-    /** Changes these hosts at the same time. A dry run only shows the title. Without hosts there is no step. */
+    /**
+     * Changes these hosts at the same time. Without hosts there is no step.
+     * A dry run also calls `work`, to list its commands. So `work` may change something only with `host.change`.
+     */
     change,
 
     /** Changes files on the operator's machine. A dry run only shows the title. */
@@ -193,9 +211,9 @@ export const createSteps = (
       return step(title, [], apply => apply(title, { ...more, notes }, async () => work()))
     },
 
-    /** Tests the result, if this runbook has changed anything. `work` may use `host.change`. A dry run leaves it out. */
+    /** Tests the result, if this runbook has changed anything. `work` is as in `change`. */
     verify: async <One extends Host>(title: string, hosts: One[], work: Work<One>): Promise<void> => {
-      if (progress.hasChanged() && !dryRun) await change(title, hosts, work, { notes: [] })
+      if (progress.hasChanged()) await change(title, hosts, work, { notes: [] })
     },
 
     /** Asks before something that clients notice. --yes answers it. @throws Problem exit 130 if the answer is no */
@@ -207,6 +225,9 @@ export const createSteps = (
     /** Shows warnings and notices, each once in a run. */
     report,
   }
-  return { forRunbooks, step, mutate, excuse, options, emit, progress, mayChange: () => isChanging }
+  return { forRunbooks, step, mutate, excuse, options, emit, progress, log, wasPreviewed }
 }
 export type Steps = ReturnType<typeof createSteps>
+
+/** Options for a step that later steps depend on. */
+export const REQUIRED = { required: true }

@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { allProblems, Problem, type Problems } from '../errors/problem.ts'
+import { allProblems, Problem, type Problems, stopIf } from '../errors/problem.ts'
 import type { Cluster } from './host.ts'
 
 /**
  * Repeats a check with new facts until it passes or `seconds` are over, and shows what it waits for.
- * Returns the remaining problems and warnings.
+ * Returns the remaining problems and warnings. A step that only lists its commands does not wait.
  */
 export const waitFor = async (cluster: Cluster, check: () => Problems, seconds = 30): Promise<Problem[]> => {
+  if (cluster.isPlan()) return []
   const deadline = Date.now() + seconds * 1000
   let shown: string | undefined
   for (;;) {
@@ -27,4 +28,9 @@ export const waitFor = async (cluster: Cluster, check: () => Problems, seconds =
     await sleep(100)
     cluster.facts.clear()
   }
+}
+
+/** Repeats a check inside a step, because a question can stay open for hours. A plan leaves it out. @throws the first failure */
+export const recheck = async (cluster: Cluster, check: () => Problems): Promise<void> => {
+  if (!cluster.isPlan()) await stopIf(check())
 }

@@ -9,3 +9,8 @@ export const quote = (word: string): string => {
 
 /** One command line from words. */
 export const commandLine = (words: readonly string[]): string => words.map(quote).join(' ')
+
+/** A shell command in advice. As a tag, it quotes the values. */
+export const command = (text: string | TemplateStringsArray, ...values: (string | string[])[]) => ({
+  command: String.raw({ raw: [text].flat() }, ...values.map(value => commandLine([value].flat()))),
+})

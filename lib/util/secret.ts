@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { usage } from '../errors/problem.ts'
+import { paste, usage } from '../errors/problem.ts'
 
 /** A value that nothing prints: no log, no JSON, no error and no template string. */
 export class Secret {
@@ -34,7 +34,10 @@ export const fromDescriptor = (option: string, descriptor: number, seconds = 120
     const isTimeout = (error as NodeJS.ErrnoException).code === 'ETIMEDOUT'
     throw usage(`--${option} ${descriptor} can't be read`, {
       because: isTimeout ? `its writer did not close it within ${seconds} s` : undefined,
-      next: `open the descriptor in the same command, for example:\n--${option} 3 3< <(pass show NAME)`,
+      next: [
+        'open the descriptor in the same command, for example:',
+        paste(`--${option} 3 3< <(pass show NAME)`),
+      ],
     })
   }
 }

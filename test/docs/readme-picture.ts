@@ -31,7 +31,7 @@ export const readEvents = (file = RECORDING): Stamped[] =>
     .split('\n')
     .map(line => JSON.parse(line))
 
-/** Saves an excerpt of the events.jsonl of a first all.ts, without the operator's name and the report's path. */
+/** Saves an excerpt of the events.jsonl of a first all.ts, with the names of the README, and without local paths. */
 export const saveRecording = (file: string): void => {
   const events = readEvents(file)
   const steps = SHOWN_STEPS.flatMap(title => {
@@ -46,7 +46,13 @@ export const saveRecording = (file: string): void => {
     ]
   })
   const excerpt = [
-    { ...events[0], by: undefined },
+    {
+      ...events[0],
+      by: undefined,
+      cluster: 'demo',
+      inventory: 'hosts.yaml',
+      command: 'npx zx runbooks/all.ts',
+    },
     ...steps,
     events.findLast(({ event }) => event === 'table'),
     { ...events.at(-1), record: undefined, next: undefined },

@@ -21,6 +21,7 @@ export const GUIDES: Record<string, string> = {
   E: 'etcd for Kubernetes: topologies, backup, restore',
   F: 'Day-2 operations',
   G: 'Disasters',
+  H: 'Teams, reviewers and the most common accidents',
 }
 
 /** Every row of every guide, in order. */
@@ -113,6 +114,12 @@ export const ROWS: Row[] = [
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',
       '04-cluster, 08-backup, 09-restore, 10-upgrade, 11-members, 14-maintenance',
+    ],
+  }),
+  ...rows('H', {
+    1: [
+      'A reviewer sees the [commands](commands.md) and the new files before a change. The record has the commands',
+      '04-cluster, 09-restore, 14-maintenance',
     ],
   }),
 ]

@@ -59,7 +59,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   exec 7>&-
   wait "$terminal" || :
   # The state that the killed run would leave.
-  on etcd1 systemctl start --no-block etcd
+  on etcd1 systemctl start etcd --no-block
   eventually 60 on etcd1 test -d /var/lib/etcd/etcd1.etcd/member
 
   [ "$(marks | sort)" = "$(printf '%s.etcd.bootstrapping\n' etcd1 etcd2 etcd3)" ]

@@ -50,7 +50,7 @@ start_empty_alone() {
   eventually 60 on etcd3 test -d /var/lib/etcd/etcd3.etcd/member/wal
   on etcd3 systemctl stop empty
   fault heal etcd3
-  on etcd3 systemctl start --no-block etcd
+  on etcd3 systemctl start etcd --no-block
   eventually 60 on etcd3 sh -c "journalctl -u etcd | grep -q '$1'"
 }
 

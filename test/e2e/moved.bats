@@ -23,13 +23,12 @@ teardown_file() { lab_down; }
   for member in $MEMBERS; do
     # shellcheck disable=SC2016 # expands over there
     as_root "$member" sh -c 'ip -o -4 address show dev eth0 | while read -r _ _ _ address _; do ip address del "$address" dev eth0; done
-      systemctl restart --no-block etcd'
+      systemctl restart etcd --no-block'
   done
   eventually 30 eval '! ctl etcd1 endpoint health && ! ctl etcd2 endpoint health && ! ctl etcd3 endpoint health'
   run -5 runbook 11-members --yes
-  grep -oE 'ip (address|route) add .*' <<<"$output" >"$BATS_TEST_TMPDIR/advice"
-  [ "$(wc -l <"$BATS_TEST_TMPDIR/advice")" = 9 ]
-  while read -r line <&4; do as_root "${line##* }" sh -c "$line" 4<&-; done 4<"$BATS_TEST_TMPDIR/advice"
+  [ "$(printed 'ssh .* ip (address|route) add' | wc -l)" = 9 ]
+  follow ssh
   eventually 60 all_serve
   run -0 runbook 11-members --yes
   [ "$(ids)" = "$before" ]

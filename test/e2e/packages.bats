@@ -56,7 +56,7 @@ no_stray() {
     [[ $output == *'/var/lib/etcd/default holds the data of another etcd'* ]]
   done
   [ "$(on lb1 env ETCDCTL_API=3 etcdctl get /theirs --print-value-only)" = yes ]
-  on lb1 sh -c "$(sed -n 's/^ *\(systemctl disable .*\)   # on solo$/\1/p' <<<"$output")"
+  follow 'ssh .*systemctl disable'
   run -0 runbook 01-install
   on lb1 test -d /var/lib/etcd/default/member.old
   run ! on lb1 systemctl is-active etcd

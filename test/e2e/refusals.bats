@@ -69,7 +69,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   run -3 watched 01-install
   [ "$(wc -l <"$CONTACTS")" = 3 ]
   [[ $output == *"etcd3 ($(address etcd3)) can't be reached over ssh"* ]]
-  [[ $output == *'nothing was changed on any host'*'--limit etcd1,etcd2'* ]]
+  [[ $output == *'nothing was changed'*'--limit etcd1,etcd2'* ]]
   fault start etcd3
   run ! on etcd1 test -e /opt/etcd
 }
@@ -164,10 +164,7 @@ END
     [[ $output == *'/srv/etcd holds the data of another etcd'*'of node1, version 3.'* ]]
     [[ $output == *'snapshot save'*'systemctl disable --now'*'all.ts'*'--adopt'*'--snapshot old-etcd.db --foreign'* ]]
   done
-  advice=$(sed -n 's/^ *\(ssh .*\)/\1/p' <<<"$output")
-  stop=$(sed -n 's/^ *\(systemctl disable .*\)   # on etcd1$/\1/p' <<<"$output")
-  bash -ec "$advice"
-  on etcd1 sh -c "$stop"
+  follow ssh
   runbook 02-unit --adopt
   runbook 04-cluster
   each grep -q '^listen-client-urls: https:[^ ]*$' /etc/etcd/etcd.yaml

@@ -135,7 +135,7 @@ bring_back() {
   each sh -c '! systemctl is-enabled etcd && systemctl start etcd 2>&1 | grep Assertion'
 
   # shellcheck disable=SC2016 # expands over there
-  each sh -c 'data=$(echo /var/lib/etcd/*.removed-*) && mv "$data" "${data%.*}" && systemctl start --no-block etcd'
+  each sh -c 'data=$(echo /var/lib/etcd/*.removed-*) && mv "$data" "${data%.*}" && systemctl start etcd --no-block'
   eventually 60 on etcd1 sh -c 'etcdctl get /theirs | grep precious'
   run -5 remove
 }

@@ -48,7 +48,7 @@ program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n
   [[ $output != *hunter2* ]]
   unchanged all
   ctl etcd1 put /kept plain-value
-  each systemctl start --no-block etcd-backup
+  each systemctl start etcd-backup --no-block
   each systemctl start etcd-backup-copy
   [ "$(copies)" = 4 ]
   each grep -E '^etcd_backup_last_copy_timestamp_seconds.* [0-9]{10}$' $TEXTFILES/etcd-backup-copy.prom

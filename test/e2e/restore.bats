@@ -55,7 +55,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   processes=$(pids)
   directories=$(data)
   run -2 runbook 09-restore --snapshot "$SNAPSHOT" --yes
-  [[ $output == *'No host was contacted. --confirm-cluster e2e-restore (exit 2)'* ]]
+  [[ $output == *'No host was contacted. Next: use --confirm-cluster e2e-restore (exit 2)'* ]]
   run -2 runbook 09-restore --snapshot "$SNAPSHOT" --confirm-cluster demo
   [[ $output == *'does not match the selected cluster'* ]]
   run -2 runbook 09-restore

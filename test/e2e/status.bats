@@ -157,7 +157,7 @@ rest() {
 @test "C8: an old patch release gets a warning for each known bug, and 3.4 always gets a warning" {
   alter 's/version: .*/version: 3.5.5/'
   run -0 runbook 00-preflight
-  [[ $output == *'etcd 3.5.5 is below 3.5.'*'a crash during defrag can corrupt the member (fixed in 3.5.6)'*': use 3.5.'* ]]
+  [[ $output == *'etcd 3.5.5 has '*' serious bugs: use 3.5.'*'Before 3.5.6, a crash during defrag can corrupt the member'* ]]
   alter 's/version: .*/version: 3.4.45/'
   # Also refused, because the members run a later minor version.
   run -5 runbook 00-preflight

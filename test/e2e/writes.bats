@@ -98,7 +98,7 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
 
   run -1 runbook status
   [[ $output == *'Alarm CORRUPT by etcd3'*'CORRUPT stops writes'* ]]
-  on etcd3 sh -c "$(grep 'systemctl stop etcd' <<<"$output")"
+  follow 'ssh .*systemctl stop etcd'
   etcdctls etcd1 alarm disarm
   runbook 11-members --yes --confirm-cluster "$LAB"
   [ "$(ctl etcd3 get /canary --print-value-only)" = original-value ]

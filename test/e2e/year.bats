@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Runs every command in the second part of docs/onboarding.md.
 
+# bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 

@@ -4,6 +4,7 @@ import type { Writable } from 'node:stream'
 import type { Event, Stamped } from '../../lib/output/events.ts'
 import { attempt } from '../../lib/util/functions.ts'
 import { ROOT } from '../lab/paths.ts'
+import { adviceText, remarkText } from '../unit/simulation/advice.ts'
 import type { TestLab } from './lab.ts'
 
 /** A finished run. `exit` is null after a signal. */
@@ -111,12 +112,21 @@ export const outputOf = ({ events, stderr }: Pick<RunResult, 'events' | 'stderr'
     ...events.flatMap(event => {
       switch (event.event) {
         case 'error':
-          return [event.message, ...Object.entries(event.details).map(([key, value]) => `${key}: ${value}`)]
+          return [
+            event.message,
+            ...Object.entries({
+              ...event.details,
+              ...(event.details.next && { next: adviceText(event.details.next) }),
+            }).map(([key, value]) => `${key}: ${value}`),
+          ]
         case 'warning':
         case 'note':
-          return [event.message]
+          return [remarkText(event)]
         case 'status':
-          return event.findings.flatMap(({ message, next }) => [message, next ? `next: ${next}` : ''])
+          return event.findings.flatMap(({ message, next }) => [
+            message,
+            adviceText(next).replace(/^(?=.)/, 'next: '),
+          ])
         default:
           return []
       }

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { zx } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -11,7 +12,8 @@ import type { Snapshot } from './snapshot.ts'
 
 // Finds the backups of a cluster, picks the latest, and compares backups with the running cluster.
 
-export const RESTORE = 'zx runbooks/09-restore.ts --snapshot'
+export const LIST_BACKUPS = zx('09-restore', '--snapshot', 'list')
+export const CHOOSE_BACKUP = ['choose another backup:', LIST_BACKUPS]
 
 /** A backup on a member, in the restic repository, or else on this machine. */
 export type Backup = { manifest: Manifest; member?: Host; resticId?: string }

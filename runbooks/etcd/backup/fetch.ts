@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { failed } from '../../../lib/errors/problem.ts'
+import { type Advice, failed } from '../../../lib/errors/problem.ts'
 import type { Emit } from '../../../lib/output/events.ts'
 import { progressMeter } from '../../../lib/output/meter.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
@@ -24,7 +24,7 @@ import { type Snapshot, snapshotHash } from './snapshot.ts'
 type Sender = {
   name: string
   place: string
-  ifDamaged: string
+  ifDamaged: Advice
   send: (write: (bytes: Buffer) => void) => Promise<unknown>
 }
 

@@ -1,13 +1,14 @@
 import { failed, notice } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { readQuorum } from '../cluster/quorum.ts'
 import { inspect, membersOf } from '../cluster/state.ts'
 import { dataTimeout } from '../inventory/data-timeout.ts'
 import { backupDirectory, backupService } from '../inventory/paths.ts'
 import { fetchBackup } from './fetch.ts'
 import { backupsOn } from './manifest.ts'
-import { backupTimeout } from './service.ts'
+import { backupTimeout, runService } from './service.ts'
 import { noRoomForBackup } from './space.ts'
 
 /**
@@ -27,7 +28,7 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
     candidates.find(({ isActive }) => isActive) ??
     hosts[0]!
   const timeout = backupTimeout(run.cluster)
-  const marker = manual ? `${backupDirectory(member.cluster)}/.manual` : []
+  const marker = manual ? sh`touch ${backupDirectory(member.cluster)}/.manual` : []
   const working = `${backupDirectory(member.cluster)}/.working`
   const growth = {
     total: membersOf(state, [member])[0]?.status?.size,
@@ -37,7 +38,9 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
     `Save and test-restore a snapshot on ${member.name}`,
     [member],
     () =>
-      member.change({ ...dataTimeout(run.cluster), timeout, growth })`run_backup ${backupService} ${marker}`,
+      member.change({ ...dataTimeout(run.cluster), timeout, growth })`
+        ${marker}
+        ${runService(backupService)}`,
     { timeout, required: manual },
   )
   return member

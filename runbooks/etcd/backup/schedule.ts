@@ -23,7 +23,7 @@ export const invalidSchedule = async (host: Host): Promise<Problem | undefined> 
     `backup.schedule: systemd on ${host.name} does not accept \`${host.cluster.backup.schedule}\``,
     {
       output: output.trim(),
-      state: 'nothing was changed. An existing timer keeps its schedule',
+      state: 'an existing timer keeps its schedule',
       next: 'use a form such as hourly, daily or *-*-* 02:30 (man systemd.time). Test it with systemd-analyze calendar',
     },
   )

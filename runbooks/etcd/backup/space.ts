@@ -1,4 +1,4 @@
-import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { bytes, count } from '../../../lib/util/text.ts'
@@ -15,8 +15,8 @@ const OWN_DISK: BackupRoom = { databases: 2, spare: WAL_FILES }
 /** One database for the snapshot, one for etcd's growth, and two for a restore. A defragmentation needs less. */
 export const SHARED_DISK: BackupRoom = { databases: 4, spare: 2 * WAL_FILES }
 
-const OTHER_DISK = 'set backup.directory to a directory on a larger disk, then'
-const RUN_08 = 'run:\nzx runbooks/08-backup.ts'
+const OTHER_DISK = 'set backup.directory to a directory on a larger disk.'
+const RUN_08 = ['Then run:', zx('08-backup')]
 
 /** The room that backups leave on this member. It depends on whether etcd writes to the same disk. */
 export const backupRoom = async (host: Host): Promise<BackupRoom> => {
@@ -51,7 +51,7 @@ const readSpace = async (member: Member) => {
 }
 
 /** The next backup on this member would fail, even if it removed older backups. `apply` ends the advice. */
-export const noRoomForBackup = async (member: Member, apply = RUN_08): Promise<Problem | undefined> => {
+export const noRoomForBackup = async (member: Member, apply: Advice = RUN_08) => {
   const space = await readSpace(member)
   if (!space || space.available >= space.needed) return
   const { needed, available, room } = space
@@ -62,7 +62,10 @@ export const noRoomForBackup = async (member: Member, apply = RUN_08): Promise<P
         room === SHARED_DISK
           ? 'etcd uses the same disk, and needs room to grow, defragment and restore'
           : 'the snapshot and its test restore exist at the same time',
-      next: `free more than ${bytes(needed - available)} on the disk of ${backupDirectory(member.cluster)}.\nOr ${OTHER_DISK} ${apply}`,
+      next: [
+        `free more than ${bytes(needed - available)} on the disk of ${backupDirectory(member.cluster)}. Or ${OTHER_DISK}`,
+        apply,
+      ],
     },
   )
 }
@@ -77,9 +80,9 @@ export const retentionTooLong = async (members: Member[]): Promise<Problem | und
   const { keepHourly, keepDaily } = member.cluster.backup
   if (fitting >= keepHourly + keepDaily) return
   const daily = Math.min(keepDaily, Math.max(Math.floor(fitting / 2), fitting - keepHourly))
-  const keepFewer = `set keepHourly: ${fitting - daily} and keepDaily: ${daily} under backup,\nor `
+  const keepFewer = `set keepHourly: ${fitting - daily} and keepDaily: ${daily} under backup, or `
   return warning(
     `${member.name} has room for ${count(fitting, 'backup')} of ${bytes(size)}, but should keep ${keepHourly + keepDaily}. The oldest backups are removed early`,
-    { next: `${daily ? keepFewer : ''}${OTHER_DISK} ${RUN_08}` },
+    { next: [`${daily ? keepFewer : ''}${OTHER_DISK}`, RUN_08] },
   )
 }

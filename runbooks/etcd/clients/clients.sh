@@ -1,10 +1,6 @@
 # shellcheck shell=sh
 # Users, roles and keys. The last line of a list is `complete` on success.
 
-add_user() { # NAME PASSWORD_UPLOAD
-  etcdctl user add "$1" --interactive=false <"$SESSION/$2"
-}
-
 login_error() { # NAME PASSWORD_UPLOAD: prints etcdctl's error, if any
   { etcdctl --user="$1" get x <"$SESSION/$2" >/dev/null; } 2>&1 || :
 }

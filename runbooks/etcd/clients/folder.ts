@@ -1,10 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
-import { failed, usage } from '../../../lib/errors/problem.ts'
+import { failed, usage, zx } from '../../../lib/errors/problem.ts'
 import { backupPath, isPrivate, sync, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { caExists, caPaths, isProvided, loadCa } from '../pki/ca.ts'
@@ -57,7 +58,10 @@ export const prepareClients = async (
   if (ca && !caExists(ca))
     throw usage(`${cluster.pki.directory} has no client CA`, {
       because: 'a client needs a certificate from the CA that the members trust',
-      next: 'copy this directory from the machine that set up the cluster. If the cluster has no CA yet:\nzx runbooks/05-pki.ts',
+      next: [
+        'copy this directory from the machine that set up the cluster. If the cluster has no CA yet:',
+        zx('05-pki'),
+      ],
     })
   const pairs = clientFolders(cluster).flatMap(folder => providedClientPair(cluster, folder) ?? [])
   const revoked = revokedLocally(cluster)
@@ -65,7 +69,10 @@ export const prepareClients = async (
     if (key && isLocked(key.text))
       throw usage(`${key.shown} is locked with a passphrase`, {
         because: 'a client program cannot ask for a passphrase, and the runbooks do not remove it',
-        next: `replace the key with an unlocked copy:\nopenssl pkey -in ${key.path} -out unlocked.key && chmod 600 unlocked.key`,
+        next: [
+          'replace the key with an unlocked copy:',
+          command`openssl pkey -in ${key.path} -out unlocked.key && chmod 600 unlocked.key`,
+        ],
       })
     if (revoked.includes(file.certificates[0]?.serialNumber ?? ''))
       throw usage(`${file.shown} is revoked`, { next: 'replace the file with a new certificate' })

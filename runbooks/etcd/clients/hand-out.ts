@@ -1,5 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join, relative } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { type Advice, type AdviceLine, adviceLines, distinct, zx } from '../../../lib/errors/advice.ts'
 import {
   firstFailure,
   type Problem,
@@ -11,6 +13,7 @@ import {
 import { textOf } from '../../../lib/resources/local-files.ts'
 import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { unlistedMembers } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
@@ -28,7 +31,7 @@ import {
   unreportedVersions,
 } from './folder.ts'
 
-const ALL = 'zx runbooks/all.ts'
+const ALL = zx('all')
 
 /**
  * Ends a run: updates the existing client folders, and names each folder that its client needs again.
@@ -44,8 +47,8 @@ export const handOutFolders = async (run: Run): Promise<void> => {
   // A folder is missing if a run was killed, and --confirm then skipped its step.
   const written = folders.filter(({ path }) => existsSync(path))
   const steps = written.map(stepsForClient)
-  for (const next of new Set(steps.filter(Boolean))) {
-    const alike = written.filter((_, at) => steps[at] === next)
+  for (const next of distinct(steps).filter(({ length }) => length)) {
+    const alike = written.filter((_, at) => isDeepStrictEqual(steps[at], next))
     await run.report(warning(`Hand out ${folderNames(run.cluster, alike)} again`, { next }))
   }
   for (const folder of written) markReported(folder)
@@ -84,10 +87,11 @@ const NO_PROMPT = {
 const notApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
   const state = await inspect(cluster)
   return firstFailure(
-    !serving(state).length && refused('no member is serving', { next: 'zx runbooks/status.ts' }),
+    !serving(state).length && refused('no member is serving', { next: zx('status') }),
     unlistedMembers(state).length > 0 &&
-      refused('the members differ from the inventory', { next: 'zx runbooks/11-members.ts' }),
-    hostsOf(cluster).map(host => [trustsAnotherCa(host), casNotLoaded(host, ALL)]),
+      refused('the members differ from the inventory', { next: zx('11-members') }),
+    trustsAnotherCa(hostsOf(cluster)),
+    hostsOf(cluster).map(host => casNotLoaded(host, ALL)),
     reachable(cluster.loadBalancers).map(hasOtherEndpoint),
   )
 }
@@ -110,10 +114,7 @@ type Changes = {
 const INSTALL = 'Install the certificate files on each node, as README.md shows.'
 
 // A password is left out: it works only after 13-client-access has set it and switched authentication on.
-const STEPS: Record<
-  NonNullable<ClientFolder['program']> | 'other',
-  (changes: Changes) => (string | false)[]
-> = {
+const STEPS: Record<NonNullable<ClientFolder['program']> | 'other', (changes: Changes) => Advice> = {
   // Patroni reads its TLS files for each connection. A reload does not apply its endpoints (patroni/dcs/etcd.py).
   patroni: ({ ca, certificate, endpointsIn }) => [
     (ca || certificate) && `${INSTALL} Patroni loads them without a restart.`,
@@ -131,10 +132,14 @@ const STEPS: Record<
       (ca || certificate) && INSTALL,
       members && 'Copy --etcd-servers from kube-apiserver.flags to each node.',
       loadBalancers && 'If kube-apiserver uses the load balancers, set --etcd-servers as README.md shows.',
-      (ca || members || loadBalancers) &&
-        'Restart kube-apiserver on one node at a time. For a static pod:\ncrictl stop $(crictl ps -q --name kube-apiserver)',
-      (members || loadBalancers) &&
-        'With kubeadm, also change etcd.external.endpoints, or an upgrade restores the old endpoints:\nkubectl -n kube-system edit configmap kubeadm-config',
+      (ca || members || loadBalancers) && [
+        'Restart kube-apiserver on one node at a time. For a static pod:',
+        command('crictl stop $(crictl ps -q --name kube-apiserver)'),
+      ],
+      (members || loadBalancers) && [
+        'With kubeadm, also change etcd.external.endpoints, or an upgrade restores the old endpoints:',
+        command('kubectl -n kube-system edit configmap kubeadm-config'),
+      ],
     ]
   },
   other: ({ ca, certificate, endpointsIn }) =>
@@ -144,15 +149,12 @@ const STEPS: Record<
     ]),
 }
 
-const thenRestart = (what: string, steps: (string | false)[]) => [
-  ...steps,
-  steps.some(Boolean) && `Restart ${what}.`,
-]
+const thenRestart = (what: string, steps: Advice[]) => [steps, steps.some(Boolean) && `Restart ${what}.`]
 
-/** One step on each line. Empty if the client can keep its files. */
-const stepsForClient = (folder: ClientFolder): string => {
+/** Empty if the client can keep its files. */
+const stepsForClient = (folder: ClientFolder): AdviceLine[] => {
   const [old] = unreportedVersions(folder)
-  if (!old) return ''
+  if (!old) return []
   const matches = (path: string, file: string, part: RegExp) =>
     textOf(join(path, file))?.match(part)?.sort().join()
   const differs = (file: string, part = /.+/gs) =>
@@ -162,5 +164,5 @@ const stepsForClient = (folder: ClientFolder): string => {
     certificate: differs(`${folder.user}.crt`),
     endpointsIn: file => differs(file, /[\w.:[\]-]+:\d+/g),
   })
-  return steps.filter(Boolean).join('\n')
+  return adviceLines(steps)
 }

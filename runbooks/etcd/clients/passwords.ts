@@ -42,7 +42,8 @@ const uploadPassword = (folder: ClientFolder): Script =>
   })
 
 /** Creates a user with the password from its folder. */
-export const addUser = (folder: ClientFolder): Script => sh`add_user ${folder.user} ${uploadPassword(folder)}`
+export const addUser = (folder: ClientFolder): Script =>
+  sh`etcdctl user add ${folder.user} --interactive=false <"$SESSION"/${uploadPassword(folder)}`
 
 /** Creates an existing user again: `etcdctl user passwd` has no effect on a user without a password. */
 export const resetPassword = (folder: ClientFolder): Script => sh`

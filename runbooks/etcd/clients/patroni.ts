@@ -1,7 +1,8 @@
-import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
 import { hostIn } from '../cluster/member-list.ts'
 import { type ClusterState, inspectMember, type Member, serving } from '../cluster/state.ts'
@@ -80,10 +81,14 @@ export const patroniInKnownNamespaces = async (member: Host): Promise<Patroni[] 
 export const canDemote = ({ isPaused, hasLeader, nodes }: Patroni): boolean =>
   (hasLeader || nodes.length > 0) && !(isPaused && nodes.every(node => node.isPaused))
 
-/** The advice to pause these clusters, as the end of `next`. */
-export const pauseAdvice = (clusters: Patroni[]): string =>
-  `PostgreSQL stays writable during the pause, but has no automatic failover. On a node of ${clusters.map(({ prefix }) => prefix).join(', and of ')}:
-patronictl pause --wait`
+export const pauseAdvice = (clusters: Patroni[]): Advice => [
+  `PostgreSQL stays writable during the pause, but has no automatic failover. On a node of ${clusters.map(({ prefix }) => prefix).join(', and of ')}:`,
+  command('patronictl pause --wait'),
+]
+export const RESUME_ADVICE = [
+  'Then run the same command again. Afterwards, when patronictl list shows a leader:',
+  command('patronictl resume --wait'),
+]
 
 const outdatedNodes = ({ nodes }: Patroni) => nodes.filter(({ version }) => !isAtLeast(version, RENEWAL_FIX))
 
@@ -151,10 +156,11 @@ export const demotionRisk = async (
   return refused(message, {
     because,
     state: 'this step has not stopped a member',
-    next: `${oldEtcd ? '' : `${UPGRADE}, `}accept a demotion with --allow-downtime, or pause Patroni.
-${pauseAdvice(atRisk)}
-Then run the same command again. Afterwards, when patronictl list shows a leader:
-patronictl resume --wait`,
+    next: [
+      `${oldEtcd ? '' : `${UPGRADE}, `}accept a demotion with --allow-downtime, or pause Patroni.`,
+      pauseAdvice(atRisk),
+      RESUME_ADVICE,
+    ],
   })
 }
 
@@ -168,6 +174,6 @@ export const staleTokens = async (member: Host): Promise<Problem | undefined> =>
   if (!listedNamespaces(member.cluster).length || !(await isAuthEnabled(member))) return
   return warning('Restart Patroni now, or PostgreSQL stays read-only', {
     because: 'etcd does not answer requests with a token from before the restore',
-    next: 'on each PostgreSQL node, the last primary first:\nsystemctl restart patroni',
+    next: ['on each PostgreSQL node, the last primary first:', command('systemctl restart patroni')],
   })
 }

@@ -1,4 +1,4 @@
-import { failed } from '../../../lib/errors/problem.ts'
+import { failed, zx } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -28,7 +28,7 @@ export const readUsersAndRoles = async (member: Host) => {
   if (lines.at(-1) !== 'complete')
     throw failed(`Cannot list the users and roles on ${member.name}`, {
       output: lines.slice(-3).join('\n'),
-      next: 'zx runbooks/status.ts',
+      next: zx('status'),
     })
   const users = new Map<string, string[]>()
   const roles = new Map<string, Permission[]>()

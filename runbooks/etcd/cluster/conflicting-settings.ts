@@ -1,4 +1,5 @@
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { onAll, reachable } from '../../../lib/steps/host.ts'
 import { execWords, unitLines } from '../config/formats.ts'
 import { UNIT } from '../inventory/paths.ts'
@@ -24,7 +25,8 @@ const overridesIn = (output = '') => {
   ].filter(({ line }) => /^(ExecStart=|EnvironmentFile=.|(Pass)?Environment=.*\bETCD_)/.test(line))
 }
 
-const conflictsOn = async ({ name, address, cluster, unmanaged, output }: Member) => {
+const conflictsOn = async (member: Member) => {
+  const { name, address, cluster, unmanaged, output } = member
   const overrides = overridesIn(await output(OVERRIDES))
   // With a configuration file, etcd ignores all variables.
   const conflicts = overrides.filter(
@@ -39,7 +41,10 @@ const conflictsOn = async ({ name, address, cluster, unmanaged, output }: Member
         : 'etcd reads these variables too, and does not start if a setting is both a flag and a variable',
       // Without that line, an unmanaged etcd could restart with another data directory.
       next: unmanaged
-        ? `copy that line into the unit before you remove it, then run the same command again:\nsystemctl edit --full ${UNIT}`
+        ? [
+            'copy that line into the unit before you remove it, then run the same command again:',
+            onHost(member, `systemctl edit --full ${UNIT}`, { tty: true }),
+          ]
         : 'move that setting to etcd.config in the inventory, then run the same command again',
     })
   if (unmanaged) return []

@@ -1,7 +1,8 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
-import { byHand } from '../../../lib/ssh/arguments.ts'
+import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { quote } from '../../../lib/util/quote.ts'
 import { bytes, linesOf } from '../../../lib/util/text.ts'
 import { backupDirectory, dataDirectory, etcdDirectory, walDirectory } from '../inventory/paths.ts'
 
@@ -76,11 +77,13 @@ export const tooLittleSpace = async (
       `${host.name} has ${bytes(free)} free on ${mountPoint}, but ${work} needs ${bytes(needed)}`,
       {
         because: 'etcd stops when its disk is full',
-        next: `free more than ${bytes(needed - free)} or enlarge the disk, then run the same command again. To find large directories:
-${byHand(host, `du -xh -t 100M ${mountPoint}`)}
-If it lists ${host.cluster.backup.directory}, move that directory to another disk on each member.
-Set directory: NEW_PATH under backup, and run the same command again. Then update the backup timer:
-zx runbooks/08-backup.ts`,
+        next: [
+          `free more than ${bytes(needed - free)} or enlarge the disk, then run the same command again. To find large directories:`,
+          onHost(host, `du -xh -t 100M ${quote(mountPoint)}`),
+          `If it lists ${host.cluster.backup.directory}, move that directory to another disk on each member.`,
+          'Set directory: NEW_PATH under backup, and run the same command again. Then update the backup timer:',
+          zx('08-backup'),
+        ],
       },
     )
   }

@@ -45,8 +45,13 @@ etcdctl_at() { # URL WORDS...: replaces the scheme of the URL with the scheme of
   if uses_tls; then etcdctl_over https "$@"; else etcdctl_over http "$@"; fi
 }
 
-etcdctl() { # WORDS...: asks this host's member over loopback, which also works while its address changes
-  etcdctl_at "http://127.0.0.1:${CLIENT_PORT:?}" "$@"
+# By default it asks this host's member over loopback, which also works while its address changes.
+etcdctl() { # [--endpoints=ADDRESS:PORT] WORDS...
+  case ${1-} in
+    --endpoints=*) at=${1#*=} && shift ;;
+    *) at=127.0.0.1:${CLIENT_PORT:?} ;;
+  esac
+  etcdctl_at "$at" "$@"
 }
 
 # A try that timed out may have been committed. So the pattern must also match the output of a second try.
@@ -64,10 +69,10 @@ must_print() { # PATTERN COMMAND...: retries while the member is unavailable, un
   case $got in $wanted) ;; *) die "expected '$wanted', read '$got'" ;; esac
 }
 
-update_peer_url() { # ID ADDRESS:PORT ETCDCTL...: takes the scheme from the member's settings
-  peer_id=$1 peer_url=http://$2
-  shift 2
-  ! grep -qsiE 'listen[-_]peer[-_]urls[:=" ]+https' /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service ||
-    peer_url=https:${peer_url#*:}
-  "$@" member update "$peer_id" --peer-urls="$peer_url"
+peer_scheme() { # prints http or https, as the member's settings have it
+  if grep -qsiE 'listen[-_]peer[-_]urls[:=" ]+https' /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service; then
+    echo https
+  else
+    echo http
+  fi
 }

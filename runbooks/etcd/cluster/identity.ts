@@ -1,7 +1,8 @@
 import { isIP } from 'node:net'
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -21,8 +22,7 @@ export const renamedCluster = ({ members, name, etcd }: ClusterState): Problem |
     return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {
       host: `${member.name} (${member.address})`,
       because: 'its initial-cluster-token differs. The token is the cluster name, unless etcd.token is set',
-      next: `correct the cluster name or the addresses in the inventory.
-To rename the cluster to ${name}, set etcd.token: ${token} and rename its folder in pki/`,
+      next: `correct the cluster name or the addresses in the inventory. To rename the cluster to ${name}, set etcd.token: ${token} and rename its folder in pki/`,
     })
   }
 }
@@ -51,16 +51,16 @@ const lostPeerAddresses = async ({ members }: ClusterState): Promise<Problem | u
         ? `ip address add ${old}/128 dev ${device} nodad`
         : `ip address add ${old}/32 dev ${device}`,
       ...peers.map(peer => `ip route add ${peer} dev ${device} src ${old}`),
-    ].map(command => `${command}   # on ${member.name}`)
+    ].map(script => onHost(member, script))
   })
   return refused(`${names(moved)} lost the peer addresses that are in the member list`, {
     because: 'the cluster needs quorum at the old addresses before its members can move',
     next: [
       'add each old address again, on an interface that the other members reach:',
-      ...commands.flat(),
+      commands,
       'then move the members, and remove these addresses and routes afterwards:',
-      'zx runbooks/11-members.ts',
-    ].join('\n'),
+      zx('11-members'),
+    ],
   })
 }
 
@@ -74,8 +74,7 @@ export const severalClusters = async (state: ClusterState): Promise<Problem | un
     output: state.lists
       .map(list => `cluster ${list.id}: ${names(state.members.filter(member => isIn(list, member)))}`)
       .join('\n'),
-    next: `find the right cluster with etcdctl member list.
-Save the other cluster with etcdctl snapshot save. Only then rename its data directories`,
+    next: 'find the right cluster with etcdctl member list. Save the other cluster with etcdctl snapshot save. Only then rename its data directories',
   })
 }
 
@@ -96,7 +95,7 @@ export const differentMembers = async (state: ClusterState): Promise<Problem | u
   if (unlisted.length)
     return refused(`The cluster has a member ${names(unlisted)} that the inventory does not list`, {
       output,
-      next: 'add it to the inventory, or remove it from the cluster:\nzx runbooks/11-members.ts',
+      next: ['add it to the inventory, or remove it from the cluster:', zx('11-members')],
     })
 
   const outside = members.filter(member =>
@@ -105,6 +104,6 @@ export const differentMembers = async (state: ClusterState): Promise<Problem | u
   if (outside.length)
     return refused(`${names(outside)} is not a member of the cluster that the inventory describes`, {
       output,
-      next: 'zx runbooks/11-members.ts   # renames its data directory, and adds it as an empty member',
+      next: ['rename its data directory, and add it as an empty member:', zx('11-members')],
     })
 }

@@ -47,3 +47,7 @@ export const hostAt = (
 /** Whether any serving member has a connection to this member. */
 export const isConnected = (state: ClusterState, { id }: ListedMember): boolean =>
   serving(state).some(member => member.status!.links.includes(id))
+
+/** The option that makes `etcdctl` on any member ask this member. */
+export const endpointOption = ({ address, cluster }: Host): string =>
+  `--endpoints=${bracket(address)}:${cluster.etcd.clientPort}`

@@ -1,9 +1,10 @@
-import { firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
-import { byHand } from '../../../lib/ssh/arguments.ts'
+import { type Advice, zx } from '../../../lib/errors/advice.ts'
+import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { commandLine } from '../../../lib/util/quote.ts'
+import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import type { Member } from './state.ts'
@@ -50,16 +51,16 @@ const startCommand = async (member: Member): Promise<string | undefined> => {
 /** Advice that keeps the keys of the other etcd. The safest choice is first. */
 const migrationAdvice = async (members: Member[], { directories, clientUrls, etcdctl, tls }: OtherEtcd) => {
   const first = members[0]!
-  const onEach = (...commands: string[]) => `  ${commands.join(' && ')}   # on ${names(members)}`
+  const onEach = (...commands: string[]) => members.map(member => onHost(member, commands.join(' && ')))
   const rename = directories.map(path => commandLine(['mv', `${path}/member`, `${path}/member.old`]))
   const start = await startCommand(first)
-  const advice: string[] = []
+  const advice: Advice[] = []
   if (first.service.ActiveState?.startsWith('activ'))
     advice.push(
       'adopt it with its members, data and certificates:',
-      `  zx runbooks/17-adopt.ts --from ${first.address} --hosts adopted/hosts.yaml`,
+      zx('17-adopt', '--from', first.address, '--hosts', 'adopted/hosts.yaml'),
       'or, if 17-adopt already wrote this inventory:',
-      '  zx runbooks/17-adopt.ts',
+      zx('17-adopt'),
       'or move its keys to a new cluster.',
     )
   else if (start) advice.push('start it again:', onEach(start))
@@ -76,8 +77,8 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
   ]
   advice.push(
     'Stop its clients, so that no write is missed. Then save a snapshot:',
-    `  ${byHand(first, `${commandLine(connect)} snapshot save /root/old-etcd.db`)}`,
-    `  ${byHand(first, 'cat /root/old-etcd.db >old-etcd.db')}`,
+    onHost(first, `${commandLine(connect)} snapshot save /root/old-etcd.db`),
+    command(`${onHost(first, 'cat /root/old-etcd.db', { pipe: true }).command} >old-etcd.db`),
     'Stop it and rename its data. If you do not need the data, start here:',
     onEach(`systemctl disable --now ${UNIT}`, ...rename),
   )
@@ -87,10 +88,13 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
   return [
     ...advice,
     'Bootstrap the new cluster, and restore the snapshot:',
-    '  zx runbooks/all.ts --adopt',
-    '  zx runbooks/09-restore.ts --snapshot old-etcd.db --foreign',
+    zx('all', '--adopt'),
+    zx('09-restore', '--snapshot', 'old-etcd.db', '--foreign'),
   ]
 }
+
+const refusedOn = (hosts: Host[], brief: string, details: Details) =>
+  refused(`${names(hosts)}: ${brief}`, { brief, ...details })
 
 /** An empty member's host has etcd data in another directory. --adopt does not override this check. */
 export const otherEtcdData = async (members: Member[]): Promise<Problem | undefined> => {
@@ -100,7 +104,7 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
   const { directories, version } = other
   const configured = affected[0]!.settings?.['data-dir']
   if (configured && directories.includes(configured))
-    return refused(`${names(affected)}: the inventory names another data directory`, {
+    return refusedOn(affected, 'the inventory names another data directory', {
       because: `the data is in ${configured}, and etcd would start without it`,
       next: "correct etcd.dataBase, or the member's name, in the inventory",
     })
@@ -108,9 +112,9 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
     ? `${directories.join(' and ')} holds the data of another etcd`
     : `${UNIT} runs an etcd whose data is somewhere else`
   const owners = other.names.length ? ` of ${other.names.join(', ')}` : ''
-  return refused(`${names(affected)}: ${what}`, {
+  return refusedOn(affected, what, {
     because: `a new member must not start next to the data${owners}${version ? `, version ${version}` : ''}`,
-    next: (await migrationAdvice(affected, other)).join('\n'),
+    next: await migrationAdvice(affected, other),
   })
 }
 
@@ -125,8 +129,10 @@ const dataWithoutSettings = (member: Member): Problem | undefined => {
       ? `the settings have name ${settings.name}, data-dir ${settings['data-dir']}`
       : 'the host has no settings for this data',
     state: 'it was neither changed nor started',
-    next: `if you need the data, start its etcd and run etcdctl snapshot save. Otherwise:
-mv ${directory} ${directory}.old   # on ${name}`,
+    next: [
+      'if you need the data, start its etcd and run etcdctl snapshot save. Otherwise:',
+      onHost(member, commandLine(['mv', directory, `${directory}.old`])),
+    ],
   })
 }
 
@@ -168,9 +174,11 @@ export const otherEtcdProcess = async (host: Host): Promise<Problem[]> =>
   (await otherProcesses(host))
     .filter(({ isHere }) => isHere)
     .map(({ pid, what }) =>
-      refused(`${host.name}: another etcd runs there (${what})`, {
+      refusedOn([host], `another etcd runs there (${what})`, {
         because: 'these runbooks did not set it up, and clients may depend on it',
-        next: `systemctl status ${pid}   # on ${host.name}
-Use another machine for this member, or run etcdctl snapshot save before you remove that etcd`,
+        next: [
+          'use another machine for this member, or run etcdctl snapshot save before you remove that etcd. To see its unit:',
+          onHost(host, `systemctl status ${pid}`),
+        ],
       }),
     )

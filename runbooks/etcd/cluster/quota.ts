@@ -1,3 +1,4 @@
+import type { Problems } from '../../../lib/errors/problem.ts'
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { bytes, names } from '../../../lib/util/text.ts'
@@ -58,11 +59,14 @@ export const fullDatabase = ({ members }: ClusterState): Member['status'] =>
   members.find(({ status }) => status && !fitsQuota(status.size, status.quota))?.status
 
 /** The inventory lowers the quota too far. Keeping or raising it is always allowed, also on a full cluster. */
-export const quotaTooSmall = async (state: ClusterState): Promise<Problem | undefined> => {
+export const quotaTooSmall = (state: ClusterState): Problems => {
+  const lowered = state.members.filter(member => inventoryQuota(state) < currentQuota(member))
+  return lowered.length > 0 && tooLargeFor(state, lowered)
+}
+
+const tooLargeFor = async (state: ClusterState, lowered: Member[]) => {
   const configured = state.etcd.config[KEY]
-  const wanted = quotaLimit(configured)
-  const lowered = state.members.filter(member => wanted < currentQuota(member))
-  if (!lowered.length) return
+  const wanted = inventoryQuota(state)
   const size = await largestDatabase(state)
   if (fitsQuota(size, wanted)) return
   const current = Math.max(...lowered.map(currentQuota))

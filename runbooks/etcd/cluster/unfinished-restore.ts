@@ -1,21 +1,29 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Problem, type RunbookCommand, refused, zx } from '../../../lib/errors/problem.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { ClusterState, Member } from './state.ts'
 
-/** The command that resumes a data swap on this member, such as `11-members.ts`. A damaged marker file also counts. */
-export const unfinishedRunbook = ({ restoreMarker }: Member): string | undefined => {
+/** The command that continues the work of a marker file. The file comes from a host, so it cannot name any other command. */
+export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): RunbookCommand => {
+  const [, runbook = '09-restore', without] =
+    /^(09-restore|11-members|17-adopt|19-remove)\.ts(?: --without (\w\S*))?$/.exec(again) ?? []
+  return zx(runbook, without && ['--without', without], option)
+}
+
+/** The command that resumes a data swap on this member. A damaged marker file also counts. */
+export const unfinishedRunbook = ({ restoreMarker }: Member): RunbookCommand | undefined => {
   if (restoreMarker === undefined) return
-  return /"again":"([^"]+)"/.exec(restoreMarker)?.[1] ?? '09-restore.ts'
+  const again = /"again":"([^"]+)"/.exec(restoreMarker)?.[1]
+  return resumeCommand({ again }, restoreMarker.includes('"stage":"giving-up"') && '--give-up')
 }
 
 /** Another runbook than `running` (`run.name`) was interrupted while it replaced the data of a member. */
 export const unfinishedRestore = ({ members }: ClusterState, running?: string): Problem | undefined => {
-  const runbookOf = (member: Member) => unfinishedRunbook(member)?.split('.')[0]
+  const runbookOf = (member: Member) => unfinishedRunbook(member)?.runbook
   const affected = members.filter(member => runbookOf(member) && runbookOf(member) !== running)
   const [first] = affected
   if (!first) return
   return refused(`${runbookOf(first)} is not finished on ${names(affected)}`, {
     because: 'no other runbook may start or change a member while its data is being moved or replaced',
-    next: `zx runbooks/${unfinishedRunbook(first)}   # resumes`,
+    next: ['resume it:', unfinishedRunbook(first)],
   })
 }

@@ -1,4 +1,4 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { compareVersions, minor } from '../inventory/releases.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
@@ -22,7 +22,7 @@ export const suggestedVersions = (state: ClusterState): string | undefined => {
 export const isMixed = (state: ClusterState): boolean => runningVersions(state).length > 1
 
 /** For a mixed cluster: which member runs which version, and how to finish or roll back the upgrade. */
-export const unfinishedUpgrade = (state: ClusterState): { what: string; next: string } | undefined => {
+export const unfinishedUpgrade = (state: ClusterState): { what: string; next: Advice } | undefined => {
   const [older, newer] = runningVersions(state)
   if (!older || !newer) return
   const membersOn = (version: string) => {
@@ -33,10 +33,12 @@ export const unfinishedUpgrade = (state: ClusterState): { what: string; next: st
   }
   return {
     what: `${membersOn(newer)}, ${membersOn(older)}`,
-    next: `To finish, set etcd.version to ${newer} and run:
-zx runbooks/10-upgrade.ts
-To roll back, set etcd.version to ${older} and run:
-zx runbooks/10-upgrade.ts --back`,
+    next: [
+      `To finish, set etcd.version to ${newer} and run:`,
+      zx('10-upgrade'),
+      `To roll back, set etcd.version to ${older} and run:`,
+      zx('10-upgrade', '--back'),
+    ],
   }
 }
 
@@ -64,6 +66,6 @@ export const otherMinorVersion = (state: ClusterState): Problem | undefined => {
     because: isUpgrade
       ? 'a minor upgrade needs its own checks'
       : `once all members run ${minor(running)}, an older minor version does not start with their data`,
-    next: `zx runbooks/10-upgrade.ts${isUpgrade ? '' : ' --back'}\nor set etcd.version to ${allowed} in the inventory`,
+    next: [zx('10-upgrade', !isUpgrade && '--back'), `or set etcd.version to ${allowed} in the inventory`],
   })
 }

@@ -1,4 +1,4 @@
-import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Advice, failed, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
@@ -7,7 +7,7 @@ import { type ClusterState, type Member, serving } from './state.ts'
 
 // Whether members commit writes. Metrics do not show it: a member with a hung disk still reports a leader.
 
-const STATUS = 'zx runbooks/status.ts'
+const STATUS = zx('status')
 /** Raft entries. etcd refuses requests at the same gap (`maxGapBetweenApplyAndCommitIndex`). */
 const MAX_LAG = 5000
 
@@ -32,9 +32,9 @@ export const isStalled = async (member: Member): Promise<boolean> => {
 /** The member is down, a learner, stalled or far behind. Check all members before work that pauses one member. */
 export const notServing = async (member: Member): Promise<Problem | undefined> => {
   const { name, status, cluster } = member
-  const refuse = (what: string, next: string) => refused(`${name} ${what}; this needs every member`, { next })
+  const refuse = (what: string, next: Advice) => refused(`${name} ${what}; this needs every member`, { next })
   if (!status) return refuse('does not serve', STATUS)
-  if (status.isLearner) return refuse('is a learner', 'zx runbooks/11-members.ts   # promotes it')
+  if (status.isLearner) return refuse('is a learner', ['promote it:', zx('11-members')])
   if (await isStalled(member)) return refuse('cannot commit writes', STATUS)
   const lag = Math.max(...cluster.members.map(other => other.status?.applied ?? 0)) - status.applied
   if (lag > MAX_LAG)
@@ -76,7 +76,7 @@ export const refusesWrites = async ({ name, members }: ClusterState): Promise<Pr
     return failed(`Cluster ${name} refuses writes`, {
       because: `etcd raised the alarm ${alarms.join(' and ')}`,
       state,
-      next: alarms.join() === 'NOSPACE' ? 'zx runbooks/14-maintenance.ts' : STATUS,
+      next: alarms.join() === 'NOSPACE' ? zx('14-maintenance') : STATUS,
     })
   }
   return failed(`Cannot write to cluster ${name}`, {

@@ -1,4 +1,5 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
@@ -85,9 +86,9 @@ export const waitsForUnlistedPeer = async (member: Member): Promise<boolean> =>
   Boolean(await loadedRevision(member))
 
 /** A command for the operator. Afterwards, 11-members adds the member again. */
-export const setDataAside = (host: Host, suffix: string): string => {
+export const setDataAside = (host: Host, suffix: string): Advice => {
   const data = dataDirectory(host.cluster, host)
-  return `systemctl stop etcd && mv ${data} ${data}.${suffix}   # on ${host.name}`
+  return onHost(host, `systemctl stop etcd && mv ${data} ${data}.${suffix}`)
 }
 
 const majoritySetBack = (member: Member): Problem => {
@@ -95,11 +96,13 @@ const majoritySetBack = (member: Member): Problem => {
   const revisions = `revision ${status!.revision}, but the leader has only ${leader(cluster)!.status!.revision}`
   return refused(`${name} has ${revisions}. A majority of the members was set back in time`, {
     kind: 'member-down',
-    next: `keep the data of ${name}, and discard the writes since the other members were set back:
-zx runbooks/09-restore.ts --from-survivor
-or keep the data of the leader, and discard the writes that only ${name} has:
-${setDataAside(member, 'newer')}
-zx runbooks/11-members.ts`,
+    next: [
+      `keep the data of ${name}, and discard the writes since the other members were set back:`,
+      zx('09-restore', '--from-survivor'),
+      `or keep the data of the leader, and discard the writes that only ${name} has:`,
+      setDataAside(member, 'newer'),
+      zx('11-members'),
+    ],
   })
 }
 
@@ -112,11 +115,13 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
   const details = {
     kind: 'member-down',
     next: canJoin
-      ? `zx runbooks/11-members.ts   # replaces ${name}; it gets all keys from the other members`
-      : `save the keys now, because etcd will soon exit:
-zx runbooks/08-backup.ts --now --limit ${name}
-then restore that backup. This discards later writes:
-zx runbooks/09-restore.ts --snapshot latest`,
+      ? [`replace ${name}. It gets all keys from the other members:`, zx('11-members')]
+      : [
+          'save the keys now, because etcd will soon exit:',
+          zx('08-backup', '--now', '--limit', name),
+          'then restore that backup. This discards later writes:',
+          zx('09-restore', '--snapshot', 'latest'),
+        ],
   }
   if (runsWithoutData(member))
     return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, details)
@@ -124,8 +129,10 @@ zx runbooks/09-restore.ts --snapshot latest`,
   if (await waitsForUnlistedPeer(member))
     return refused(`${name} has no leader. It waits for a member that the inventory does not list`, {
       kind: 'member-down',
-      next: `if that member exists, start it. If it was added by mistake and has never started, this keeps all keys:
-zx runbooks/09-restore.ts --from-survivor`,
+      next: [
+        'if that member exists, start it. If it was added by mistake and has never started, this keeps all keys:',
+        zx('09-restore', '--from-survivor'),
+      ],
     })
   const fault = canJoin && (await dataFault(member))
   if (fault) return refused(`${name} cannot start: it has ${fault}`, details)

@@ -1,5 +1,5 @@
-import { warning } from '../../../lib/errors/problem.ts'
-import { byHand } from '../../../lib/ssh/arguments.ts'
+import { type Advice, listOption, warning, zx } from '../../../lib/errors/problem.ts'
+import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
@@ -8,10 +8,10 @@ import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
 import { clientCaFile } from '../inventory/paths.ts'
 import type { Diagnosis, MemberDiagnosis } from './diagnose.ts'
 import { diagnose } from './diagnose.ts'
-import { type Findings, fail, onEach, showLog, unreachableHost, warn } from './finding.ts'
+import { type Findings, fail, onEach, unreachableHost, warn } from './finding.ts'
 import type { Finding } from './status/table.ts'
 
-const STATUS = 'zx runbooks/status.ts'
+const STATUS = zx('status')
 
 /** What keeps members from serving. Causes come before their effects. */
 export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
@@ -36,7 +36,7 @@ export const reportDiagnosis = async ({ cluster, report }: Run): Promise<void> =
   const state = await inspect(cluster)
   if (!state.members.some(member => member.hasData)) return
   // A removal stops members on purpose.
-  if (state.members.some(member => unfinishedRunbook(member) === '19-remove.ts')) return
+  if (state.members.some(member => unfinishedRunbook(member)?.runbook === '19-remove')) return
   const { healthy, cutLinks } = await readQuorum(state)
   if (healthy.length === state.members.length && !cutLinks.length) return
   const urgent = memberFindings(await diagnose(state)).filter(({ level }) => level === 'fail')
@@ -61,36 +61,39 @@ function* unreachableMember(
   if (!finding) return
   if (servingWithoutSsh.includes(member)) {
     const message = `${finding.message}. Its etcd still serves`
-    return yield { ...finding, message, next: `repair ssh on ${member.name}, then run:\n${STATUS}` }
+    return yield { ...finding, message, next: [`repair ssh on ${member.name}, then run:`, STATUS] }
   }
   const away = state.members.filter(({ unreachable }) => unreachable)
   const hasLostQuorum = !members.some(isServing) && members.length <= away.length
   // A member with a hung disk still reports a leader, and its database cannot be copied.
   const needsSurvivor = hasLostQuorum && survivors.length > 0 && !members.some(({ host }) => host.status)
   const ifGone = needsSurvivor
-    ? `Only if ${names(away)} can never come back (the last writes may be lost):
-zx runbooks/09-restore.ts --from-survivor --without ${away.map(({ name }) => name)}`
-    : `If it is gone for good, give ${member.name} a new machine in the inventory, and run:
-${members.some(isServing) ? 'zx runbooks/11-members.ts' : STATUS}`
-  yield { ...finding, next: `${finding.next}\n${ifGone}` }
+    ? [
+        `Only if ${names(away)} can never come back (the last writes may be lost):`,
+        zx('09-restore', '--from-survivor', listOption('--without', away)),
+      ]
+    : [
+        `If it is gone for good, give ${member.name} a new machine in the inventory, and run:`,
+        members.some(isServing) ? zx('11-members') : STATUS,
+      ]
+  yield { ...finding, next: [finding.next, ifGone] }
 }
 
 function* cutLinks({ name }: MemberDiagnosis, { state, quorum }: Diagnosis): Findings {
   const peers = cutOffFrom(name, quorum)
   if (!peers.length) return
-  yield fail(
-    'peer-disconnected',
-    `${name} is not connected to ${listed(peers)}`,
-    `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:\n${STATUS}`,
-  )
+  yield fail('peer-disconnected', `${name} is not connected to ${listed(peers)}`, [
+    `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:`,
+    STATUS,
+  ])
 }
 
 /** A restore or a replacement that was interrupted. */
 function* unfinishedRun({ host, name }: MemberDiagnosis): Findings {
-  const command = unfinishedRunbook(host)
-  if (!command) return
-  const message = `${command.replace(/\.ts.*/, '')} is not finished on ${name}. Do not change or start this member`
-  yield fail('interrupted', message, `zx runbooks/${command}`)
+  const resume = unfinishedRunbook(host)
+  if (!resume) return
+  const message = `${resume.runbook} is not finished on ${name}. Do not change or start this member`
+  yield fail('interrupted', message, resume)
 }
 
 /** Why a member does not serve, and restarts after crashes. */
@@ -102,7 +105,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     return yield fail(
       'member-down',
       `${name} does not serve yet: etcd is ${member.task}`,
-      recovery ?? 'a restart would repeat that work. This command waits for it:\nzx runbooks/04-cluster.ts',
+      recovery ?? ['a restart would repeat that work. This command waits for it:', zx('04-cluster')],
     )
   // An unfinished runbook has stopped the member on purpose, and has its own finding.
   if (unfinishedRunbook(host) && host.service.ActiveState === 'inactive') return
@@ -114,25 +117,29 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     yield fail(
       'no-leader',
       `${name} has no leader. It serves no writes and no linearizable reads`,
-      recovery ?? showLog(host),
+      recovery ?? showLog(host, 'etcd'),
     )
   else if (role === 'learner')
-    yield warn('learner', `${name} is a learner (non-voting member)`, 'zx runbooks/11-members.ts')
+    yield warn('learner', `${name} is a learner (non-voting member)`, zx('11-members'))
   else if (member.isStalled)
     yield fail(
       'stalled',
       `${name} answers, but cannot commit writes. Check its disk and its connection to the leader`,
-      `${showLog(host)}\nIf the disk has failed, give ${name} an empty disk, and run:\nzx runbooks/11-members.ts`,
+      [
+        showLog(host, 'etcd'),
+        `If the disk has failed, give ${name} an empty disk, and run:`,
+        zx('11-members'),
+      ],
     )
   else if (failsReads(member))
-    yield fail('unhealthy', `${name} answers, but a linearizable read fails`, showLog(host))
+    yield fail('unhealthy', `${name} answers, but a linearizable read fails`, showLog(host, 'etcd'))
 
   const restarts = Number(host.service.NRestarts)
   if (restarts && role !== 'down')
     yield warn(
       'restarts',
       `systemd has restarted etcd on ${name} ${count(restarts, 'time')} after a failure`,
-      byHand(host, 'journalctl -u etcd -p warning -n 20 --no-pager'),
+      onHost(host, 'journalctl -u etcd -p warning -n 20 --no-pager'),
     )
 }
 
@@ -140,13 +147,12 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
 const isWaitingForQuorum = ({ role, host }: MemberDiagnosis): boolean =>
   role === 'unknown' && !host.status && host.service.ActiveState === 'activating'
 
-const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?: string): Finding => {
-  const down = (
-    why: string,
-    next = `${showLog(host)}\nFix the cause, then start it:\nzx runbooks/04-cluster.ts`,
-  ) => fail('member-down', `${name} does not answer: ${why}`, recovery ?? next)
+const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?: Advice): Finding => {
+  const repair = [showLog(host, 'etcd'), 'Fix the cause, then start it:', zx('04-cluster')]
+  const down = (why: string, next: Advice = repair) =>
+    fail('member-down', `${name} does not answer: ${why}`, recovery ?? next)
   const { ActiveState = 'inactive', Result, NRestarts } = host.service
-  if (ActiveState === 'inactive') return down('etcd.service is not running', 'zx runbooks/04-cluster.ts')
+  if (ActiveState === 'inactive') return down('etcd.service is not running', zx('04-cluster'))
   if (ActiveState === 'failed')
     return down(loggedError ? `etcd crashed: ${loggedError}` : `etcd.service failed (${Result})`)
   if (ActiveState === 'activating') {
@@ -159,19 +165,19 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
   return down(`etcd.service is ${ActiveState}, but its client port does not respond`)
 }
 
-const whyUnknown = (member: MemberDiagnosis, recovery?: string): Finding => {
+const whyUnknown = (member: MemberDiagnosis, recovery?: Advice): Finding => {
   const { host, name, error } = member
-  const unknown = (why: string, next = recovery ?? 'zx runbooks/05-pki.ts') =>
+  const unknown = (why: string, next: Advice = recovery ?? zx('05-pki')) =>
     fail('member-unasked', `${name} runs, but ${why}`, next)
   if (!host.hasManagedUnit)
-    return unknown('it is unmanaged and cannot be queried', 'zx runbooks/00-preflight.ts --dry-run')
+    return unknown('it is unmanaged and cannot be queried', zx('00-preflight', '--dry-run'))
   // The health page is read a moment after etcdctl has run.
   if (!error)
     return unknown(
       `its client port ${host.cluster.etcd.clientPort} was closed. It may be starting`,
       recovery ?? STATUS,
     )
-  if (error.includes('no etcdctl')) return unknown(error, 'zx runbooks/01-install.ts')
+  if (error.includes('no etcdctl')) return unknown(error, zx('01-install'))
 
   // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
   const closed = error.includes('client preface') ? 'it closes the connection' : undefined
@@ -179,7 +185,7 @@ const whyUnknown = (member: MemberDiagnosis, recovery?: string): Finding => {
   if (alert && member.hasUnloadedCas)
     return unknown(
       `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,
-      `zx runbooks/05-pki.ts   # restarts ${name}`,
+      [`restart ${name} with the new CAs:`, zx('05-pki')],
     )
   if (alert) return unknown(`rejects the admin certificate: ${alert}`)
 

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { type Advice, listOption, type RunbookCommand, zx } from '../../../lib/errors/advice.ts'
 import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -77,11 +78,8 @@ const canResumeBootstrap = ({ members }: ClusterState): boolean => {
   return members.some(member => member.isBootstrapping) && !(hasStarted && lacksMarker)
 }
 
-const option = (flag: string, hosts: Host[]): string =>
-  hosts.length ? ` ${flag} ${hosts.map(({ name }) => name)}` : ''
-
 /** The commands that prepare new disks and machines for a restore. */
-const preparation = async (state: ClusterState): Promise<string[]> => {
+const preparation = async (state: ClusterState): Promise<RunbookCommand[]> => {
   const empty = state.members.filter(isEmpty)
   const neededOn = await gather({
     '01-install': empty.filter(member => !member.isInstalled),
@@ -92,10 +90,8 @@ const preparation = async (state: ClusterState): Promise<string[]> => {
       async member => tlsPhaseFor(member) !== 'plain' && !(await hasCertificates(member)),
     ),
   })
-  const limit = empty.length < state.members.length ? option('--limit', empty) : ''
-  return Object.entries(neededOn).flatMap(([name, hosts]) =>
-    hosts.length ? `zx runbooks/${name}.ts${limit}` : [],
-  )
+  const limit = empty.length < state.members.length && listOption('--limit', empty)
+  return Object.entries(neededOn).flatMap(([name, hosts]) => (hosts.length ? zx(name, limit) : []))
 }
 
 /** The value for --snapshot. `latest` does not find the backups on this machine. */
@@ -108,13 +104,13 @@ const bestBackup = async (state: ClusterState): Promise<string> => {
   return best || problem ? 'latest' : 'FILE'
 }
 
-/** The commands that recover the most data. */
-const recovery = async (state: ClusterState): Promise<string[]> => {
+/** The commands that recover the most data, except for the runbook that is `done`. */
+const recovery = async (state: ClusterState, done?: string): Promise<Advice> => {
   const { members } = state
   const intact = await hostsWhere(members, async member => member.hasWal && !(await dataFault(member)))
   const stopped = intact.filter(member => !member.hasProcess)
-  const start = `zx runbooks/04-cluster.ts${option('--limit', intact)}`
-  const replace = 'zx runbooks/11-members.ts'
+  const start = zx('04-cluster', listOption('--limit', intact))
+  const replace = zx('11-members')
   // etcd adds no member while a voting member is down.
   if (serving(state).length) return stopped.some(member => listEntry(member)) ? [start, replace] : [replace]
   if (intact.length >= quorum(members.length)) {
@@ -124,32 +120,32 @@ const recovery = async (state: ClusterState): Promise<string[]> => {
 
   const away = members.filter(member => member.unreachable)
   const hasSurvivor = (await survivorsOf(state)).length > 0
-  const source = hasSurvivor ? '--from-survivor' : `--snapshot ${await bestBackup(state)}`
-  const command = `zx runbooks/09-restore.ts ${source}${option('--without', away)}`
+  const source = hasSurvivor ? '--from-survivor' : ['--snapshot', await bestBackup(state)]
+  const words = [source, listOption('--without', away)]
   // A single runbook, such as 03 for a new disk, may work without the CA keys.
   const before = await preparation(state)
-  const restore = before.length > 1 ? [`${command} --set-up`] : [...before, command]
+  const restore =
+    before.length > 1
+      ? zx('09-restore', words, '--set-up')
+      : [before.filter(({ runbook }) => runbook !== done), zx('09-restore', words)]
   if (!away.length) return restore
   return [
     `first bring back ${names(away)}, which may have the newest data, and run:`,
-    'zx runbooks/status.ts',
+    zx('status'),
     ...(hasSurvivor || 2 * away.length < members.length
-      ? [`only if ${names(away)} can never come back:`, ...restore]
+      ? [`only if ${names(away)} can never come back:`, restore]
       : ['if a machine can never come back, put a new machine under its name in the inventory']),
   ]
 }
 
 /** Some of `members` have files that etcd cannot start with. */
-const unusableData = async (state: ClusterState, members: Member[]): Promise<Problem | undefined> => {
+const unusableData = async (state: ClusterState, members: Member[], done?: string) => {
   const faults = await onAll(members, dataFault)
   const sentences = members.flatMap(({ name }, at) =>
     faults[at] ? `${name} cannot start: it has ${faults[at]}` : [],
   )
   if (!sentences.length) return
-  return refused(sentences.join('. '), {
-    state: 'no data was changed',
-    next: (await recovery(state)).join('\n'),
-  })
+  return refused(sentences.join('. '), { state: 'no data was changed', next: await recovery(state, done) })
 }
 
 /** 19-remove has removed the cluster, and these members were not set up since then. It may have left out a minority. */
@@ -164,17 +160,17 @@ export const removedCluster = async (state: ClusterState): Promise<Problem | und
   const message = `The cluster ${state.name} was removed from ${names(members)}`
   if (left.length)
     return refused(`${message}, but not from ${names(left)}`, {
-      next: 'finish the removal. It renames the data:\nzx runbooks/19-remove.ts --skip-backup',
+      next: ['finish the removal. It renames the data:', zx('19-remove', '--skip-backup')],
     })
   return refused(message, {
     next: [
       'remove it from the inventory too. Or bring it back from the last backup.',
       'If the removal took no backup, first see “Bring it back” in docs/hosts.md.',
-      ...(await recovery(state)),
-      'zx runbooks/all.ts',
+      await recovery(state),
+      zx('all'),
       'Or start again without the old keys:',
-      'zx runbooks/all.ts --new-cluster',
-    ].join('\n'),
+      zx('all', '--new-cluster'),
+    ],
   })
 }
 
@@ -182,16 +178,17 @@ export const removedCluster = async (state: ClusterState): Promise<Problem | und
 export const lostData = async (
   state: ClusterState,
   members = state.members,
+  done?: string,
 ): Promise<Problem | undefined> => {
   const empty = members.filter(isEmpty)
-  if (!empty.length) return unusableData(state, members)
+  if (!empty.length) return unusableData(state, members, done)
   const withData = state.members.filter(member => member.hasData && !member.isBootstrapping)
   const traces = withData.length || canResumeBootstrap(state) ? [] : await tracesOf(state)
   if (!withData.length && !traces.length) return
   if (serving(state).length && state.lists.length && !empty.some(member => listEntry(member)))
     return refused(`${names(empty)} must first join the running cluster ${state.name}`, {
       state: 'no empty member was started',
-      next: 'zx runbooks/11-members.ts',
+      next: zx('11-members'),
     })
   const what = empty.every(member => member.hasData) ? 'write-ahead log' : 'data'
   const survivors = withData.filter(member => !empty.includes(member))
@@ -205,8 +202,8 @@ export const lostData = async (
       state: 'no empty member was started',
       next: [
         'if the data was only moved or its disk is not mounted, put it back. Otherwise:',
-        ...(await recovery(state)),
-      ].join('\n'),
+        await recovery(state, done),
+      ],
     },
   )
 }

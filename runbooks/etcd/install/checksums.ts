@@ -1,4 +1,5 @@
 import { usage } from '../../../lib/errors/problem.ts'
+import { command } from '../../../lib/util/quote.ts'
 import type { Architecture, ClusterSpec } from '../inventory/cluster.ts'
 
 /** The name of the official release archive, the same on every download site. */
@@ -101,8 +102,10 @@ export const expectedSha256 = ({ etcd }: Pick<ClusterSpec, 'etcd'>, architecture
   throw usage(`no sha256 is known for etcd ${etcd.version} on ${architecture}`, {
     because: 'an archive is installed only if its sum was known beforehand',
     next: [
-      `curl -fsSL https://github.com/etcd-io/etcd/releases/download/v${etcd.version}/SHA256SUMS | grep ${archive}`,
+      command(
+        `curl -fsSL https://github.com/etcd-io/etcd/releases/download/v${etcd.version}/SHA256SUMS | grep ${archive}`,
+      ),
       `then write it into the inventory under \`etcd: { sha256: { ${architecture}: … } }\``,
-    ].join('\n'),
+    ],
   })
 }

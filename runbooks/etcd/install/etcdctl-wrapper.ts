@@ -1,3 +1,7 @@
+import type { Advice } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { commandLine } from '../../../lib/util/quote.ts'
 import { clientScheme, type TlsPhase } from '../config/etcd-yaml.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import { url } from '../inventory/formats.ts'
@@ -25,3 +29,7 @@ export const wrapperValues = (cluster: ClusterSpec, member: HostSpec, phase: Tls
     usesTls: clientScheme(phase) === 'https',
   }
 }
+
+/** Advice that runs etcdctls on a member. The PATH of ssh and sudo may lack it. */
+export const etcdctlOn = (member: Host, ...words: string[]): Advice =>
+  onHost(member, commandLine([wrapperFile(member.cluster), ...words]))

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# shellcheck disable=SC2154 # $place and $name come from split
 # Installs etcd from a release archive, or from the distribution's packages.
 
+# Shown as: check that $2/etcd has the version $1
 require_version() { # VERSION DIRECTORY [HINT]
   printed=$("$2/etcd" --version 2>&1 | head -n 1) || :
   [ "$printed" = "etcd Version: $1" ] || die "$2/etcd prints '$printed', expected 'etcd Version: $1'${3-}"
@@ -14,32 +14,29 @@ print_manifest() { # DIRECTORY: the name, size, time and SHA-256 of each binary
   done
 }
 
-install_release() { # DIRECTORY VERSION ARCHITECTURE SHA256 SOURCE...: each source is a URL or an upload
-  release=$1 version=$2 architecture=$3 wanted=$4
-  shift 4
-  split "$release"
-  staging=$place/.$name.new
-  archive=$staging/archive.tar.gz
-  rm -rf "$staging"
-  mkdir -p "$staging"
-  fetched=
-  for source in "$@"; do
-    case $source in
-      http*) curl -fsSL --connect-timeout 10 --speed-limit 1000 --speed-time 30 -o "$archive" "$source" >&2 || continue ;;
-      *) cat "$SESSION/$source" >"$archive" ;;
-    esac
-    fetched=$source
-    break
-  done
-  [ "$fetched" ] || die "all downloads failed: $*
+# Shown as: create the empty directory $1
+empty_staging() { # DIRECTORY
+  rm -rf "$1"
+  mkdir -p "$1"
+}
+
+downloads_failed() { # URL...
+  die "all downloads failed: $*
 If this host has no internet access, set install.from to push, mirror or package in the inventory."
-  found=$(sha256_of "$archive")
-  [ "$found" = "$wanted" ] || {
-    rm -rf "$staging"
-    die "$fetched has sha256 $found, expected $wanted; it was not unpacked"
-  }
-  tar -xzf "$archive" -C "$staging" --no-same-owner --strip-components=1 --wildcards "etcd-v$version-linux-$architecture/etcd*"
-  rm -f "$archive"
+}
+
+# Shown as: check that $1 has the sha256 $2
+require_sha256() { # ARCHIVE SHA256 SOURCE
+  found=$(sha256_of "$1")
+  [ "$found" != "$2" ] || return 0
+  rm -rf "${1%/*}"
+  die "$3 has sha256 $found, expected $2; it was not unpacked"
+}
+
+# Shown as: check that the binaries have the version $3, and move them to $2
+put_release() { # STAGING DIRECTORY VERSION
+  staging=$1
+  rm -f "$staging/archive.tar.gz"
   for program in "$staging/etcd" "$staging/etcdctl" "$staging"/etcd*; do
     if [ ! -f "$program" ] || [ -L "$program" ]; then die "the archive has no regular file ${program##*/}"; fi
   done
@@ -47,15 +44,21 @@ If this host has no internet access, set install.from to push, mirror or package
   chmod 755 "$staging" "$staging"/etcd*
   sync "$staging"/etcd* & # runs while the binaries are hashed
   syncing=$!
-  require_version "$version" "$staging" ' (wrong architecture, or a directory mounted noexec?)'
+  require_version "$3" "$staging" ' (wrong architecture, or a directory mounted noexec?)'
   print_manifest "$staging" >"$staging/.manifest"
   sync "$staging/.manifest" "$staging"
   wait "$syncing"
-  make_directory "$release" 755 root root
+  make_directory "$2" 755 root root
   # The order matters. Runbooks that find etcd expect its tools, and the manifest marks the installation as complete.
-  mv -f "$staging"/etcd?* "$staging/etcd" "$staging/.manifest" "$release"
+  mv -f "$staging"/etcd?* "$staging/etcd" "$staging/.manifest" "$2"
   rmdir "$staging"
-  sync "$release"
+  sync "$2"
+}
+
+# Shown as: record the checksums of the binaries in $1
+put_manifest() { # PATH
+  print_manifest /usr/bin >"$1.new"
+  switch_in "$1.new" "$1"
 }
 
 # Prints `refreshed`, `manager NAME`, `installed NAME VERSION [DPKG_STATUS]` and `locked NAME`.
@@ -82,36 +85,3 @@ available_versions() { # MANAGER NAME: prints `available NAME VERSION` from the 
       sed -n 's/^\([^ ]*\)\.[a-z0-9_]* *\([0-9][^ ]*\) .*/available \1 \2/p' | sort -u -t ' ' -k 3Vr
   fi
 } 2>/dev/null
-
-# Installs packages and holds them. The manifest is written last, so the next run repeats a killed installation.
-# shellcheck disable=SC2086 # $names is a list of words
-install_packages() { # MANIFEST VERSION UNIT install|reinstall NAME=VERSION...
-  manifest=$1 version=$2 held=$3 mode=$4 names=''
-  shift 4
-  hold_unit "$held"
-  rm -f "$manifest"
-  for package in "$@"; do names="$names ${package%%=*}"; done
-  if command -v apt-get >/dev/null; then
-    [ "$mode" = install ] || set -- --reinstall "$@"
-    apt_install --allow-change-held-packages --allow-downgrades "$@"
-    apt-mark -qq hold $names >&2
-  else
-    run_dnf versionlock delete $names 2>/dev/null || : # fails without a lock, or without the plugin
-    if [ "$mode" = reinstall ]; then
-      run_dnf reinstall $names
-    else
-      for package in "$@"; do
-        shift
-        set -- "$@" "${package%%=*}-${package#*=}"
-      done
-      run_dnf install "$@" # also downgrades
-    fi
-    # Locking is a plugin, which a minimal RHEL lacks (dnf-versionlock(8)). dnf 5 has it built in.
-    run_dnf versionlock list 2>/dev/null || run_dnf install 'dnf-command(versionlock)'
-    run_dnf versionlock add $names
-  fi
-  require_version "$version" /usr/bin
-  release_unit "$held"
-  print_manifest /usr/bin >"$manifest.new"
-  switch_in "$manifest.new" "$manifest"
-}

@@ -1,5 +1,7 @@
-import { refused } from '../../../lib/errors/problem.ts'
+import { refused, zx } from '../../../lib/errors/problem.ts'
 import { directory, file } from '../../../lib/resources/files.ts'
+import { aptInstall } from '../../../lib/resources/packages.ts'
+import { whileHeld } from '../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -59,29 +61,51 @@ export const blockedPackageUnit = (): Resource[] => [
   file(guardFile, template('etcd.service.d/etcd-runbooks.conf')),
 ]
 
+const holdWithApt = (packages: Package[], reinstall: boolean) => {
+  const flags = ['--allow-change-held-packages', '--allow-downgrades', ...(reinstall ? ['--reinstall'] : [])]
+  return sh`
+    ${aptInstall([...flags, ...packages.map(({ name, wanted }) => `${name}=${wanted}`)])}
+    apt-mark hold -qq ${packages.map(({ name }) => name)} >&2`
+}
+
+/** `install` also downgrades. Locking is a plugin, which a minimal RHEL lacks (dnf-versionlock(8)). dnf 5 has it built in. */
+const holdWithDnf = (packages: Package[], reinstall: boolean) => {
+  const all = packages.map(({ name }) => name)
+  const versions = packages.map(({ name, wanted }) => `${name}-${wanted}`)
+  return sh`
+    dnf -y -q versionlock delete ${all} >/dev/null 2>&1 || :
+    dnf -y -q ${reinstall ? ['reinstall', all] : ['install', versions]} >&2
+    dnf -y -q versionlock list >/dev/null 2>&1 || dnf -y -q install 'dnf-command(versionlock)' >&2
+    dnf -y -q versionlock add ${all} >&2`
+}
+
 /** The packages of `etcd.version`, held against unattended upgrades. @throws Problem exit 5 if the host has no such version */
 export const etcdPackages: Resource = async host => {
   const { version } = host.cluster.etcd
   const manifest = manifestFile(host.cluster)
-  const { packages, isIntact, recorded } = await gather({
-    packages: readPackages(host).then(found => found.packages),
+  const { found, isIntact, recorded } = await gather({
+    found: readPackages(host),
     isIntact: matchesManifest(host, '/usr/bin', manifest),
     recorded: host.text(manifest),
   })
+  const { packages, manager } = found
   const missing = packages.find(({ wanted }) => !wanted)
   if (missing)
     throw refused(`The package lists on ${host.name} have no ${missing.name} for etcd ${version}`, {
       state: 'nothing was installed',
-      next: 'zx runbooks/01-install.ts',
+      next: zx('01-install'),
     })
 
-  const specs = packages.map(({ name, wanted }) => `${name}=${wanted}`)
+  // The manifest is written last, so the next run repeats a killed installation.
   const change = (how: string, mode = 'install') => ({
     resource: 'packages of etcd',
     how,
     script: sh`
       keep_also ${UNIT} ${BINARIES.map(program)}
-      install_packages ${manifest} ${version} ${UNIT} ${mode} ${specs}`,
+      rm -f ${manifest}
+      ${whileHeld(UNIT, (manager === 'apt' ? holdWithApt : holdWithDnf)(packages, mode === 'reinstall'))}
+      require_version ${version} /usr/bin
+      put_manifest ${manifest}`,
     restarts: true,
     timeout: 600,
   })
@@ -93,3 +117,10 @@ export const etcdPackages: Resource = async host => {
   if (!isIntact) return change('reinstall: the binaries were modified', 'reinstall')
   if (packages.some(({ isHeld }) => !isHeld)) return { ...change(`hold ${from}`), restarts: false }
 }
+
+/** Everything that `install.from: package` installs. */
+export const packagedEtcd = ({ cluster }: Host): Resource[] => [
+  directory(cluster.install.directory),
+  ...blockedPackageUnit(),
+  etcdPackages,
+]

@@ -1,20 +1,17 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { usage } from '../../../lib/errors/problem.ts'
-import { directory } from '../../../lib/resources/files.ts'
-import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { commandLine } from '../../../lib/util/quote.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { inspectMember } from '../cluster/state.ts'
 import { commandOf } from '../config/formats.ts'
 import type { Architecture, ClusterSpec } from '../inventory/cluster.ts'
-import { binary, releaseDirectory, unitFile } from '../inventory/paths.ts'
+import { binary, unitFile } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
 import { archiveName, expectedSha256 } from './checksums.ts'
-import { BINARIES, matchesManifest } from './manifest.ts'
-import { blockedPackageUnit, etcdPackages } from './packages.ts'
+import { BINARIES } from './manifest.ts'
 
 /** The architectures of etcd's releases, by the output of `uname -m`. */
 export const ARCHITECTURES: Record<string, Architecture> = {
@@ -32,32 +29,18 @@ export const binariesOf = (version: string) =>
 export const snapshotTool = (cluster: ClusterSpec): string =>
   binary(cluster, supports(cluster.etcd.version, 'etcdutl') ? 'etcdutl' : 'etcdctl')
 
-/** The binaries of `etcd.version`, from the source that `install.from` names. */
-export const etcdBinaries = ({ cluster }: Host): Resource[] => [
-  directory(cluster.install.directory),
-  ...(cluster.install.from === 'package' ? [...blockedPackageUnit(), etcdPackages] : [release]),
-]
-
-/** A release in its own directory, from an archive with a known SHA-256. */
-const release: Resource = async host => {
-  const { cluster } = host
-  const { etcd, install } = cluster
-  const target = releaseDirectory(cluster)
-  if (await matchesManifest(host, target, `${target}/.manifest`)) return
-
+/** Where a host gets the archive of `etcd.version`: from one of `urls`, or as an upload. @throws Problem exit 2 */
+export const archiveFor = async (host: Host) => {
+  const { etcd, install } = host.cluster
   const machine = (await host.output('uname -m || read_failed uname')) ?? 'x86_64'
   const architecture = ARCHITECTURES[machine] ?? (machine as Architecture)
-  const sha256 = expectedSha256(cluster, architecture)
-  const urls = [install.url, install.fallbackUrl].flatMap(site =>
-    site ? archiveUrl(site, etcd.version, architecture) : [],
-  )
-  const sources =
-    install.from === 'push' ? upload(() => readFileSync(localArchive(cluster, architecture))) : urls
+  const sites = install.from === 'push' ? [] : [install.url, install.fallbackUrl]
   return {
-    resource: `release ${target}`,
-    how: `install ${etcd.version}`,
-    script: sh`install_release ${target} ${etcd.version} ${architecture} ${sha256} ${sources}`,
-    timeout: 600,
+    name: archiveName(etcd.version, architecture),
+    sha256: expectedSha256(host.cluster, architecture),
+    urls: sites.flatMap(site => (site ? archiveUrl(site, etcd.version, architecture) : [])),
+    local: upload(() => readFileSync(localArchive(host.cluster, architecture))),
+    folder: `etcd-v${etcd.version}-linux-${architecture}`,
   }
 }
 
@@ -69,7 +52,10 @@ const localArchive = ({ etcd, install }: ClusterSpec, architecture: Architecture
   if (existsSync(path)) return path
   throw usage(`${path} is missing`, {
     because: 'with install.from: push, this machine uploads the archive to the hosts',
-    next: `download it, or set install.archives to its directory:\n${commandLine(['curl', '-fL', '--create-dirs', '-o', path, archiveUrl(install.url, etcd.version, architecture)])}`,
+    next: [
+      'download it, or set install.archives to its directory:',
+      command`curl -fL --create-dirs -o ${path} ${archiveUrl(install.url, etcd.version, architecture)}`,
+    ],
   })
 }
 

@@ -1,5 +1,5 @@
 import { isNode } from 'yaml'
-import { usage } from '../../../lib/errors/problem.ts'
+import { type Problem, usage, warning } from '../../../lib/errors/problem.ts'
 
 /** Offsets in the inventory's text. The end is exclusive. */
 type Range = [start: number, end: number]
@@ -69,8 +69,11 @@ const withPosition = ({ name, text }: Source, start: number, message: string): s
   `${name}:${position(text, start).join(':')}: ${sanitize(message)}`
 
 /** A warning with its file, line and column. */
-export const warningAt = (location: Location, message: string): string =>
-  withPosition(location.source, rangeAt(location, 'value')[0], message)
+export const warningAt = (location: Location, message: string, brief?: string): Problem =>
+  warning(withPosition(location.source, rangeAt(location, 'value')[0], message), {
+    brief: brief ?? sanitize(message),
+    kind: brief && 'brief',
+  })
 
 const WIDTH = 110
 
@@ -102,5 +105,5 @@ export const throwIfInvalid = (source: Source): void => {
       [withPosition(source, range[0], message), ...excerpt(source.text, range)].join('\n'),
     )
   if (distinct.length > MAX_ERRORS) messages.push(`… and ${distinct.length - MAX_ERRORS} more.`)
-  throw usage(messages.join('\n'), { state: 'no host was contacted', next: 'Keys: hosts.example.yaml' })
+  throw usage(messages.join('\n'), { state: 'no host was contacted', next: 'see hosts.example.yaml' })
 }

@@ -3,9 +3,9 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isAlias, isMap, isNode, isScalar, isSeq, parseDocument, type ScalarTag, type Tags } from 'yaml'
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
-import { usage } from '../../../lib/errors/problem.ts'
+import { usage, warning } from '../../../lib/errors/problem.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { quote } from '../../../lib/util/quote.ts'
+import { command, quote } from '../../../lib/util/quote.ts'
 import { reporterFor } from './checks/reporter.ts'
 import { SETTINGS_CHECKS } from './checks/settings.ts'
 import { TOPOLOGY_CHECKS } from './checks/topology.ts'
@@ -172,10 +172,9 @@ const readText = (file: string): string => {
  */
 export const load = (file: string): ClusterSpec[] => {
   const clusters = read(readText(file), file)
+  const isOpen = `${file} can be changed by other users, who could then run commands on the hosts`
   if (statSync(file).mode & 0o022)
     for (const { warnings } of clusters)
-      warnings.unshift(
-        `${file} can be changed by other users, who could then run commands on the hosts: chmod go-w ${file}`,
-      )
+      warnings.unshift(warning(isOpen, { next: command`chmod go-w ${file}` }))
   return clusters
 }

@@ -13,7 +13,7 @@ export const configFile = `${etcdDirectory}/etcd.yaml`
 export const environmentFile = '/etc/default/etcd'
 export const profileFile = '/etc/profile.d/etcd.sh'
 export const stateDirectory = '/var/lib/etcd-runbooks'
-/** Has an empty file for each package that `install_package` has added. */
+/** Has an empty file for each package that these runbooks have installed. */
 export const installedPackages = `${stateDirectory}/installed`
 
 /** Has the CA files, and one symlinked directory for each key pair, so a pair is replaced atomically. */

@@ -1,3 +1,4 @@
+import { count } from '../../../lib/util/text.ts'
 /** The newest tested release of the previous minor version: see docs/matrix.md. */
 export const DEFAULT_VERSION = '3.6.14'
 /** The newest known patch release of each minor version. */
@@ -77,7 +78,7 @@ export const supports = (version: string, what: keyof typeof SINCE): boolean =>
   isAtLeast(version, SINCE[what])
 
 /** The error for an unsupported version, or the warning for a version with known bugs. */
-export const checkVersion = (version: string): { refuse?: string; warn?: string } => {
+export const checkVersion = (version: string): { refuse?: string; warn?: string; brief?: string } => {
   const newest = withSameMinor(NEWEST, version)
   if (/^v\d/.test(version)) return { refuse: `write the version without the v: ${version.slice(1)}` }
   if (!parseVersion(version))
@@ -96,12 +97,12 @@ export const checkVersion = (version: string): { refuse?: string; warn?: string 
   const bugs = unfixed.map(({ fix, text }) => `${text} (fixed in ${fix})`)
   if (minor(version) === '3.5' && compareVersions(version, '3.5.3') < 0)
     return { refuse: `etcd ${version} can corrupt data: ${bugs[0]}: use ${newest}` }
-  const warnings = [
-    minor(version) === '3.4' &&
-      `etcd 3.4 gets no more fixes (its last release was ${newest}): plan the upgrade to 3.5`,
-    bugs.length && `etcd ${version} is below ${unfixed.at(-1)?.fix}: ${bugs.join('; ')}: use ${newest}`,
-  ].filter(Boolean)
-  return warnings.length ? { warn: warnings.join('. ') } : {}
+  const isRetired = minor(version) === '3.4'
+  if (!isRetired && !bugs.length) return {}
+  const brief = isRetired
+    ? 'etcd 3.4 gets no more fixes: plan the upgrade to 3.5'
+    : `etcd ${version} has ${count(bugs.length, 'serious bug')}: use ${newest}`
+  return { brief, warn: [brief, ...unfixed.map(({ fix, text }) => `Before ${fix}, ${text}`)].join('. ') }
 }
 
 /** The etcd version of a package: `1:3.4.23-4+b4` → `3.4.23` */

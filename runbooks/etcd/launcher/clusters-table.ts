@@ -93,7 +93,7 @@ export const sharedTerminal = (stream: Output, total: number, quiet = false) => 
       },
       sink: (event: Stamped): void => {
         // The table has no room for the position in the inventory.
-        if (event.event === 'warning') warnings.add(event.message.replace(/^\S+:\d+:\d+: /, ''))
+        if (event.event === 'warning') warnings.add(event.brief ?? event.message)
         // Findings are more specific than the final error of a status run.
         if (event.event === 'error' && !self.status) errors.push(event.message)
         if (event.event === 'step-end' && ['changed', 'would-change'].includes(event.status))

@@ -7,6 +7,7 @@ import type { Runbook } from '../../../lib/steps/run.ts'
 import { selectClusters } from '../inventory/cluster.ts'
 import { load } from '../inventory/load.ts'
 import { help, version } from './help.ts'
+import { launcher } from './launcher.ts'
 import { prepare, runOnCluster } from './run-cluster.ts'
 import { runOnClusters } from './run-clusters.ts'
 
@@ -14,6 +15,8 @@ import { runOnClusters } from './run-clusters.ts'
 export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode> => {
   // `… | head` closes the pipe. That must not end a rolling restart.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+  // An unexpected error must name its line in the runbook.
+  Error.stackTraceLimit = 50
   const info = infoOption(words)
   if (info) {
     console.log(info === 'help' ? help(runbook) : version())
@@ -29,9 +32,9 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
     await prepare(runbook, cluster, options)
     return (await runOnCluster(run, cluster)).exit
   } catch (error) {
-    const { exit, message, details } = toProblem(error)
+    const { exit, message, details } = toProblem(error, runbook.name)
     const shown = words.includes('--json') ? jsonLines(process.stdout) : terminal({ stream: process.stderr })
-    const emit = emitter([shown], options)
+    const emit = emitter([shown], { ...options, launcher })
     emit({ event: 'error', exit, message, details: { state: 'no host was contacted', ...details } })
     emit({ event: 'end', exit, changed: 0, failed: 1, hosts: 0, ms: 0, ok: 0 })
     return exit

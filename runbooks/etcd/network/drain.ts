@@ -1,4 +1,4 @@
-import { failed } from '../../../lib/errors/problem.ts'
+import { failed, zx } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { DrainedWork } from '../../../lib/steps/rolling-restart.ts'
@@ -26,15 +26,19 @@ export const readDrains = async (host: Host) => {
 const setState = (member: string, state: 'drain' | 'ready') =>
   sh`haproxy_command ${haproxySocket} ${`set server etcd/${member} state ${state}`}`
 
+const needsDrain = async (host: Host, member: string) => {
+  const { canDrain, states } = await readDrains(host)
+  const hasOther = [...states].some(([other, state]) => other !== member && state === 'UP')
+  return canDrain && hasOther && states.get(member) === 'UP'
+}
+
 /**
  * HAProxy sends new connections to other members, if it has any. Call it inside a step that changes hosts.
  * `disconnect` also closes the open connections, with their requests.
  */
 export const drain = (cluster: Cluster, { name }: Named, { disconnect = false } = {}) =>
   onAll(reachable(cluster.loadBalancers), async host => {
-    const { canDrain, states } = await readDrains(host)
-    const hasOther = [...states].some(([other, state]) => other !== name && state === 'UP')
-    if (!canDrain || !hasOther || states.get(name) !== 'UP') return
+    if (!(await needsDrain(host, name))) return
     await host.change`
       ${setState(name, 'drain')}
       ${disconnect ? sh`haproxy_command ${haproxySocket} ${`shutdown sessions server etcd/${name}`}` : []}`
@@ -47,7 +51,7 @@ export const drain = (cluster: Cluster, { name }: Named, { disconnect = false } 
 export const undrain = ({ cluster, report }: Run, { name }: Named) =>
   onAll(reachable(cluster.loadBalancers), async host => {
     const { canDrain, states } = await readDrains(host)
-    const state = states.get(name)
+    const state = cluster.isPlan() && (await needsDrain(host, name)) ? 'DRAIN' : states.get(name)
     // HAProxy shows a drained member as DOWN while its health check fails.
     if (canDrain && (state === 'DRAIN' || state === 'DOWN')) await host.change`${setState(name, 'ready')}`
     if (state === 'DOWN') await report(waitFor(cluster, () => stillDown(host, name), RISE_TIMEOUT))
@@ -55,7 +59,7 @@ export const undrain = ({ cluster, report }: Run, { name }: Named) =>
 
 const stillDown = async (host: Host, member: string) =>
   (await backends(host)).get(member) === 'DOWN' &&
-  failed(`HAProxy on ${host.name} sends no clients to ${member} yet`, { next: 'zx runbooks/status.ts' })
+  failed(`HAProxy on ${host.name} sends no clients to ${member} yet`, { next: zx('status') })
 
 /** Drains the member while `work` runs, or until it calls `endDrain`. The drain also ends after a failure. */
 export const whileDrained = async (

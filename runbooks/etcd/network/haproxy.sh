@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Queries and reloads HAProxy.
+# Queries HAProxy, and verifies its reloads.
 
 # Prints one line for each member: `etcd1 UP`. HAProxy needs two checks to notice that a member has restarted, so this
 # waits up to 3 s for a DOWN member that accepts connections.
@@ -41,11 +41,15 @@ haproxy_command() { # SOCKET COMMAND
   fi
 }
 
-# A reload is only a signal. After a failed reload the old worker still listens, so this waits for a new worker.
-reload_haproxy() { # UNIT CONFIG
+# Shown as: note the running workers of $1
+note_workers() { # UNIT
   haproxy_workers "$1" >"$SESSION/before"
   reloaded_at=$(date +%s)
-  systemctl reload-or-restart "$1" || haproxy_failed "$1"
+}
+
+# A reload is only a signal. After a failed reload the old worker still listens.
+# Shown as: wait until a new worker of $1 listens
+wait_for_new_worker() { # UNIT CONFIG
   # A rollback may restore the package's configuration, which opens no port.
   grep -qE '^[[:space:]]*bind[[:space:]]' "$2" || return 0
   tries=100

@@ -1,18 +1,10 @@
-import { failed, warning } from '../../../lib/errors/problem.ts'
+import { failed, warning, zx } from '../../../lib/errors/problem.ts'
 import { isManaged, MANAGED } from '../../../lib/resources/files.ts'
+import { showLog } from '../../../lib/ssh/arguments.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import type { Service } from '../../../lib/steps/rolling-restart.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { waitFor } from '../../../lib/steps/wait.ts'
-import {
-  haproxyConfig,
-  haproxyDropIn,
-  haproxySocket,
-  haproxyUnit,
-  keepalivedCheckScript,
-} from '../inventory/paths.ts'
-import { holdersLast } from './virtual-ip.ts'
+import { haproxyConfig, haproxySocket, haproxyUnit } from '../inventory/paths.ts'
 
 /** Whether the host has a managed haproxy.cfg. */
 export const hasHaproxy = (host: Host): Promise<boolean> => isManaged(host, haproxyConfig)
@@ -49,7 +41,7 @@ export const backendsDown = async (host: Host) => {
     failed(`HAProxy on ${host.name} does not serve the cluster`, {
       output,
       state: 'HAProxy continues to check the members',
-      next: `zx runbooks/status.ts\njournalctl -u haproxy   # on ${host.name}`,
+      next: [zx('status'), showLog(host, 'haproxy')],
     })
   if (ActiveState !== 'active') return notServing(`${haproxyUnit} does not stay up (${ActiveState})`)
   const down = [...states].filter(([, state]) => state !== 'UP')
@@ -60,15 +52,6 @@ export const backendsDown = async (host: Host) => {
     .map(([member, state]) => warning(`HAProxy on ${host.name} sees ${member} ${state.toLowerCase()}`))
 }
 
-/** How HAProxy reloads. Open connections stay with the old worker until they close. */
-export const haproxyService: Service = {
-  verb: 'Reload HAProxy on',
-  unit: haproxyUnit,
-  files: [haproxyConfig, keepalivedCheckScript, haproxyDropIn],
-  isRunning: async host => (await host.unit(haproxyUnit)).ActiveState === 'active',
-  order: holdersLast,
-  restart: () => sh`
-    reload_haproxy ${haproxyUnit} ${haproxyConfig}
-    wait_ready ${haproxyUnit}`,
-  unavailable: host => waitFor(host.cluster, () => backendsDown(host)),
-}
+/** Whether HAProxy runs, managed or not. */
+export const runsHaproxy = async (host: Host): Promise<boolean> =>
+  (await host.unit(haproxyUnit)).ActiveState === 'active'

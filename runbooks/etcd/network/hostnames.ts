@@ -11,7 +11,12 @@ export const hostname = (name: string): Resource[] => [
   async host => {
     const now = (await host.text('/proc/sys/kernel/hostname'))?.trim()
     if (now === name) return
-    return { resource: 'host name', how: `${now} -> ${name}`, script: sh`set_hostname ${name}` }
+    // hostnamectl needs a message bus. A container may have a read-only /proc/sys, and a minimal RHEL has no `hostname`.
+    return {
+      resource: 'host name',
+      how: `${now} -> ${name}`,
+      script: sh`hostname ${name} || echo ${name} >/proc/sys/kernel/hostname`,
+    }
   },
 ]
 

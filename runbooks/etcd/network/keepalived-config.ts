@@ -1,21 +1,7 @@
 import { isIPv6 } from 'node:net'
-import { file, whole } from '../../../lib/resources/files.ts'
 import { addressesOf, interfaceWith } from '../../../lib/resources/network.ts'
-import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
-import { template } from '../config/template.ts'
 import { isInNetwork } from '../inventory/formats.ts'
-import { keepalivedConfig, keepalivedDropIn } from '../inventory/paths.ts'
-
-/** keepalived's files. The cluster must have a `virtualAddress`. */
-export const keepalivedSettings = async (host: Host): Promise<Resource[]> => [
-  file(keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
-  file(keepalivedConfig, template('keepalived.conf', await keepalivedValues(host)), {
-    effective: whole,
-    checkedBy: 'keepalived_accepts',
-    from: 'keepalived',
-  }),
-]
 
 /** The interface in the virtual IP's subnet, or else `preferred`. The current place of the virtual IP does not count. */
 const interfaceFor = async (host: Host, virtualIp: string, preferred: string) => {

@@ -9,6 +9,7 @@ keepalived_accepts() { # FILE
 }
 
 # A VRRP election takes three missed advertisements of 0.5 s each.
+# Shown as: wait until the virtual IP $1 stops moving
 until_vrrp_settles() { # VIRTUAL_IP: until this host has neither gained nor lost it for 2 s
   stable=0 held=
   awaiting "the virtual IP $1 stops moving"
@@ -19,13 +20,4 @@ until_vrrp_settles() { # VIRTUAL_IP: until this host has neither gained nor lost
     pause 0.25
   done
   trap - TERM
-}
-
-# HAProxy stops first: without the address, it could not close idle connections, and their watches would hang.
-# keepalived restarts on standby. It takes the virtual IP back only if no other load balancer takes it.
-release_virtual_ip() { # HAPROXY_UNIT KEEPALIVED_UNIT
-  code=0
-  { systemctl stop "$1" && systemctl restart "$2"; } || code=$?
-  systemctl start "$1"
-  return "$code"
 }

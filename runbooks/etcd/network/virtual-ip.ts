@@ -1,7 +1,7 @@
 import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { addressesOf, interfaceWith } from '../../../lib/resources/network.ts'
-import { byHand } from '../../../lib/ssh/arguments.ts'
+import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { inspect, serving } from '../cluster/state.ts'
@@ -36,7 +36,7 @@ export const notOneHolder = async (cluster: Cluster): Promise<Problem | undefine
   const holders = await hostsWhere(reachable(loadBalancers), holdsVirtualIp)
   const advice = {
     state: 'keepalived is configured, and continues to try',
-    next: byHand(holders[0] ?? loadBalancers[0]!, 'journalctl -u keepalived -n 20 --no-pager'),
+    next: showLog(holders[0] ?? loadBalancers[0]!, 'keepalived'),
   }
   if (holders.length > 1)
     return failed(`${listed(holders.map(({ name }) => name))} hold ${address} at the same time`, {
@@ -63,7 +63,10 @@ export const virtualIpInUse = async (host: Host, virtualIp: string): Promise<Pro
   if (await interfaceWith(host, virtualIp))
     return refused(`${host.name} has ${virtualIp} as a static address`, {
       because: 'keepalived could give the same address to a second load balancer',
-      next: `remove it from the network configuration of ${host.name}. To find its interface:\n${byHand(host, `ip addr show to ${virtualIp}`)}`,
+      next: [
+        `remove it from the network configuration of ${host.name}. To find its interface:`,
+        onHost(host, `ip addr show to ${virtualIp}`),
+      ],
     })
   if (possibleHolders.length) return
 

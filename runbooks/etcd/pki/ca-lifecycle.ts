@@ -53,7 +53,7 @@ export const ensureCa = async (cluster: ClusterSpec, kind: CaKind, now: Date): P
     if (error instanceof Problem) throw error
     throw failed(`Cannot create the ${kind} CA in ${directory}`, {
       because: (error as Error).message,
-      state: 'nothing was changed on any host. The next run completes the files in the directory',
+      state: 'this step changed no host. The next run completes the files in the directory',
       next: 'make the directory writable and run this again',
     })
   }

@@ -1,9 +1,10 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { usage } from '../../../lib/errors/problem.ts'
+import { type Advice, usage, zx } from '../../../lib/errors/problem.ts'
 import { requirePrivate, textOf, unreadable } from '../../../lib/resources/local-files.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { type CertificateFacts, certificatesIn, inspectCertificate, pemOf } from './certificate.ts'
@@ -77,7 +78,7 @@ const readCertificates = (files: CaPaths): X509Certificate[] => {
   const found = attempt(() => certificatesIn(text))
   if (found?.length) return found
   throw usage(`${files.certificate} contains no readable certificate`, {
-    next: `openssl x509 -in ${files.certificate} -noout -text`,
+    next: command`openssl x509 -in ${files.certificate} -noout -text`,
   })
 }
 
@@ -89,7 +90,7 @@ export const crossSignedPath = ({ certificate }: CaPaths): string => certificate
 
 /** Loads a CA. @throws Problem exit 2 if it cannot sign at `now` */
 export const loadCa = (files: CaPaths, now: Date): Ca => {
-  const invalid = (what: string, next: string) => usage(`${files.certificate} ${what}`, { next })
+  const invalid = (what: string, next: Advice) => usage(`${files.certificate} ${what}`, { next })
   const certificates = readCertificates(files)
   const key = keyIn(readCaKey(files))
   const own = certificates.find(one => one.checkPrivateKey(key))
@@ -99,7 +100,7 @@ export const loadCa = (files: CaPaths, now: Date): Ca => {
   const fault = caFault(own, now)
   if (fault) {
     const canRotate = !files.given && facts.notAfter <= now
-    throw invalid(fault.what, canRotate ? 'zx runbooks/12-rotate-certificates.ts' : fault.next)
+    throw invalid(fault.what, canRotate ? zx('12-rotate-certificates') : fault.next)
   }
   const crossed = certificatesIn(textOf(crossSignedPath(files)) ?? '')
   const chain = pemOf(crossed.filter(one => one.checkPrivateKey(key) && new Date(one.validTo) > now))

@@ -26,6 +26,7 @@ read_trust_store() { # NAME
   [ ! -e "$TRUST_STORE_MARKER" ] || echo unfinished
 }
 
+# Shown as: write the CAs $1-* to the system trust store, and rebuild it
 update_trust_store() { # NAME CERTIFICATE...: replaces the CAs NAME-1, NAME-2 â€¦
   trusted=$1
   shift
@@ -49,6 +50,7 @@ update_trust_store() { # NAME CERTIFICATE...: replaces the CAs NAME-1, NAME-2 â€
   rm "$TRUST_STORE_MARKER"
 }
 
+# Shown as: write a certificate and its key to $1 (key: $3 $4:$5)
 put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches both files with one rename
   split "$1"
   versions=$place/.$name
@@ -87,6 +89,7 @@ close_sockets() { # PORT FILE: closes these client sockets in up to 50 batches, 
   ! client_sockets "$1" | grep -qxFf "$2"
 }
 
+# Shown as: close all client connections to port $2, with ss -K
 close_connections() { # MARKER PORT: tries twice, then writes `restart` to the marker file
   client_sockets "$2" >"$SESSION/before"
   result=closed

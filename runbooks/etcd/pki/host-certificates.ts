@@ -1,7 +1,7 @@
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import { type Attributes, difference, MANAGED } from '../../../lib/resources/files.ts'
 import { sourceTowards } from '../../../lib/resources/network.ts'
-import { group } from '../../../lib/resources/users.ts'
+import { readAccount } from '../../../lib/resources/users.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -58,10 +58,22 @@ export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<
     keyPair(pair('peer').directory, peer, { owner: ETCD_USER }),
     revocationList,
     systemTrust,
-    ...(adminGroup ? [group(adminGroup)] : []),
+    ...(adminGroup ? [systemGroup(adminGroup)] : []),
     keyPair(pair('client').directory, admin, { group: adminGroup, mode: adminGroup ? '0640' : '0600' }),
   ]
 }
+
+const systemGroup =
+  (name: string): Resource =>
+  async host => {
+    if ((await readAccount(host, name)).hasGroup) return
+    // The same script may already have created the group, together with the etcd user.
+    return {
+      resource: `group ${name}`,
+      how: 'create',
+      script: sh`groupadd --system --force ${name}\nsync /etc`,
+    }
+  }
 
 /** Where a certificate and its key come from. */
 type Source = {
@@ -173,7 +185,9 @@ export const uncoveredSourceAddress = async (host: Host): Promise<Problem | unde
   if (!leaf || host.unreachable) return
   const missing = (await sourceAddresses(host)).filter(source => !covers(leaf, san(source)))
   if (!missing.length) return
-  return refused(`${host.name}: its peer certificate ${file.shown} does not cover ${missing.join(', ')}`, {
+  const brief = `its peer certificate ${file.shown} does not cover ${missing.join(', ')}`
+  return refused(`${host.name}: ${brief}`, {
+    brief,
     because: `${host.name} connects to its peers from there, so they would refuse the certificate`,
     state: 'no certificate was changed',
     next: `reissue it with ${missing.join(' ')} added, and replace the file`,

@@ -1,6 +1,7 @@
 import { createPublicKey, type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto'
 import forge from 'node-forge'
 import { failed, usage } from '../../../lib/errors/problem.ts'
+import { command } from '../../../lib/util/quote.ts'
 import type { Ca } from './ca.ts'
 import { BACKDATED, type CertificateSpec, certificatesIn, sanValue } from './certificate.ts'
 import { algorithmOf, type KeyPair, keyIdentifier, newKey } from './keys.ts'
@@ -159,7 +160,7 @@ export const issue = async (spec: CertificateSpec, ca: Ca, now: Date): Promise<K
       {
         because: `it was signed with ${ca.files.certificate}`,
         state: 'nothing was installed',
-        next: `inspect the CA:\nopenssl x509 -in ${ca.files.certificate} -noout -text`,
+        next: ['inspect the CA:', command`openssl x509 -in ${ca.files.certificate} -noout -text`],
       },
     )
   return { certificate, key }

@@ -2,6 +2,7 @@ import { createHash, createPrivateKey, generateKeyPair, type KeyObject } from 'n
 import { promisify } from 'node:util'
 import { usage } from '../../../lib/errors/problem.ts'
 import { requirePrivate, unreadable } from '../../../lib/resources/local-files.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { fromDescriptor, type Secret, secretsIn } from '../../../lib/util/secret.ts'
 import type { ClusterSpec, KeyAlgorithm } from '../inventory/cluster.ts'
 
@@ -71,7 +72,7 @@ export const keyIn = ({ path, shown, text }: KeyFile): KeyObject => {
         })
       : usage(`${shown} contains no readable private key`, {
           because: 'a key in PKCS#8, PKCS#1 or SEC 1 form is needed, as PEM',
-          next: `openssl pkey -in ${path} -noout   # prints the error`,
+          next: ['print the error:', command`openssl pkey -in ${path} -noout`],
         })
   }
 }
@@ -110,7 +111,7 @@ export const unlock = async (
       if (given || tries === TRIES)
         throw usage(`${shown} is locked, and the passphrase is wrong`, {
           because: 'hosts need the unencrypted key. It is decrypted only in memory, and sent over ssh',
-          next: `try the passphrase:\nopenssl pkey -in ${path} -noout`,
+          next: ['try the passphrase:', command`openssl pkey -in ${path} -noout`],
         })
       const again = tries ? 'Wrong passphrase. ' : ''
       const insteadOf = 'use --pki-passphrase-fd N, or pki.passphraseFile in the inventory'

@@ -1,7 +1,8 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { Problem, usage } from '../../../lib/errors/problem.ts'
+import { Problem, usage, warning } from '../../../lib/errors/problem.ts'
 import { isPrivate } from '../../../lib/resources/local-files.ts'
+import { command } from '../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { CA_KINDS, caExists, caPaths, isCaExpired, isProvided, loadCa, readCaKey } from './ca.ts'
 import { covers, day, daysLeft, nameOf, sanValue } from './certificate.ts'
@@ -42,19 +43,23 @@ const checkSigningCas = (cluster: ClusterSpec, now: Date, allowExpired: boolean)
     const { facts } = loadCa(files, now)
     if (daysLeft(facts, now) < cluster.pki.leafDays)
       cluster.warnings.push(
-        `${files.certificate} expires on ${day(facts.notAfter)}. Its certificates expire with it, before pki.leafDays are over`,
+        warning(
+          `${files.certificate} expires on ${day(facts.notAfter)}. Its certificates expire with it, before pki.leafDays are over`,
+        ),
       )
   }
 }
 
 const combine = (problems: Problem[], directory: string): Problem => {
   if (problems.length === 1) return problems[0]!
-  const lines = problems.map(
-    ({ message, details }) =>
-      `  ${message}\n    ${details.because}\n    → ${details.next?.replaceAll('\n', '\n      ')}`,
-  )
-  return usage([`${problems.length} problems with the certificates in ${directory}:`, ...lines].join('\n'))
+  const lines = problems.map(({ message, details }, at) => `  ${at + 1}. ${message}\n     ${details.because}`)
+  const next = problems.map(({ details }, at) => [`for problem ${at + 1}:`, details.next])
+  return usage([`${problems.length} problems with the certificates in ${directory}:`, ...lines].join('\n'), {
+    next,
+  })
 }
+
+const byMessage = (problems: Problem[]) => [...new Map(problems.map(one => [one.message, one])).values()]
 
 const problemOf = ({ shown }: ProvidedFile, { what, ...details }: Fault): Problem =>
   usage(`${shown} ${what}`, details)
@@ -71,7 +76,7 @@ export const problemsWith = (provided: Provided, pairs: Pair[], now: Date): Prob
     }),
     ...files.flatMap(file => pairProblems(file, pairs, provided, now)),
   ]
-  return [...new Map(problems.map(problem => [problem.message, problem])).values()]
+  return byMessage(problems)
 }
 
 /** A binary file is usually DER or PKCS#12. Both start with an ASN.1 sequence. */
@@ -81,8 +86,12 @@ const notPem = (file: ProvidedFile): Problem => {
     what: `is not PEM${isBinary ? ' but binary' : ', or damaged'}`,
     because: 'PEM is needed: text that begins with -----BEGIN CERTIFICATE-----',
     next: isBinary
-      ? `openssl x509 -inform DER -in ${file.path} -out new.pem\nor, for a .p12 file:\nopenssl pkcs12 -in ${file.path} -nodes -out new.pem`
-      : `see what it is: head -c 80 ${file.path}; copy it again from its source`,
+      ? [
+          command`openssl x509 -inform DER -in ${file.path} -out new.pem`,
+          'or, for a .p12 file:',
+          command`openssl pkcs12 -in ${file.path} -nodes -out new.pem`,
+        ]
+      : ['copy it again from its source. To see what it is:', command`head -c 80 ${file.path}`],
   })
 }
 
@@ -143,17 +152,21 @@ const needFaults = (leaf: X509Certificate, { use, oneOf }: Need): Fault[] => {
 }
 
 /** Warns of certificates that expire within 30 days, and of keys that other users can read. */
-export const warningsFor = (pairs: Pair[], now: Date): string[] => {
+export const warningsFor = (pairs: Pair[], now: Date): Problem[] => {
   const expiring = pairs.flatMap(({ file }) => {
     const { validTo, issuer } = file.certificates[0]!
     const left = daysLeft({ notAfter: new Date(validTo) }, now)
     if (left < 0 || left >= 30) return []
-    return `${file.shown} expires on ${day(validTo)}. Get a new certificate from ${nameOf(issuer)}, replace the file, and run 05-pki again`
+    return warning(
+      `${file.shown} expires on ${day(validTo)}. Get a new certificate from ${nameOf(issuer)}, replace the file, and run 05-pki again`,
+    )
   })
   const open = pairs.flatMap(({ key }) =>
     key && !isLocked(key.text) && !isPrivate(key.path)
-      ? `${key.shown} can be read by others on this machine: chmod 600 ${key.path}`
+      ? warning(`${key.shown} can be read by others on this machine`, {
+          next: command`chmod 600 ${key.path}`,
+        })
       : [],
   )
-  return [...new Set([...expiring, ...open])]
+  return byMessage([...expiring, ...open])
 }

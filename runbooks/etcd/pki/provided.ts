@@ -5,6 +5,7 @@ import { basename, join, relative } from 'node:path'
 import { Problem, usage } from '../../../lib/errors/problem.ts'
 import { unreadable } from '../../../lib/resources/local-files.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import { CA_KINDS, type CaKind, isProvided } from './ca.ts'
@@ -96,7 +97,7 @@ const filesIn = (cluster: ClusterSpec, directory: string): ProvidedFile[] => {
       next:
         code === 'ENOENT'
           ? 'put them there, or correct pki.from'
-          : `make it readable. To see its permissions:\nls -la ${path}`,
+          : ['make it readable. To see its permissions:', command`ls -la ${path}`],
     })
   }
 }

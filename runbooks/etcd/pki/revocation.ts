@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -54,7 +54,7 @@ export const revokedButInUse = async (host: Host): Promise<Problem | undefined> 
   return refused(`${host.name} still uses the certificate ${revoked.path}`, {
     because: 'revoking it would cut off these runbooks, members, backups or load balancers',
     state: 'members still accept the certificate',
-    next: 'replace it first. If it comes from pki.from, use 05-pki. Otherwise:\nzx runbooks/12-rotate-certificates.ts',
+    next: ['replace it first: with 05-pki if it is in pki.from, or else:', zx('12-rotate-certificates')],
   })
 }
 

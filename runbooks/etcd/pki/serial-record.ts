@@ -41,13 +41,17 @@ export const readSerialRecord = async ({ members }: Cluster, leaving: Host[] = [
 }
 
 /** The step that writes the record. `local` distinguishes a machine from an earlier machine with the same name. */
-export const recordSerials = (run: Pick<Run, 'cluster' | 'members' | 'ensure'>, leaving: Host[] = []) =>
+export const recordSerials = (
+  run: Pick<Run, 'cluster' | 'members' | 'ensure' | 'options'>,
+  leaving: Host[] = [],
+) =>
   run.ensure('Record the serial numbers on every member', reachable(run.members), async host => {
     const [all, own] = await Promise.all([readSerialRecord(run.cluster, leaving), serialsOf(host)])
     const lines = all.map(
       ({ name, address, serial }) => `${name} ${address} ${serial}${own.includes(serial) ? ' local' : ''}\n`,
     )
-    return own.length
+    // A dry run has installed no certificate.
+    return own.length || (run.options.dryRun && !leaving.length)
       ? [file(certificateRecord, `${HEADER}\n${lines.sort().join('')}`, { secret: true })]
       : []
   })

@@ -1,10 +1,11 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { directory, file, whole } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
+import { names } from '../../../lib/util/text.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import { type CaKind, caPaths, isProvided, trustBundle } from './ca.ts'
@@ -82,7 +83,7 @@ export const mayRunWithOldCas = async (host: Host): Promise<boolean> =>
   (await Promise.all([hasUnverifiedChange(host, paths.UNIT), loadedCas(host)])).some(Boolean)
 
 /** A host would refuse certificates from a new CA. New and unreachable hosts pass. `next` is the advice. */
-export const casNotLoaded = async (host: Host, next?: string): Promise<Problem | undefined> => {
+export const casNotLoaded = async (host: Host, next?: Advice): Promise<Problem | undefined> => {
   if (host.unreachable) return
   const lacksCa = (await readCaFiles(host)).some(({ found, missing }) => found.length && missing.length)
   if (!lacksCa && !(host.role === 'member' && (await mayRunWithOldCas(host)))) return
@@ -93,27 +94,30 @@ export const casNotLoaded = async (host: Host, next?: string): Promise<Problem |
   })
 }
 
-/** A host trusts none of the inventory's CAs. Usually the real PKI directory is on another operator's machine. */
-export const trustsAnotherCa = async (host: Host): Promise<Problem | undefined> => {
-  const { cluster } = host
-  const unknown = (await readCaFiles(host)).find(
-    ({ found, old }) => old.length && old.length === found.length,
-  )
+/** Hosts trust none of the inventory's CAs. Usually the real PKI directory is on another operator's machine. */
+export const trustsAnotherCa = async (hosts: Host[]): Promise<Problem | undefined> => {
+  const unknownOn = async (host: Host) =>
+    (await readCaFiles(host)).find(({ found, old }) => old.length && old.length === found.length)
+  const all = await onAll(hosts, unknownOn)
+  const unknown = all.find(Boolean)
   if (!unknown) return
+  const affected = hosts.filter((_, at) => all[at]?.kind === unknown.kind)
+  const { cluster, name } = affected[0]!
   const { kind, path, wanted } = unknown
   const { given, certificate } = caPaths(cluster, kind)
   const external = readProvided(cluster)?.cas[kind]?.shown ?? (given ? certificate : undefined)
   const { directory } = cluster.pki
   return refused(
     wanted.length
-      ? `${host.name} trusts another ${kind} CA than ${external ?? `the CA in ${directory}`}`
-      : `${host.name} already trusts a ${kind} CA, but ${directory} has none`,
+      ? `${name} trusts another ${kind} CA than ${external ?? `the CA in ${directory}`}`
+      : `${name} already trusts a ${kind} CA, but ${directory} has none`,
     {
+      host: names(affected),
       because: 'members and clients would refuse certificates from another CA',
       state: 'no certificate was changed',
       next: external
-        ? `use the CA that ${host.name} trusts. To replace that CA, first make every client trust both. Then append ${path} of ${host.name} to ${external}, and run this again (docs/certificates.md, “Another CA”)`
-        : `copy the directory from the machine that set up this cluster to ${directory}\nIf no copy exists, see docs/certificates.md, “Replace lost CA keys”`,
+        ? `use the CA that the hosts trust. To replace that CA, first make every client trust both. Then append ${path} of ${name} to ${external}, and run this again (docs/certificates.md, “Another CA”)`
+        : `copy the directory from the machine that set up this cluster to ${directory}. If no copy exists, see docs/certificates.md, “Replace lost CA keys”`,
     },
   )
 }

@@ -1,4 +1,6 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
+import type { Advice } from '../../../lib/errors/problem.ts'
+import { command } from '../../../lib/util/quote.ts'
 import {
   type CertificateSpec,
   certificatesIn,
@@ -20,7 +22,7 @@ export type Fault = {
   /** Completes a sentence that starts with the certificate: `expired on 2026-09-01`. */
   what: string
   because: string
-  next: string
+  next: Advice
 }
 
 type Expectation = {
@@ -44,7 +46,7 @@ export const faultsOf = ([leaf, ...chain]: X509Certificate[], expected: Expectat
       {
         what: 'has its chain in the wrong order: the certificate of its key is not the first',
         because: 'etcd uses the first certificate, and would not start',
-        next: 'put it first, followed by its issuers in order:\ncat leaf.pem intermediate.pem',
+        next: ['put it first, followed by its issuers in order:', command('cat leaf.pem intermediate.pem')],
       },
     ]
   return [
@@ -80,7 +82,7 @@ const dateFault = (certificate: X509Certificate, now: Date, which = ''): Fault |
 const unordered: Fault = {
   what: 'has its chain in the wrong order',
   because: 'TLS needs the certificate first, followed by its issuers in order (RFC 5246, section 7.4.2)',
-  next: 'put them in that order:\ncat leaf.pem intermediate.pem',
+  next: ['put them in that order:', command('cat leaf.pem intermediate.pem')],
 }
 
 const isCa = ({ ca }: X509Certificate): boolean => ca

@@ -79,7 +79,10 @@ export const discoverySettings = ({ cluster, hasWal }: Member): Settings | undef
   )
 }
 
-/** A script that creates a token at the discovery service, and stores it in the host's bootstrap marker file. */
+/**
+ * A script that creates a token at the discovery service, and stores it in the host's bootstrap marker file.
+ * The cluster's size is registered first, so a stored token is always complete.
+ */
 export const requestToken = (host: Host): Script => {
   const { cluster } = host
   const { discoveryUrl = '', discoveryEndpoints } = cluster.etcd
@@ -92,9 +95,20 @@ export const requestToken = (host: Host): Script => {
       `--endpoints=${discoveryEndpoints}`,
       ...tls,
     ]
-    return sh`token_from_etcd_v3 ${marker} ${size} ${etcdctl}`
+    return sh`
+      discovery_token=$(random_token)
+      ${etcdctl} put "/_etcd/registry/$discovery_token/_config/size" ${size} >&2 || die 'no token from the registry'
+      mark_bootstrap ${marker} "$discovery_token"`
   }
-  return new URL(discoveryUrl).pathname.startsWith('/v2/keys/')
-    ? sh`token_from_etcd_v2 ${marker} ${size} ${discoveryUrl}`
-    : sh`token_from_service ${marker} ${size} ${discoveryUrl}`
+  if (new URL(discoveryUrl).pathname.startsWith('/v2/keys/'))
+    return sh`
+      discovery_token=${discoveryUrl}/$(random_token)
+      curl -fsS -m 20 -X PUT -d ${`value=${size}`} -o /dev/null "$discovery_token/_config/size" ||
+        die ${`${discoveryUrl} did not accept a token. It must be a /v2/keys URL of an etcd with enable-v2`}
+      mark_bootstrap ${marker} "$discovery_token"`
+  const request = `${discoveryUrl}/new?size=${size}`
+  return sh`
+    discovery_token=$(curl -fsS -m 20 ${request}) || die ${`no token from ${request}`}
+    require_token_url "$discovery_token" ${discoveryUrl}
+    mark_bootstrap ${marker} "$discovery_token"`
 }

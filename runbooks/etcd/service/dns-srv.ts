@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { isIP, isIPv6 } from 'node:net'
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Problem, paste, refused, zx } from '../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -119,10 +119,10 @@ export const wrongDnsRecords = async (members: Member[], plaintext = false): Pro
       because: remove[0] && `etcd counts each extra record as a member that is down: ${remove.join(', ')}`,
       state: 'nothing was started',
       next: [
-        ...(add.length ? ['add to the zone:', ...add] : []),
-        ...(remove.length ? ['remove the SRV records of:', ...remove] : []),
+        add.length > 0 && ['add to the zone:', add.map(paste)],
+        remove.length > 0 && ['remove the SRV records of:', remove.map(paste)],
         'then run the same command again',
-      ].join('\n'),
+      ],
     })
   }
 
@@ -134,7 +134,7 @@ export const wrongDnsRecords = async (members: Member[], plaintext = false): Pro
       return refused(`The peers would refuse ${member.name} under its DNS name`, {
         because: `its peer certificate does not cover ${hostIn(ownUrl)}`,
         state: 'nothing was started',
-        next: `add the name to \`addresses\` of ${member.name} in the inventory, then run:\nzx runbooks/05-pki.ts`,
+        next: [`add the name to \`addresses\` of ${member.name} in the inventory, then run:`, zx('05-pki')],
       })
   }
 }

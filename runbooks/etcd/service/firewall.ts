@@ -31,6 +31,7 @@ export function firewallFiles(cluster: Cluster) {
 const ROLLBACK_SECONDS = 30
 /** The change may remove the installed script, so the timer uses this copy. */
 const SCRIPT_COPY = '/run/etcd-runbooks/etcd-firewall'
+const STOP_TIMER = sh`systemctl stop etcd-firewall-rollback.timer 2>/dev/null || :`
 
 /** How the rules change: a timer rolls them back, unless etcd is healthy and new connections work. */
 export function firewallService({ cluster, agreeByName }: Run): Service {
@@ -57,14 +58,19 @@ Each host rolls back after ${ROLLBACK_SECONDS} s, unless etcd is healthy and a n
         quorumWouldBeLost(member, true, `Not changing the firewall of ${host.name}`),
       ),
     restart: async host => sh`
-      start_rollback_timer ${ROLLBACK_SECONDS} ${SCRIPT_COPY} ${upload(template('etcd-firewall.sh'))}
+      ${STOP_TIMER}
+      systemctl reset-failed etcd-firewall-rollback.service 2>/dev/null || :
+      cp "$SESSION"/${upload(template('etcd-firewall.sh'))} ${SCRIPT_COPY}
+      systemd-run --quiet --unit=etcd-firewall-rollback --on-active=${ROLLBACK_SECONDS} --timer-property=AccuracySec=100ms /bin/sh ${SCRIPT_COPY} rollback
       sh ${SCRIPT_COPY} load
       ${(await servingOn(host)).map(untilHealthy)}`,
     // No `waitFor`: a blocked port stays blocked, and the timer is running.
     unavailable: async host => (await host.testLogin()) ?? blockedPorts(host),
     rollbackTimer: {
       seconds: ROLLBACK_SECONDS,
-      cancel: sh`stop_rollback_timer ${firewallUnit} ${ROLLBACK_SECONDS}`,
+      cancel: sh`
+        ${STOP_TIMER}
+        require_not_rolled_back ${firewallUnit} ${ROLLBACK_SECONDS}`,
     },
   }
 }

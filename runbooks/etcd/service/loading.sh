@@ -29,12 +29,14 @@ check_startup() {
 }
 
 # etcd reports READY=1 once it has joined with quorum.
+# Shown as: wait until $1 has joined the cluster
 wait_joined() { # UNIT [METRICS_PORT [IDLE_SECONDS]]
   print_errors=last_etcd_errors
   [ $# = 1 ] || watch_startup "$@"
   wait_ready "$1"
 }
 
+# Shown as: wait until $1 answers its peers
 until_answering() { # UNIT METRICS_PORT: until etcd answers its peers, or has failed; it opens this port last
   watch_startup "$@"
   awaiting "$1 answers its peers"

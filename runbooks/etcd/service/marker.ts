@@ -1,3 +1,4 @@
+import type { Options } from '../../../lib/cli/options.ts'
 import { sha256 } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
@@ -22,7 +23,7 @@ export type NewCluster = {
 /** One line of JSON. The last marker stays as a record, in `restoredMarker`. */
 export type Marker = {
   format: 1
-  /** The command to run again, without `zx runbooks/`. */
+  /** The runbook that resumes the work, such as `09-restore.ts --without etcd3`. */
   again: string
   /** `stopping`: the old data may still be in place. `exchanged`: the old data is renamed. `giving-up`: rollback. */
   stage: 'stopping' | 'exchanged' | 'giving-up'
@@ -69,3 +70,6 @@ export const writeJson = (path: string, value: object): Script => {
 /** Creates or replaces the marker file. */
 export const writeMarker = (host: Host, marker: Marker): Script =>
   writeJson(restoreMarker(host.cluster, host), marker)
+
+/** The timestamp for the names that a run gives. A dry run cannot know it. */
+export const timestampFor = ({ dryRun }: Options): string => (dryRun ? '<time>' : timestampOf(new Date()))

@@ -1,10 +1,10 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { NOT_SET_UP, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { readAccount } from '../../../lib/resources/users.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Member } from '../cluster/state.ts'
 import { tlsPhaseFor } from '../cluster/state.ts'
 import { ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
-import { etcdUser } from './settings.ts'
 
 /** What a member needs before it can start, and the runbook that provides it. */
 export const missingPrerequisite = async (
@@ -14,7 +14,8 @@ export const missingPrerequisite = async (
   // With flags, 04-cluster writes the unit.
   if (style !== 'flags' && member.settingsTexts[unitFile] === undefined)
     return { what: `it has no ${UNIT} yet`, runbook: '02-unit' }
-  if (await etcdUser(member)(member)) return { what: `it has no user ${ETCD_USER} yet`, runbook: '02-unit' }
+  const { hasUser, hasGroup } = await readAccount(member, ETCD_USER)
+  if (!hasUser || !hasGroup) return { what: `it has no user ${ETCD_USER} yet`, runbook: '02-unit' }
   if (!member.isInstalled) return { what: `etcd ${version} is not installed on it`, runbook: '01-install' }
 }
 
@@ -23,9 +24,10 @@ export const notReady = async (member: Member): Promise<Problem | undefined> => 
   const missing = !member.isActive && (await missingPrerequisite(member))
   if (!missing) return
   return refused(`${member.name} is not ready to start etcd`, {
+    kind: NOT_SET_UP,
     because: missing.what,
     state: 'nothing was started',
-    next: `zx runbooks/${missing.runbook}.ts\nor run all runbooks in order:\nzx runbooks/all.ts`,
+    next: [zx(missing.runbook), 'or run all runbooks in order:', zx('all')],
   })
 }
 
@@ -37,12 +39,13 @@ export const missingCertificates = async (
   const secure = reachable(members).filter(member => tlsPhaseFor(member, plaintext) !== 'plain')
   if (plaintext && secure[0])
     return refused(`${secure[0].name} already uses TLS, and --plaintext cannot turn it off`, {
-      next: 'zx runbooks/04-cluster.ts',
+      next: zx('04-cluster'),
     })
   const [first] = await hostsWhere(secure, async member => !(await hasCertificates(member)))
   if (!first) return
   return refused(`${first.name} has no certificates yet`, {
+    kind: NOT_SET_UP,
     because: 'the cluster uses TLS',
-    next: 'issue them, then run the same command again:\nzx runbooks/05-pki.ts',
+    next: ['issue them, then run the same command again:', zx('05-pki')],
   })
 }

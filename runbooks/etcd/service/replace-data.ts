@@ -5,16 +5,26 @@ import { type Marker, writeMarker } from './marker.ts'
 
 // Scripts that 09-restore and 11-members share, in the order of their use.
 
+export const PAUSE_BACKUPS = sh`systemctl stop etcd-backup.timer etcd-backup.service 2>/dev/null || :`
+export const RESUME_BACKUPS = sh`if systemctl is-enabled --quiet etcd-backup.timer 2>/dev/null; then systemctl start etcd-backup.timer; fi`
+
 /** Writes the marker file and pauses the backups. etcd keeps running, but a reboot does not start it. */
 export const disableMember = (host: Host, marker: Marker): Script => sh`
   ${writeMarker(host, marker)}
-  disable_unit ${paths.UNIT}
-  pause_backups ${paths.backupTimer} ${paths.backupService}`
+  systemctl disable etcd.service
+  flush_links
+  ${PAUSE_BACKUPS}`
 
 /** Stops etcd, by force after `grace` seconds. Then waits until its ports and its database are closed. */
 export const stopMember = (host: Host, grace = 15): Script => {
   const { clientPort, peerPort } = host.cluster.etcd
-  return sh`stop_member ${paths.UNIT} ${paths.dataDirectory(host.cluster, host)} ${grace} ${clientPort} ${peerPort}`
+  // A leader can wait for ever to transfer leadership to a dead machine. A kill loses no acknowledged write.
+  return sh`
+    if ! timeout ${grace} systemctl stop etcd.service; then
+      systemctl kill -s KILL etcd.service || :
+      systemctl stop etcd.service
+    fi
+    wait_closed ${paths.dataDirectory(host.cluster, host)} ${clientPort} ${peerPort}`
 }
 
 /** The write-ahead log if it has its own directory, then the data directory. */
@@ -32,7 +42,7 @@ export const renameData = (host: Host, timestamp: string): Script =>
 
 /** Undoes `disableMember`. The marker file stays under another name, as a record. */
 export const enableMember = (host: Host): Script => sh`
-  enable_unit ${paths.UNIT}
-  reload_units
-  resume_backups ${paths.backupTimer}
+  systemctl enable etcd.service
+  flush_links
+  ${RESUME_BACKUPS}
   switch_in ${paths.restoreMarker(host.cluster, host)} ${paths.restoredMarker(host.cluster, host)}`

@@ -1,4 +1,4 @@
-import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Details, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -12,7 +12,7 @@ import { readableCertificates } from '../pki/certificate.ts'
 import { isIntact } from '../pki/host-certificates.ts'
 import { faultsOf } from '../pki/validity.ts'
 
-const STATUS = 'zx runbooks/status.ts'
+const STATUS = zx('status')
 
 /** The cluster needs this member, or the member would not start again. */
 export const cannotRestart = (member: Member, allowDowntime = false): Promise<Problem | undefined> => {
@@ -60,7 +60,7 @@ export const quorumWouldBeLost = async (
   const otherwise = stalled.length ? STATUS : 'accept the interruption: --allow-downtime'
   return refused(`${doing}: ${causes.filter(Boolean).join(', and ')}.`, {
     state: `${member.name} is unchanged`,
-    next: down[0] ? `bring ${down[0].name} back first. To see why it is down:\n${STATUS}` : otherwise,
+    next: down[0] ? [`bring ${down[0].name} back first. To see why it is down:`, STATUS] : otherwise,
   })
 }
 
@@ -95,16 +95,14 @@ const missingBinary = (member: Member) => {
   const { etcd, install } = member.cluster
   // A package is installed as a part of the restart.
   if (member.isInstalled || install.from === 'package') return
-  return notRestarting(member, `etcd ${etcd.version} is not installed on it`, {
-    next: 'zx runbooks/01-install.ts',
-  })
+  return notRestarting(member, `etcd ${etcd.version} is not installed on it`, { next: zx('01-install') })
 }
 
 const missingRevocationList = async (member: Member) => {
   if (!member.settings?.['client-crl-file'] || (await member.file(revokedFile))) return
   return notRestarting(member, 'its list of revoked certificates is missing', {
     because: 'without this list, etcd refuses all clients',
-    next: 'zx runbooks/13-client-access.ts',
+    next: zx('13-client-access'),
   })
 }
 
@@ -126,8 +124,11 @@ const unusablePair = async (host: Host, name: 'server' | 'peer', now: Date) => {
     `its ${name} certificate ${fault?.what ?? 'or key was changed after the installation'}`,
     {
       because: fault?.because ?? 'etcd does not start if a certificate and its key do not match',
-      next: `zx runbooks/05-pki.ts   # reissues the certificate
-If 05-pki printed this error, first run it without the new CA in the inventory`,
+      next: [
+        'reissue the certificate:',
+        zx('05-pki'),
+        'If 05-pki printed this error, first run it without the new CA in the inventory',
+      ],
     },
   )
 }

@@ -1,8 +1,9 @@
+import type { Advice } from '../../../lib/errors/problem.ts'
 import type { Growth } from '../../../lib/ssh/growth.ts'
 import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
-import { RESTORE, type Source } from '../backup/catalog.ts'
+import { LIST_BACKUPS, type Source } from '../backup/catalog.ts'
 import { fetchFromRepository } from '../backup/restic/copies.ts'
 import { uploadSnapshot } from '../backup/upload.ts'
 import { tooLittleSpace } from '../cluster/disk-space.ts'
@@ -13,7 +14,7 @@ import { backupDirectory, scratchDirectory } from '../inventory/paths.ts'
 
 // Runs a snapshot as a cluster of one member that only root on its host can reach. See scratch-etcd.sh.
 
-const CHOOSE_ANOTHER = `fix the cause, or choose another backup:\n${RESTORE} list`
+const CHOOSE_ANOTHER = ['fix the cause, or choose another backup:', LIST_BACKUPS]
 
 /** Options for the steps and commands of a scratch etcd. They also run in a dry run. */
 export const scratchWork = (cluster: Cluster) => ({
@@ -24,14 +25,32 @@ export const scratchWork = (cluster: Cluster) => ({
 })
 
 /** Runs a script inside a step, and returns its milliseconds. `next` is the advice if it fails. */
-export const timed = async (host: Host, script: Script, next: string, growth?: Growth): Promise<number> => {
+export const timed = async (host: Host, script: Script, next: Advice, growth?: Growth): Promise<number> => {
   const started = performance.now()
   await host.change({ ...scratchWork(host.cluster), next, growth })`${script}`
   return performance.now() - started
 }
 
+/** systemd removes the scratch etcd when this session ends, so also after an error or a kill. A power cut leaves its files. */
+const createScratch = (directory: string) => sh`
+  retry 30 'another run may still use the scratch etcd on this host' \\
+    systemd-run --quiet --collect --unit=etcd-scratch-cleanup \\
+    -p ${`ExecStopPost=/bin/sh -c "systemctl stop etcd-scratch; rm -rf ${directory}"`} \\
+    tail -f -s 0.2 --pid="\${SESSION##*.}" /dev/null
+  rm -rf ${directory}
+  install -d -m 710 -g etcd ${directory}`
+
+/** A script that returns when the binary `etcd` serves the data in `directory`. */
+export const startScratch = (directory: string, etcd: string): Script => sh`
+  systemd-run --quiet --collect --unit=etcd-scratch --uid=etcd --nice=10 \\
+    -p Type=notify -p TimeoutStartSec=infinity -p TimeoutStopSec=10 -p LimitCORE=0 \\
+    -p PrivateNetwork=yes -p "ExecStartPre=$(isolation_check)" -p NoNewPrivileges=yes \\
+    -p ProtectSystem=strict -p ReadWritePaths=${directory}/data \\
+    -p OOMScoreAdjust=1000 -p "MemoryMax=$(half_of_free_memory)" \\
+    ${etcd} --data-dir=${directory}/data --logger=zap --quota-backend-bytes=-1 $(scratch_listen_flags) || scratch_failed`
+
 /** Starts a scratch etcd on the member that has the backup, or else on a follower. It ends with the run at the latest. */
-export const startScratchEtcd = async (run: Run, snapshot: Source, next = CHOOSE_ANOTHER) => {
+export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice = CHOOSE_ANOTHER) => {
   const { cluster, check, change, emit } = run
   const follower = serving(await inspect(cluster)).find(({ status }) => !status?.isLeader)
   const host: Host = snapshot.member ?? follower ?? reachable(cluster.members)[0]!
@@ -51,11 +70,15 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next = CHOOSE
     'Start a scratch etcd with the snapshot',
     [host],
     async () => {
-      await host.change(scratchWork(cluster))`create_scratch ${directory}`
+      await host.change(scratchWork(cluster))`${createScratch(directory)}`
       if (!snapshot.member) await uploadSnapshot(host, snapshot, emit, directory)
-      ms.restore = await timed(host, sh`restore_scratch ${directory} ${etcdutl} ${file}`, next, growth)
+      const restore = sh`
+        ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
+        chown -R etcd:etcd ${directory}/data
+        rm -f ${directory}/*.db`
+      ms.restore = await timed(host, restore, next, growth)
       const start = sh`
-        start_scratch ${directory} ${path}
+        ${startScratch(directory, path)}
         scratch_etcdctl alarm disarm
         record_scratch_revision ${directory}`
       ms.start = await timed(host, start, next)

@@ -1,4 +1,4 @@
-import { allProblems, refused } from '../../../lib/errors/problem.ts'
+import { allProblems, NO_CHANGE, refused } from '../../../lib/errors/problem.ts'
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
@@ -33,7 +33,7 @@ export const checkCapacity = async (
   ])
   // A survivor stops before its snapshot exists.
   const isLate = run.options.own.has('from-survivor') && !snapshot.survivors
-  const state = isLate ? 'no data was replaced. The survivors may be stopped' : 'nothing was changed'
+  const state = isLate ? 'no data was replaced. The survivors may be stopped' : NO_CHANGE
   await run.check(
     'Check that the snapshot fits the quota and the disks',
     problems.map(({ message, details }) => refused(message, { ...details, state })),

@@ -1,4 +1,4 @@
-import { failed, firstFailure, refused } from '../../../lib/errors/problem.ts'
+import { failed, firstFailure, NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -6,6 +6,7 @@ import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
 import { otherEtcdData } from '../../etcd/cluster/other-etcd.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
+import { resumeCommand } from '../../etcd/cluster/unfinished-restore.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeout.ts'
@@ -43,32 +44,27 @@ const cannotStart = async (member: Member) => {
   if (missing && !(program && missing.runbook === '01-install'))
     return refused(`${member.name} is not ready for a restore`, {
       because: missing.what,
-      next: `for a new machine, run the same command with --set-up. Otherwise run:\n  zx runbooks/${missing.runbook}.ts`,
+      next: ['for a new machine, run the same command with --set-up. Otherwise run:', zx(missing.runbook)],
     })
   if (!program)
-    return refused(`The unit on ${member.name} starts ${path}, which does not exist`, {
-      next: 'zx runbooks/02-unit.ts',
-    })
+    return refused(`The unit on ${member.name} starts ${path}, which does not exist`, { next: zx('02-unit') })
 }
 
 /** An interrupted restore resumes only with its own snapshot, and with a majority of its members. */
-export const cannotResume = (
-  run: RestoreRun,
-  { stage, again, newCluster }: RestoreMarker,
-  snapshot?: Snapshot,
-) => {
+export const cannotResume = (run: RestoreRun, marker: RestoreMarker, snapshot?: Snapshot) => {
+  const { stage, newCluster } = marker
   if (stage === 'giving-up')
     return refused('A restore was given up, and its rollback is not finished', {
-      next: `zx runbooks/${again}`,
+      next: resumeCommand(marker, '--give-up'),
     })
   if (snapshot && !wantsLatest(run.options) && snapshot.sha256 !== newCluster.sha256)
     return refused('The restore of another snapshot is not finished', {
-      next: `finish that restore first:\n  zx runbooks/${again}\nor give it up:\n  zx runbooks/${again} --give-up`,
+      next: ['finish it first:', resumeCommand(marker), 'or give it up:', resumeCommand(marker, '--give-up')],
     })
   const [present, all] = [membersIn(run, newCluster).length, peersOf(newCluster).size]
   if (present < quorum(all))
     return refused(`${present} of the ${all} restored members are not a majority`, {
-      next: `make ${run.options.own.list('without').join(', ')} reachable, then:\n  zx runbooks/${again}`,
+      next: [`make ${run.options.own.list('without').join(', ')} reachable, then:`, resumeCommand(marker)],
     })
 }
 
@@ -76,8 +72,11 @@ export const cannotResume = (
 export const cannotCopy = (run: RestoreRun, members: Host[], { sha256 }: NewCluster, snapshot?: Snapshot) => {
   if (members.length && snapshot?.sha256 !== sha256)
     return failed(`The snapshot is missing on ${names(members)}`, {
-      state: 'nothing was changed',
-      next: `name the snapshot whose last 32 bytes are ${sha256}:\n  zx runbooks/${restoreCommand(run, ['--snapshot', 'FILE'])}`,
+      state: NO_CHANGE,
+      next: [
+        `name the snapshot whose last 32 bytes are ${sha256}:`,
+        restoreCommand(run, ['--snapshot', 'FILE']),
+      ],
     })
 }
 
@@ -118,7 +117,7 @@ export const differentKeys = async (run: RestoreRun, { newCluster, again }: Rest
         output: answers.join('').trim(),
         state:
           'the members keep running. Their marker files stay, so other runbooks refuse to change the cluster',
-        next: `stop the clients, then resume the restore:\n  zx runbooks/${again}`,
+        next: ['stop the clients, then resume the restore:', resumeCommand({ again })],
       })
   }
   // A follower may not have applied that revision yet.

@@ -1,17 +1,18 @@
 import { join } from 'node:path'
-import { failed, notice, refused, usage } from '../../../lib/errors/problem.ts'
+import { failed, NO_CHANGE, notice, refused, usage } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import {
   type Backup,
+  CHOOSE_BACKUP,
   currentContent,
   describeContent,
   highestFirst,
+  LIST_BACKUPS,
   localBackups,
   memberBackups,
   otherPlaces,
   pickLatest,
-  RESTORE,
   type Source,
   sourceOf,
 } from '../../etcd/backup/catalog.ts'
@@ -64,7 +65,8 @@ export async function fetchPinned({ cluster, options, emit }: RestoreRun, member
   await member.change(slow(cluster))`
     pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
     ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
-  const checkCopy = suspectCopy(member, manifest, `choose another backup:\n  ${RESTORE} list`)
+  if (cluster.isPlan()) return
+  const checkCopy = suspectCopy(member, manifest, CHOOSE_BACKUP)
   await fetchBackup(member, manifest, emit, snapshotCopy(member, manifest)).catch(checkCopy)
 }
 
@@ -87,8 +89,8 @@ export async function findSnapshot({ cluster, options }: RestoreRun): Promise<So
   if (copy) return sourceOf(cluster, copy)
   if (problem) throw problem
   throw failed(`There is no backup ${name} on a reachable member or in ${otherPlaces(cluster)}`, {
-    state: 'nothing was changed',
-    next: `${RESTORE} list`,
+    state: NO_CHANGE,
+    next: LIST_BACKUPS,
   })
 }
 
@@ -121,11 +123,11 @@ export const noSnapshot = async ({ cluster, options }: RestoreRun) =>
   wantsLatest(options)
     ? ((await copiesElsewhere(cluster)).problem ??
       failed('No reachable member has a good backup', {
-        state: 'nothing was changed',
-        next: `Look where backup.copy puts the backups, or list the backups on this machine:\n${RESTORE} list`,
+        state: NO_CHANGE,
+        next: ['Look where backup.copy puts the backups, or list the backups on this machine:', LIST_BACKUPS],
       }))
     : usage('No snapshot was named, and there is no restore to resume', {
-        state: 'nothing was changed',
+        state: NO_CHANGE,
         next: 'add --snapshot FILE, --snapshot latest or --from-survivor. --help explains them',
       })
 
@@ -156,9 +158,11 @@ async function alreadyRestored(run: RestoreRun, snapshot?: Snapshot) {
     because: now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers',
     state: 'nothing was restored',
     next: name
-      ? `To discard all later writes and restore the snapshot again:
-zx runbooks/${restoreCommand(run, ['--snapshot', name], snapshot)} --again`
-      : `${RESTORE} list`,
+      ? [
+          'To discard all later writes and restore the snapshot again:',
+          restoreCommand(run, ['--snapshot', name, '--again'], snapshot),
+        ]
+      : LIST_BACKUPS,
   })
 }
 
@@ -168,7 +172,11 @@ const doubtAboutLatest = async (run: RestoreRun, latest: Manifest) => {
   const refuse = (message: string, other: Manifest) =>
     refused(message, {
       because: `${latest.file} has ${describeContent(latest)}. ${other.file} has ${describeContent(other)}`,
-      next: `Compare the backups, then restore one by its name:\n${RESTORE} list\nzx runbooks/${restoreCommand(run, ['--snapshot', other.file])}`,
+      next: [
+        'Compare the backups, then restore one by its name:',
+        LIST_BACKUPS,
+        restoreCommand(run, ['--snapshot', other.file]),
+      ],
     })
   const local = localBackups(cluster)
   const copies = (await copiesElsewhere(cluster)).copies.map(({ manifest }) => manifest)

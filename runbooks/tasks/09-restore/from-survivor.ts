@@ -1,15 +1,17 @@
 import { join } from 'node:path'
-import { failed, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { failed, listOption, NO_CHANGE, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { recheck } from '../../../lib/steps/wait.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
+  LIST_BACKUPS,
   localBackups,
   memberBackups,
   pickLatest,
-  RESTORE,
   type Source,
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
@@ -23,6 +25,7 @@ import { isAheadOfLeader, lastDataFault, survivorsOf, waitsForUnlistedPeer } fro
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { timestampOf } from '../../etcd/service/marker.ts'
+import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { fetchPinned } from './choose-snapshot.ts'
 import type { RestoreRun } from './options.ts'
@@ -50,22 +53,26 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   // One check for all survivors, because the first stop changes its result.
   let lastCheck: Promise<unknown> | undefined
   const save = async (host: Host) => {
-    lastCheck ??= stopIf(quorumNotLost(run))
+    lastCheck ??= recheck(cluster, () => quorumNotLost(run))
     await lastCheck
     const data = dataDirectory(cluster, host)
     const { etcdutl } = await installedEtcd(host)
     const onFailure = {
       state: `the data of ${host.name} is kept. The survivors may be stopped`,
-      next: `fix the cause, then run the same command again. If the database is corrupt, leave it out first:
-  mv -T ${data}/member ${data}/member.corrupt   # on ${host.name}`,
+      next: [
+        'fix the cause, then run the same command again. If the database is corrupt, leave it out first:',
+        onHost(host, `mv -T ${data}/member ${data}/member.corrupt`),
+      ],
     }
     const growth = {
       total: (await host.file(`${data}/member/snap/db`))?.size,
       files: { copy: `${staging(host)}/survivor.db` },
     }
     await host.change({ ...slow(cluster), ...onFailure, growth })`
-      replay_wal ${UNIT} ${cluster.etcd.metricsPort}
-      stop_member ${UNIT} ${data} 15
+      systemctl reset-failed etcd.service 2>/dev/null || :
+      systemctl start etcd.service --no-block
+      wait_for_replay etcd.service ${cluster.etcd.metricsPort}
+      ${stopMember(host)}
       save_survivor ${data} ${staging(host)} ${etcdutl}`
   }
   await change('Stop the survivors and copy their databases', unsaved, save, slow(cluster))
@@ -85,9 +92,8 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   const fetch = async () => {
     fetched = await fetchBackup(member, manifest, run.emit, `${staging(member)}/survivor.db`)
   }
-  await change(
+  await run.changeLocally(
     `Fetch the data of ${member.name}, revision ${manifest.revision}`,
-    [member],
     fetch,
     slow(cluster),
   )
@@ -156,7 +162,7 @@ async function quorumNotLost(run: RestoreRun) {
   if (withLeader.length)
     return refused('The cluster still has quorum', {
       because: `etcd reports a leader on ${names(withLeader)}`,
-      next: 'find the cause:\n  zx runbooks/status.ts\nor add a member that was left out:\n  zx runbooks/11-members.ts',
+      next: ['find the cause:', zx('status'), 'or add a member that was left out:', zx('11-members')],
     })
   const { survivors, unsaved } = await findSurvivors(run)
   const intact = await hostsWhere(
@@ -167,12 +173,12 @@ async function quorumNotLost(run: RestoreRun) {
   if (unsaved.length && intact.length >= quorum(members.length))
     return refused(`${names(intact)} still have their data, and together they are a majority`, {
       because: 'a majority has every acknowledged write, but a single member may not',
-      next: `start these members:\n  zx runbooks/04-cluster.ts --limit ${intact.map(({ name }) => name)}`,
+      next: ['start these members:', zx('04-cluster', listOption('--limit', intact))],
     })
   if (!survivors.length)
     return failed('No reachable member has any usable data', {
-      state: 'nothing was changed',
-      next: `choose a backup:\n  ${RESTORE} list`,
+      state: NO_CHANGE,
+      next: ['choose a backup:', LIST_BACKUPS],
     })
 }
 

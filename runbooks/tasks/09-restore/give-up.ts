@@ -1,17 +1,14 @@
-import { refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { clearFailedStart } from '../../../lib/resources/systemd.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { recheck } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import { inspect, inspectMember, quorum } from '../../etcd/cluster/state.ts'
-import {
-  backupTimer,
-  dataDirectory,
-  restoreMarker,
-  UNIT,
-  walFilesDirectory,
-} from '../../etcd/inventory/paths.ts'
+import { resumeCommand } from '../../etcd/cluster/unfinished-restore.ts'
+import { dataDirectory, restoreMarker, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { markerOf, writeMarker } from '../../etcd/service/marker.ts'
-import { dataPaths, oldDataPath, stopMember } from '../../etcd/service/replace-data.ts'
+import { dataPaths, oldDataPath, RESUME_BACKUPS, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy } from '../../etcd/service/restart.ts'
 import type { RestoreRun } from './options.ts'
 import { interruptedRestore, notYet, peersOf, type RestoreMarker } from './progress.ts'
@@ -20,13 +17,13 @@ import { QUICK, stagedPath, stagedPaths, staging } from './staging.ts'
 /** --give-up: rolls back an unfinished restore, and starts the members with their previous data. */
 export async function giveUp(run: RestoreRun): Promise<void> {
   const marker = await interruptedRestore(run.cluster)
-  if (marker) await rollBack(run, withoutGiveUp(marker))
+  if (marker) await rollBack(run, marker)
 
   const { members } = await inspect(run.cluster)
   const withData = members.filter(member => member.hasData)
   const empty = reachable(members).filter(member => !member.hasData)
   const state = 'the restore is given up and the previous data is back. Another snapshot can be restored'
-  const next = 'zx runbooks/status.ts'
+  const next = zx('status')
   if (withData.length >= quorum(members.length)) {
     const options = { timeout: run.cluster.etcd.dataTimeoutSeconds, state, next }
     const load = (host: Host) => host.change(options)`until_answering ${UNIT} ${run.cluster.etcd.metricsPort}`
@@ -43,11 +40,10 @@ export async function giveUp(run: RestoreRun): Promise<void> {
 
 async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: RestoreMarker) {
   const { newCluster, timestamp } = marker
-  const again = `${marker.again} --give-up`
   const options = {
     ...QUICK,
     state: 'the previous data and the restored data are both kept',
-    next: `zx runbooks/${again}`,
+    next: resumeCommand(marker, '--give-up'),
   }
   const members = reachable(cluster.members).filter(({ name }) => peersOf(newCluster).has(name))
   const marked = await hostsWhere(members, stageOf)
@@ -55,7 +51,7 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
   await check('Check that the restore can be given up', cannotGiveUp(members, marker))
   await agree(`The data from before the restore comes back on ${names(marked)}. Give up the restore?`)
   // The restored cluster can start while a question is open. So each step checks again, until the data has moved.
-  const stopIfWritten = () => stopIf(cannotGiveUp(members, marker))
+  const stopIfWritten = () => recheck(cluster, () => cannotGiveUp(members, marker))
 
   const restored = await hostsWhere(
     marked,
@@ -64,7 +60,8 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
   const stop = async (host: Host) => {
     await stopIfWritten()
     await host.change(options)`
-      disable_unit ${UNIT}
+      systemctl disable etcd.service
+      flush_links
       ${stopMember(host)}`
   }
   await change('Stop the members that have the restored data', restored, stop, QUICK)
@@ -72,7 +69,7 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
   // No data moves before every member has the decision. So an interrupted rollback never resumes as a restore.
   const record = async (host: Host) => {
     await stopIfWritten()
-    await host.change(options)`${writeMarker(host, { ...marker, stage: 'giving-up', again })}`
+    await host.change(options)`${writeMarker(host, { ...marker, stage: 'giving-up' })}`
   }
   await change('Record that the restore is given up', marked, record, QUICK)
 
@@ -85,12 +82,19 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
   await change(`Keep the restored data as *.given-up-${timestamp}`, members, undo, QUICK)
 
   // No wait for quorum: the previous cluster may be broken, and the marker files must not block another restore.
-  const start = (host: Host) =>
-    host.change(options)`start_previous ${UNIT} ${dataAndWal(host)} ${cluster.etcd.metricsPort}`
+  // A member without data stays disabled, because it would bootstrap a new cluster.
+  const start = (host: Host) => host.change(options)`
+    if has_data ${dataAndWal(host)}; then
+      systemctl enable etcd.service
+      flush_links
+      ${clearFailedStart(UNIT)}
+      systemctl start etcd.service --no-block
+      wait_briefly_for_port ${cluster.etcd.metricsPort}
+    fi`
   for (const host of marked) await change(`Start ${host.name} with the previous data`, [host], start, QUICK)
 
   const finish = (host: Host) => host.change(options)`
-    resume_backups ${backupTimer}
+    ${RESUME_BACKUPS}
     remove_file ${restoreMarker(cluster, host)}`
   await change('Resume the backups and remove the marker files', marked, finish, QUICK)
 }
@@ -108,7 +112,7 @@ export async function cancelGiveUp(
   const members = reachable(cluster.members).filter(({ name }) => peers.has(name))
   if ((await mayHaveWritten(members)).length < quorum(peers.size)) return marker
 
-  const resumed: RestoreMarker = { ...withoutGiveUp(marker), stage: 'exchanged' }
+  const resumed: RestoreMarker = { ...marker, stage: 'exchanged' }
   const cancel = async (host: Host) => {
     for (const path of dataPaths(host)) {
       const givenUp = givenUpPath(path, marker.timestamp)
@@ -131,11 +135,6 @@ export async function cancelGiveUp(
   )
   return resumed
 }
-
-const withoutGiveUp = (marker: RestoreMarker) => ({
-  ...marker,
-  again: marker.again.replace(' --give-up', ''),
-})
 
 const givenUpPath = (path: string, timestamp: string) => `${path}.given-up-${timestamp}`
 
@@ -166,8 +165,10 @@ async function cannotGiveUp(members: Host[], { newCluster, again }: RestoreMarke
   if (missing.length)
     return refused(`The restore cannot be given up without ${missing.join(', ')}`, {
       because: 'a member that keeps its marker file would resume the restore later',
-      next: `if a machine is gone for good, follow docs/restore.md, “By hand”. Otherwise make it reachable, then:
-  zx runbooks/${again} --give-up`,
+      next: [
+        'if a machine is gone for good, follow docs/restore.md, “By hand”. Otherwise make it reachable, then:',
+        resumeCommand({ again }, '--give-up'),
+      ],
     })
   // etcd acknowledges a write only after a majority has it in the write-ahead log.
   const majorityWrote = (await mayHaveWritten(members)).length >= quorum(members.length)
@@ -176,7 +177,9 @@ async function cannotGiveUp(members: Host[], { newCluster, again }: RestoreMarke
     return refused('The restore cannot be given up: the restored cluster may have acknowledged writes', {
       because: 'a majority may have run with the restored data, and the previous data lacks those writes',
       state: 'the restored data and the previous data are unchanged',
-      next: `finish the restore. If that keeps failing, see docs/restore.md, “Give up a restore”.
-  zx runbooks/${again}`,
+      next: [
+        'finish the restore. If that keeps failing, see docs/restore.md, “Give up a restore”.',
+        resumeCommand({ again }),
+      ],
     })
 }

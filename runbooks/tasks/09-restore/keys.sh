@@ -45,6 +45,7 @@ compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES
     END { for (at = 1; at <= count; at++) if (!(keys[at] in saved)) print keys[at] >>"new" }' cluster backup
 }
 
+# Shown as: compare the keys of the scratch etcd in $1 with the cluster
 compare_keys() { # DIRECTORY URL START END PAGE_SIZE MAX_OPERATIONS MAX_BYTES
   cd "$1" || return
   mkdir batches
@@ -68,11 +69,11 @@ list_keys() { # LIST LIMIT: prints the number of keys, then the first keys
 }
 
 # Writes the keys only if no client has changed them since the comparison. Sets $result to written, conflicts or oversized.
-commit_batch() { # FILE ETCDCTL...
+commit_batch() { # FILE TXN_COMMAND...
   awk -F '\t' '{ print "mod(" $1 ") = \"" $2 "\"" } END { print "" }' "$1" >transaction
   awk -F '\t' '{ print "put -- " $1 " " $3 } END { print "\n" }' "$1" >>transaction
   shift
-  case $("$@" txn <transaction 2>errors) in
+  case $("$@" <transaction 2>errors) in
     SUCCESS*) result=written ;;
     FAILURE*) result=conflicts ;;
     *)
@@ -83,11 +84,11 @@ commit_batch() { # FILE ETCDCTL...
   esac
 }
 
-write_keys() { # DIRECTORY URL
+for_each_batch() { # DIRECTORY TXN_COMMAND...: passes each transaction of the comparison to the command
   cd "$1" || return
-  set -- etcdctl_at "$2"
+  shift
   # Without this flag, etcdctl sends at most 2 MiB. It exists since 3.6.
-  if "$@" txn --help | grep -q -e --max-request-bytes; then set -- "$@" --max-request-bytes=1000000000; fi
+  if "$@" --help | grep -q -e --max-request-bytes; then set -- "$@" --max-request-bytes=1000000000; fi
   batches=0 total=$(find batches -type f | wc -l)
   for batch in batches/*; do
     echo "transaction $((batches += 1)) of $total"

@@ -1,8 +1,16 @@
-import { failed, notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { type Advice, zx } from '../../../lib/errors/advice.ts'
+import { failed, NO_CHANGE, notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { recheck } from '../../../lib/steps/wait.ts'
 import { bytes, count, linesOf } from '../../../lib/util/text.ts'
-import { localBackups, memberBackups, RESTORE, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
+import {
+  LIST_BACKUPS,
+  localBackups,
+  memberBackups,
+  type Source,
+  utcMinute,
+} from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { copiesElsewhere } from '../../etcd/backup/restic/copies.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
@@ -50,7 +58,7 @@ export async function restoreKeys(run: RestoreRun, prefix: string) {
     [deleted, changed, leased, unchanged].every(({ total }) => !total) &&
       failed(`The backup has no keys under ${prefix}`, {
         because: 'the prefix is wrong, or the keys did not exist when the backup was saved',
-        state: 'nothing was changed',
+        state: NO_CHANGE,
         next,
       }),
   )
@@ -128,15 +136,18 @@ async function writeKeys(
 
   // After the next scheduled backup, `latest` lacks the keys that are still missing.
   const name = snapshotPath(options) ?? snapshot.manifest!.file
-  const again = `zx runbooks/${restoreCommand(run, ['--snapshot', name], snapshot)}`
-  const onFailure = { state: 'some keys may be restored', next: `restore the other keys:\n${again}` }
+  const again = restoreCommand(run, ['--snapshot', name], snapshot)
+  const onFailure = { state: 'some keys may be restored', next: ['restore the other keys:', again] }
   await change(
     `Restore ${count(total, 'key')}`,
     [host],
     async () => {
-      await stopIf(tooLarge())
+      await recheck(cluster, tooLarge)
       const { url } = await endpointFor(scratch)
-      await host.change({ ...slow(cluster), ...onFailure })`write_keys ${directory} ${url}`
+      await host.change({
+        ...slow(cluster),
+        ...onFailure,
+      })`for_each_batch ${directory} etcdctl --endpoints=${url} txn`
     },
     slow(cluster),
   )
@@ -185,16 +196,16 @@ async function earlierBackup(run: RestoreRun, { member, manifest, modified }: So
         ? revision < manifest.revision
         : new Date(at) < new Date(manifest?.at ?? modified),
     )
-  if (!earlier) return `if keys are missing, look for another backup:\n${RESTORE} list`
-  return `if keys are missing, try the earlier backup of ${utcMinute(earlier.at)}:
-zx runbooks/${restoreCommand(run, ['--snapshot', earlier.file])}`
+  if (!earlier) return ['if keys are missing, look for another backup:', LIST_BACKUPS]
+  return [
+    `if keys are missing, try the earlier backup of ${utcMinute(earlier.at)}:`,
+    restoreCommand(run, ['--snapshot', earlier.file]),
+  ]
 }
 
 function cannotWrite(state: ClusterState) {
   if (serving(state).length) return refusesWrites(state)
-  return refused('No member is serving, and --keys writes to a running cluster', {
-    next: 'zx runbooks/status.ts',
-  })
+  return refused('No member is serving, and --keys writes to a running cluster', { next: zx('status') })
 }
 
 function noRoom(state: ClusterState, size: number) {
@@ -207,12 +218,12 @@ function noRoom(state: ClusterState, size: number) {
     `The keys are too large for the quota: the database would use ${bytes(afterwards)} of ${bytes(quota)}`,
     {
       because: 'one member at its quota stops all writes (NOSPACE)',
-      next: `${raiseQuota(afterwards)}, and apply it:\nzx runbooks/all.ts\nthen restore the keys`,
+      next: [`${raiseQuota(afterwards)}, and apply it:`, zx('all'), 'then restore the keys'],
     },
   )
 }
 
-async function unwrittenKeys(scratch: ScratchEtcd, planned: number, again: string) {
+async function unwrittenKeys(scratch: ScratchEtcd, planned: number, again: Advice) {
   const [conflicts, oversized] = await Promise.all([
     listKeys(scratch, 'conflicts'),
     listKeys(scratch, 'oversized'),
@@ -222,7 +233,7 @@ async function unwrittenKeys(scratch: ScratchEtcd, planned: number, again: strin
     return failed(`Skipped ${count(conflicts.total, 'key')} that clients changed after the comparison`, {
       output: conflicts.keys.join('\n'),
       state,
-      next: `to overwrite those changes too, stop the clients and run:\n${again}`,
+      next: ['to overwrite those changes too, stop the clients and run:', again],
     })
   if (!oversized.total) return
   const { requestBytes } = await endpointFor(scratch)
@@ -231,6 +242,11 @@ async function unwrittenKeys(scratch: ScratchEtcd, planned: number, again: strin
     because:
       'a transaction is slightly larger than the original write. Before etcd 3.6, etcdctl also sends at most 2 MiB',
     state,
-    next: `set max-request-bytes: ${requestBytes + 65536} or more under etcd.config, and apply it:\nzx runbooks/all.ts\nthen restore the other keys:\n${again}`,
+    next: [
+      `set max-request-bytes: ${requestBytes + 65536} or more under etcd.config, and apply it:`,
+      zx('all'),
+      'then restore the other keys:',
+      again,
+    ],
   })
 }

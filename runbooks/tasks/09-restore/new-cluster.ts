@@ -3,7 +3,7 @@ import { revisionOf } from '../../etcd/backup/catalog.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { inspectMembers, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
-import { type NewCluster, timestampOf } from '../../etcd/service/marker.ts'
+import { type NewCluster, timestampFor } from '../../etcd/service/marker.ts'
 import type { RestoreRun } from './options.ts'
 import { includedMembers, restoreCommand, wantsLatest } from './options.ts'
 import { lastRestore, membersIn, peersOf, type RestoreMarker } from './progress.ts'
@@ -33,7 +33,7 @@ export const planNewCluster = async (run: RestoreRun, { sha256 }: Snapshot): Pro
     .map(prepared => prepared?.newCluster)
     .find(plan => plan?.sha256 === sha256 && plan.initialCluster === initialCluster && plan.bump >= bump)
   return (
-    earlier ?? { sha256, token: `${cluster.etcd.token}-${timestampOf(new Date())}`, initialCluster, bump }
+    earlier ?? { sha256, token: `${cluster.etcd.token}-${timestampFor(run.options)}`, initialCluster, bump }
   )
 }
 
@@ -74,9 +74,9 @@ export const markerFor = async (
   const bump = (await canBumpRevision(includedMembers(run))) ? newCluster.bump : 0
   return {
     format: 1,
-    again: restoreCommand(run),
+    again: ['09-restore.ts', ...restoreCommand(run).args].join(' '),
     stage: 'stopping',
-    timestamp: timestampOf(new Date()),
+    timestamp: timestampFor(run.options),
     newCluster,
     revision: saved === undefined ? undefined : saved + bump,
     replacedClusterId: wantsLatest(run.options) ? snapshot.manifest?.clusterId : undefined,

@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs'
 import type { Options } from '../../../lib/cli/options.ts'
-import { usage } from '../../../lib/errors/problem.ts'
+import { listOption, usage, zx } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
-import { commandLine } from '../../../lib/util/quote.ts'
 import { names } from '../../../lib/util/text.ts'
 import { isBackupName } from '../../etcd/backup/manifest.ts'
 import { requireSameCluster, type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
@@ -43,20 +42,16 @@ export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
   return isBackupName(value) && !existsSync(value) ? undefined : value
 }
 
-/** `09-restore.ts WORDS…` for advice. It adds --foreign if the snapshot needs it, and this run's --keys, --rehearse and --without. */
-export const restoreCommand = (
-  { cluster, options }: RestoreRun,
-  words: string[] = [],
-  snapshot?: Snapshot,
-): string =>
-  commandLine([
-    '09-restore.ts',
-    ...(options.own.has('keys') ? ['--keys', options.own.get('keys')!] : []),
-    ...(options.own.has('rehearse') ? ['--rehearse'] : []),
-    ...words,
-    ...(snapshot && snapshot.manifest?.cluster !== cluster.name ? ['--foreign'] : []),
-    ...(options.own.list('without').length ? ['--without', options.own.list('without').join()] : []),
-  ])
+/** 09-restore with these words. It adds --foreign if the snapshot needs it, and this run's --keys, --rehearse and --without. */
+export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[] = [], snapshot?: Snapshot) =>
+  zx(
+    '09-restore',
+    options.own.has('keys') && ['--keys', options.own.get('keys')],
+    options.own.has('rehearse') && '--rehearse',
+    words,
+    snapshot && snapshot.manifest?.cluster !== cluster.name && '--foreign',
+    listOption('--without', options.own.list('without')),
+  )
 
 /** A run can have only one option of each list. */
 const EXCLUSIVE: Own[][] = [
@@ -72,9 +67,7 @@ export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster
   for (const exclusive of EXCLUSIVE) {
     const [first, second] = exclusive.filter(name => options.own.has(name))
     if (second)
-      throw usage(`--${first} cannot be combined with --${second}`, {
-        next: 'zx runbooks/09-restore.ts --help',
-      })
+      throw usage(`--${first} cannot be combined with --${second}`, { next: zx('09-restore', '--help') })
   }
 
   const without = options.own.list('without')

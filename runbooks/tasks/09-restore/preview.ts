@@ -1,5 +1,5 @@
-import { notice, warning } from '../../../lib/errors/problem.ts'
-import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { notice, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
@@ -16,7 +16,7 @@ import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { restoreDemotes } from '../../etcd/clients/patroni.ts'
-import { inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
 import { snapshotRevision } from './new-cluster.ts'
 import type { RestoreRun } from './options.ts'
@@ -27,7 +27,8 @@ import { canBumpRevision, oldestVersionOn } from './version.ts'
 // What the operator reads about a restore. Nothing here changes a host.
 
 /** --snapshot list: shows all backups on the members, on this machine and in restic, the newest first. */
-export async function listBackups({ cluster, report, table }: RestoreRun, latest?: Backup): Promise<void> {
+export async function listBackups({ cluster, report, table, suggest }: RestoreRun, latest?: Backup) {
+  suggest([])
   const copies = [
     ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
     ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
@@ -61,6 +62,9 @@ export async function listBackups({ cluster, report, table }: RestoreRun, latest
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
   table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
   await report(unreachable, unlistedCopies(cluster))
+  const isNew = reachable((await inspect(cluster)).members).some(member => !member.hasManagedUnit)
+  const restore = (...words: string[]) => zx('09-restore', '--snapshot', 'NAME', words)
+  suggest(isNew ? restore('--set-up') : [restore('--keys', 'PREFIX'), restore()])
 }
 
 async function compare(run: RestoreRun, snapshot: Snapshot) {

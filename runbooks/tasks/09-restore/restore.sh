@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # A staging directory holds only copies, so it may be deleted. A member's own data is only renamed.
 
+# Shown as: check the sha256 of the snapshot in $1, and delete a damaged copy
 discard_if_damaged() { # STAGING SHA256: fails if the copy was damaged. The next run then starts without it
   copy=$1/$2.db
   [ "$(trailer_of "$copy") $(head -c -32 "$copy" | sha256sum)" != "$2 $2  -" ] || return 0
@@ -8,6 +9,7 @@ discard_if_damaged() { # STAGING SHA256: fails if the copy was damaged. The next
   die 'the checksum of the snapshot does not match on this host. Check the disk'
 }
 
+# Shown as: keep a link to the backup $1 in $2
 pin_backup() { # FILE STAGING SHA256: a hard link keeps the backup when the timer removes FILE
   [ ! -e "$2/$3.db" ] || return 0
   [ -e "$1" ] || die "$1 no longer exists. Newer backups have replaced it"
@@ -23,12 +25,14 @@ chosen_backup() { # STAGING: the manifest that an interrupted run has chosen. Th
   [ "$(find "$1" -mmin -60)" ] && cat "$1/chosen"
 }
 
+# Shown as: remove the remains of an earlier try from $1
 clear_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]: etcdutl refuses the remains of an earlier try
   rm -f "$1/prepared"
   rm -rf "$2" "$2.tmp" ${3:+"$3" "$3.tmp"}
 }
 
 # Records two facts for --give-up: an inode identifies a directory after a rename, and the hash shows if etcd has written.
+# Shown as: record the state of the restored data in $1
 seal_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]
   staging=$1
   shift
@@ -38,6 +42,7 @@ seal_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]
   sync -f "$@"
 }
 
+# Shown as: rename $2 to $3, then $1 to $2
 exchange_data() { # STAGED PATH OLD_DATA UNIT STAGING: renames PATH to OLD_DATA, then STAGED to PATH. Can be repeated
   case $(systemctl show -p ActiveState --value "$4") in
     inactive | failed) ;;
@@ -53,6 +58,7 @@ exchange_data() { # STAGED PATH OLD_DATA UNIT STAGING: renames PATH to OLD_DATA,
   [ -e "$3" ] || is_restored "$5/${1##*/}.inode" "$2" || die "$1 is missing, and $2 still holds the old data. Give up the restore"
 }
 
+# Shown as: remove $1, which holds only copies
 remove_staging() { # STAGING
   [ -e "$1" ] || return 0
   [ ! -e "$1/data" ] || die "$1/data was not moved into place"
@@ -76,6 +82,7 @@ restored_wal() { # STAGING DATA WAL: prints nothing unless the restored data is 
   if [ "$(wal_hash "$3")" = "$(cat "$1/wal.sha256")" ]; then echo untouched; else echo written; fi
 }
 
+# Shown as: rename the restored data to $5, and $4 back to $3
 undo_exchange() { # STAGING STAGED PATH OLD_DATA GIVEN_UP: works from any point of an exchange, and can be repeated
   if [ -e "$4" ] || is_restored "$1/${2##*/}.inode" "$3"; then
     ! data_in_use "$3" || die "$3 is in use"
@@ -88,25 +95,22 @@ undo_exchange() { # STAGING STAGED PATH OLD_DATA GIVEN_UP: works from any point 
   rename_data "$2" "$5"
 }
 
-start_previous() { # UNIT DATA WAL PORT: a member without data stays disabled, because it would bootstrap a new cluster
-  if [ ! -d "$2/member" ] || [ ! -d "$3" ]; then return 0; fi
-  enable_unit "$1"
-  reload_units
-  start_unit "$1"
-  # Members that start at the same moment wait for each other's hash check. Broken data may never open the port.
+has_data() { # DATA WAL
+  [ -d "$1/member" ] && [ -d "$2" ]
+}
+
+# Members that start at the same moment wait for each other's hash check. Broken data may never open the port.
+wait_briefly_for_port() { # PORT
   for _ in $(seq 50); do
-    if listening "$4"; then break; fi
+    if listening "$1"; then break; fi
     pause 0.1
   done
 }
 
 # --from-survivor
 
-replay_wal() { # UNIT METRICS_PORT: runs etcd until it has applied all committed entries. That needs no quorum
-  case $(systemctl show -p ActiveState --value "$1") in
-    active | activating) ;;
-    *) start_unit "$1" ;;
-  esac
+# Shown as: wait until $1 has applied its write-ahead log
+wait_for_replay() { # UNIT METRICS_PORT: until etcd has applied all committed entries. That needs no quorum
   unit=$1 port=$2 tries=0 applied=''
   watch_startup "$unit" "$port"
   awaiting "$unit has applied its write-ahead log"
@@ -126,6 +130,7 @@ replay_wal() { # UNIT METRICS_PORT: runs etcd until it has applied all committed
   echo 'etcd did not start with this data, so the database is copied as it is'
 }
 
+# Shown as: copy the database of $1 to $2, as a snapshot
 save_survivor() { # DATA STAGING ETCDUTL: a snapshot is the database file followed by its SHA-256
   copy=$2/survivor.db
   (umask 077 && mkdir -p "$2")

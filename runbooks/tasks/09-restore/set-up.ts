@@ -3,13 +3,13 @@ import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition } from '../../../lib/steps/run.ts'
 import install from '../../01-install.ts'
 import unit from '../../02-unit.ts'
-import datadir from '../../03-datadir.ts'
+import datadir, { dataDirectories } from '../../03-datadir.ts'
 import pki from '../../05-pki.ts'
-import { inspect, inspectMember, tlsPhaseFor } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
 import { etcdDirectory } from '../../etcd/inventory/paths.ts'
-import { dataDirectories, settingsFiles } from '../../etcd/service/settings.ts'
+import { settingsFiles } from '../../etcd/service/settings.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { findSnapshot } from './choose-snapshot.ts'
 import type { RestoreRun } from './options.ts'
@@ -40,7 +40,8 @@ export async function writeMissingSettings({ ensure }: RestoreRun, members: Host
       ...settingsFiles(member, tlsPhaseFor(member)),
     ]
   }
-  await ensure('Write the settings on new machines', members, missingSettings, { required: true })
+  const withoutSettings = (await inspectMembers(members)).filter(member => !member.tlsPhase)
+  await ensure('Write the settings on new machines', withoutSettings, missingSettings, { required: true })
 }
 
 /** These runbooks are not in `includes`, because a restore without --set-up must work without the CA keys. */

@@ -1,3 +1,4 @@
+import type { Advice } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
@@ -41,7 +42,7 @@ export const preparedOn = async (host: Host) => {
  * @throws Problem exit 1 with the advice `next` if the copy was damaged, or else the same error
  */
 export const suspectCopy =
-  (host: Host, { sha256 }: { sha256: string }, next: string) =>
+  (host: Host, { sha256 }: { sha256: string }, next: Advice) =>
   async (error: unknown): Promise<never> => {
     await host.change({
       ...dataTimeout(host.cluster),

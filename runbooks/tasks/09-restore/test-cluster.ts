@@ -1,4 +1,4 @@
-import { warning } from '../../../lib/errors/problem.ts'
+import { warning, zx } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { fullDatabase } from '../../etcd/cluster/quota.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
@@ -12,15 +12,12 @@ import { QUICK } from './staging.ts'
 /** Tests that the restored cluster accepts a write, and that all members have the same keys. */
 export async function testNewCluster(run: RestoreRun, members: Host[], marker: RestoreMarker) {
   const { cluster, options, change, check } = run
-  if (options.dryRun) return
 
   // A snapshot contains the old alarms. CORRUPT is no longer true, because all members start with the same data.
   // NOSPACE is still true only if clients have filled the database, or if a resumed run had a lower quota.
   const state = await inspect(cluster)
-  if (fullDatabase(state) && (await isFull(state)))
-    await run.report(
-      warning('Clients cannot write: the database is full', { next: 'zx runbooks/14-maintenance.ts' }),
-    )
+  if (!options.dryRun && fullDatabase(state) && (await isFull(state)))
+    await run.report(warning('Clients cannot write: the database is full', { next: zx('14-maintenance') }))
   else {
     await change(
       'Disarm the old alarms',
@@ -30,5 +27,5 @@ export async function testNewCluster(run: RestoreRun, members: Host[], marker: R
     )
     await smokeTest(run)
   }
-  await check('Check that all members have the same keys', differentKeys(run, marker))
+  if (!options.dryRun) await check('Check that all members have the same keys', differentKeys(run, marker))
 }

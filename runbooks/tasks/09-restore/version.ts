@@ -1,4 +1,5 @@
-import { refused } from '../../../lib/errors/problem.ts'
+import { type Advice, listOption, refused, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
@@ -18,21 +19,24 @@ export const canBumpRevision = async (members: Host[]): Promise<boolean> =>
   supports(await oldestVersionOn(members), 'bumpRevision')
 
 /** The commands that bring the members from one minor version to another. */
-const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Promise<string> => {
+const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Promise<Advice> => {
   const members = includedMembers(run)
-  const limit = run.options.own.list('without').length ? ` --limit ${members.map(({ name }) => name)}` : ''
+  const limit = run.options.own.list('without').length > 0 && listOption('--limit', members)
   if (!serving(await inspect(run.cluster)).length)
-    return `stop etcd on ${names(members)}:
-  systemctl stop etcd
-set etcd.version to ${to} in the inventory, then:
-  zx runbooks/01-install.ts${limit}
-  zx runbooks/02-unit.ts${limit}`
+    return [
+      'stop etcd:',
+      members.map(member => onHost(member, 'systemctl stop etcd')),
+      `set etcd.version to ${to} in the inventory, then:`,
+      ['01-install', '02-unit'].map(runbook => zx(runbook, limit)),
+    ]
 
   const distance = minorNumber(to) - minorNumber(from)
   const next = Math.abs(distance) > 1 ? newestOf(`3.${minorNumber(from) + Math.sign(distance)}`) : to
-  const upgrade = `set etcd.version to ${next} in the inventory, then:
-  zx runbooks/10-upgrade.ts${distance < 0 ? ' --back' : ''}`
-  return next === to ? upgrade : `${upgrade}\n${await howToChangeVersion(run, next, to)}`
+  const upgrade = [
+    `set etcd.version to ${next} in the inventory, then:`,
+    zx('10-upgrade', distance < 0 && '--back'),
+  ]
+  return [upgrade, next !== to && (await howToChangeVersion(run, next, to))]
 }
 
 /**
@@ -57,9 +61,11 @@ export const versionMismatch = async (run: RestoreRun, snapshot: Snapshot) => {
     return refused(`${path} was saved by etcd ${saved}, but ${names(hosts)} would start it with ${version}`, {
       because,
       state: 'no data was replaced',
-      next: `${await howToChangeVersion(run, version, target)}
-restore the snapshot:
-  zx runbooks/${restoreCommand(run, words, snapshot)}`,
+      next: [
+        await howToChangeVersion(run, version, target),
+        'restore the snapshot:',
+        restoreCommand(run, words, snapshot),
+      ],
     })
   }
 

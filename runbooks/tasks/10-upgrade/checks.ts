@@ -1,6 +1,8 @@
-import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { type ClusterState, type Member, serving } from '../../etcd/cluster/state.ts'
 import { runningVersions } from '../../etcd/cluster/versions.ts'
 import { dataDirectory, revokedFile } from '../../etcd/inventory/paths.ts'
@@ -20,9 +22,7 @@ export const unsupportedVersionChange = (state: ClusterState, back: boolean): Pr
   const wanted = state.etcd.version
   const oldest = oldestVersion(state)
   if (!oldest)
-    return refused('No member is serving, and an upgrade needs all members', {
-      next: 'zx runbooks/status.ts',
-    })
+    return refused('No member is serving, and an upgrade needs all members', { next: zx('status') })
   const running = runningVersions(state)
   const [older = oldest, newer = older] = running
 
@@ -30,7 +30,7 @@ export const unsupportedVersionChange = (state: ClusterState, back: boolean): Pr
     if (back) return unsupportedDowngrade(older, newer, wanted)
     return refused(`etcd.version is ${wanted}, which is older than the running etcd ${newer}`, {
       because: 'a downgrade needs --back',
-      next: `zx runbooks/10-upgrade.ts --back\nor set etcd.version to ${newer}`,
+      next: [zx('10-upgrade', '--back'), `or set etcd.version to ${newer}`],
     })
   }
   if (!back || minor(wanted) === minor(older)) return unsupportedUpgrade(oldest, wanted)
@@ -53,7 +53,11 @@ const unsupportedUpgrade = (running: string, wanted: string): Problem | undefine
   if (minor(wanted) === minor(running) || !needed || compareVersions(running, needed) >= 0) return
   return refused(`etcd ${running} is too old for an upgrade to ${minor(wanted)}`, {
     because: `${minor(wanted)} may not start with the data of a release before ${needed}`,
-    next: `set etcd.version to ${newestOf(minor(running))}, and run:\nzx runbooks/all.ts\nthen upgrade to ${wanted}`,
+    next: [
+      `set etcd.version to ${newestOf(minor(running))}, and run:`,
+      zx('all'),
+      `then upgrade to ${wanted}`,
+    ],
   })
 }
 
@@ -85,13 +89,20 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
   if (settings['enable-v2'] === 'true')
     return refused(`${name} serves the v2 API, which etcd 3.6 no longer has`, {
       because: 'etcd 3.6 does not start with v2 requests in its write-ahead log',
-      next: `set etcd.version to ${status.version}, remove enable-v2 from etcd.config, and run:\nzx runbooks/all.ts\nthen upgrade`,
+      next: [
+        `set etcd.version to ${status.version}, remove enable-v2 from etcd.config, and run:`,
+        zx('all'),
+        'then upgrade',
+      ],
     })
   const crl = settings['peer-crl-file']
   if (crl && crl !== revokedFile && (await member.text(crl))?.startsWith('-----BEGIN'))
     return refused(`etcd 3.6 cannot read the revocation list ${crl} on ${name}, and would reject all peers`, {
       because: 'the list is in PEM format, and etcd 3.6 reads only DER',
-      next: `openssl crl -in ${crl} -outform DER -out ${crl}.der && mv ${crl}.der ${crl}   # on ${name}`,
+      next: onHost(
+        member,
+        command`openssl crl -in ${crl} -outform DER -out ${crl}.der && mv ${crl}.der ${crl}`.command,
+      ),
     })
 }
 
@@ -103,9 +114,11 @@ export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
   if (key)
     return refused(`${name} has keys in its v2 store, such as ${key}`, {
       because: 'etcd 3.6 does not start with v2 keys',
-      next: `a restore keeps all v3 keys and discards all v2 keys. Stop all clients, set etcd.version to ${status.version}, and run:
-zx runbooks/08-backup.ts --now
-zx runbooks/09-restore.ts --snapshot NAME   # the backup that was just saved`,
+      next: [
+        `a restore keeps all v3 keys and discards all v2 keys. Stop all clients, and set etcd.version to ${status.version}. Then save a backup, and restore it by its name:`,
+        zx('08-backup', '--now'),
+        zx('09-restore', '--snapshot', 'NAME'),
+      ],
     })
 }
 

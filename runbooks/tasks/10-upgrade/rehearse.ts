@@ -1,17 +1,21 @@
+import { zx } from '../../../lib/errors/advice.ts'
 import { failed, notice, refused, usage } from '../../../lib/errors/problem.ts'
+import { directory } from '../../../lib/resources/files.ts'
+import { showLog } from '../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { count, duration, names } from '../../../lib/util/text.ts'
+import { release } from '../../01-install.ts'
 import { memberBackups, pickLatest, sourceOf } from '../../etcd/backup/catalog.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
-import { etcdBinaries } from '../../etcd/install/release.ts'
 import { binary } from '../../etcd/inventory/paths.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
 import {
   countKeys,
   removeScratchEtcd,
   scratchWork,
+  startScratch,
   startScratchEtcd,
   timed,
 } from '../../etcd/service/scratch-etcd.ts'
@@ -24,12 +28,12 @@ export const validateRehearsal: NonNullable<Definition<'rehearse' | 'back'>['pre
   if (!own.has('rehearse')) return
   if (own.has('back') || dryRun)
     throw usage(`--rehearse cannot be combined with --${dryRun ? 'dry-run' : 'back'}`, {
-      next: 'zx runbooks/10-upgrade.ts --help',
+      next: zx('10-upgrade', '--help'),
     })
   if (install.from === 'package')
     throw usage('--rehearse does not work with install.from: package', {
       because: 'the new package would replace the binary of a running member',
-      next: 'zx runbooks/10-upgrade.ts --dry-run',
+      next: zx('10-upgrade', '--dry-run'),
     })
 }
 
@@ -43,22 +47,25 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
   const backup = pickLatest(await inspect(cluster), await memberBackups({ ...cluster, members: planned }))
   await check(
     'Choose the latest backup',
-    !backup &&
-      refused(`There is no good backup on ${names(planned)}`, { next: 'zx runbooks/08-backup.ts --now' }),
+    !backup && refused(`There is no good backup on ${names(planned)}`, { next: zx('08-backup', '--now') }),
   )
   if (!backup) return
-  await ensure(`Install etcd ${version} next to the running version`, planned, etcdBinaries, {
-    required: true,
-  })
+  await ensure(
+    `Install etcd ${version} next to the running version`,
+    planned,
+    () => [directory(cluster.install.directory), release],
+    {
+      required: true,
+    },
+  )
   await check('Check that the members can restart', etcdService(run).blocked?.(planned[0]))
 
-  const scratch = await startScratchEtcd(
-    run,
-    sourceOf(cluster, backup),
-    'fix the cause, or take a new backup:\nzx runbooks/08-backup.ts --now',
-  )
+  const scratch = await startScratchEtcd(run, sourceOf(cluster, backup), [
+    'fix the cause, or take a new backup:',
+    zx('08-backup', '--now'),
+  ])
   const before = await countKeys(scratch)
-  const next = `do not upgrade yet. Read the log on ${scratch.host.name}:\njournalctl -u etcd-scratch -n 50`
+  const next = ['do not upgrade yet. Read the log:', showLog(scratch.host, 'etcd-scratch', 50)]
   let restartMs = 0
   await change(
     `Upgrade the scratch etcd to ${version}`,
@@ -66,7 +73,7 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
     async host => {
       const restart = sh`
         systemctl stop etcd-scratch
-        start_scratch ${scratch.directory} ${binary(cluster, 'etcd')}
+        ${startScratch(scratch.directory, binary(cluster, 'etcd'))}
         scratch_etcdctl put /etcd-runbooks/rehearsal passed`
       restartMs = await timed(host, restart, next)
     },

@@ -1,4 +1,4 @@
-import { firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -71,7 +71,7 @@ export const cannotJoin = async (host: Host): Promise<Problem | undefined> => {
   const [list] = cluster.lists
   if (!list || !servingPeers(member).length)
     return refused(`${name} cannot join, because no other member serves`, {
-      next: 'zx runbooks/status.ts\nIf a majority of the members is lost, see docs/restore.md',
+      next: [zx('status'), 'If a majority of the members is lost, see docs/restore.md'],
     })
   if (joinProgress(member).emptied) return missingCertificates([member])
 
@@ -79,7 +79,7 @@ export const cannotJoin = async (host: Host): Promise<Problem | undefined> => {
   if (!(await reasonToJoin(member)))
     return refused(`Not replacing ${name}: it has its data again`, { next: 'run the same command again' })
   if (status && !list.members.some(({ id }) => id === status.id))
-    return refused(`Not replacing ${name}: it serves in another cluster`, { next: 'zx runbooks/status.ts' })
+    return refused(`Not replacing ${name}: it serves in another cluster`, { next: zx('status') })
   return firstFailure(
     missingCertificates([member]),
     quorumWouldBeLost(member, false, `Not replacing ${name}`),
@@ -123,6 +123,6 @@ export const notInCluster = async (host: Host): Promise<Problem | undefined> => 
   if (member.status && member.status.id === listEntry(member)?.id) return
   return refused(`${member.name} was started, but has not joined the cluster`, {
     state: `the join of ${member.name} is not finished`,
-    next: 'zx runbooks/status.ts',
+    next: zx('status'),
   })
 }

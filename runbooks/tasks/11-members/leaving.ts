@@ -1,4 +1,4 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
@@ -41,9 +41,7 @@ export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem
   const cut = cutLinks.length ? ', and some cannot connect to each other' : ''
   return refused(
     `Without ${listed(leaving.map(nameOrId))}, only ${healthy.length} of ${size} members would serve${cut}`,
-    {
-      next: 'bring the other members back first. To see why they are down:\nzx runbooks/status.ts',
-    },
+    { next: ['bring the other members back first. To see why they are down:', zx('status')] },
   )
 }
 
@@ -51,7 +49,7 @@ export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem
 export const cannotRemove = async (state: ClusterState): Promise<Problem | undefined> =>
   state.lists.length
     ? noQuorumAfterRemoval(state)
-    : refused('Cannot remove a member, because the cluster has no leader', { next: 'zx runbooks/status.ts' })
+    : refused('Cannot remove a member, because the cluster has no leader', { next: zx('status') })
 
 /** Whether this host runs the leaving member, and the remaining members can commit the removal without its vote. */
 export const canStopBeforeRemoval = async (host: Host, entry: ListedMember): Promise<boolean> => {

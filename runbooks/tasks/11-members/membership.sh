@@ -19,12 +19,12 @@ is_new_learner() { # PEER_URL: prints the entry with this URL
 }
 
 # A follower forwards a promotion without the user, which fails when authentication is on.
-etcdctl_at_leader() { # URL,URL... ARGUMENTS...
-  voters=$1
-  shift
+at_leader() { # URL,URL... etcdctl ARGUMENTS...
+  voters=$1 client=$2
+  shift 2
   for voter in $(echo "$voters" | tr , ' '); do
     etcdctl_at "$voter" endpoint status -w json | grep -q '"member_id":\([0-9]*\),.*"leader":\1,' || continue
-    etcdctl_at "$voter" "$@"
+    "$client" --endpoints="$voter" "$@"
     return
   done
   echo "no leader answers at $voters"

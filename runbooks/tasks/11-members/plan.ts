@@ -1,5 +1,5 @@
-import { notice, warning } from '../../../lib/errors/problem.ts'
-import { byHand } from '../../../lib/ssh/arguments.ts'
+import { notice, warning, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
@@ -46,8 +46,9 @@ const actionFor = async (member: Member) =>
 
 const cannotRetire = (host: Host) =>
   host.unreachable &&
-  notice(`${host.name} can't be reached. If its machine comes back, etcd exits there automatically. Then run:
-${byHand(host, `systemctl disable ${UNIT} ${backupTimer}`)}`)
+  notice(`${host.name} can't be reached. If its machine comes back, etcd exits there automatically.`, {
+    next: ['Then run:', onHost(host, `systemctl disable ${UNIT} ${backupTimer}`)],
+  })
 
 /** Announces the revocation, and warns about certificates that it cannot cover. */
 const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
@@ -65,7 +66,7 @@ const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
         ? notice(`The certificates of the old ${name} will be revoked. All clients then reconnect once.`)
         : warning(
             `The certificates of the old ${name} were never recorded. They stay valid until the CAs are replaced.`,
-            { next: 'zx runbooks/12-rotate-certificates.ts --ca   # after this run' },
+            { next: ['after this run, replace the CAs:', zx('12-rotate-certificates', '--ca')] },
           ),
     ),
     CA_KINDS.some(kind => isProvided(state, kind)) &&

@@ -8,8 +8,8 @@ import { noCopyService } from '../../etcd/backup/restic/service.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataDirectory } from '../../etcd/inventory/paths.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
-import { timestampOf } from '../../etcd/service/marker.ts'
-import { oldDataPath, renameData, stopMember } from '../../etcd/service/replace-data.ts'
+import { timestampFor } from '../../etcd/service/marker.ts'
+import { oldDataPath, PAUSE_BACKUPS, renameData, stopMember } from '../../etcd/service/replace-data.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
 import { formerCertificates, isReused } from './former-machines.ts'
 import { cannotRemove, isRemoved } from './leaving.ts'
@@ -25,18 +25,19 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
     if (!options.dryRun && !isRemoved(host.cluster, host)) return false
     return (host.isActive || host.hasData) && !(await isReused(host))
   })
-  const timestamp = timestampOf(new Date())
+  const timestamp = timestampFor(options)
   // This file would raise alerts about the certificates of the host.
   const metrics = `${cluster.monitoring.textfiles}/etcd.prom`
 
   await change('Stop etcd and rename the data of removed members', removed, async host => {
-    if (await isEnabled(host, 'etcd-backup.timer')) await host.change`disable_unit etcd-backup.timer`
-    await host.change`pause_backups etcd-backup.timer etcd-backup.service`
+    if (await isEnabled(host, 'etcd-backup.timer')) await host.change`systemctl disable etcd-backup.timer`
+    await host.change`${PAUSE_BACKUPS}`
     if (await host.file(metrics)) await host.change`remove_file ${metrics}`
     const copyService = await noCopyService(host)
     if (copyService) await host.change`${scriptOf([copyService])}`
     await host.change`
-      disable_unit etcd.service
+      systemctl disable etcd.service
+      flush_links
       ${stopMember(host)}
       ${renameData(host, timestamp)}`
     if (host.hasData) await report(keptData(host, timestamp))

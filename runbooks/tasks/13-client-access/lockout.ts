@@ -1,6 +1,8 @@
 import { posix, relative } from 'node:path'
+import { type Advice, paste, zx } from '../../../lib/errors/advice.ts'
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
 import { type ClientFolder, clientFolders } from '../../etcd/clients/access.ts'
 import {
@@ -19,7 +21,7 @@ import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 
 const TITLES = { patroni: 'Patroni', apisix: 'APISIX', kubernetes: 'Kubernetes' }
 const REGISTRY = '/registry/'
-const CONFIRM = 'zx runbooks/13-client-access.ts --clients-updated'
+const CONFIRM = zx('13-client-access', '--clients-updated')
 const state = 'authentication is still off, and every client keeps working'
 
 /** A program that has keys in the cluster. */
@@ -76,14 +78,14 @@ export const detectClients = async (member: Host): Promise<DetectedClient[]> => 
 }
 
 /** The lines under `access` that these clients need. */
-const accessLines = (clients: DetectedClient[]): string => {
+const accessLines = (clients: DetectedClient[]): Advice => {
   const lines = clients.map(({ program, prefix }) => {
     if (program === 'kubernetes') return 'kubernetes: { kubernetes: true }'
     const value = program === 'patroni' ? posix.join(prefix, '../') : prefix
     const name = [...new Set([program, ...(value.toLowerCase().match(/[a-z\d]+/g) ?? [])])].join('-')
     return `${name}: { ${program}: ${value} }`
   })
-  return [...new Set(lines)].join('\n')
+  return [...new Set(lines)].map(paste)
 }
 
 /** The operator's next step before authentication can be switched on. `isUpdated` confirms what the keys cannot show. */
@@ -95,7 +97,10 @@ export const wouldBeLockedOut = async (member: Host, isUpdated: boolean): Promis
   return refused(`Cannot list the keys on ${member.name} to look for Patroni, APISIX and Kubernetes`, {
     because: 'the request failed or timed out',
     state,
-    next: `run this again. Or prepare the clients as in docs/clients.md, pause Patroni, and skip this check:\n${CONFIRM}`,
+    next: [
+      'run this again. Or prepare the clients as in docs/clients.md, pause Patroni, and skip this check:',
+      CONFIRM,
+    ],
   })
 }
 
@@ -105,10 +110,12 @@ const notListed = (clients: DetectedClient[]) => {
   return refused(`Authentication would lock out ${describeClients(missing)}`, {
     because: 'these keys exist, but no client under access is listed with this program and prefix',
     state,
-    next: `add this under access in the inventory. Use the namespace or prefix that the client has now. Then run this again:
-${accessLines(missing)}
-If these keys are no longer used, or you manage their users yourself:
-${CONFIRM}`,
+    next: [
+      'add this under access in the inventory. Use the namespace or prefix that the client has now. Then run this again:',
+      accessLines(missing),
+      'If these keys are no longer used, or you manage their users yourself:',
+      CONFIRM,
+    ],
   })
 }
 
@@ -119,7 +126,10 @@ const needsCertificate = (clients: DetectedClient[]) => {
     because:
       'a certificate with another name loses access, and etcd does not report which certificate a client uses',
     state,
-    next: `follow the README.md in that folder on each control plane node. When every kube-apiserver uses these files:\n${CONFIRM}`,
+    next: [
+      'follow the README.md in that folder on each control plane node. When every kube-apiserver uses these files:',
+      CONFIRM,
+    ],
   })
 }
 
@@ -130,8 +140,10 @@ const notPaused = (clients: DetectedClient[]) => {
     because:
       'Patroni cannot reach etcd until it restarts with a password. Without a pause, it makes PostgreSQL read-only',
     state,
-    next: `pause Patroni, then run the same command again. Do not give Patroni its password yet.
-${pauseAdvice(active.map(({ patroni }) => patroni!))}`,
+    next: [
+      'pause Patroni, then run the same command again. Do not give Patroni its password yet.',
+      pauseAdvice(active.map(({ patroni }) => patroni!)),
+    ],
   })
 }
 
@@ -146,24 +158,27 @@ export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem 
     return warning(
       `${name} is paused${patroni.hasLeader ? '' : ' and has no leader'}, so PostgreSQL has no automatic failover`,
       {
-        next: `On each node that has no password yet, replicas first: ${configure}. Then restart only Patroni, so that PostgreSQL keeps running:
-systemctl restart patroni
-Wait until this shows every node and a leader. An earlier resume can promote a second primary:
-patronictl list
-Then end the pause:
-patronictl resume --wait`,
+        next: [
+          `On each node that has no password yet, replicas first: ${configure}. Then restart only Patroni, so that PostgreSQL keeps running:`,
+          command('systemctl restart patroni'),
+          'Wait until this shows every node and a leader. An earlier resume can promote a second primary:',
+          command('patronictl list'),
+          'Then end the pause:',
+          command('patronictl resume --wait'),
+        ],
       },
     )
   if (program === 'kubernetes' || patroni?.nodes.length) return
   if (!folder)
     return warning(`Authentication is on, so ${name} cannot connect without a password`, {
-      next: `If it is locked out now, see docs/clients.md, “End a lockout”. To create a password, add this under access in the inventory, then run this again:\n${accessLines([client])}`,
+      next: [
+        'If it is locked out now, see docs/clients.md, “End a lockout”. To create a password, add this under access in the inventory, then run this again:',
+        accessLines([client]),
+      ],
     })
   if (!patroni && !isNew) return
   return warning(
     `${name} ${patroni ? 'is stopped or locked out' : 'cannot read or change routes until it has its password'}`,
-    {
-      next: `On each node, ${configure}. Then restart ${TITLES[program]} there.`,
-    },
+    { next: `On each node, ${configure}. Then restart ${TITLES[program]} there.` },
   )
 }

@@ -2,10 +2,10 @@
 # shellcheck disable=SC2154 # $place comes from split
 # Reads an unmanaged etcd, and moves its data.
 
-# Leaves a link at each old path, so the old unit still finds its data after a rollback.
-stop_and_move_data() { # MARKER UNIT OWNER FROM TO [FROM TO]: the marker file records the paths for a resumed run
-  marker=$1 unit=$2 owner=$3
-  shift 3
+# Shown as: check that $3 can be renamed to $4, and write the marker file $1
+prepare_move() { # MARKER OWNER FROM TO [FROM TO]: the marker file records the paths for a resumed run
+  marker=$1 owner=$2
+  shift 2
   printf '%s\n' "$@" >"$SESSION/pairs"
   while read -r from && read -r to; do
     split "$to"
@@ -23,7 +23,11 @@ stop_and_move_data() { # MARKER UNIT OWNER FROM TO [FROM TO]: the marker file re
     cat "$SESSION/pairs"
   } >"$marker.new"
   switch_in "$marker.new" "$marker"
-  systemctl stop "$unit"
+}
+
+# The links let the old unit find its data after a rollback.
+# Shown as: rename the data, give it to the etcd user, and leave a link at each old path
+move_data() { # after prepare_move
   while read -r from && read -r to; do
     [ -L "$from" ] || [ -e "$to" ] || mv -T "$from" "$to"
     # Link immediately. Without the old path, a reboot would start an empty member.
@@ -34,11 +38,13 @@ stop_and_move_data() { # MARKER UNIT OWNER FROM TO [FROM TO]: the marker file re
   done <"$SESSION/pairs"
 }
 
+# Shown as: check that $1 has space for a snapshot
 require_snapshot_space() { # DIRECTORY DATABASE_BYTES: a full disk would also stop etcd
   [ "$(df --output=avail -B1 "$1" | tail -n 1)" -gt $((2 * $2 + 134217728)) ] ||
     die "$1 needs space for twice the database ($2 bytes) plus 128 MiB. Free some space, or change backup.directory."
 }
 
+# Shown as: check that etcd still has the cluster ID $1 and the member ID $2
 require_ids() { # CLUSTER_ID MEMBER_ID ETCDCTL...: both IDs are decimal
   ids="\"cluster_id\":$1,\"member_id\":$2,"
   shift 2

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net'
 import { dirname } from 'node:path'
-import { type Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import { type Problem, type Problems, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -42,7 +43,7 @@ export const nothingToAdopt = async (member: Member): Promise<Problem> => {
   if (!owner)
     return refused(message, {
       because: 'the settings can only be read from a running process',
-      next: `systemctl start ${UNIT}   # on ${name}, if it is only stopped`,
+      next: ['if it is only stopped, start it:', onHost(member, `systemctl start ${UNIT}`)],
     })
   return refused(message, {
     because: `${owner}; the tool that manages it would keep restarting and upgrading it`,
@@ -82,11 +83,12 @@ export const notAdoptable = (member: Member): Problems => {
   ]
 }
 
-const noAnswer = async ({ name, etcdctl, output }: Member): Promise<Problem> => {
+const noAnswer = async (member: Member): Promise<Problem> => {
+  const { name, etcdctl, output } = member
   const error = await output(sh`${etcdctl} endpoint health 2>&1 | tail -n 2`)
   if (error?.includes('no etcdctl'))
     return refused(`${name} has no etcdctl`, {
-      next: 'install it there. On Debian:\napt install etcd-client',
+      next: ['install it. On Debian:', onHost(member, 'apt-get install -y etcd-client')],
     })
   return refused(`${name} is not serving`, {
     because: error || 'it has no leader',
@@ -115,7 +117,10 @@ export const differsFromInventory = (state: ClusterState): Problems => {
     (unlisted && `The cluster has a member ${unlisted.name} that the inventory does not list`)
   if (difference)
     return refused(difference, {
-      next: `write a new inventory:\nzx runbooks/17-adopt.ts --from ${state.members[0]!.address} --hosts adopted/hosts.yaml`,
+      next: [
+        'write a new inventory:',
+        zx('17-adopt', '--from', state.members[0]!.address, '--hosts', 'adopted/hosts.yaml'),
+      ],
     })
   return [
     severalClusters(state),

@@ -1,3 +1,4 @@
+import { paste, zx } from '../../../lib/errors/advice.ts'
 import {
   allProblems,
   type Details,
@@ -8,14 +9,20 @@ import {
   warning,
 } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
-import { byHand } from '../../../lib/ssh/arguments.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { BOOT_ID } from '../../../lib/steps/boot.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
-import { canDemote, patroniInKnownNamespaces, pauseAdvice } from '../../etcd/clients/patroni.ts'
+import {
+  canDemote,
+  patroniInKnownNamespaces,
+  pauseAdvice,
+  RESUME_ADVICE,
+} from '../../etcd/clients/patroni.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { notServing } from '../../etcd/cluster/writes.ts'
 import { diskProblems, NEXT_BOOT } from '../../etcd/health/preflight/disks.ts'
@@ -27,7 +34,7 @@ import { backendsDown } from '../../etcd/network/haproxy.ts'
 import { cannotRestart, quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
 import { hostsOn, rolesOf } from './machine.ts'
 
-const STATUS = 'zx runbooks/status.ts'
+const STATUS = zx('status')
 
 /** The first reason why this machine must not go down now. */
 export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<Problem | undefined> => {
@@ -51,7 +58,7 @@ export const hostDown = async (host: Host): Promise<Problem | undefined> => {
   const stopped = unitsOf(host).map(
     async unit =>
       (await host.unit(unit)).ActiveState !== 'active' &&
-      refused(`${unit} is not running on ${host.name}`, { next: 'zx runbooks/07-haproxy.ts' }),
+      refused(`${unit} is not running on ${host.name}`, { next: zx('07-haproxy') }),
   )
   return firstFailure(stopped, backendsDown(host))
 }
@@ -81,10 +88,10 @@ const notRebooting = ({ name }: Host, reason: string, details: Details) =>
 
 const otherHosts = ({ hosts }: Run, { machine }: Host) => hosts.filter(host => host.machine !== machine)
 
-/** The last lines of `next`. Empty if the run has no other machine. */
+/** The last lines of `next`, if the run has another machine. */
 const leaveOut = (run: Run, host: Host) => {
   const others = otherHosts(run, host).map(({ name }) => name)
-  return others.length ? `\nTo leave out ${host.name}, add:\n--limit ${others}` : ''
+  return others.length > 0 && [`To leave out ${host.name}, add:`, paste(`--limit ${others}`)]
 }
 
 /** A Docker container has the boot ID of its host, so this also detects a run in a container. */
@@ -92,7 +99,7 @@ const isOwnMachine = async (run: Run, machine: Host) =>
   (await machine.text(BOOT_ID)) === textOf(BOOT_ID) &&
   notRebooting(machine, 'this command runs on it', {
     because: 'the run would end, and could not check the cluster afterwards',
-    next: `run the command on another machine.${leaveOut(run, machine)}`,
+    next: ['run the command on another machine.', leaveOut(run, machine)],
   })
 
 /** etcd can still serve while systemd stops other units, for example after a killed run. */
@@ -106,7 +113,7 @@ const otherHostDown = (run: Run, machine: Host) =>
     if (!problem) return
     return notRebooting(machine, `${host.name} is not healthy`, {
       because: problem.message,
-      next: `${problem.details.next}${leaveOut(run, host)}`,
+      next: [problem.details.next, leaveOut(run, host)],
     })
   })
 
@@ -117,7 +124,7 @@ const wouldNotStart = (host: Host): Problems => [
       (await hasUnverifiedChange(host, unit)) &&
       notRebooting(host, `the last change of ${unit} is not verified`, {
         because: 'a run was interrupted, and the unit may not start with its new files',
-        next: 'run the interrupted command again, or:\nzx runbooks/all.ts',
+        next: ['run the interrupted command again, or:', zx('all')],
       }),
   ),
   unitsOf(host).map(
@@ -125,7 +132,7 @@ const wouldNotStart = (host: Host): Problems => [
       (await host.unit(unit)).UnitFileState !== 'enabled' &&
       notRebooting(host, `${unit} is not enabled`, {
         because: 'the unit would not start at boot',
-        next: byHand(host, `systemctl enable ${unit}`),
+        next: onHost(host, `systemctl enable ${unit}`),
       }),
   ),
 ]
@@ -144,16 +151,19 @@ const etcdNotHeld = async (member: Host) => {
   if (!unheld.length) return
   return refused(`--upgrade could change the version of etcd on ${member.name}`, {
     because: `these packages are not held: ${names(unheld)}`,
-    next: 'zx runbooks/01-install.ts   # holds them',
+    next: ['hold them:', zx('01-install')],
   })
 }
 
 const hasPatroniPrimary = async (run: Run, machine: Host) =>
   (await machine.output('runs_patroni_primary')) !== undefined &&
   notRebooting(machine, 'it runs the PostgreSQL primary of a Patroni cluster', {
-    next: `reboot the other machines first.${leaveOut(run, machine)}
-Then move the primary, and run this again with --limit ${machine.name}:
-patronictl switchover`,
+    next: [
+      'reboot the other machines first.',
+      leaveOut(run, machine),
+      `Then move the primary, and run this again with --limit ${machine.name}:`,
+      command('patronictl switchover'),
+    ],
   })
 
 /** The other load balancers are down, or Patroni uses the only load balancer. */
@@ -161,7 +171,7 @@ const cutsOffClients = async (host: Host) => {
   if ((await standbysOf(host)).length || (await hostDown(host))) return
   if (host.cluster.loadBalancers.length > 1)
     return notRebooting(host, 'no other load balancer serves', {
-      next: `accept an outage with --allow-downtime, or repair another load balancer first:\n${STATUS}`,
+      next: ['accept an outage with --allow-downtime, or repair another load balancer first:', STATUS],
     })
 
   const clients = await clientsOf(host)
@@ -173,8 +183,6 @@ const cutsOffClients = async (host: Host) => {
   if (!atRisk?.length) return
   return notRebooting(host, 'Patroni uses it, and could demote PostgreSQL', {
     because: `${host.name} is the only load balancer`,
-    next: `pause Patroni. ${pauseAdvice(atRisk)}
-Then run the same command again. Afterwards, when patronictl list shows a leader:
-patronictl resume --wait`,
+    next: ['pause Patroni.', pauseAdvice(atRisk), RESUME_ADVICE],
   })
 }

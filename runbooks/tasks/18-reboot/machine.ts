@@ -1,5 +1,5 @@
 import { failed } from '../../../lib/errors/problem.ts'
-import { byHand } from '../../../lib/ssh/arguments.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { BOOT_ID } from '../../../lib/steps/boot.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Script } from '../../../lib/steps/script.ts'
@@ -55,6 +55,6 @@ export const needsReboot = async (machine: Host): Promise<boolean> => {
     command: 'dnf needs-restarting -r',
     output,
     state: `${machine.name} was not rebooted`,
-    next: `leave out --if-needed, or install the plugin:\n${byHand(machine, 'dnf -y install dnf-plugins-core')}`,
+    next: ['leave out --if-needed, or run:', onHost(machine, 'dnf -y install dnf-plugins-core')],
   })
 }

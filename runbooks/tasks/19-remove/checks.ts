@@ -62,6 +62,6 @@ export const notGone = (state: ClusterState, name: string): Problem | undefined 
   if (entry && isConnected(state, entry))
     return refused(`etcd still runs on ${name}`, {
       because: 'the cluster could accept writes after the last backup',
-      next: `repair ssh on ${name}, or switch that machine off.\nIf it is already off, wait: its peers can need three minutes to close their connections`,
+      next: `repair ssh on ${name}, or switch that machine off. If it is already off, wait: its peers can need three minutes to close their connections`,
     })
 }

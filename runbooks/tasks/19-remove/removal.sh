@@ -1,11 +1,7 @@
 # shellcheck shell=sh
-# Removes services, files and packages.
+# Removes files, and reads whether packages have other uses.
 
-stop_and_disable() { # UNIT
-  disable_unit --now "$1"
-  systemctl reset-failed "$1" 2>/dev/null || :
-}
-
+# Shown as: rename $1.before to $1
 restore_before() { # PATH: undoes keep_before
   # A directory cannot be renamed over a file or a link.
   [ ! -d "$1.before" ] || rm -f "$1"
@@ -13,17 +9,15 @@ restore_before() { # PATH: undoes keep_before
   flush_name "$1"
 }
 
+# Shown as: remove the binaries in $1
 remove_release() { # DIRECTORY: other files in it stay. The manifest is last, because it identifies the release
   rm -f "$1/etcd" "$1/etcdctl" "$1/etcdutl" "$1/.manifest"
   remove_if_empty "$1"
 }
 
+# Shown as: remove these directories if they are empty: $*
 remove_if_empty() { # DIRECTORY...
   rmdir "$@" 2>/dev/null || :
-}
-
-unhold_packages() { # NAME...
-  if command -v apt-get >/dev/null; then apt-mark -qq unhold "$@" >&2; else run_dnf versionlock delete "$@"; fi
 }
 
 other_uses() { # PACKAGE: prints unmanaged rules, jobs and caches. The copy service has no cache
@@ -35,10 +29,6 @@ other_uses() { # PACKAGE: prints unmanaged rules, jobs and caches. The copy serv
   esac 2>/dev/null | grep -v 'etcd[-_]runbooks'
 }
 
-purge_package() { # NAME: keeps the package if another package depends on it
-  if ! command -v apt-get >/dev/null; then
-    if rpm -e --test "$1" >&2; then run_dnf remove --noautoremove "$1"; fi
-  elif [ "$(apt-get -s --no-auto-remove purge "$1" | grep -cE '^(Purg|Remv|Inst) ')" = 1 ]; then
-    DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-auto-remove -o DPkg::Lock::Timeout=120 purge "$1" >&2
-  fi
+is_needed_by_none() { # PACKAGE: whether apt would purge only this package
+  [ "$(apt-get -s --no-auto-remove purge "$1" | grep -cE '^(Purg|Remv|Inst) ')" = 1 ]
 }

@@ -1,4 +1,5 @@
 import { isAsPackaged, isManaged, UNITS } from '../../../lib/resources/files.ts'
+import { packageManager } from '../../../lib/resources/packages.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -18,7 +19,10 @@ const stopped =
     return {
       resource: `unit ${name}`,
       how: 'stop, disable',
-      script: sh`stop_and_disable ${name}`,
+      script: sh`
+        systemctl disable --now ${name}
+        flush_links
+        systemctl reset-failed ${name} 2>/dev/null || :`,
       timeout: 180,
     }
   }
@@ -40,7 +44,17 @@ export const stoppedServices: Resource[] = [
   stopped(paths.haproxyUnit, paths.haproxyConfig),
 ]
 
-/** Purges a package that `install_package` has recorded, unless it now has another use. */
+/** A package stays if another package depends on it. */
+const PURGE = {
+  apt: (name: string) => sh`
+    if is_needed_by_none ${name}; then
+      DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y --no-auto-remove -o DPkg::Lock::Timeout=120 ${name} >&2
+    fi`,
+  dnf: (name: string) =>
+    sh`if rpm -e --test ${name} >&2; then dnf -y -q remove --noautoremove ${name} >&2; fi`,
+}
+
+/** Purges a package that these runbooks have installed, unless it now has another use. */
 const purged =
   (name: string, hasOtherUse: (host: Host, name: string) => Promise<unknown>): Resource =>
   async host => {
@@ -51,7 +65,7 @@ const purged =
       resource: `package ${name}`,
       how: stays ? 'keep: it has unmanaged settings' : 'purge',
       script: sh`
-        ${stays ? [] : sh`purge_package ${name}`}
+        ${stays ? [] : PURGE[await packageManager(host)](name)}
         remove_file ${record}`,
       timeout: 600,
     }
@@ -66,12 +80,14 @@ const hasUnmanaged = (settings: string) => async (host: Host, name: string) =>
 const unheldEtcd: Resource = async host => {
   const manifest = paths.manifestFile(host.cluster)
   if (!(await host.file(manifest))) return
-  const held = (await readPackages(host)).packages.filter(({ isHeld }) => isHeld).map(({ name }) => name)
+  const { packages, manager } = await readPackages(host)
+  const unhold = manager === 'apt' ? sh`apt-mark unhold -qq` : sh`dnf -y -q versionlock delete`
+  const held = packages.filter(({ isHeld }) => isHeld).map(({ name }) => name)
   return {
     resource: 'packages of etcd',
     how: 'unhold',
     script: sh`
-      ${held.length ? sh`unhold_packages ${held}` : []}
+      ${held.length ? sh`${unhold} ${held} >&2` : []}
       remove_file ${manifest}`,
   }
 }

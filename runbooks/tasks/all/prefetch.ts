@@ -3,6 +3,7 @@ import { osPackage } from '../../../lib/resources/packages.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
+import { etcdUser } from '../../02-unit.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { backupsOn } from '../../etcd/backup/manifest.ts'
 import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/backup/restic/service.ts'
@@ -16,7 +17,6 @@ import { readDrains } from '../../etcd/network/drain.ts'
 import { revokedOnMembers } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
 import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
-import { etcdUser } from '../../etcd/service/settings.ts'
 
 /**
  * Reads what runbooks 00 to 08 compare, in two round trips instead of twelve.
@@ -26,7 +26,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
   const { members, loadBalancers } = cluster
   await Promise.allSettled([
     ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host)]),
-    ...members.flatMap(host => [etcdUser(host)(host), serialsOf(host), backupsOn(host)]),
+    ...members.flatMap(host => [etcdUser(host), serialsOf(host), backupsOn(host)]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host)]),
     ...members.map(readCopyService),
     revokedOnMembers(cluster),

@@ -54,6 +54,16 @@ fault() { lab "$1" --name "$LAB" "${@:2}"; }
 # runbook NAME [FLAG…]: runbook 04-cluster --dry-run
 runbook() { "$ROOT/bin/zx" "$ROOT/runbooks/$1.ts" --hosts "$INVENTORY" "${@:2}"; }
 
+# printed PATTERN: prints the commands in $output that start with this pattern.
+# shellcheck disable=SC2154 # set by run
+printed() { sed -E 's/^ *(next|Next:)? +//' <<<"$output" | grep -E "^$1"; }
+
+# follow PATTERN: runs these commands as they are printed. Fails if there is none.
+follow() {
+  local commands
+  commands=$(printed "$1") && bash -ec "$commands" </dev/null
+}
+
 # forget_cluster: removes this machine's record of the lab's cluster, for tests that bootstrap it again.
 forget_cluster() { rm -rf "${ROOT:?}/test/lab/backups/${LAB:?}" "$ROOT/test/lab/pki/$LAB/bootstrapped"; }
 

@@ -59,7 +59,7 @@ ETCD_INITIAL_CLUSTER_TOKEN="shop"
 END
   }
   everywhere debian_member
-  for member in etcd1 etcd2 etcd3; do on "$member" systemctl start --no-block etcd; done
+  for member in etcd1 etcd2 etcd3; do on "$member" systemctl start etcd --no-block; done
 }
 
 # kubespray on hosts: root, /etc/etcd.env, a certificate for each member and an admin's

@@ -1,23 +1,25 @@
+import { type Advice, adviceLines } from '../../../lib/errors/problem.ts'
 import type { Finding } from '../../../runbooks/etcd/health/status/table.ts'
+import { adviceText } from '../../unit/simulation/advice.ts'
 
 /** An error of a runbook, or a finding of status. */
-export type Advice = { message: string; next?: string }
+export type Fault = { message: string; next?: Advice }
 
 /** A cluster after an accident, on the lab or on simulated hosts. */
 export type Site = {
   /** The findings of status, in the printed order. */
   status: () => Promise<Finding[]>
   /** Runs a runbook such as `11-members`, and answers its questions. Returns its error, if any. */
-  run: (runbook: string, words: string[]) => Promise<Advice | undefined>
+  run: (runbook: string, words: string[]) => Promise<Fault | undefined>
   /** Repairs the machine, disk or network that this finding names. Returns what it did, or undefined if nothing. */
   repair: (finding: Finding) => Promise<string | undefined>
 }
 
 /** The first runbook in `next` other than status, with its arguments. */
-const firstRunbook = ({ next = '' }: Advice): string[] | undefined => {
-  const [, name, words = ''] = /zx runbooks\/(?!status)(\S+)\.ts([^#&\n]*)/.exec(next) ?? []
-  return name ? [name, ...(words.match(/\S+/g) ?? [])] : undefined
-}
+const firstRunbook = ({ next }: Fault): string[] | undefined =>
+  adviceLines(next)
+    .flatMap(line => ('runbook' in line && line.runbook !== 'status' ? [[line.runbook, ...line.args]] : []))
+    .at(0)
 
 /** A recovery may take this many commands. Runs of status do not count. */
 export const MAX_COMMANDS = 5
@@ -30,8 +32,8 @@ export const MAX_COMMANDS = 5
 export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<string[]> => {
   const commands: string[] = []
   const transcript: string[] = []
-  const record = ({ message, next = '' }: Advice) =>
-    transcript.push(`✗ ${message}`, next.replace(/^/gm, '    '))
+  const record = ({ message, next }: Fault) =>
+    transcript.push(`✗ ${message}`, adviceText(next).replace(/^/gm, '    '))
   const giveUp = (why: string) => new Error([why, ...transcript].join('\n'))
 
   let advised: string[] | undefined
@@ -50,7 +52,7 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     commands.push(command)
     transcript.push(`$ ${command}`)
 
-    const error: Advice | undefined = advised && (await site.run(advised[0]!, advised.slice(1)))
+    const error: Fault | undefined = advised && (await site.run(advised[0]!, advised.slice(1)))
     if (error) record(error)
     advised = error && firstRunbook(error)
   }

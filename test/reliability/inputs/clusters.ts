@@ -110,7 +110,7 @@ export const clusters: Entry[] = [
       },
     },
     'etcd3 is not a member of the cluster that the inventory describes',
-    'renames its data directory, and adds it as an empty member',
+    'rename its data directory, and add it as an empty member',
   ),
   onCluster(
     '82c',
@@ -127,7 +127,7 @@ export const clusters: Entry[] = [
         shell(testbed, 'etcd2', 'rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload'),
     },
     'etcd2: etcd can open only 1024 files',
-    'systemctl cat etcd.service   # on etcd2',
+    'systemctl cat etcd.service',
   ),
   onCluster(
     '82d',

@@ -49,7 +49,7 @@ export const machines: Entry[] = [
     'refuse',
     away('/usr/bin/tar'),
     'etcd2: tar missing',
-    'apt-get install tar   # on etcd2',
+    'apt-get install -y tar',
     NOTHING,
   ),
   machine(
@@ -68,7 +68,7 @@ export const machines: Entry[] = [
       undo: ({ network }) => network(HOST, 'iptables', '-D', ...FILTER),
     },
     'no answer from etcd2, port 2380',
-    'nft list ruleset   # on etcd2',
+    'nft list ruleset',
     NOTHING,
   ),
   machine(
@@ -114,7 +114,7 @@ export const machines: Entry[] = [
       undo: ({ lab }) => lab.faults.cycle(HOST),
     },
     'etcd2: etcd can open only 1024 files',
-    'grep files /proc/1/limits   # on etcd2',
+    'grep files /proc/1/limits',
   ),
   machine(
     '83h',

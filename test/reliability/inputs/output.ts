@@ -1,3 +1,4 @@
+import { adviceText, remarkText } from '../../unit/simulation/advice.ts'
 import type { RunResult } from '../run.ts'
 
 /** All text that an operator sees: errors, warnings, changes and output. */
@@ -5,11 +6,11 @@ export const wordsOf = ({ events, stderr }: RunResult): string =>
   [
     ...events.flatMap(event => {
       if (event.event === 'error')
-        return [event.message, ...Object.values(event.details ?? {}).map(value => String(value))]
+        return [event.message, ...Object.values(event.details ?? {}).map(adviceText)]
       if (event.event === 'step-end')
         return event.changes.map(({ host, what, how }) => `${host}: ${what}: ${how}`)
       if (event.event === 'table') return event.rows.map(row => row.join(' '))
-      return 'message' in event && typeof event.message === 'string' ? [event.message] : []
+      return 'message' in event && typeof event.message === 'string' ? [remarkText(event)] : []
     }),
     stderr,
   ].join('\n')

@@ -74,7 +74,7 @@ export const requests: Entry[] = [
     'refuse',
     asked('07-haproxy', '--yes'),
     'lb1 has no certificate for health checks',
-    'then run this command again',
+    'then run the same command again',
   ),
   machine('97s', 'Backups before there is a cluster', 'refuse', asked('08-backup', '--yes'), 'zx runbooks/'),
   onCluster(

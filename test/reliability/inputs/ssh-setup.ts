@@ -64,4 +64,4 @@ export const noBob = (testbed: Testbed) =>
   )
 
 /** The message of a run that stopped before any change. */
-export const NOTHING = 'nothing was changed on any host'
+export const NOTHING = 'nothing was changed'

@@ -50,7 +50,7 @@ export const unmanaged: Entry[] = [
     'refuse',
     mounted('-t tmpfs -o size=20m tmpfs', '/opt'),
     'free for the binaries',
-    'df -h /opt   # on etcd2',
+    'df -h /opt',
     NOTHING,
   ),
   machine(
@@ -59,7 +59,7 @@ export const unmanaged: Entry[] = [
     'refuse',
     mounted('-t tmpfs -o nr_inodes=100 tmpfs', '/opt'),
     'inodes free for the binaries',
-    'df -i /opt   # on etcd2',
+    'df -i /opt',
   ),
   machine(
     '69h',
@@ -79,7 +79,7 @@ export const unmanaged: Entry[] = [
       'mv /root/kept /etc/fstab',
     ),
     'etcd2: nothing is mounted on /var/lib/etcd',
-    'mount /var/lib/etcd   # on etcd2',
+    'mount /var/lib/etcd',
     NOTHING,
   ),
   machine(
@@ -123,7 +123,7 @@ export const unmanaged: Entry[] = [
     'refuse',
     unit('systemctl enable -q --now etcd'),
     'etcd2: etcd.service runs an etcd whose data is somewhere else',
-    'systemctl disable --now etcd.service   # on etcd2',
+    'systemctl disable --now etcd.service',
     NOTHING,
   ),
   machine(

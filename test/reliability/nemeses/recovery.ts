@@ -13,7 +13,7 @@ const spoil = async (testbed: Testbed, file: string): Promise<void> => {
     LOST,
     `systemctl stop etcd
      for file in ${DATA}/${file}; do dd if=/dev/urandom of="$file" bs=4096 count=4 conv=notrunc 2>/dev/null; done
-     systemctl start --no-block etcd`,
+     systemctl start etcd --no-block`,
   )
   await eventually(`${LOST} does not come up`, async () => {
     const state = await testbed.inside(LOST, 'systemctl', 'show', '-p', 'SubState,NRestarts', 'etcd')

@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { diskOf } from '../../lab/disk.ts'
 import { keyFiles } from '../../lab/keys.ts'
 import { existing } from '../../lab/state.ts'
+import { adviceText } from '../../unit/simulation/advice.ts'
 import type { Case } from '../case.ts'
 import { program } from '../lab.ts'
 import type { RunResult } from '../run.ts'
@@ -37,8 +38,8 @@ const errorOf = ({ events }: RunResult) => {
   const error = events.find(event => event.event === 'error')
   if (error?.event !== 'error') throw new Error('the run reported no error')
   if (events.some(event => event.event === 'mutation')) throw new Error('the run changed something')
-  const { because = '', output = '', next = '' } = error.details
-  return { message: error.message, because, output, next }
+  const { because = '', output = '', next } = error.details
+  return { message: error.message, because, output, next: adviceText(next) }
 }
 
 const fingerprint = async (publicKey: string): Promise<string> =>

@@ -11,6 +11,7 @@ import {
   ROOM,
   rooms,
 } from '../etcd/health/preflight/machines.ts'
+import { adviceText, remarkText } from '../simulation/advice.ts'
 import { simulate } from '../simulation/simulation.ts'
 
 const hosts = (given: Record<string, Machine>) =>
@@ -24,7 +25,7 @@ const run = async (given: Record<string, Machine>, ...words: string[]) => {
     (problem: Problem) => problem,
   )
   const rows = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
-  const warnings = w.events.flatMap(event => (event.event === 'warning' ? event.message : []))
+  const warnings = w.events.flatMap(event => (event.event === 'warning' ? remarkText(event) : []))
   return { rows, warnings, error }
 }
 const named = { texts: { '/proc/sys/kernel/hostname': 'vm-11\n' } }
@@ -37,7 +38,7 @@ test('notices alone print nothing', async () => {
 test('--verbose shows the cause and the advice of a notice', async () => {
   const w = hosts({ etcd1: named })
   await w.run(preflight, ['--verbose'])
-  const [note] = w.events.flatMap(event => (event.event === 'note' ? event.message : []))
+  const [note] = w.events.flatMap(event => (event.event === 'note' ? remarkText(event) : []))
   assert.match(note ?? '', /^etcd1: its host name is vm-11: the runbooks use etcd1.*\nto change it/)
 })
 
@@ -66,7 +67,7 @@ test('a warning shows the table, and does not stop the run', async () => {
     etcd2: { prints: rooms(ROOM, ROOM, '48828 1000000 900000 /') },
   })
   assert.deepEqual([error, rows.length, warnings.length], [undefined, 4, 1])
-  assert.match(warnings[0]!, /^etcd2: 50 MB free for the backups: .*\ndf -h \/ /)
+  assert.match(warnings[0]!, /^etcd2: 50 MB free for the backups: .*\n.*\nssh 10.0.0.12 df -h \/$/)
 })
 
 test('all failures become one error with exit 5', async () => {
@@ -79,10 +80,10 @@ test('all failures become one error with exit 5', async () => {
     /^etcd1, etcd2 and etcd3: flock missing: .*\nlb1: process 1 is tini/,
   )
   assert.match(
-    error?.details.next ?? '',
-    /^apt-get install util-linux {3}# on etcd1, etcd2 and etcd3\nuse a machine/,
+    adviceText(error?.details.next),
+    /^(ssh 10.0.0.1[123] apt-get install -y util-linux\n){3}use a machine/,
   )
-  assert.equal(error?.details.state, 'nothing was changed on any host')
+  assert.equal(error?.details.state, 'nothing was changed')
 })
 
 test('a wrong clock of this machine is one sentence about all hosts', async () => {
@@ -90,7 +91,7 @@ test('a wrong clock of this machine is one sentence about all hosts', async () =
   const { warnings } = await run({ etcd1: behind, etcd2: behind, etcd3: behind, lb1: behind })
   assert.match(
     warnings.join('\n'),
-    /^etcd1, etcd2, etcd3 and lb1: this machine's clock differs by \+4\.0 s .*\ntimedatectl .*$/,
+    /^etcd1, etcd2, etcd3 and lb1: this machine's clock differs by \+4\.0 s .*\n.*\ntimedatectl .*$/,
   )
 })
 
@@ -112,13 +113,13 @@ test('a running version with known corruption is warned about, with the reason',
   const found = await onlyFinding({ etcd1: runs('3.5.2') }, wanting('3.5.33'))
   assert.equal(found.message, 'it runs etcd 3.5.2, which has known bugs')
   assert.match(found.because, /corrupt/)
-  assert.match(found.next, /01-install and 04-cluster upgrade it to etcd /)
+  assert.match(adviceText(found.next), /01-install and 04-cluster upgrade it to etcd /)
 })
 
 test('a member that is newer than the inventory is a warning', async () => {
   const found = await onlyFinding({ etcd1: runs('3.5.30') }, wanting('3.5.16'))
   assert.equal(found.message, 'it runs etcd 3.5.30, newer than 3.5.16 in the inventory')
-  assert.equal(found.next, 'set etcd.version to 3.5.30 in the inventory, or to a newer 3.5')
+  assert.equal(adviceText(found.next), 'set etcd.version to 3.5.30 in the inventory, or to a newer 3.5')
 })
 
 test('the last members on an older minor version get a warning', async () => {

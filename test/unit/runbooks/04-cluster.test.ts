@@ -3,19 +3,21 @@ import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import { emptyCluster } from '../etcd/pki/running-cluster.ts'
-import { Killed, simulate } from '../simulation/simulation.ts'
+import { adviceText } from '../simulation/advice.ts'
+import { killedRuns, rewinding } from '../simulation/kill.ts'
+import { simulate } from '../simulation/simulation.ts'
 import { CHAIN, PLAINTEXT, started, withConfig } from '../simulation/started.ts'
 
 const [before, after] = [withConfig(), withConfig('snapshot-count: 5000')]
 const restarts = (log: string[]) =>
-  log.flatMap(line => /^etcd\d: (restart_unit|etcdctl move-leader)/.exec(line)?.[0] ?? [])
+  log.flatMap(line => /^etcd\d: (systemctl restart|etcdctl move-leader)/.exec(line)?.[0] ?? [])
 
 test('one run bootstraps the cluster, and a rerun changes nothing', async () => {
   const w = simulate(before)
   assert.ok(await w.run(CHAIN, [...PLAINTEXT, '--dry-run']))
   assert.equal(w.log.length, 0)
   await w.run(CHAIN, PLAINTEXT)
-  for (const command of ['mark_bootstrap', 'start_or_restart', 'remove_file'])
+  for (const command of ['mark_bootstrap', 'systemctl start', 'remove_file'])
     assert.equal(w.log.filter(line => line.includes(command)).length, 3, command)
   const { probes, commands } = w.counts
   assert.equal(await w.run(cluster), 0)
@@ -27,10 +29,10 @@ test('followers restart first, and the leader transfers leadership before it res
   const w = await started()
   await w.run(cluster, [], after)
   assert.deepEqual(restarts(w.log), [
-    'etcd2: restart_unit',
-    'etcd3: restart_unit',
+    'etcd2: systemctl restart',
+    'etcd3: systemctl restart',
     'etcd1: etcdctl move-leader',
-    'etcd1: restart_unit',
+    'etcd1: systemctl restart',
   ])
   assert.equal(w.counts.leastUp, 2)
   assert.deepEqual(w.asked, [
@@ -42,10 +44,10 @@ test('a failed leadership transfer stops the run, unless an election came first'
   let error = 'leader transfer took too long'
   const w = await started(before, { functions: { etcdctl: () => error } })
   await assert.rejects(w.run(cluster, [], after), ({ details }: Problem) => details.output === error)
-  assert.ok(!restarts(w.log).includes('etcd1: restart_unit'))
+  assert.ok(!restarts(w.log).includes('etcd1: systemctl restart'))
   error = 'no leader endpoint given'
   await w.run(cluster, [], after)
-  assert.ok(restarts(w.log).includes('etcd1: restart_unit'))
+  assert.ok(restarts(w.log).includes('etcd1: systemctl restart'))
 })
 
 test('a refused value is rolled back on the first member, and reaches no other member', async () => {
@@ -57,22 +59,24 @@ test('a refused value is rolled back on the first member, and reaches no other m
   assert.equal(w.state(), state)
 })
 
-test('killed after any command, a rerun resumes with one token and never loses quorum', async () => {
-  const whole = await started()
-  await whole.run(CHAIN, [], after)
-  for (let at = 0; at < whole.counts.commands; at++) {
-    const w = simulate(before)
-    const resumed = (inventory: typeof before) =>
-      w.run(CHAIN, PLAINTEXT, inventory).catch(error => {
-        assert.ok(error instanceof Killed, error)
-        w.killAfter(Number.POSITIVE_INFINITY)
-        return w.run(CHAIN, PLAINTEXT, inventory)
-      })
-    w.killAfter(at)
-    await resumed(before)
+test('killed after any command, a bootstrap resumes with one token', async () => {
+  const whole = simulate(before)
+  const bootstrap = (w: typeof whole) => w.run(CHAIN, PLAINTEXT)
+  await bootstrap(whole)
+  for await (const { w, at } of killedRuns(whole.log.keys(), () => simulate(before), bootstrap)) {
+    await bootstrap(w)
     const tokens = new Set([...w.machines.values()].map(({ loaded }) => /token: .*/.exec(loaded!)![0]))
-    assert.deepEqual([w.asked, tokens.size], [[], 1], `killed after ${at}`)
-    await resumed(after)
+    assert.deepEqual([w.asked, tokens.size, w.state()], [[], 1, whole.state()], `killed after ${at}`)
+    assert.ok(w.counts.leastUp >= 2, `killed after ${at}`)
+  }
+})
+
+test('killed after any command, a rolling restart resumes and never loses quorum', async () => {
+  const whole = await started()
+  const roll = (w: typeof whole) => w.run(CHAIN, PLAINTEXT, after)
+  await roll(whole)
+  for await (const { w, at } of killedRuns(whole.log.keys(), rewinding(await started()), roll)) {
+    await roll(w)
     assert.equal(w.state(), whole.state(), `killed after ${at}`)
     assert.ok(w.counts.leastUp >= 2, `killed after ${at}`)
   }
@@ -82,7 +86,7 @@ test('a member that crashes during the question starts before another member res
   const w = await started()
   w.onAsked(() => w.crash('etcd3'))
   await w.run(cluster, [], after)
-  assert.equal(restarts(w.log)[0], 'etcd3: restart_unit')
+  assert.equal(restarts(w.log)[0], 'etcd3: systemctl restart')
   assert.equal(w.counts.leastUp, 2)
 })
 
@@ -97,7 +101,7 @@ test('a member that crashes while another member starts still gets the new setti
   const w = await started()
   w.crash('etcd2')
   w.onAsked(() => {
-    if (w.log.length && !w.log.join().includes('start_or_restart')) w.crash('etcd3')
+    if (w.log.length && !w.log.join().includes('systemctl start')) w.crash('etcd3')
   })
   await w.run(cluster, ['--confirm'], after)
   for (const [name, { loaded }] of w.machines) assert.match(loaded ?? '', /snapshot-count: 5000/, name)
@@ -116,7 +120,7 @@ test('no member restarts while another member has different data', async () => {
       script.includes('hashkv') ? `"hash":${Number(name === 'etcd3')}` : undefined,
   })
   await assert.rejects(w.run(CHAIN, PLAINTEXT, withConfig('snapshot-count: 9')), /the data of etcd3 differs/)
-  assert.doesNotMatch(w.log.join(), /restart_unit/)
+  assert.doesNotMatch(w.log.join(), /systemctl restart/)
 })
 
 for (const [code, task, message, next, rollsBack] of [
@@ -133,7 +137,7 @@ for (const [code, task, message, next, rollsBack] of [
     exits.push(code)
     const problem = await w.run(cluster, [], after).catch(error => error)
     assert.equal(problem.message, message)
-    assert.match(problem.details.next, next)
+    assert.match(adviceText(problem.details.next), next)
     assert.equal(w.log.splice(0).join().includes('roll_back'), rollsBack)
     await w.run(cluster, [], after)
     assert.equal(w.log.join().includes('etcd2: keep_old'), rollsBack)

@@ -17,7 +17,7 @@ const filesOn = (host: string, changes: string[]) =>
 test('a first run creates the CAs and all certificates, and a second run changes nothing', async () => {
   const { w, demo, folder } = emptyCluster({ loadBalancer: true })
   const predicted = await w.run(pki, ['--dry-run'])
-  assert.deepEqual([predicted, w.log.length, readdirSync(folder)], [32, 0, []])
+  assert.deepEqual([predicted, w.log.length, readdirSync(folder)], [35, 0, []])
 
   await w.run(pki)
   assert.equal(
@@ -88,7 +88,7 @@ test('all members load a new CA before it issues certificates, and the old CA is
   const order = ['etcd2', 'etcd3', 'etcd1']
   assert.deepEqual(
     added.splice(0, 6),
-    order.flatMap(name => [`${name} put_file client-ca.crt`, `${name} restart_unit etcd.service`]),
+    order.flatMap(name => [`${name} put_file client-ca.crt`, `${name} restart etcd.service`]),
   )
   for (const name of order) assert.equal(filesOn(name, added), 'server client member-serials')
   assert.equal(filesOn('lb1', added), 'client-ca.crt check')
@@ -111,7 +111,7 @@ test('a killed run resumes, and issues nothing before all members have loaded th
     const { w, both } = await withAnotherCa()
     if (!(await killed(w, commands, () => w.run(pki, [], both)))) break
     await w.run(pki, [], both)
-    assert.doesNotMatch(w.log.join(), /put_pair.*restart_unit/s)
+    assert.doesNotMatch(w.log.join(), /put_pair.*systemctl restart/s)
     assert.equal(await w.run(pki, [], both), 0)
   }
 })
@@ -129,4 +129,10 @@ test('one run of all.ts removes the old address from the certificates of a moved
   Object.assign(demo.members[2]!, { address: '10.0.0.33', peerAddress: '10.0.0.33' })
   await from01To05()
   assert.equal(await w.run(pki), 0)
+})
+
+test('the admin group can be the group of the new etcd user', async () => {
+  const { w, demo } = emptyCluster()
+  await w.run(pki, [], { ...demo, adminGroup: 'etcd' })
+  assert.equal(await w.run(pki, [], { ...demo, adminGroup: 'etcd' }), 0)
 })

@@ -10,7 +10,7 @@ import { emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { killed } from '../simulation/kill.ts'
 
 const plainCluster = (setup?: Parameters<typeof runningCluster>[0]) =>
-  runningCluster({ phase: 'plain', functions: { update_peer_url: () => {} }, ...setup })
+  runningCluster({ phase: 'plain', ...setup })
 type Site = Awaited<ReturnType<typeof plainCluster>>
 
 const hostsThatRan = (command: string, log: string[]) =>
@@ -20,9 +20,9 @@ for (const style of ['file', 'env', 'flags'] as const)
   test(`style ${style}: nine restarts, the leader last, each with an update of the peer URL`, async () => {
     const { w } = await plainCluster({ style })
     await w.run(tls)
-    const restarted = hostsThatRan('restart_unit', w.log)
+    const restarted = hostsThatRan('systemctl restart', w.log)
     assert.deepEqual([restarted.length, restarted.slice(0, 3)], [9, ['etcd2', 'etcd3', 'etcd1']])
-    assert.deepEqual(hostsThatRan('update_peer_url', w.log), restarted)
+    assert.deepEqual(hostsThatRan('etcdctl member update', w.log), restarted)
     assert.match(w.asked.join('\n'), /^Migrate the running cluster.*\n.*Do all clients use https\?$/)
     assert.equal(await w.run(tls), 0)
   })
@@ -40,7 +40,7 @@ test('a killed migration resumes, and members are never two phases apart', async
     })
     w.log.length = 0
     await w.run(tls)
-    if (unverified) assert.equal(hostsThatRan('update_peer_url', w.log)[0], unverified)
+    if (unverified) assert.equal(hostsThatRan('etcdctl member update', w.log)[0], unverified)
     for (const { loaded } of w.machines.values()) assert.doesNotMatch(loaded!, /http:[^,\s]*:23(79|80)/)
     assert.equal(w.counts.leastUp, 2)
   }

@@ -15,7 +15,9 @@ import {
   withoutTls,
 } from '../etcd/network/fixture.ts'
 import { authority, NOW, spec } from '../etcd/pki/fixtures.ts'
-import { killedRuns } from '../simulation/kill.ts'
+import { adviceText } from '../simulation/advice.ts'
+import { killedRuns, rewinding } from '../simulation/kill.ts'
+import { planOf } from '../simulation/plan.ts'
 import { sandbox } from '../simulation/sandbox.ts'
 
 const VIRTUAL = inventory()
@@ -41,11 +43,16 @@ for (const [name, before, after] of [
       return w
     }
     const whole = await prepared()
-    assert.ok(await whole.run(haproxy, ['--dry-run'], after))
+    assert.match(
+      (await planOf(whole, () => whole.run(haproxy, ['--dry-run'], after))).join(),
+      /systemctl .* keepalived/,
+    )
     assert.equal(whole.log.length, 0)
     await whole.run(haproxy, [], after)
     assert.equal(await whole.run(haproxy, [], after), 0)
-    for await (const { w } of killedRuns(whole.log.keys(), prepared, w => w.run(haproxy, [], after))) {
+    for await (const { w } of killedRuns(whole.log.keys(), rewinding(await prepared()), w =>
+      w.run(haproxy, [], after),
+    )) {
       await w.run(haproxy, [], after)
       assert.equal(w.state(), whole.state())
     }
@@ -79,7 +86,7 @@ test('server certificates must cover the virtual IP', async () => {
     [`etcd2 text ${sslDirectory}`]: covering.certificate,
   })
   await assert.rejects(run, /Clients would refuse etcd1 at 10\.0\.0\.20/)
-  await assert.rejects(run, ({ details }: Problem) => details.next?.includes('05-pki'))
+  await assert.rejects(run, ({ details }: Problem) => adviceText(details.next).includes('05-pki'))
 })
 
 test('removing the virtual IP asks first, and leaves an unmanaged keepalived alone', async () => {
@@ -87,8 +94,8 @@ test('removing the virtual IP asks first, and leaves an unmanaged keepalived alo
   await w.run(haproxy, [], PLAIN)
   assert.match(w.asked.join(), /^Clients at 10\.0\.0\.20 will get no answer/)
   assert.deepEqual(
-    w.log.filter(line => line.includes('disable_unit')),
-    ['lb1: disable_unit --now keepalived.service'],
+    w.log.filter(line => line.includes('systemctl disable')),
+    ['lb1: systemctl disable --now keepalived.service'],
   )
 })
 

@@ -12,13 +12,13 @@ import { killedRuns } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
 
 const demo = cluster()
-const SCHEDULED = 'etcd2: run_backup etcd-backup.service'
+const SCHEDULED = 'etcd2: systemctl start etcd-backup.service'
 
 /** A running cluster with these backups. etcd1 is the leader. */
 const running = (backups: Record<string, Manifest[]> = {}) => {
   const w = simulate(demo, {
     functions: {
-      run_backup: (_, __, { name }) => {
+      'systemctl start etcd-backup.service': (_, __, { name }) => {
         backups[name] = [...(backups[name] ?? []), manifestAt('06:30')]
       },
     },
@@ -30,7 +30,7 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
   })
   for (const { name } of demo.members) w.write(name, binary(demo, 'etcd'), '', '0755')
   for (const machine of w.machines.values()) machine.runs = true
-  return { ...w, saves: () => w.log.filter(line => line.includes('run_backup')) }
+  return { ...w, saves: () => w.log.filter(line => /start etcd-backup.service|\.manual/.test(line)) }
 }
 
 test('08 takes one first backup on a follower, also after a kill at any command', async () => {
@@ -56,7 +56,7 @@ test('--now takes a manual backup and fetches it, also if the clock went backwar
   await w.run(backup, ['--now', '--dry-run'])
   assert.deepEqual([w.log, existsSync(w.fetchTo)], [[], false])
   await w.run(backup, ['--now'])
-  assert.deepEqual(w.saves(), [`${SCHEDULED} /var/backups/etcd/demo/.manual`])
+  assert.deepEqual(w.saves(), ['etcd2: touch /var/backups/etcd/demo/.manual', SCHEDULED])
   const path = join(w.fetchTo, manifestAt('06:30').file)
   assert.ok(existsSync(path))
   assert.ok(JSON.stringify(w.events).includes(`the snapshot is at ${path}`))
@@ -89,14 +89,14 @@ test('08 warns if the retention does not fit, and its advice ends the warning', 
     /room for 5 backups of 10 MB, but should keep 31.*keepHourly: 3 and keepDaily: 2/,
   )
   await w.run(backup, [], { ...demo, backup: { ...demo.backup, keepHourly: 3, keepDaily: 2 } })
-  assert.doesNotMatch(JSON.stringify(w.events), /room for/)
+  assert.doesNotMatch(JSON.stringify(w.events), /room for \d/)
 })
 
 test('a member without room does not take the backup', async () => {
   const w = running()
   w.machines.get(demo.members[1]!.machine)!.free = 200e6
   await w.run(backup)
-  assert.deepEqual(w.saves(), ['etcd3: run_backup etcd-backup.service'])
+  assert.deepEqual(w.saves(), ['etcd3: systemctl start etcd-backup.service'])
 })
 
 test('older manual backups count as room, but the newest does not', async () => {

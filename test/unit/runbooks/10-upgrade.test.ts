@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { running } from '../../../lib/resources/systemd.ts'
+import { directory } from '../../../lib/resources/files.ts'
 import type { Run, Runbook } from '../../../lib/steps/run.ts'
-import startCluster from '../../../runbooks/04-cluster.ts'
+import { release } from '../../../runbooks/01-install.ts'
+import startCluster, { memberSettings } from '../../../runbooks/04-cluster.ts'
 import upgrade from '../../../runbooks/10-upgrade.ts'
-import { etcdBinaries } from '../../../runbooks/etcd/install/release.ts'
-import { configFile, startedLink, UNIT } from '../../../runbooks/etcd/inventory/paths.ts'
-import { memberSettings } from '../../../runbooks/etcd/service/settings.ts'
+import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
+import { configFile, startedLink } from '../../../runbooks/etcd/inventory/paths.ts'
 import {
   incompatibleSetting,
   passwordsAtRisk,
@@ -14,9 +14,12 @@ import {
   v2Keys,
 } from '../../../runbooks/tasks/10-upgrade/checks.ts'
 import { frequentSnapshots } from '../../../runbooks/tasks/10-upgrade/raft-snapshot.ts'
+import { manifestAt } from '../etcd/backup/fixture.ts'
+import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
+import { runningEtcd } from '../simulation/etcd.ts'
 import { asked, serving } from '../simulation/fake-members.ts'
-import { killedRuns } from '../simulation/kill.ts'
+import { killedRuns, rewinding } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
 
 const membersOn = (versions: string, outputs = {}) =>
@@ -47,7 +50,7 @@ for (const [versions, version, back, refusal] of paths)
     const problem = await asked(cluster({ version }), membersOn(versions), state =>
       unsupportedVersionChange(state, back),
     )
-    assert.match(problem ? `${problem.message}: ${problem.details.next}` : '', refusal ?? /^$/)
+    assert.match(problem ? `${problem.message}: ${adviceText(problem.details.next)}` : '', refusal ?? /^$/)
   })
 
 const NEXT = cluster({ version: '3.6.17' })
@@ -98,11 +101,12 @@ for (const [versions, peerStart, isNeeded] of [
   })
 
 /** Three members without a recent raft snapshot. After `downgrade enable`, they need a few polls to convert their data. */
-const started = async (spec = cluster()) => {
+const started = async (spec = cluster(), backup?: Manifest) => {
   let polls = 0
   const w = simulate(spec, {
-    functions: { run_backup: () => {} },
+    functions: { 'systemctl start etcd-backup.service': () => {} },
     output: (m, script): string | undefined => {
+      if (script === listManifests(spec)) return backup && JSON.stringify(backup)
       if (script.startsWith('has_raft_snapshot') && m.loaded?.includes('snapshot-count: 1\n')) return '1.snap'
       if (script.includes('endpoint status') && w.log.some(line => line.includes('downgrade enable')))
         return `"enabled":true,"storageVersion":"${++polls > 4 ? '3.5.0' : '3.6.0'}"`
@@ -110,9 +114,10 @@ const started = async (spec = cluster()) => {
   })
   await w.run(({ ensure, members }) =>
     ensure('Start', members, async host => [
-      ...etcdBinaries(host),
+      directory(spec.install.directory),
+      release,
       ...(await memberSettings(host, { plaintext: true })),
-      running(UNIT),
+      runningEtcd,
     ]),
   )
   w.log.length = 0
@@ -142,16 +147,29 @@ test('members are upgraded one at a time after a backup and raft snapshots, also
   assert.ok(await whole.run(runbook, ['--dry-run'], NEXT))
   assert.equal(whole.log.length, 0)
   await whole.run(runbook, [], NEXT)
-  assert.match(whole.log.find(line => /run_backup|restart_unit/.test(line))!, /^etcd2: run_backup/)
-  assert.equal(whole.ran('restart_unit'), 'etcd2 etcd3 etcd1 etcd1 etcd3 etcd2')
+  assert.match(
+    whole.log.find(line => /systemctl start etcd-backup|systemctl restart/.test(line))!,
+    /^etcd2: systemctl start etcd-backup/,
+  )
+  assert.equal(whole.ran('systemctl restart'), 'etcd2 etcd3 etcd1 etcd1 etcd3 etcd2')
   assert.equal(whole.counts.leastUp, 2)
-  const backup = whole.log.findIndex(line => line.includes('run_backup'))
+  const backup = whole.log.findIndex(line => line.includes('systemctl start etcd-backup'))
   const points = [...whole.log.keys()].slice(backup).filter((_, index) => index % 3 === 0)
-  for await (const { w, at } of killedRuns(points, started, w => w.run(runbook, [], NEXT))) {
+  for await (const { w, at } of killedRuns(points, rewinding(await started()), w =>
+    w.run(runbook, [], NEXT),
+  )) {
     await w.run(runbook, [], NEXT)
     assert.equal(w.versions(), '3.6.17 3.6.17 3.6.17', `killed after ${at} commands`)
     assert.equal(await w.run(runbook, [], NEXT), 0)
   }
+})
+
+test('a rehearsal creates a new install.directory that the etcd user can enter', async () => {
+  const w = await started(cluster(), manifestAt('06:00', { clusterId: '7' }))
+  w.skip('Start a scratch etcd with the snapshot')
+  const moved = { ...NEXT, install: { ...NEXT.install, directory: '/srv/etcd' } }
+  await assert.rejects(w.run(runbook, ['--rehearse', '--confirm'], moved))
+  assert.match(w.log.join('\n'), /etcd1: make_directory \/srv\/etcd 0755 .*etcd1: put_release/s)
 })
 
 test('a canary is upgraded alone, and can be rolled back', async () => {
@@ -246,7 +264,10 @@ for (const [machine, message] of [
     for (const words of [[], ['--dry-run']])
       await assert.rejects(w.run(runbook, words, NEXT), { exit: 5, message })
     // 08-backup would refuse, because the new version is not installed yet.
-    assert.match((await w.run(runbook, [], NEXT).catch(error => error)).details.next, /same command again$/)
+    assert.match(
+      adviceText((await w.run(runbook, [], NEXT).catch(error => error)).details.next),
+      /same command again$/,
+    )
     assert.deepEqual(w.log, [])
   })
 
@@ -254,6 +275,9 @@ test('another patch release restarts no member, and the run names all.ts', async
   const w = await started()
   for (const machine of w.machines.values()) machine.version = '3.5.30'
   await w.run(runbook, [], cluster())
-  assert.equal(w.ran('restart_unit'), '')
-  assert.match(JSON.stringify(w.events), /3.5.33 does not run on etcd1, etcd2, etcd3 yet[^"]*all.ts/)
+  assert.equal(w.ran('systemctl restart'), '')
+  assert.match(
+    JSON.stringify(w.events),
+    /3.5.33 does not run on etcd1, etcd2, etcd3 yet","next":[^}]*"runbook":"all"/,
+  )
 })

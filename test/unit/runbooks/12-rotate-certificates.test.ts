@@ -21,7 +21,7 @@ test('without options, every certificate is reissued once and nothing restarts',
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + DAY })
   await w.run(rotate)
   assert.equal(w.log.filter(line => line.includes('put_pair')).length, 9)
-  assert.doesNotMatch(w.log.join(), /restart_unit/)
+  assert.doesNotMatch(w.log.join(), /systemctl restart/)
 })
 
 test('a new CA signs only after all members trust it, and the old CA is removed last', async () => {
@@ -34,9 +34,9 @@ test('a new CA signs only after all members trust it, and the old CA is removed 
   assert.match(
     w.log
       .join()
-      .match(/restart_unit|put_pair/g)!
+      .match(/systemctl restart|put_pair/g)!
       .join(''),
-    /^(restart_unit){3}(put_pair){9}(restart_unit){3}$/,
+    /^(systemctl restart){3}(put_pair){9}(systemctl restart){3}$/,
   )
   assert.deepEqual([onEtcd1(w, clientCaFile).length, onEtcd1(w, peerCaFile).length], [1, 1])
   assert.equal(await w.run(pki), 0)
@@ -110,7 +110,7 @@ test('after the CAs have expired, a majority restarts at the same time', async t
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + (demo.pki.caDays + 1) * DAY })
   await w.run(rotate)
   assert.match(w.asked[0]!, /Restart etcd2, etcd3 at the same time\?/)
-  assert.doesNotMatch(changesIn(w.log).join(), /restart_unit.*put_pair/)
+  assert.doesNotMatch(changesIn(w.log).join(), / restart .*put_pair/)
   assert.equal(onEtcd1(w, peerCaFile).length, 1)
   assert.equal(await w.run(pki), 0)
 })

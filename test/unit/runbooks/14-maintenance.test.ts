@@ -1,16 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { running } from '../../../lib/resources/systemd.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import maintenance from '../../../runbooks/14-maintenance.ts'
-import { binary, UNIT } from '../../../runbooks/etcd/inventory/paths.ts'
+import { binary } from '../../../runbooks/etcd/inventory/paths.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
+import { runningEtcd } from '../simulation/etcd.ts'
 import { killed } from '../simulation/kill.ts'
-import { call, sandbox } from '../simulation/sandbox.ts'
+import { sandbox, sent } from '../simulation/sandbox.ts'
 import { type More, simulate } from '../simulation/simulation.ts'
 
 const serving = async (more?: More) => {
   const w = simulate(cluster(), more)
-  await w.run(({ members, ensure }) => ensure('Start', members, () => [running(UNIT)]))
+  await w.run(({ members, ensure }) => ensure('Start', members, () => [runningEtcd]))
   w.log.length = 0
   return w
 }
@@ -106,37 +107,46 @@ test('nothing is compacted if a disk has no room for a copy of the database', as
   assert.deepEqual(w.log, [])
 })
 
+const USED_DIRECTLY = { client: '10.0.9.9:40000', mode: '0755', used: 100e6 }
+
+/** A fragmented cluster, after its maintenance. */
+const defragmented = async ({ client, mode, ...database } = USED_DIRECTLY) => {
+  const w = await serving({
+    output: (_, script) => (script.startsWith('connected') ? client : undefined),
+    functions: { setpriv: m => (m.runs ? 'the database is in use' : undefined) },
+  })
+  Object.assign(w.database, database)
+  for (const [name, m] of w.machines) {
+    m.size = 1e9
+    w.write(name, binary(cluster(), 'etcd'), '', mode)
+  }
+  await w.run(maintenance)
+  return w
+}
+
 for (const [when, given, command] of [
-  ['offline if it has direct clients', {}, 'defragment_offline'],
+  ['offline if it has direct clients', {}, 'etcdutl defrag'],
   ['online without direct clients', { client: '' }, 'defrag'],
   ['online if its database is small', { used: 30e6 }, 'defrag'],
   ['online if the cluster is full', { alarm: true }, 'defrag'],
   ['online if it could not start again', { mode: '0644' }, 'defrag'],
 ] as const)
   test(`a member defragments ${when}`, async () => {
-    const { client, mode, ...database } = { client: '10.0.9.9:40000', mode: '0755', used: 100e6, ...given }
-    const w = await serving({
-      output: (_, script) => (script.startsWith('connected') ? client : undefined),
-      functions: { defragment_offline: () => {} },
-    })
-    Object.assign(w.database, database)
-    for (const [name, m] of w.machines) {
-      m.size = 1e9
-      w.write(name, binary(cluster(), 'etcd'), '', mode)
-    }
-    await w.run(maintenance)
-    const commands = w.log.join().match(/\b(defrag|defragment_offline|move-leader)\b/g)
+    const w = await defragmented({ ...USED_DIRECTLY, ...given })
+    const commands = w.log.join().match(/\b((etcdutl )?defrag|move-leader)\b/g)
     assert.deepEqual(commands, [command, command, 'move-leader', command])
     assert.equal(w.asked[0]!.includes('will restart'), command !== 'defrag')
     assert.equal(JSON.stringify(w.events).includes('Clients on 10.0.9.9 will wait'), 'mode' in given)
   })
 
 test('etcd starts again after an offline defragmentation succeeds, fails or times out', async t => {
+  const script = sent(await defragmented(), 'setpriv')
+  const withoutWaits = sh`wait_joined() { :; }; until_ok() { :; }`
   for (const [defrag, expected] of Object.entries({ true: 0, false: 1, 'kill -TERM 0': 143 })) {
     const box = sandbox(t)
     box.stub('systemctl', `echo "$1" >>${box.at('calls')}`)
     box.stub('setpriv', defrag)
-    const { code } = await box.run([call(['defragment_offline', UNIT, 'etcd', 'etcdutl', '/data'])])
+    const { code } = await box.run([withoutWaits, script])
     assert.equal(code, expected)
     assert.match(box.read('calls')!, /^stop\n.*start\n$/s)
   }

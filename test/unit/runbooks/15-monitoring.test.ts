@@ -62,7 +62,7 @@ test('each alert names the cluster, and ends with a command that there is', asyn
   for (const { alert, annotations } of rules) {
     assert.match(annotations.summary, /\betcd demo\b/, alert)
     const [, last = ''] =
-      /(zx runbooks\/[\s\S]*) --hosts \/srv\/prod.yaml --cluster demo$/.exec(annotations.description) ?? []
+      /(zx runbooks\/[\s\S]*) --hosts prod.yaml --cluster demo$/.exec(annotations.description) ?? []
     const books = last.match(/[\w-]+\.ts/g) ?? []
     assert.ok(books.length, alert)
     for (const book of books) assert.ok(existsSync(`runbooks/${book}`), book)

@@ -8,12 +8,14 @@ import { conflictingSettings } from '../../../runbooks/etcd/cluster/conflicting-
 import type { ClusterState } from '../../../runbooks/etcd/cluster/state.ts'
 import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { read } from '../../../runbooks/etcd/inventory/load.ts'
-import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
+import { restoreMarker, unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
 import { differsFromInventory, notAdoptable } from '../../../runbooks/tasks/17-adopt/checks.ts'
 import { clusterAt } from '../../../runbooks/tasks/17-adopt/inventory.ts'
+import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../simulation/fake-members.ts'
 import { killedRuns } from '../simulation/kill.ts'
+import { planOf } from '../simulation/plan.ts'
 import { simulate } from '../simulation/simulation.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
@@ -87,9 +89,11 @@ const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}) => {
   const spec = { ...cluster({}, members), adopting: true }
   const w = simulate(spec, {
     functions: {
-      stop_and_move_data: (m, [marker, , , from, to], { name }): void => {
-        w.write(name, marker!, `{"again":"17-adopt.ts"}\n${from}\n${to}\n`)
-        m.runs = false
+      prepare_move: (_, [marker, , from, to], { name }): void =>
+        w.write(name, marker!, `{"again":"17-adopt.ts"}\n${from}\n${to}\n`),
+      move_data: (m, _, host) => {
+        if (m.runs) return 'etcd still runs'
+        const [, from, to] = m.files.get(restoreMarker(spec, host))!.text!.split('\n')
         if (m.files.has(from!)) m.files.set(to!, m.files.get(from!)!)
         m.files.delete(from!)
       },
@@ -205,7 +209,8 @@ test('Patroni is found at the endpoint of the unmanaged etcd', async () => {
 
 test('members are adopted one at a time with the leader last, also after a kill', async () => {
   const whole = unmanaged()
-  assert.ok(await whole.run(adopt, ['--dry-run']))
+  const plan = await planOf(whole, () => whole.run(adopt, ['--dry-run']))
+  assert.match(plan.join('\n'), /snapshot save.*systemctl stop etcd.service.*systemctl restart/s)
   assert.equal(whole.log.length, 0)
   await whole.run(adopt)
   const order = whole.log.flatMap(
@@ -220,7 +225,7 @@ test('members are adopted one at a time with the leader last, also after a kill'
   const indexOf = (part: string) => whole.log.findIndex(line => line.includes(part))
   const points = [...whole.log.keys()].slice(
     indexOf('require_snapshot_space'),
-    indexOf('etcd3: stop_and_move_data'),
+    indexOf('etcd3: prepare_move'),
   )
   for await (const { w, at } of killedRuns(points, unmanaged, w => w.run(adopt))) {
     if (w.state().includes('.etcd.restoring"')) await assert.rejects(w.run(install), /17-adopt/)
@@ -246,7 +251,9 @@ const running = (setup: Setup, outputs = {}, version?: string): Answers => ({
 })
 const refusal = async (answers: Answers, check: (state: ClusterState) => Problems, spec = cluster()) => {
   const problem = await asked({ adopting: true, ...spec }, [answers], state => firstFailure(check(state)))
-  return problem ? [problem.message, problem.details.because, problem.details.next].join('\n') : ''
+  return problem
+    ? [problem.message, problem.details.because, adviceText(problem.details.next)].join('\n')
+    : ''
 }
 const WITH_DATA = { texts: { [unitFile]: OLD_UNIT }, files: withData(cluster(), 0) }
 

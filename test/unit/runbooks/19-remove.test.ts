@@ -27,24 +27,20 @@ const move = ({ files }: Machine, [from = '', to]: string[]) => {
 
 const running = async (backupError?: string) => {
   const backups: Manifest[] = []
-  const disable = (m: Machine, [unit]: string[]) => void m.files.delete(`enabled ${unit}`)
   const w = await started(demo, {
     functions: {
-      run_backup: () =>
+      'systemctl start etcd-backup-copy.service': () => {},
+      'systemctl start etcd-backup.service': () =>
         backupError ??
         void backups.push({ ...manifestAt(`06:1${backups.length}`), at: new Date().toISOString() }),
-      disable_unit: disable,
-      stop_and_disable: disable,
-      stop_member: m => Object.assign(m, { runs: false }),
       rename_data: move,
       remove_release: move,
       restore_before: (m, [path]) => move(m, [`${path}.before`, path!]),
       rm: (m, words) => words.map(path => move(m, [path])),
-      reset_copy_service: () => {},
       remove_if_empty: () => {},
-      purge_package: () => {},
+      is_needed_by_none: () => {},
+      'apt-get purge': () => {},
       chown: () => {},
-      sync: () => {},
       userdel: m => move(m, ['getent passwd etcd']),
     },
     output: (m, script) => {
@@ -143,7 +139,7 @@ test('a member that comes back after the removal is removed, and is not started 
   w.crash('etcd3')
   w.switchOff(ETCD3)
   await w.run(remove, ['--without', 'etcd3'])
-  assert.match(JSON.stringify(w.events), /19-remove.ts --skip-backup.*Give etcd3 a new machine/)
+  assert.match(JSON.stringify(w.events), /"19-remove","args":\["--skip-backup".*Give etcd3 a new machine/)
   w.switchOn(ETCD3)
   await assert.rejects(w.run(remove), { exit: 5, message: /removed from etcd1, etcd2, but not from etcd3/ })
   assert.ok(await w.run(remove, ['--skip-backup']))
@@ -182,7 +178,7 @@ test('19 copies the last backup to restic before it removes the credentials', as
   const w = await running()
   for (const path of [paths.copyScript(demo), paths.resticDirectory]) w.write('etcd1', path, '')
   await w.run(remove)
-  assert.match(w.log.join(), /run_backup etcd-backup-copy.service.*rm -rf .*\/etc\/etcd\/restic/)
+  assert.match(w.log.join(), /systemctl start etcd-backup-copy.service.*rm -rf .*\/etc\/etcd\/restic/)
 })
 
 test('19 removes only the users and packages that the runbooks added, and that have no other use', async () => {
@@ -196,8 +192,10 @@ test('19 removes only the users and packages that the runbooks added, and that h
   w.write('etcd3', 'getent passwd etcd', 'unmanaged')
   await w.run(remove)
   assert.deepEqual(
-    w.log.filter(line => /purge_package|userdel|from=etcd root \/var/.test(line)),
-    ['etcd1: purge_package restic', 'etcd1: chown -R --from=etcd root /var/lib/etcd/', 'etcd1: userdel etcd'],
+    w.log
+      .filter(line => /apt-get purge|userdel|from=etcd root \/var/.test(line))
+      .map(line => line.replace(/purge .* /, 'purge ')),
+    ['etcd1: apt-get purge restic', 'etcd1: chown -R --from=etcd root /var/lib/etcd/', 'etcd1: userdel etcd'],
   )
 })
 

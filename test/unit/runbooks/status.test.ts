@@ -51,7 +51,7 @@ const output = async (hosts: Hosts, ...words: string[]) => {
     operator,
     trackProgress(emit),
   )
-  const problem = await run.start().catch(toProblem)
+  const problem = await run.start().then(() => undefined, toProblem)
   if (problem)
     emit({ event: 'error', exit: problem.exit, message: problem.message, details: problem.details })
   emit({ ...END, exit: problem ? problem.exit : 0 })

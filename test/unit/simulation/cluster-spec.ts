@@ -43,7 +43,7 @@ export const cluster = (
   },
   install: {
     from: 'release',
-    url: '',
+    url: 'https://releases.example.com',
     archives: '',
     directory: '/opt/etcd',
     bin: '/usr/local/bin',

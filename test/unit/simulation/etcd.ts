@@ -1,15 +1,19 @@
+import { running } from '../../../lib/resources/systemd.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
 import { type Machine, put, type ShellFunctions } from './machine.ts'
 
 export const QUOTA = 2e9
 
+/** The resource that starts etcd. */
+export const runningEtcd = running(paths.UNIT, sh`systemctl enable --now etcd.service`)
+
 /** etcd on simulated machines: quorum, the leader, and the size of the database. It holds no keys. */
 export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machine) => {
   /** `leastUp`: the fewest members that ran during a restart. */
   const counts = { leastUp: cluster.members.length }
-  const database = { used: 9e6, overhead: 0, compacted: 0, alarm: false }
-  let leader = cluster.members[0]!.name
+  const database = { used: 9e6, overhead: 0, compacted: 0, alarm: false, leader: cluster.members[0]!.name }
 
   const data = (host: HostSpec) => `${paths.dataDirectory(cluster, host)}/member`
   const up = () => cluster.members.filter(member => of(member).runs)
@@ -31,12 +35,11 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
   }
 
   const functions: ShellFunctions = {
-    start_unit: (m, _, host) => start(m, host),
-    start_or_restart: (m, _, host) => start(m, host),
-    restart_unit: (m, _, host) => {
+    'systemctl start etcd.service': (m, _, host) => m.runs || start(m, host),
+    'systemctl restart etcd.service': (m, _, host) => {
       m.runs = false
       if (hasFormed()) counts.leastUp = Math.min(counts.leastUp, up().length)
-      if (leader === host.name) leader = up()[0]?.name ?? leader
+      if (database.leader === host.name) database.leader = up()[0]?.name ?? database.leader
       start(m, host)
     },
     refuse: () => 'it took too long',
@@ -54,7 +57,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     },
     etcdctl: (m, words) => {
       if (words.includes('defrag')) m.size = database.used + database.overhead
-      if (words.includes('move-leader')) leader = cluster.members[Number(words.at(-1)) - 1]!.name
+      if (words.includes('move-leader')) database.leader = cluster.members[Number(words.at(-1)) - 1]!.name
       if (words.includes('compact')) Object.assign(database, { used: 1e6, compacted: 7 })
       if (words.includes('disarm')) database.alarm = false
     },
@@ -81,14 +84,14 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       `id ${idOf(self)}`,
       `version ${m.version ?? '3.6.17'}`,
       'hasLeader 1',
-      `isLeader ${leader === self.name ? 1 : 0}`,
+      `isLeader ${database.leader === self.name ? 1 : 0}`,
       `size ${m.size}`,
       `used ${database.used}`,
       `quota ${/^quota-backend-bytes: (-?\d+)/m.exec(m.loaded ?? '')?.[1] ?? QUOTA}`,
       'revision 7',
       `compacted ${database.compacted}`,
       ...links.map(host => `link ${idOf(host)}`),
-      leader === self.name ? list : '',
+      database.leader === self.name ? list : '',
     ].join('\n')
   }
 

@@ -1,6 +1,6 @@
 import { Problem } from '../../../lib/errors/problem.ts'
 import type { File } from '../../../lib/ssh/batch.ts'
-import type { Connection, Request } from '../../../lib/ssh/connection.ts'
+import type { Connection } from '../../../lib/ssh/connection.ts'
 import { connectCluster } from '../../../lib/steps/connect.ts'
 import { factCache } from '../../../lib/steps/facts.ts'
 import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
@@ -38,17 +38,3 @@ export const fakeConnection = ({ name }: HostSpec, answerer: Answerer): Connecti
 /** A cluster whose hosts give fixed answers. */
 export const fakeCluster = async (spec: ClusterSpec, answererOf: (host: HostSpec) => Answerer) =>
   (await connectCluster(spec, async host => fakeConnection(host, answererOf(host)), factCache())).cluster
-
-/** Simulated files are strings, also the binary files. */
-const textOf = (bytes: Buffer) => bytes.toString(Buffer.from(String(bytes)).equals(bytes) ? 'utf8' : 'latin1')
-
-/** Splits a script into simple commands, one on each line, and removes the quotes that `sh` has added. */
-export const commandsIn = ({ text, files }: Pick<Request, 'text' | 'files'>) =>
-  (text.match(/(?:'[^']*'|\\'|[^\n'])+/g) ?? []).flatMap(line => {
-    const [name, ...all] = (line.match(/(?:'[^']*'|\\'|[^\s'])+/g) ?? []).map(word =>
-      word.replace(/'([^']*)'|\\(')/g, '$1$2'),
-    )
-    if (!name) return []
-    const uploads = all.flatMap(word => (files.has(word) ? textOf(files.get(word)!) : []))
-    return { name, words: all.filter(word => !files.has(word)), uploads }
-  })

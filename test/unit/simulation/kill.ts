@@ -36,3 +36,12 @@ export async function* killedRuns<World extends Killable>(
     yield { w, at }
   }
 }
+
+/** A `prepare` for `killedRuns` that is faster than a new setup: it sets one simulation back to its present state. */
+export const rewinding = <World extends { savepoint: () => () => void }>(w: World) => {
+  const rewind = w.savepoint()
+  return () => {
+    rewind()
+    return w
+  }
+}

@@ -3,13 +3,15 @@ import type { File } from '../../../lib/ssh/batch.ts'
 import type { HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { FILE } from './fake-hosts.ts'
 
-// The files of a simulated machine. Users and enabled units are entries too, such as `user etcd`.
+// The files of a simulated machine. Users, packages and units are entries too, such as `user etcd` or `enabled etcd.service`.
 
 type Entry = File & { text?: string }
 export type Machine = {
   files: Map<string, Entry>
   /** The files that a rollback restores. */
   kept?: Map<string, Entry | undefined>
+  /** The files of an unverified change, as they were at its restart. */
+  restartedWith?: [string, Entry | undefined][]
   runs: boolean
   /** Properties of etcd.service while it is not active. */
   whileDown?: Record<string, string>
@@ -23,11 +25,18 @@ export type Machine = {
   free?: number
 }
 
-/** Shell functions by name. A function fails by returning its error message, or the exit code of a timeout. */
+/**
+ * Commands by their first words without options, such as `put_file` or `systemctl stop etcd.service`. The longest key wins.
+ * `words` follow the name. A command fails by returning its error message, or the exit code of a timeout. It prints by
+ * returning `{ stdout }`.
+ */
 export type ShellFunctions = Record<
   string,
   (m: Machine, words: string[], host: HostSpec, input: string, ...more: string[]) => unknown
 >
+
+/** The result of a command that tests a condition. */
+export const holds = (condition: unknown) => (condition ? undefined : '')
 
 /** Creates or replaces an entry. `attributes` are its mode, owner and group. */
 export const put = (m: Machine, path: string, attributes: string[], entry: Partial<Entry> = {}) => {
@@ -54,29 +63,32 @@ export const FILE_FUNCTIONS: ShellFunctions = {
     })
     put(m, `${path}/.sums`, [], { text: sums.join('') })
   },
-  make_user: (m, [name]) => put(m, `user ${name}`, []),
   set_attributes: (m, [path, ...rest]) => put(m, path!, rest, m.files.get(path!)),
   put_link: (m, [path, target]) => put(m, path!, [], { type: 'link', target }),
-  install_release: (m, [directory]) => {
+  put_release: (m, [, directory]) => {
     const programs = ['etcd', 'etcdctl', 'etcdutl']
     for (const name of programs) put(m, `${directory}/${name}`, ['0755'])
     put(m, `${directory}/.manifest`, [], { text: programs.map(name => `${name} 0 0 sum`).join('\n') })
   },
   keep_before: () => {},
   checked_by: () => {},
-  enable_unit: (m, [name]) => put(m, `enabled ${name}`, []),
-  reload_units: () => {},
+  touch: () => {},
   mark_bootstrap: (m, [path, text]) => put(m, path!, [], { text }),
   remove_file: (m, [path]) => void m.files.delete(path!),
   keep_old: (m, [unit, ...all]) => {
     m.kept ??= new Map(all.map(path => [path, m.files.get(path)]))
+    m.restartedWith = undefined
     put(m, keptPaths(unit), [])
   },
+  mark_restarted: m => {
+    m.restartedWith = m.kept && [...m.kept.keys()].map(path => [path, m.files.get(path)])
+  },
   roll_back: m => {
+    m.restartedWith = undefined
     for (const [path, file] of m.kept ?? []) file ? m.files.set(path, file) : m.files.delete(path)
   },
   forget_old: (m, [unit]) => {
-    m.kept = undefined
+    m.kept = m.restartedWith = undefined
     m.files.delete(keptPaths(unit))
   },
 }

@@ -18,6 +18,13 @@ type Ran = { code: number | null; stderr: string }
 /** A command with its inputs. */
 export const call = (words: string[], ...inputs: string[]): Script => sh`${words} ${inputs.map(upload)}`
 
+/** The first script with this text that a simulated run has sent. */
+export const sent = ({ scripts }: { scripts: string[] }, part: string): Script => {
+  const text = scripts.find(script => script.includes(part))
+  if (text === undefined) throw new Error(`no script has ${part}`)
+  return { parts: [text] }
+}
+
 const COUNTED = [
   'cat',
   'chmod',

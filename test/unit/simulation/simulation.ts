@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { join } from 'node:path'
 import { parseOptions } from '../../../lib/cli/options.ts'
 import { prompter } from '../../../lib/cli/prompts.ts'
@@ -5,18 +6,39 @@ import { unreachable } from '../../../lib/errors/problem.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import type { Connection, Request } from '../../../lib/ssh/connection.ts'
 import type { Result } from '../../../lib/ssh/protocol.ts'
+import { describeCall } from '../../../lib/ssh/shell-functions.ts'
 import { trackProgress } from '../../../lib/steps/progress.ts'
 import { openRun, type Runbook } from '../../../lib/steps/run.ts'
+import { memoize } from '../../../lib/util/functions.ts'
 import { type ClusterSpec, type HostSpec, hostsOf } from '../../../runbooks/etcd/inventory/cluster.ts'
+import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
 import { QUOTA, simulateEtcd } from './etcd.ts'
-import { commandsIn, fakeConnection } from './fake-hosts.ts'
+import { fakeConnection } from './fake-hosts.ts'
 import { FILE_FUNCTIONS, type Machine, put, type ShellFunctions } from './machine.ts'
+import { type Call, interpret, type Outcome } from './shell.ts'
+import { SYSTEM_COMMANDS, unitOn, WITHOUT_EFFECT } from './system.ts'
 import { temporaryFolder } from './temporary-folder.ts'
 
 const scratch = temporaryFolder()
 let worlds = 0
 
 export class Killed extends Error {}
+
+const describe = memoize(command => describeCall({ files: SHELL_FILES, variables: {} }, command))
+
+/** Simulated files are strings, also the binary files. */
+const textOf = (bytes: Buffer) => bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1')
+
+/** The longest key for a command. `timeout SECONDS` before it does not count. */
+const find = (functions: ShellFunctions, words: string[]): { key: string; args: string[] } => {
+  const [name, ...args] = words[0] === 'timeout' ? words.slice(2) : words
+  const operands = [name, ...args.filter(word => !word.startsWith('-'))]
+  const key = [3, 2, 1]
+    .map(length => operands.slice(0, length).join(' '))
+    .find(key => Object.hasOwn(functions, key))
+  if (!key) throw new Error(`the simulation has no command ${words.join(' ')}`)
+  return { key, args }
+}
 
 const asRunbook = (what: Runbook | Runbook[] | Runbook['script']): Runbook => {
   if ('script' in what) return what
@@ -25,7 +47,7 @@ const asRunbook = (what: Runbook | Runbook[] | Runbook['script']): Runbook => {
     for (const runbook of chain) await include(runbook)
   }
   return {
-    ...{ name: '99-test', number: '99', title: 'Test', summary: '', about: '', examples: [] },
+    ...{ name: '99-test', number: '99', title: 'Test', summary: '', examples: [] },
     options: Object.assign({}, ...chain.map(({ options }) => options)),
     takes: ['allow-downtime', 'confirm-cluster'],
     script: Array.isArray(what) ? includeAll : what,
@@ -53,6 +75,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   )
   /** Replaces the default `backup.fetchTo`, so that no test writes into the repository or sees another test's cluster. */
   const fetchTo = join(scratch, String(worlds++))
+  /** The commands that had an effect, or that waited: `etcd1: systemctl stop etcd.service`. */
   const log: string[] = []
   /** The scripts that changed a host, as a shell gets them. */
   const scripts: string[] = []
@@ -75,7 +98,13 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   const etcd = simulateEtcd(cluster, of)
   const { database } = etcd
   const counts = Object.assign(etcd.counts, { probes: 0, commands: 0 })
-  const functions = { ...FILE_FUNCTIONS, ...etcd.functions, ...more.functions }
+  const functions = {
+    ...WITHOUT_EFFECT,
+    ...FILE_FUNCTIONS,
+    ...SYSTEM_COMMANDS,
+    ...etcd.functions,
+    ...more.functions,
+  }
 
   const answer = (machine: string, question: string): unknown => {
     if (question.includes('undefined'))
@@ -86,37 +115,50 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     if (kind === 'file') return m.files.get(about)
     if (question === 'text /proc/mounts') return '/dev/sda / ext4 rw'
     if (kind === 'text') return m.files.get(about)?.text
-    if (kind === 'unit')
-      return {
-        ActiveState: m.runs ? 'active' : 'inactive',
-        MainPID: m.runs ? '7' : '0',
-        UnitFileState: m.files.has(`enabled ${about}`) ? 'enabled' : '',
-        ...(!m.runs && m.whileDown),
-      }
+    if (kind === 'unit') return unitOn(m, about)
     const [, path] = /^base64 -w 0 (\S+)$/.exec(about) ?? []
     if (path) return m.files.has(path) ? btoa(m.files.get(path)!.text!) : undefined
     const own = more.output?.(m, about, self!)
     if (own !== undefined) return own
     if (about.startsWith('free_space'))
       return `Avail${`\n${Math.ceil((m.free ?? 1e12) / 1024)} 0 0 /`.repeat(5)}`
-    if (about.startsWith('getent')) return m.files.has(`user ${about.split(' ')[3]}`) ? 'etcd' : undefined
+    const [, table, account] = /^getent (passwd|group) -- (\S+)/.exec(about) ?? []
+    if (table) return m.files.has(`${table === 'group' ? 'group' : 'user'} ${account}`) ? account : undefined
+    if (about.startsWith('command -v apt-get')) return '/usr/bin/apt-get'
     if (about.startsWith('ip -o route'))
       return `${about.split(' ').at(-1)} dev eth0 src ${machine.split(':')[0]} uid 0`
     return etcd.output(m, about, self)
   }
 
-  const perform = async (host: HostSpec, request: Request): Promise<Result> => {
-    scripts.push(request.text)
-    for (const { name, words, uploads } of commandsIn(request)) {
-      if (counts.commands >= lastCommand) throw new Killed()
-      counts.commands++
-      log.push(`${host.name}: ${[name, ...words].join(' ')}`)
-      if (!functions[name]) throw new Error(`the simulation has no command ${name}`)
-      const failure = await functions[name](of(host), words, host, uploads[0] ?? '', ...uploads.slice(1))
-      if (failure === 124 || failure === 110) return { code: failure, stdout: '', stderr: '' }
-      if (typeof failure === 'string') return { code: 1, stdout: '', stderr: failure }
+  const perform = async (host: HostSpec, { text, files, changes }: Request): Promise<Result> => {
+    scripts.push(text)
+    const printed = { stdout: '', stderr: '' }
+    const uploadAt = (word = '') => files.get(word.replace('$SESSION/', ''))
+
+    const call = async ({ words: all, from, to }: Call): Promise<Outcome> => {
+      const words = all.filter(word => !uploadAt(word))
+      const { key, args } = find(functions, words)
+      if (!Object.hasOwn(WITHOUT_EFFECT, key)) {
+        if (counts.commands >= lastCommand) throw new Killed()
+        counts.commands++
+        log.push(`${host.name}: ${words.join(' ')}`)
+      }
+      const [input = '', ...inputs] = [...all, from].flatMap(word => uploadAt(word) ?? []).map(textOf)
+      const result = await functions[key]!(of(host), args, host, input, ...inputs)
+      if (key === 'systemctl enable' && args.includes('--now'))
+        await call({ words: ['systemctl', 'start', ...args.slice(1)] })
+      if (result === 124 || result === 110) return { code: result, exits: true }
+      if (typeof result === 'string') {
+        printed.stderr = [printed.stderr, result].filter(Boolean).join('\n')
+        return { code: 1, exits: key === 'die' }
+      }
+      const { stdout = '' } = Object(result)
+      if (!to) printed.stdout += stdout
+      else if (stdout) put(of(host), to, [], { text: stdout })
+      return { code: 0, stdout }
     }
-    return { code: 0, stdout: '', stderr: '' }
+    const code = await interpret(changes!.commands, call, changes!.onExit)
+    return { code, ...printed }
   }
 
   const connector = async (host: HostSpec): Promise<Connection> => {
@@ -125,6 +167,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     const connection = fakeConnection(host, query => more.query?.(host, query) ?? answer(host.machine, query))
     return {
       ...connection,
+      describe,
       sudoLogs: more.sudoLogs,
       testLogin: async () => more.testLogin?.(host),
       run: request => (request.changes ? perform(host, request) : connection.run(request)),
@@ -175,6 +218,15 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     counts,
     killAfter: (commands: number) => {
       lastCommand = counts.commands + commands
+    },
+    /** Returns a function that sets the machines and etcd back to this moment, and empties the log. Local files stay. */
+    savepoint: () => {
+      const saved = structuredClone({ machines, database })
+      return () => {
+        for (const [name, m] of structuredClone(saved.machines)) machines.set(name, m)
+        Object.assign(database, saved.database)
+        log.length = scripts.length = events.length = asked.length = 0
+      }
     },
     skip: (title: string) => void skipped.add(title),
     /** Runs while a question is open. */

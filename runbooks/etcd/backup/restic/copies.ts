@@ -3,6 +3,7 @@ import type { FactCache } from '../../../../lib/steps/facts.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
+import { CHOOSE_BACKUP, LIST_BACKUPS } from '../catalog.ts'
 import { receiveBackup } from '../fetch.ts'
 import { goodBackups, type Manifest } from '../manifest.ts'
 import { restic, resticSnapshots } from './repository.ts'
@@ -52,16 +53,15 @@ export const fetchFromRepository = async (
   if (!resticId || !manifest) return
   const { cluster, emit } = run
   const words = ['dump', '--no-lock', resticId, `/${manifest.file}`]
-  const chooseAnother = 'choose another backup:\nzx runbooks/09-restore.ts --snapshot list'
   const send = (stdout: (bytes: Buffer) => void) =>
     restic(cluster.backup.elsewhere!, words, { ...dataTimeout(cluster), stdout }).catch(error => {
       const { details } = toProblem(error)
       throw failed(`Cannot fetch ${manifest.file} from the restic repository`, {
         ...details,
-        next: `${details.next}\nOr ${chooseAnother}`,
+        next: [details.next, 'Or choose another backup:', LIST_BACKUPS],
       })
     })
-  const source = { name: 'restic', place: 'in the repository', ifDamaged: chooseAnother, send }
+  const source = { name: 'restic', place: 'in the repository', ifDamaged: CHOOSE_BACKUP, send }
   await run.changeLocally(
     'Fetch the backup from the restic repository',
     () => receiveBackup(cluster, manifest, emit, source),

@@ -1,6 +1,6 @@
 import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { failed, toProblem } from '../../../../lib/errors/problem.ts'
+import { failed, toProblem, zx } from '../../../../lib/errors/problem.ts'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
@@ -84,7 +84,7 @@ export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> 
       throw failed(message, {
         ...details,
         state: `all other steps are done, but ${cluster.pki.directory} has no current copy`,
-        next: 'check backup.elsewhere.pki and fix the cause, then run:\nzx runbooks/08-backup.ts',
+        next: ['check backup.elsewhere.pki and fix the cause, then run:', zx('08-backup')],
       })
     })
   await run.changeLocally('Copy the CAs to restic, and read them back', copy)

@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { failed, Problem } from '../../../../lib/errors/problem.ts'
+import { type Advice, failed, Problem } from '../../../../lib/errors/problem.ts'
 import { limiter } from '../../../../lib/util/functions.ts'
+import { command } from '../../../../lib/util/quote.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
@@ -45,7 +46,7 @@ const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile
   return { kind: MISSING.test(errors) ? 'no-repository' : undefined, next: CHECK_ACCESS }
 }
 
-type Options = { timeout: number; onTimeout: string; cwd?: string; stdout?: (bytes: Buffer) => void }
+type Options = { timeout: number; onTimeout: Advice; cwd?: string; stdout?: (bytes: Buffer) => void }
 
 /** Runs restic, and returns its output unless `stdout` takes it. `timeout` is in seconds. @throws Problem exit 1 or 2 */
 export const restic = async (settings: Elsewhere, words: string[], options: Options): Promise<string> => {
@@ -67,7 +68,7 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
     const fault = code === 'ENOENT' ? 'is not installed' : `cannot start (${code})`
     throw failed(`restic ${fault} on this machine`, {
       because: 'backup.elsewhere needs restic 0.14 or newer',
-      next: `install restic, ${AGAIN}. On Debian:\nsudo apt-get install restic`,
+      next: [`install restic, ${AGAIN}. On Debian:`, command('sudo apt-get install restic')],
     })
   })
   const kill = () => {

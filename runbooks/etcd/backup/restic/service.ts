@@ -59,6 +59,12 @@ export const copyServiceValues = (cluster: ClusterSpec, { repository }: Elsewher
   }
 }
 
+/** Earlier results do not apply to new credentials. */
+const RESET = sh`
+  systemctl stop ${copyService} 2>/dev/null || :
+  systemctl reset-failed ${copyService} 2>/dev/null || :
+  rm -f ${RECORD}`
+
 /** A credentials file, or none. No output has its checksum, because a checksum lets an attacker test guesses. */
 const secretFile =
   (path: string, secret?: Secret): Resource =>
@@ -68,7 +74,7 @@ const secretFile =
       return (await host.file(path)) && { resource, how: 'remove', script: sh`remove_file ${path}` }
     const change = await file(path, secret.reveal(), { mode: '0600', secret: true })(host)
     const script = sh`
-      reset_copy_service ${copyService} ${RECORD}
+      ${RESET}
       put_secret ${path} ${upload(secret.reveal())}`
     return change && { resource, how: change.how, script }
   }
@@ -107,7 +113,7 @@ export const copyServiceResources = (member: Host, elsewhere: Elsewhere): Resour
     { mode: '0700' },
   ),
   file(UNIT_FILE, template('etcd-backup-copy.service', copyServiceValues(member.cluster, elsewhere))),
-  unit(copyService, { atBoot: false }),
+  unit(copyService),
 ]
 
 /** Removes the service and its credentials. The package and the repository stay. */
@@ -117,7 +123,7 @@ export const noCopyService: Resource = async ({ cluster, file }) =>
     resource: `unit ${copyService}`,
     how: 'remove, with its credentials',
     script: sh`
-      reset_copy_service ${copyService} ${RECORD}
+      ${RESET}
       rm -rf ${UNIT_FILE} ${copyScript(cluster)} ${metricsFile(cluster)} ${copyState} ${resticDirectory}`,
     daemonReload: true,
   }

@@ -1,6 +1,8 @@
 import { type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
+import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Clock } from '../../../../lib/ssh/connection.ts'
 import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { command } from '../../../../lib/util/quote.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 
 /** etcd warns if two members differ by more than 1 s (rafthttp's prober). */
@@ -32,10 +34,10 @@ export const clockSkew = async (host: Host): Promise<Problem | undefined> => {
   if (isLocal)
     return problem(`this machine's clock differs by ${formatOffset(-offsets[0]!)} from all hosts`, {
       because: 'new certificates get their dates from this machine',
-      next: `${SET_CLOCK}   # on this machine; or install chrony`,
+      next: ['install chrony on this machine, or run:', command(SET_CLOCK)],
     })
   return problem(`its clock differs by ${formatOffset(own.offsetMs)} from this machine`, {
     because: 'members should agree within a second, and they reject certificates that are not valid yet',
-    next: `${SET_CLOCK}   # on ${host.name}; or install chrony`,
+    next: ['install chrony, or run:', onHost(host, SET_CLOCK)],
   })
 }

@@ -1,7 +1,9 @@
 import { dirname } from 'node:path'
 import { notice, type Problem, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
+import { quote } from '../../../../lib/util/quote.ts'
 import { bytes, linesOf } from '../../../../lib/util/text.ts'
 import {
   directoriesOf,
@@ -56,15 +58,16 @@ const volumeProblems = async (host: Host) => {
 }
 
 const wrongMountOptions = (host: Host, { content, mountPoint, options }: Volume) => {
+  const remount = (option: string) => onHost(host, `mount -o remount,${option} ${quote(mountPoint)}`)
   if (options.includes('ro'))
     return refused(`${mountPoint} is mounted read-only`, {
       because: `the ${content} cannot be written, and the cause may be a disk error`,
-      next: `dmesg | tail   # on ${host.name}\nif the disk is healthy:\nmount -o remount,rw ${mountPoint}`,
+      next: [onHost(host, 'dmesg | tail'), 'if the disk is healthy:', remount('rw')],
     })
   if (content === 'binaries' && options.includes('noexec'))
     return refused(`${mountPoint} is mounted noexec`, {
       because: 'etcd would be installed there, and could not start',
-      next: `mount -o remount,exec ${mountPoint}   # on ${host.name}; or set install.directory to another disk`,
+      next: ['set install.directory to another disk, or run:', remount('exec')],
     })
 }
 
@@ -84,7 +87,7 @@ const manualMounts = async (member: Member) =>
     warning(`${path} is mounted, but is not in /etc/fstab`, {
       kind: NEXT_BOOT,
       because: "etcd's files on it would be missing after a reboot",
-      next: `findmnt -o UUID,TARGET,FSTYPE ${path}   # on ${member.name}; add this disk to /etc/fstab`,
+      next: ['add this disk to /etc/fstab:', onHost(member, `findmnt -o UUID,TARGET,FSTYPE ${quote(path)}`)],
     }),
   )
 
@@ -98,7 +101,7 @@ const unsafeForData = (host: Host, volume: Volume, unmounted: string[]) => {
     return problem(`nothing is mounted on ${missing}`, {
       kind: NEXT_BOOT,
       because: `/etc/fstab lists a disk there, and mounting it later would hide etcd's ${content}`,
-      next: `mount ${missing}   # on ${host.name}; or remove its line from /etc/fstab`,
+      next: ['remove its line from /etc/fstab, or mount it:', onHost(host, `mount ${quote(missing)}`)],
     })
   if (IN_MEMORY.includes(type))
     return problem(`etcd's ${content} would be in memory (${type} at ${mountPoint})`, {
@@ -129,13 +132,13 @@ const lowSpace = (host: Host, { path, content, mountPoint, free, inodes }: Volum
   const member = isMember(host) ? host : undefined
   const exists = content === 'binaries' ? member?.isInstalled : member?.hasData
   const message = `${bytes(free)} free for the ${content}`
-  const next = `df -h ${mountPoint}   # on ${host.name}; free some space, or mount a disk for ${path}`
+  const next = [`free some space, or mount a disk for ${path}:`, onHost(host, `df -h ${quote(mountPoint)}`)]
   if (!exists && free < MIN_FREE[content])
     return refused(message, { because: `${mountPoint} needs at least ${bytes(MIN_FREE[content])}`, next })
   if (inodes !== undefined && inodes < MIN_INODES)
     return (exists ? warning : refused)(`${inodes} inodes free for the ${content}`, {
       because: `${mountPoint} can hold only a few more files`,
-      next: `df -i ${mountPoint}   # on ${host.name}; remove small files there`,
+      next: ['remove small files there:', onHost(host, `df -i ${quote(mountPoint)}`)],
     })
   // A restore or a backup copies the whole database twice. 08-backup checks the room for the retention.
   const reserve = 2 * (member?.status?.size ?? 0) + 64 * MB
@@ -188,7 +191,7 @@ export const fsyncProblem = async (member: Member): Promise<Problem | undefined>
   if (!output.endsWith('synced'))
     return refused(`cannot write to the disk of ${member.cluster.etcd.dataBase}`, {
       because: linesOf(output)[0]!.replace(/.*: */, ''),
-      next: `dmesg | tail   # on ${member.name}; or set etcd.dataBase to a directory on another disk`,
+      next: ['set etcd.dataBase to another disk, or look for disk errors:', onHost(member, 'dmesg | tail')],
     })
   if (ms <= SLOW_MS) return
   return warning(`an fsync takes ${Math.round(ms)} ms`, {

@@ -23,7 +23,7 @@ const refusedByLaterRunbooks = async (member: Member) => {
     otherEtcdProcess(member),
     uncoveredSourceAddress(member),
   ])
-  return problems.map(({ message, details }) => refused(message.replaceAll(`${member.name}: `, ''), details))
+  return problems.map(({ message, brief = message, details }) => refused(brief, details))
 }
 
 /** An active unit is reported with its data. A package's unit is expected. */

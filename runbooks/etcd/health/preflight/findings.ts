@@ -1,3 +1,4 @@
+import { type Advice, adviceLines, distinct } from '../../../../lib/errors/advice.ts'
 import { allProblems, notice, type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../../lib/steps/host.ts'
 import { listed } from '../../../../lib/util/text.ts'
@@ -33,13 +34,14 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
 const hostsIn = (findings: Finding[]) => listed([...new Set(findings.map(({ host }) => host))])
 
 /** One sentence and one piece of advice for each finding, with all hosts that have it. */
-export const merged = (findings: Finding[]): { sentence: string; next: string }[] => {
+export const merged = (findings: Finding[]): { sentence: string; next: Advice }[] => {
   const textOf = ({ problem }: Finding) =>
     [problem.message, problem.details.because].filter(Boolean).join(': ')
   return [...new Set(findings.map(textOf))].map(text => {
     const equal = findings.filter(finding => textOf(finding) === text)
-    const { host, problem } = equal[0]!
-    const next = problem.details.next?.replaceAll(`# on ${host}`, `# on ${hostsIn(equal)}`) ?? ''
+    // A sentence stands once, and its command once for each host.
+    const all = equal.map(({ problem }) => adviceLines(problem.details.next))
+    const next = all.flat().flatMap((_, at) => distinct(all.flatMap(lines => lines[at] ?? [])))
     return { sentence: `${hostsIn(equal)}: ${text}`, next }
   })
 }
@@ -66,8 +68,7 @@ export const refusal = (findings: Finding[]): Problem | undefined => {
     problems.length === 1 ? `${hosts} can't be used yet` : `Found ${problems.length} problems on ${hosts}`,
     {
       because: problems.map(({ sentence }) => sentence).join('\n'),
-      state: 'nothing was changed on any host',
-      next: [...new Set(problems.map(({ next }) => next))].join('\n'),
+      next: distinct(problems.map(({ next }) => next)),
     },
   )
 }

@@ -1,13 +1,15 @@
 import { isIP, isIPv6 } from 'node:net'
+import type { Advice } from '../../../../lib/errors/advice.ts'
 import { notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
 import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../../lib/resources/network.ts'
+import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { hostsOf, portsOf } from '../../inventory/cluster.ts'
 import { firewallDirectory } from '../../inventory/paths.ts'
-import { haproxyService, hasHaproxy } from '../../network/haproxy.ts'
+import { hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 
 /** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
 export const networkProblems = (host: Host): Problems => [
@@ -60,7 +62,10 @@ const missingRoutes = (member: Member) =>
       return
     return refused(`no route to ${name} (${peerAddress})`, {
       because: 'members must be able to connect to each other',
-      next: `ip route get ${peerAddress}   # on ${member.name}; add the route, or correct peerAddress of ${name} in the inventory`,
+      next: [
+        `add the route, or correct peerAddress of ${name} in the inventory:`,
+        onHost(member, `ip route get ${peerAddress}`),
+      ],
     })
   })
 
@@ -77,7 +82,7 @@ const duplicateMachine = async (host: Host) => {
     })
   return warning(`it has the machine-id of ${first.name}`, {
     because: 'it was cloned, so journals and DHCP leases can confuse the two machines',
-    next: `rm /etc/machine-id && systemd-machine-id-setup   # on ${host.name}; then reboot`,
+    next: ['create a new ID, then reboot:', onHost(host, 'rm /etc/machine-id && systemd-machine-id-setup')],
   })
 }
 
@@ -104,7 +109,10 @@ const dnsProblems = (host: Host) => namesOfOthers(host).map(name => wrongResolut
 const wrongResolution = async (host: Host, name: string) => {
   const all = await onAll(reachable(hostsOf(host.cluster)), other => resolve(other, name))
   const own = await resolve(host, name)
-  const next = `getent ahosts ${name}   # on ${host.name}; correct its resolver, or write the member's IP address in the inventory`
+  const next = [
+    "correct its resolver, or write the member's IP address in the inventory. To test it:",
+    onHost(host, `getent ahosts ${name}`),
+  ]
   if (!own.addresses)
     return refused(`it can't resolve ${name}`, {
       because: own.timedOut
@@ -143,9 +151,10 @@ const filteredPorts = async (member: Member) => {
     const problem = isPeer && isNewCluster ? refused : warning
     return problem(`no answer from ${other.name}, port ${ports.join(' and ')}`, {
       because: `a firewall drops the packets, but ${isPeer ? 'members must be able to connect to each other' : '07-haproxy tests each load balancer from a member'}`,
-      next:
-        (await openInFirewalld(other, ports)) ??
-        `nft list ruleset   # on ${other.name}; allow ${member.name}`,
+      next: (await openInFirewalld(other, ports)) ?? [
+        `allow ${member.name} in these rules:`,
+        onHost(other, 'nft list ruleset'),
+      ],
     })
   })
 }
@@ -155,7 +164,7 @@ const openInFirewalld = async (host: Host, ports: string[]) => {
   if (host.unreachable || !(await host.output('firewall-cmd --state'))) return
   const vrrp = host.role !== 'member' && host.cluster.virtualAddress ? ' --add-protocol=vrrp' : ''
   const rules = ports.map(port => `--add-port=${port}/tcp`).join(' ') + vrrp
-  return `firewall-cmd ${rules} && firewall-cmd --permanent ${rules}   # on ${host.name}`
+  return onHost(host, `firewall-cmd ${rules} && firewall-cmd --permanent ${rules}`)
 }
 
 /** Whether a socket on `listening` is in the way of the port with this inventory key. */
@@ -171,7 +180,7 @@ const overlaps = ({ address, peerAddress }: Host, key: string, listening: string
 /** The process that may have the host's ports. An unmanaged etcd is reported by another check. */
 const expectedProcess = async (host: Host) => {
   if (host.role === 'member') return 'etcd'
-  const [isManaged, isRunning] = await Promise.all([hasHaproxy(host), haproxyService.isRunning(host)])
+  const [isManaged, isRunning] = await Promise.all([hasHaproxy(host), runsHaproxy(host)])
   return isManaged && isRunning ? 'haproxy' : undefined
 }
 
@@ -185,7 +194,10 @@ const portsInUse = (host: Host) =>
     const { name, pid } = socket
     return refused(`port ${port} is taken by ${name ? `${name} (pid ${pid})` : 'an unknown process'}`, {
       because: `${host.role === 'member' ? 'etcd' : 'HAProxy'} needs it (${key})`,
-      next: `${pid ? `systemctl status ${pid}` : `ss -ltnp 'sport = :${port}'`}   # on ${host.name}; stop it, or choose another ${key}`,
+      next: [
+        `stop it, or choose another ${key}:`,
+        onHost(host, pid ? `systemctl status ${pid}` : `ss -ltnp sport = :${port}`),
+      ],
     })
   })
 
@@ -195,9 +207,12 @@ const otherFirewalls = async (host: Host) => {
   if (tool === 'off') return
   const active = await host.output(`! systemctl -q is-active firewalld || echo firewalld
 ! grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf || [ -e ${firewallDirectory}/.ufw-was-off ] || echo ufw`)
-  const advice: Record<string, string> = {
+  const advice: Record<string, Advice> = {
     ufw: 'set firewall: ufw in the inventory',
-    firewalld: `open the ports in firewalld and set firewall: off, or disable firewalld:\nsystemctl disable --now firewalld   # on ${host.name}`,
+    firewalld: [
+      'open the ports in firewalld and set firewall: off, or disable it:',
+      onHost(host, 'systemctl disable --now firewalld'),
+    ],
   }
   return linesOf(active)
     .filter(other => other !== tool)

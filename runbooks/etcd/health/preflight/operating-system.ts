@@ -1,4 +1,6 @@
+import { zx } from '../../../../lib/errors/advice.ts'
 import { notice, Problem, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { bytes, linesOf } from '../../../../lib/util/text.ts'
@@ -79,7 +81,7 @@ const missingTools = async (host: Host) => {
   const names = packages.map(({ name, onRhel = name }) => (isRhel ? onRhel : name))
   return refused(`${missing.join(', ')} missing`, {
     because: 'the runbooks need these tools on the host',
-    next: `${isRhel ? 'dnf' : 'apt-get'} install ${names.join(' ')}   # on ${host.name}`,
+    next: onHost(host, `${isRhel ? 'dnf' : 'apt-get'} install -y ${names.join(' ')}`),
   })
 }
 
@@ -97,7 +99,7 @@ const unsupportedInit = async (host: Host) => {
   if (unit.PrivateMounts) return
   return refused('systemd is older than 239', {
     because: 'it does not support the sandbox settings of the units',
-    next: `systemctl --version   # on ${host.name}; use a newer release of the operating system`,
+    next: 'use a newer release of the operating system',
   })
 }
 
@@ -105,7 +107,7 @@ const pendingReboot = async (host: Host) =>
   (await host.file('/run/reboot-required')) &&
   notice('a reboot is pending', {
     because: 'an update created /run/reboot-required',
-    next: 'zx runbooks/18-reboot.ts --if-needed   # after the cluster is set up',
+    next: ['after the cluster is set up, run:', zx('18-reboot', '--if-needed')],
   })
 
 const MIN_MEMORY = 500_000_000
@@ -119,7 +121,7 @@ const lowMemory = async (member: Member) => {
       database > total
         ? `its database of ${bytes(database)} does not fit into memory, so reads wait for the disk`
         : 'the kernel may kill etcd when memory runs out',
-    next: `free -m   # on ${member.name}; add memory`,
+    next: ['add memory:', onHost(member, 'free -m')],
   })
 }
 
@@ -128,7 +130,10 @@ const enforcingSelinux = async (member: Member) => {
   const { install, etcd } = member.cluster
   return warning('SELinux is enforcing', {
     because: `etcd may not start if files in ${install.directory} or ${etcd.dataBase} have wrong labels`,
-    next: `restorecon -Rv ${install.directory} ${etcd.dataBase} /etc/etcd   # on ${member.name}, if etcd does not start`,
+    next: [
+      'if etcd does not start:',
+      onHost(member, `restorecon -Rv ${install.directory} ${etcd.dataBase} /etc/etcd`),
+    ],
   })
 }
 
@@ -141,7 +146,7 @@ const confinedHaproxy = async (host: Host) => {
   if (ActiveState === 'active' || selinux !== 'Enforcing\nhaproxy_connect_any --> off') return
   return warning('SELinux restricts the ports of HAProxy', {
     because: 'with the default policy, HAProxy cannot open its ports or connect to the members',
-    next: `setsebool -P haproxy_connect_any on   # on ${host.name}`,
+    next: onHost(host, 'setsebool -P haproxy_connect_any on'),
   })
 }
 
@@ -172,11 +177,11 @@ const lowFileLimit = async (member: Member) => {
   if (Number(hardLimit) < MIN_OPEN_FILES)
     return warning(`etcd can open only ${hardLimit} files`, {
       because: 'the machine sets this limit for all services, and each client needs a file',
-      next: `grep files /proc/1/limits   # on ${member.name}; raise the limit of this container or machine`,
+      next: ['raise the limit of this container or machine:', onHost(member, 'grep files /proc/1/limits')],
     })
   if (LoadState === 'loaded' && Number(LimitNOFILE) < MIN_OPEN_FILES)
     return warning(`etcd can open only ${LimitNOFILE} files`, {
       because: `a drop-in of ${UNIT} sets this limit, and each client needs a file`,
-      next: `systemctl cat ${UNIT}   # on ${member.name}; remove LimitNOFILE= from the drop-in, then run systemctl daemon-reload`,
+      next: ['remove LimitNOFILE=, and reload systemd:', onHost(member, `systemctl cat ${UNIT}`)],
     })
 }

@@ -1,5 +1,6 @@
-import { notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
+import { notice, type Problems, refused, warning, zx } from '../../../../lib/errors/problem.ts'
 import { namespacesDisabled } from '../../../../lib/resources/namespaces.ts'
+import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
@@ -24,10 +25,11 @@ const maskedUnits = (host: Host) =>
     const runtime = UnitFileState === 'masked-runtime' ? ' --runtime' : ''
     return refused(`${name} is masked`, {
       because: 'systemd does not start a masked unit',
-      next: `systemctl unmask${runtime} ${name}   # on ${host.name}; first find out why it was masked`,
+      next: ['find out why it was masked, then run:', onHost(host, `systemctl unmask${runtime} ${name}`)],
     })
   })
 
+const SYSCTL_FOLDERS = '/etc/sysctl.d /run/sysctl.d /usr/lib/sysctl.d'
 const DISABLED = { now: 'are disabled', boot: 'will be disabled at the next boot' }
 
 const noRequiredNamespaces = (host: Host) =>
@@ -36,8 +38,11 @@ const noRequiredNamespaces = (host: Host) =>
     if (!when) return
     const setting = `max_${type}_namespaces`
     const next = {
-      now: `echo 10000 >/proc/sys/user/${setting}   # on ${host.name}; in a container, allow nested namespaces instead`,
-      boot: `grep -Rs ${setting} /etc/sysctl.d /run/sysctl.d /usr/lib/sysctl.d   # on ${host.name}; remove that line`,
+      now: [
+        'in a container, allow nested namespaces. Otherwise:',
+        onHost(host, `echo 10000 >/proc/sys/user/${setting}`),
+      ],
+      boot: ['remove this line:', onHost(host, `grep -Rs ${setting} ${SYSCTL_FOLDERS}`)],
     }
     return refused(`${type} namespaces ${DISABLED[when]}`, {
       because: 'services with a sandbox cannot start without them',
@@ -55,6 +60,6 @@ const noUserNamespaces = async (member: Member) => {
     return notice(`${message}, so the units leave out PrivateUsers`)
   return warning(message, {
     because: `etcd and its backups cannot start without them, until ${PRIVATE_USERS} is removed from their units`,
-    next: 'zx runbooks/all.ts   # updates the units',
+    next: ['update the units:', zx('all')],
   })
 }

@@ -1,3 +1,4 @@
+import { type Advice, zx } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { count, listed } from '../../../../lib/util/text.ts'
@@ -11,7 +12,7 @@ import { type Findings, fail, warn } from '../finding.ts'
 type Certificate = { name: string; pem: string; days?: number }
 export type HostCertificates<One = Host> = { host: One; certificates: Certificate[] }
 
-const ROTATE = 'zx runbooks/12-rotate-certificates.ts'
+const ROTATE = '12-rotate-certificates'
 
 const isCa = (name: string) => name.endsWith('CA')
 const kindOf = (name: string) => (name.startsWith('peer') ? 'peer' : 'client')
@@ -29,15 +30,15 @@ export const readCertificates = async (host: Host, now: Date): Promise<Certifica
   })
 }
 
-const howToRenew = ({ cluster }: Host, name: string): string => {
+const howToRenew = ({ cluster }: Host, name: string): Advice => {
   const kind = kindOf(name)
   if (isCa(name))
     return isExternalCa(cluster, kind)
       ? 'replace the CA before it expires: see docs/certificates.md'
-      : `${ROTATE} --ca ${kind}`
+      : zx(ROTATE, '--ca', kind)
   return isProvided(cluster, kind)
-    ? `put a new certificate from your CA into ${cluster.pki.from}, then install it without a restart:\nzx runbooks/05-pki.ts`
-    : 'zx runbooks/05-pki.ts   # reissues it without a restart'
+    ? [`put a new certificate from your CA into ${cluster.pki.from}, then install it:`, zx('05-pki')]
+    : ['reissue it without a restart:', zx('05-pki')]
 }
 
 /** Certificates with less than 30 days left. Less than 7 days are urgent. An expired CA hides its certificates. */
@@ -65,6 +66,6 @@ export function* unfinishedRotation(members: HostCertificates[]): Findings {
     yield warn(
       'ca-replaced',
       `The ${listed([...kinds])} CA is being replaced: members still trust the old CA`,
-      `${ROTATE}   # lists the clients that may need the old CA. --finish removes it`,
+      ['list the clients that may need the old CA. Then --finish removes it:', zx(ROTATE)],
     )
 }

@@ -1,3 +1,4 @@
+import { type Advice, zx } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
 import { quorum } from '../../cluster/state.ts'
 import { suggestedVersions, unfinishedUpgrade } from '../../cluster/versions.ts'
@@ -7,10 +8,10 @@ import type { ClusterReading, MemberReading } from './read.ts'
 
 // Findings where the running cluster differs from the inventory.
 
-const MEMBERS = 'zx runbooks/11-members.ts'
-const CLUSTER = 'zx runbooks/04-cluster.ts'
+const MEMBERS = zx('11-members')
+const CLUSTER = zx('04-cluster')
 
-const endSplit = (members: MemberReading[], majority: number): string => {
+const endSplit = (members: MemberReading[], majority: number): Advice => {
   const ids = members.flatMap(({ status }) => status?.clusterId ?? [])
   const kept = ids.find(id => ids.filter(other => other === id).length >= majority)
   if (!kept)
@@ -20,7 +21,7 @@ const endSplit = (members: MemberReading[], majority: number): string => {
     `to keep the cluster of the majority, and discard the keys that are only on ${names(others)}:`,
     ...others.map(({ host }) => setDataAside(host, 'split')),
     MEMBERS,
-  ].join('\n')
+  ]
 }
 
 /** A split cluster, or a member list that differs from the inventory. */
@@ -37,23 +38,22 @@ export function* membership({ state, members }: ClusterReading): Findings {
   if (!entries) return
   for (const { name, peerUrls } of entries)
     if (!name)
-      yield warn(
-        'unstarted-member',
-        `A member was added at ${peerUrls} and has never started`,
-        `${MEMBERS}   # starts it, or removes it if the inventory does not list it`,
-      )
+      yield warn('unstarted-member', `A member was added at ${peerUrls} and has never started`, [
+        'start it, or remove it if the inventory does not list it:',
+        MEMBERS,
+      ])
     else if (!state.members.some(member => member.name === name))
       yield fail(
         'unknown-member',
         `The cluster has a member ${name} (${peerUrls}) that the inventory does not list`,
-        `add it to the inventory, or remove it from the cluster:\n${MEMBERS}`,
+        ['add it to the inventory, or remove it from the cluster:', MEMBERS],
       )
 
   for (const { name } of state.members) {
     // An entry has no name before its first start, so it may be this member.
     if (entries.some(entry => !entry.name || entry.name === name)) continue
     const message = `${name} is in the inventory, but is not a member of the cluster`
-    const next = `remove it from the inventory, or add it as an empty member:\n${MEMBERS}`
+    const next = ['remove it from the inventory, or add it as an empty member:', MEMBERS]
     yield { ...fail('missing-member', message, next), host: name }
   }
 }
@@ -66,8 +66,8 @@ export function* versions({ state, members }: ClusterReading): Findings {
   const instead = suggestedVersions(state)
   const running = members.flatMap(({ name, status }) => (status ? `${name} runs ${status.version}` : []))
   const next = instead
-    ? `set etcd.version to ${instead}, or plan the change:\nzx runbooks/10-upgrade.ts --dry-run`
-    : 'zx runbooks/all.ts --dry-run'
+    ? [`set etcd.version to ${instead}, or plan the change:`, zx('10-upgrade', '--dry-run')]
+    : zx('all', '--dry-run')
   if (upgrade) yield warn('version', `An upgrade is half done: ${upgrade.what}`, upgrade.next)
   else yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, next)
 }
@@ -89,6 +89,6 @@ export function* unfinishedSetup({ members }: ClusterReading): Findings {
     yield warn(
       'plain-http',
       `${plaintext} answered in plain http. Any client that reaches the port can read and write all keys`,
-      'zx runbooks/05-pki.ts && zx runbooks/06-tls.ts',
+      [zx('05-pki'), zx('06-tls')],
     )
 }

@@ -1,7 +1,9 @@
-import { type Findings, fail, showLog, warn } from '../finding.ts'
+import { zx } from '../../../../lib/errors/problem.ts'
+import { showLog } from '../../../../lib/ssh/arguments.ts'
+import { type Findings, fail, warn } from '../finding.ts'
 import type { ClusterReading, LoadBalancerReading, MemberReading } from './read.ts'
 
-const SET_UP = 'zx runbooks/07-haproxy.ts'
+const SET_UP = zx('07-haproxy')
 
 /** HAProxy must run, and keepalived must be ready to take over the virtual IP. */
 export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
@@ -15,11 +17,10 @@ export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
 
   const wanted = host.cluster.virtualAddress?.address
   if (virtualIp && !wanted)
-    yield warn(
-      'virtual-address-left',
-      `${name} still offers ${virtualIp}, which is not in the inventory`,
-      `add virtualAddress to the inventory again, or remove the virtual IP:\n${SET_UP}`,
-    )
+    yield warn('virtual-address-left', `${name} still offers ${virtualIp}, which is not in the inventory`, [
+      'add virtualAddress to the inventory again, or remove the virtual IP:',
+      SET_UP,
+    ])
   else if (virtualIp !== wanted)
     yield warn('virtual-address-not-set-up', `keepalived on ${name} is not set up for ${wanted}`, SET_UP)
   else if (wanted && balancer.keepalived.ActiveState !== 'active')

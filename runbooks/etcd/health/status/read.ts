@@ -10,7 +10,7 @@ import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
-import { backends, haproxyService, hasHaproxy } from '../../network/haproxy.ts'
+import { backends, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
@@ -83,7 +83,7 @@ const readLoadBalancer = (host: Host, now: Date) =>
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
     isConfigured: hasHaproxy(host),
-    runsHaproxy: haproxyService.isRunning(host),
+    runsHaproxy: runsHaproxy(host),
     backends: backends(host),
     keepalived: host.unit('keepalived.service'),
     virtualIp: configuredVirtualIp(host),

@@ -1,35 +1,40 @@
-import { byHand } from '../../../../lib/ssh/arguments.ts'
+import { type Advice, zx } from '../../../../lib/errors/problem.ts'
+import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
 import { listEntry } from '../../cluster/member-list.ts'
 import { isFragmented, quotaOf, raiseQuota } from '../../cluster/quota.ts'
+import { etcdctlOn } from '../../install/etcdctl-wrapper.ts'
 import { setDataAside } from '../data.ts'
-import { type Findings, fail, showLog, warn } from '../finding.ts'
+import { type Findings, fail, warn } from '../finding.ts'
 import { isServing } from '../members.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
 
 // Findings about alarms, the database, the raft log, the disk and backups.
 
-const MAINTENANCE = 'zx runbooks/14-maintenance.ts'
+const MAINTENANCE = zx('14-maintenance')
 /** Raft entries. A smaller lag can come from reading the members at different times. */
 const MAX_LAG = 1000
 /** At this gap etcd answers "too many requests" (etcd server, maxGapBetweenApplyAndCommitIndex). */
 const MAX_UNAPPLIED = 5000
 
-const repairCorruption = (member?: Host): string => {
-  if (!member)
-    return 'etcdctls endpoint hashkv -w table --command-timeout=5m   # on a member; then see "Clear a CORRUPT alarm" in docs/restore.md'
-  return `${setDataAside(member, 'corrupt')}
-etcdctls alarm disarm   # on any other member
-zx runbooks/11-members.ts   # brings ${member.name} back`
-}
+const addAgain = ({ name }: Host) => [`then add ${name} again:`, zx('11-members')]
+
+/** Repairs a corrupt member. `other` is a member that answers. */
+const repair = (other: Host, member?: Host): Advice =>
+  member
+    ? [setDataAside(member, 'corrupt'), etcdctlOn(other, 'alarm', 'disarm'), addAgain(member)]
+    : [
+        'compare the members, then see "Clear a CORRUPT alarm" in docs/restore.md:',
+        etcdctlOn(other, 'endpoint', 'hashkv', '-w', 'table', '--command-timeout=5m'),
+      ]
 
 /** Corruption that etcd has not detected. */
 export function* differentData(cluster: ClusterReading): Findings {
   const member = cluster.diverged
   if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
   const message = `The data of ${member.name} differs from the other members. Do not restart them: they could receive its data`
-  const next = `${setDataAside(member, 'corrupt')}\nzx runbooks/11-members.ts   # brings ${member.name} back`
+  const next = [setDataAside(member, 'corrupt'), addAgain(member)]
   yield { ...fail('different-data', message, next), host: member.name }
 }
 
@@ -46,7 +51,9 @@ export function* alarms(cluster: ClusterReading): Findings {
     // The periodic corruption check raises its alarm without a member ID.
     const suspect = type === 'CORRUPT' && !ids.length ? cluster.diverged : ids.map(memberWith).find(Boolean)
     const source = listed(ids.map(id => memberWith(id)?.name ?? `member ${id}`)) || suspect?.name
-    const alarm = (effect: string, next: string) =>
+    const others = cluster.members.filter(({ status, name }) => status && name !== suspect?.name)
+    const { host: other } = others[0] ?? cluster.members[0]!
+    const alarm = (effect: string, next: Advice) =>
       fail(
         `alarm-${type.toLowerCase()}`,
         `Alarm ${type} by ${source ?? 'an unknown member'}: ${effect}`,
@@ -56,8 +63,8 @@ export function* alarms(cluster: ClusterReading): Findings {
     if (type === 'NOSPACE')
       yield alarm('the database is over its space quota. etcd accepts only reads and deletes', MAINTENANCE)
     else if (type === 'CORRUPT')
-      yield alarm('its data differs from the other members. etcd refuses writes', repairCorruption(suspect))
-    else yield alarm('etcd has raised an alarm', 'etcdctls alarm list   # on a member')
+      yield alarm('its data differs from the other members. etcd refuses writes', repair(other, suspect))
+    else yield alarm('etcd has raised an alarm', etcdctlOn(other, 'alarm', 'list'))
   }
 }
 
@@ -72,7 +79,7 @@ export function* databaseSize({ members, alarms }: ClusterReading): Findings {
     const { name, size, quota } = fullest
     const percent = (100 * size) / quota
     const message = `The database on ${name} fills ${Math.round(percent)} % of its quota (${bytes(size)} of ${bytes(quota)}). Writes stop at 100 %`
-    const next = `${MAINTENANCE}\nif that frees too little, ${raiseQuota(size)}, and run:\nzx runbooks/04-cluster.ts`
+    const next = [MAINTENANCE, `if that frees too little, ${raiseQuota(size)}, and run:`, zx('04-cluster')]
     yield { ...(percent > 95 ? fail : warn)('quota', message, next), host: name }
   }
   const fragmented = names(databases.filter(isFragmented))
@@ -82,7 +89,7 @@ export function* databaseSize({ members, alarms }: ClusterReading): Findings {
 /** A member that receives or applies the raft log too slowly. */
 export function* raftLag({ host, name, status }: MemberReading, { members }: ClusterReading): Findings {
   if (!status) return
-  const next = byHand(host, "journalctl -u etcd -n 200 --no-pager | grep -E 'took too long|slow'")
+  const next = onHost(host, 'journalctl -u etcd -n 200 --no-pager | grep -e too.long -e slow')
   const unapplied = status.raftIndex - status.raftAppliedIndex
   const lag = Math.max(...members.map(other => other.status?.raftIndex ?? 0)) - status.raftIndex
   if (unapplied >= MAX_UNAPPLIED)
@@ -105,7 +112,7 @@ export function* slowDisk({ host, name, slowFsyncs }: MemberReading): Findings {
 export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings {
   if (diskUsed < 90) return
   const message = `The file system with etcd's data on ${name} is ${diskUsed} % full`
-  yield (diskUsed < 97 ? warn : fail)('disk', message, byHand(host, `df -h ${host.cluster.etcd.dataBase}`))
+  yield (diskUsed < 97 ? warn : fail)('disk', message, onHost(host, `df -h ${host.cluster.etcd.dataBase}`))
 }
 
 /** A disk is too small for the retention. It is urgent if the next backup does not fit. */
@@ -133,9 +140,11 @@ export function* clusterSetBack({ members, earlierBackups }: ClusterReading): Fi
   yield fail(
     'cluster-set-back',
     `The cluster was set back in time. It has revision ${status.revision}, but a backup on ${backup.member} has ${backup.revision}`,
-    `restore that backup, and discard the writes since the cluster was set back:
-zx runbooks/09-restore.ts --snapshot ${backup.file}
-or keep the current data, and move the backups with a higher revision off the members`,
+    [
+      'restore that backup, and discard the writes since the cluster was set back:',
+      zx('09-restore', '--snapshot', backup.file),
+      'or keep the current data, and move the backups with a higher revision off the members',
+    ],
   )
 }
 
@@ -145,7 +154,7 @@ export function* missingBackup({ state, members, backupPeriod }: ClusterReading)
   const [newest] = members
     .flatMap(({ name, backup }) => (backup ? { name, age: backup.ageSeconds } : []))
     .sort((a, b) => a.age - b.age)
-  const next = 'zx runbooks/08-backup.ts --now'
+  const next = zx('08-backup', '--now')
   const scope = members.length < state.members.length ? 'on the reachable members' : 'yet'
   if (!newest) yield warn('no-backup', `There is no good backup ${scope}`, next)
   else if (backupPeriod && newest.age > 2 * backupPeriod)
@@ -165,7 +174,7 @@ export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }
       yield { ...warn('copy-failed', message, showLog(host, 'etcd-backup-copy')), host: name }
     }
   const [age] = members.flatMap(member => member.copyAgeSeconds ?? []).sort((a, b) => a - b)
-  const next = 'zx runbooks/08-backup.ts --now'
+  const next = zx('08-backup', '--now')
   if (age === undefined) yield warn('no-copy', 'No reachable member has copied a backup to restic', next)
   else if (backupPeriod && age > 2 * backupPeriod)
     yield warn(
@@ -174,5 +183,5 @@ export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }
       next,
     )
   if (isPkiCopyOutdated)
-    yield warn('old-pki-copy', `${state.pki.directory} has no current copy`, 'zx runbooks/08-backup.ts')
+    yield warn('old-pki-copy', `${state.pki.directory} has no current copy`, zx('08-backup'))
 }

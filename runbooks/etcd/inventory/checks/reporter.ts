@@ -12,7 +12,9 @@ export const reporterFor = (cluster: ClusterSpec, source: Source) => {
       addError(at(keys.find(hasKey) ?? keys.at(-1)!), message),
     /** An error at the key itself. */
     keyError: (message: string, key: string): void => addError(at(key), message, 'key'),
-    warn: (message: string, key: string): void => void cluster.warnings.push(warningAt(at(key), message)),
+    /** With `brief`, only 00-preflight and --verbose print the whole message. */
+    warn: (message: string, key: string, brief?: string): void =>
+      void cluster.warnings.push(warningAt(at(key), message, brief)),
   }
 }
 type Reporter = ReturnType<typeof reporterFor>

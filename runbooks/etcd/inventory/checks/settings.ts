@@ -6,9 +6,9 @@ import { PROGRAMS } from '../schema/inventory.ts'
 import type { Check } from './reporter.ts'
 
 const version: Check = ({ etcd }, { error, keyError, warn }) => {
-  const { refuse, warn: warning } = checkVersion(etcd.version)
+  const { refuse, warn: warning, brief } = checkVersion(etcd.version)
   if (refuse) return error(`etcd.version: ${refuse}`, 'etcd.version')
-  if (warning) warn(`etcd.version: ${warning}`, 'etcd.version')
+  if (warning) warn(`etcd.version: ${warning}`, 'etcd.version', brief)
   for (const { key, problem } of configProblems(etcd))
     keyError(`etcd.config: \`${key}\` ${problem}`, `etcd.config.${key}`)
 }

@@ -1,4 +1,5 @@
-import { type Problem, refused } from '../../../../lib/errors/problem.ts'
+import type { Problems } from '../../../../lib/errors/problem.ts'
+import { refused, zx } from '../../../../lib/errors/problem.ts'
 import { file, noFile, whole } from '../../../../lib/resources/files.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
@@ -31,15 +32,23 @@ export const firewallSettings = async (host: Host, tool: 'nftables' | 'ufw'): Pr
 }
 
 /** `monitoring.from` would open the metrics port before the managed firewall has a rule for it. */
-export const unguardedMetricsPort = async (members: Host[]): Promise<Problem | undefined> => {
-  const unguarded = await hostsWhere(reachable(members), async member => {
-    const { firewall, monitoring, etcd } = member.cluster
-    if (firewall.tool === 'off' || !monitoring.from.length) return false
-    return !(await member.text(firewallRules[firewall.tool]))?.includes(`port ${etcd.metricsPort} `)
-  })
+export const unguardedMetricsPort = (members: Host[]): Problems => {
+  const { firewall, monitoring } = members[0]?.cluster ?? {}
+  return (
+    Boolean(monitoring?.from.length) &&
+    firewall!.tool !== 'off' &&
+    withoutMetricsRule(members, firewallRules[firewall!.tool])
+  )
+}
+
+const withoutMetricsRule = async (members: Host[], rules: string) => {
+  const unguarded = await hostsWhere(
+    reachable(members),
+    async member => !(await member.text(rules))?.includes(`port ${member.cluster.etcd.metricsPort} `),
+  )
   if (!unguarded.length) return
   return refused(`No firewall guards the metrics port on ${names(unguarded)} yet`, {
     because: 'monitoring.from opens this port, and it has no authentication',
-    next: 'zx runbooks/00-preflight.ts',
+    next: zx('00-preflight'),
   })
 }

@@ -97,7 +97,7 @@ export const dataLosses: Disaster[] = [
       // Each restart of the leader raises the term. With a higher term, etcd3 could win and repair the others.
       for (let round = 0; round < 4; round++)
         await shell(testbed, await testbed.leader(), 'systemctl restart etcd')
-      await shell(testbed, 'etcd3', 'systemctl start --no-block etcd')
+      await shell(testbed, 'etcd3', 'systemctl start etcd --no-block')
     },
     finding: /set back in time/,
   },

@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict'
+import { exec } from 'node:child_process'
+import { promisify } from 'node:util'
+import { adviceLines } from '../../../../lib/errors/problem.ts'
 import type { Finding } from '../../../../runbooks/etcd/health/status/table.ts'
 import type { Passed } from '../../case.ts'
 import { endOf, errorOf, mustRun, outputOf, startRun } from '../../run.ts'
@@ -75,13 +78,17 @@ const namesFaults = ({ finding, faults = {} }: Disaster, findings: Finding[]): b
         findings.some(found => found.host === host && fault.finding.test(textOf(found))),
       )
 
-/** Runs the lines `COMMAND   # on HOST` that come before the first runbook. Returns a line for each. */
-const runOnHosts = async (testbed: Testbed, { next }: Finding): Promise<string | undefined> => {
-  const lines = [...next.split('zx runbooks/')[0]!.matchAll(/^(.+?) +# on (\S+|any other member)$/gm)]
-  const other = testbed.members.find(member => !next.includes(member))
-  for (const [, command, host] of lines)
-    await testbed.lab.on(host === 'any other member' ? other! : host!, ['sh', '-lc', command!])
-  return lines.map(([, , host]) => `a command on ${host}`).join('\n') || undefined
+/** Runs the commands for hosts that come before the first runbook, as they are printed. Returns a line for each. */
+const runOnHosts = async ({ next }: Finding): Promise<string | undefined> => {
+  const done: string[] = []
+  for (const line of adviceLines(next)) {
+    if ('runbook' in line) break
+    // Reading a log repairs nothing.
+    if (!('host' in line) || line.command.includes('journalctl')) continue
+    await promisify(exec)(line.command)
+    done.push(`a command on ${line.host}`)
+  }
+  return done.join('\n') || undefined
 }
 
 const siteOf = (testbed: Testbed, unrepaired: Map<string, Fault>, first: Finding[]): Site => {
@@ -93,9 +100,7 @@ const siteOf = (testbed: Testbed, unrepaired: Map<string, Fault>, first: Finding
       unread.pop() ?? watchStatus(testbed, settleSeconds, all => all.every(({ level }) => level === 'warn')),
     run: async (runbook, words) => {
       settleSeconds = 0
-      // The advice has --hosts, and startRun adds it too.
-      const flags = words.filter((word, at) => word !== '--hosts' && words[at - 1] !== '--hosts')
-      const run = (...more: string[]) => endOf(startRun(runbook, inventory, [...flags, '--yes', ...more]))
+      const run = (...more: string[]) => endOf(startRun(runbook, inventory, [...words, '--yes', ...more]))
       let result = await run('--confirm-cluster', name)
       // A runbook that never asks for the name rejects the option before it contacts a host.
       if (errorOf(result)?.startsWith('--confirm-cluster')) result = await run()
@@ -106,7 +111,7 @@ const siteOf = (testbed: Testbed, unrepaired: Map<string, Fault>, first: Finding
     repair: async finding => {
       const { host = '' } = finding
       const fault = unrepaired.get(host)
-      if (!fault?.repair || !fault.finding.test(textOf(finding))) return runOnHosts(testbed, finding)
+      if (!fault?.repair || !fault.finding.test(textOf(finding))) return runOnHosts(finding)
       // A link can be cut at both ends, and the finding names both.
       const hosts = testbed.members.filter(
         member => unrepaired.get(member) === fault && finding.message.includes(member),

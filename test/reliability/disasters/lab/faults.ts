@@ -26,7 +26,7 @@ export const whileDown = (text: string) =>
   script(`systemctl kill -s KILL etcd || :
     systemctl stop etcd
     ${text}
-    systemctl start --no-block etcd`)
+    systemctl start etcd --no-block`)
 
 export const lostDisk: Fault = {
   name: 'lost disk',

@@ -1,5 +1,6 @@
 import type { Finding } from '../../../../runbooks/etcd/health/status/table.ts'
 import { dataDirectory, isInDirectory, walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../../unit/simulation/advice.ts'
 import type { Hosts } from './hosts.ts'
 import type { Data, Node } from './raft.ts'
 
@@ -58,7 +59,7 @@ export const repair = ({ nodes }: Hosts, { kind, host, next }: Finding): string 
   const node = nodes.find(({ name }) => name === host)
   if (!node) return
   if (kind === 'host-unreachable' && node.away === 'gone') {
-    if (!next.includes('new machine')) return
+    if (!adviceText(next).includes('new machine')) return
     for (const other of nodes) if (other.away === 'gone') other.away = undefined
     return 'put new machines in the inventory'
   }

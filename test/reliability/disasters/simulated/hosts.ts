@@ -79,7 +79,7 @@ export const simulateHosts = async (size: number) => {
 
   const etcdutl = (node: Node, [, verb, copy = '', ...words]: string[]) => {
     const { writes, bump } = snapshots.get(basename(copy, '.db'))!.data
-    if (verb === 'status') return put(node.disk, words.at(-1)!, [], { text: `{"revision":${writes + bump}}` })
+    if (verb === 'status') return { stdout: `{"revision":${writes + bump}}` }
     const flag = (name: string) => words.find(word => word.startsWith(`--${name}=`))!.slice(name.length + 3)
     const restore = `${copy.slice(-20)} ${flag('initial-cluster-token')} ${flag('initial-cluster')}`
     if (!restores.includes(restore)) restores.push(restore)
@@ -95,11 +95,10 @@ export const simulateHosts = async (size: number) => {
   }
 
   const commands: Record<string, (node: Node, words: string[]) => unknown> = {
-    start_unit: start,
-    start_or_restart: start,
-    restart_unit: start,
-    replay_wal: start,
-    stop_member: node => {
+    'systemctl start etcd.service': start,
+    'systemctl restart etcd.service': start,
+    'systemctl kill': () => {},
+    'systemctl stop etcd.service': node => {
       if (node.isHung) return 'etcd does not stop'
       node.disk.runs = false
     },

@@ -9,6 +9,7 @@ import fc from 'fast-check'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { requireSameCluster, snapshotAt, snapshotHash } from '../../../../runbooks/etcd/backup/snapshot.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { manifestAt } from './fixture.ts'
@@ -81,7 +82,7 @@ test('the printed command turns a copied database file into a snapshot', () => {
   assert.throws(
     () => snapshotAt(path),
     ({ details }: Problem) => {
-      execSync(/^openssl .*/m.exec(details.next!)![0])
+      execSync(/^openssl .*/m.exec(adviceText(details.next))![0])
       return true
     },
   )

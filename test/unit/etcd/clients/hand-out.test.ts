@@ -14,6 +14,7 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
+import { remarkText } from '../../simulation/advice.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { DAY } from '../pki/fixtures.ts'
 import { emptyCluster, runningCluster } from '../pki/running-cluster.ts'
@@ -34,7 +35,7 @@ const withFolders = async (loadBalancer = false) => {
 const warnings = ({ events }: { events: Event[] }) =>
   events
     .splice(0)
-    .flatMap(event => (event.event === 'warning' ? event.message : []))
+    .flatMap(event => (event.event === 'warning' ? remarkText(event) : []))
     .join('\n')
 const named = (text: string) => text.match(/(?<=^Hand out .*access\/)[\w-]+/gm) ?? []
 const EVERY_CLIENT = Object.keys(CLIENTS)
@@ -133,7 +134,7 @@ test('a restore onto other machines, and the removal of a member, hand out the n
 })
 
 test('a TLS migration hands out the folders before it asks to stop serving http', async () => {
-  const { w, demo } = await runningCluster({ phase: 'peer', functions: { update_peer_url: () => {} } })
+  const { w, demo } = await runningCluster({ phase: 'peer' })
   demo.access = CLIENTS
   let text = ''
   w.onAsked(() => {

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { memberSettings } from '../../../../runbooks/04-cluster.ts'
 import { revokedFile, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
-import { memberSettings } from '../../../../runbooks/etcd/service/settings.ts'
 import type { More } from '../../simulation/simulation.ts'
 import { spec } from '../pki/fixtures.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
@@ -17,7 +17,6 @@ export const site = async (more: More = {}) => {
   const passwords = new Map<string, string>()
   const scan = { keys: {} as Record<string, unknown>, timesOut: false }
   const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
-    'user add': name => etcd.users.set(name, []),
     'user delete': name => etcd.users.delete(name),
     'user grant-role': (name, role) => etcd.users.get(name)!.push(role!),
     'user revoke-role': (name, role) =>
@@ -43,9 +42,9 @@ export const site = async (more: More = {}) => {
   const { w, demo } = emptyCluster({
     ...more,
     functions: {
-      add_user: (_, [name], _host, password) => {
+      'etcdctl user add': (_, [, , name, option], _host, password) => {
         etcd.users.set(name!, [])
-        passwords.set(name!, `${password}\n`)
+        if (option === '--interactive=false') passwords.set(name!, `${password}\n`)
       },
       close_connections: () => {},
       etcdctl: (_, [kind, verb, name, ...more]) => void commands[`${kind} ${verb}`]!(name!, ...more),
@@ -89,10 +88,8 @@ export const site = async (more: More = {}) => {
   const ca = await ensureCa(demo, 'client', new Date())
   const issueFor = async (commonName: string) =>
     (await issue(spec({ commonName }), ca, new Date())).certificate
-  await w.run(({ members, ensure }) =>
-    ensure('Configure', members, host => memberSettings(host, { phase: 'tls' })),
-  )
-  await w.run(({ members, change }) => change('Start', members, host => host.change`start_unit ${UNIT}`))
+  await w.run(({ members, ensure }) => ensure('Configure', members, memberSettings))
+  await w.run(({ members, change }) => change('Start', members, host => host.change`systemctl start ${UNIT}`))
   const revoked = () =>
     [...w.machines.values()].map(({ files }) =>
       decodeCrl(Buffer.from(files.get(revokedFile)!.text!, 'latin1')),

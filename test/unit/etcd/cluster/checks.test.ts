@@ -8,6 +8,7 @@ import { otherMinorVersion } from '../../../../runbooks/etcd/cluster/versions.ts
 import { url } from '../../../../runbooks/etcd/inventory/formats.ts'
 import { restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { notReady } from '../../../../runbooks/etcd/service/prerequisites.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, listOf, serving, withData } from '../../simulation/fake-members.ts'
 
@@ -21,7 +22,7 @@ test('an unfinished restore is refused with the command that resumes it', async 
   assert.equal(await found(), undefined)
   const { exit, message, details } = await found('{"format":1,"again":"09-restore.ts --without etcd3"}\n')
   assert.deepEqual([exit, message], [5, '09-restore is not finished on etcd2'])
-  assert.equal(details.next, 'zx runbooks/09-restore.ts --without etcd3   # resumes')
+  assert.equal(adviceText(details.next), 'resume it:\nzx runbooks/09-restore.ts --without etcd3')
   assert.match((await found('{"aga')).message, /^09-restore is not finished on etcd2/)
 })
 
@@ -63,7 +64,7 @@ test('another minor version is refused, and another patch version is not', async
   assert.equal(await runs('3.5.30', '3.6.14', '3.5.30'), undefined)
   const problem = await runs('3.4.23', '3.4.45', '3.4.23')
   assert.equal(problem?.message, 'etcd1 runs etcd 3.4.23; 3.5.33 is another minor version')
-  assert.match(problem.details.next ?? '', /10-upgrade\.ts\nor set etcd.version to 3\.4\.45 /)
+  assert.match(adviceText(problem.details.next), /10-upgrade\.ts\nor set etcd.version to 3\.4\.45 /)
 })
 
 test('a stopped member needs its unit, user and binary', async () => {
@@ -75,9 +76,9 @@ test('a stopped member needs its unit, user and binary', async () => {
   const check = async (rest: Answers) =>
     (await asked(three, [{ ...ready, ...rest }], ({ members }) => notReady(members[0]!)))?.details
   assert.equal(await check({}), undefined)
-  assert.match((await check({ texts: {} }))?.next ?? '', /^zx runbooks\/02-unit\.ts\n/)
+  assert.match(adviceText((await check({ texts: {} }))?.next), /^zx runbooks\/02-unit\.ts\n/)
   assert.match((await check({ outputs: {} }))?.because ?? '', /^it has no user etcd yet/)
-  assert.match((await check({ files: {} }))?.next ?? '', /^zx runbooks\/01-install\.ts\n/)
+  assert.match(adviceText((await check({ files: {} }))?.next), /^zx runbooks\/01-install\.ts\n/)
   assert.equal(await check({ texts: {}, unit: { ActiveState: 'active' } }), undefined)
 })
 
@@ -95,7 +96,8 @@ test('a majority that lost its peer addresses gets the commands that add them ag
   }
   const refusal = await asks('10.9.0.1', '10.0.0.1')
   assert.match(refusal?.message ?? '', /^etcd1, etcd2, etcd3 lost the peer addresses/)
-  const onEtcd2 = (problem: typeof refusal) => problem?.details.next?.match(/^.*(?= {3}# on etcd2$)/gm)
+  const onEtcd2 = (problem: typeof refusal) =>
+    adviceText(problem?.details.next).match(/(?<=^ssh 10.0.0.12 ).*/gm)
   assert.deepEqual(onEtcd2(refusal), [
     'ip address add 10.9.0.12/32 dev ens3',
     'ip route add 10.9.0.11 dev ens3 src 10.9.0.12',

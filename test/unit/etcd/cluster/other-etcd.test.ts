@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { parseOtherEtcd, unmanagedData } from '../../../../runbooks/etcd/cluster/other-etcd.ts'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
@@ -116,16 +117,19 @@ test('the advice saves the other etcd before it stops it', async () => {
   assert.equal(error.exit, 5)
   assert.equal(error.message, 'etcd1, etcd2: /var/lib/etcd holds the data of another etcd')
   inOrder(
-    error.details.next,
+    adviceText(error.details.next),
     'zx runbooks/17-adopt.ts --from 10.0.0.11 --hosts adopted/hosts.yaml\n',
     'zx runbooks/17-adopt.ts\n',
     '--endpoints=http://10.0.0.11:2379 snapshot save /root/old-etcd.db',
-    'systemctl disable --now etcd.service && mv /var/lib/etcd/member /var/lib/etcd/member.old   # on etcd1, etcd2\n',
+    ...[11, 12].map(
+      n =>
+        `ssh 10.0.0.${n} "systemctl disable --now etcd.service && mv /var/lib/etcd/member /var/lib/etcd/member.old"\n`,
+    ),
     'zx runbooks/all.ts --adopt',
     '09-restore.ts --snapshot old-etcd.db --foreign',
   )
   inOrder(
-    (await refusal(otherEtcd('inactive'))).details.next,
+    adviceText((await refusal(otherEtcd('inactive'))).details.next),
     'systemctl start etcd.service',
     'snapshot save',
   )
@@ -134,14 +138,14 @@ test('the advice saves the other etcd before it stops it', async () => {
 })
 
 test('the advice never restores into an existing managed cluster', async () => {
-  const { next } = (await refusal(own(0), own(1), otherEtcd('inactive'))).details
-  assert.match(next ?? '', /snapshot save.*Then run this again$/s)
+  const next = adviceText((await refusal(own(0), own(1), otherEtcd('inactive'))).details.next)
+  assert.match(next, /snapshot save.*Then run this again$/s)
 })
 
 test('a changed data directory in the inventory is refused', async () => {
   const config = '# Managed by etcd-runbooks\nname: etcd1\ndata-dir: /var/lib/etcd\n'
   const error = await refusal({ ...otherEtcd('active'), texts: { '/etc/etcd/etcd.yaml': config } })
-  assert.match(error.details.next ?? '', /^correct etcd\.dataBase/)
+  assert.match(adviceText(error.details.next), /^correct etcd\.dataBase/)
 })
 
 test('managed data, no data and the data of an unfinished bootstrap pass', async () => {

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { type CutLink, failureTolerance } from '../../../../runbooks/etcd/cluster/quorum.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { quorumWouldBeLost } from '../../../../runbooks/etcd/service/restart-checks.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { clusterWith, NO_SSH, statusWith } from '../health/status/fixture.ts'
 
 for (const [up, voters, cut, tolerance] of [
@@ -51,6 +52,9 @@ test('a member that came back alone lacks a leader, not certificates', async () 
     units: { 'etcd.service': { ActiveState: 'activating' } },
   }
   const { findings } = await statusWith({ etcd1, etcd2: NO_SSH, etcd3: NO_SSH })
-  assert.match(findings[0]!.next, /^start it\nOnly if .*\n.*--from-survivor --without etcd2,etcd3$/)
+  assert.match(
+    adviceText(findings[0]!.next),
+    /^start it\nOnly if .*\n.*--from-survivor --without etcd2,etcd3$/,
+  )
   assert.equal(findings[2]?.kind, 'no-leader')
 })

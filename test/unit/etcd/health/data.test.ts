@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 import { DOWN, demo, type Hosts, NO_SSH, type Overrides, onAllMembers, statusWith } from './status/fixture.ts'
 
@@ -27,7 +28,7 @@ const leaderThatReads = (revision: number) => ({
 })
 const findings = async (hosts: Hosts) =>
   (await statusWith(hosts)).findings
-    .map(({ message, next }) => `${message} → ${next}`.replaceAll('\n', ' '))
+    .map(({ message, next }) => `${message} → ${adviceText(next)}`.replaceAll('\n', ' '))
     .join('\n')
 
 const FAULTS: [string, Hosts, RegExp][] = [
@@ -39,7 +40,11 @@ const FAULTS: [string, Hosts, RegExp][] = [
     },
     /^etcd3 has revision 28/,
   ],
-  ['one torn log', { etcd3: crashes(TORN) }, /^etcd3 .* corrupt write-ahead log → zx runbooks\/11/],
+  [
+    'one torn log',
+    { etcd3: crashes(TORN) },
+    /^etcd3 .* corrupt write-ahead log → replace etcd3.* zx runbooks\/11/,
+  ],
   [
     'three torn logs',
     onAllMembers(crashes(TORN)),
@@ -53,7 +58,7 @@ const FAULTS: [string, Hosts, RegExp][] = [
   [
     'one member that was set back',
     { etcd3: crashes(SET_BACK) },
-    /^etcd3 .* set back in time → zx runbooks\/11/,
+    /^etcd3 .* set back in time → replace etcd3.* zx runbooks\/11/,
   ],
   [
     'a majority that was set back',
@@ -112,5 +117,5 @@ for (const [name, revision, clusterId, usesBackup] of [
 test('a single member without a leader is restored from its own data', async () => {
   const etcd1 = { ...NO_LEADER, outputs: { current_revision: '7' } }
   const [first] = (await statusWith({ etcd1 }, { ...demo, members: demo.members.slice(0, 1) })).findings
-  assert.match(first!.next, /added by mistake.*--from-survivor$/s)
+  assert.match(adviceText(first!.next), /added by mistake.*--from-survivor$/s)
 })

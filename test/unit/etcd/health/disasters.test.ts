@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { zx } from '../../../../lib/errors/problem.ts'
+import { command } from '../../../../lib/util/quote.ts'
 import { followNext } from '../../../reliability/disasters/follow-next.ts'
 import {
   type Disaster,
@@ -27,8 +29,8 @@ for (const disaster of [
   })
 
 for (const [next, error] of [
-  ['journalctl -u etcd\nzx runbooks/status.ts', /Dead end/],
-  ['zx runbooks/04-cluster.ts', /Not healthy after 5 commands/],
+  [[command('journalctl -u etcd'), zx('status')], /Dead end/],
+  [zx('04-cluster'), /Not healthy after 5 commands/],
 ] as const)
   test(`useless advice fails with "${error.source}"`, async () => {
     const finding = { level: 'fail', kind: 'member-down', message: 'etcd1 is down', next } as const

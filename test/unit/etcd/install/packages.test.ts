@@ -8,6 +8,7 @@ import install from '../../../../runbooks/01-install.ts'
 import { etcdPackages, readPackages } from '../../../../runbooks/etcd/install/packages.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { releaseOf } from '../../../../runbooks/etcd/inventory/releases.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked } from '../../simulation/fake-members.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
@@ -120,14 +121,14 @@ test('the inventory can name the package and its version, and the old binaries a
   )
   assert.match(
     render(change!.script!).text,
-    /^keep_also etcd.service \/usr\/bin\/etcd .*\n.* install '?my-etcd=3.4.23-1'?$/,
+    /^keep_also etcd.service \/usr\/bin\/etcd .*apt-get install [^\n]* my-etcd=3.4.23-1 /s,
   )
 })
 
 /** Runs 01-install on members whose package managers print this. The last text also applies to the remaining members. */
 const refusal = async (spec: ClusterSpec, ...outputs: string[]) => {
   const w = simulate(spec, {
-    functions: { refresh_packages: () => {} },
+    functions: { 'apt-get update': () => {} },
     output: (_, script, host) =>
       /^(installed|available)_/.test(script)
         ? (outputs[spec.members.indexOf(host)] ?? outputs.at(-1))
@@ -139,7 +140,10 @@ const refusal = async (spec: ClusterSpec, ...outputs: string[]) => {
 
 test('only outdated package lists that lack the version are refreshed', async () => {
   const { log } = await refusal(packaged(), DEBIAN, 'manager apt', 'manager apt\nrefreshed')
-  assert.deepEqual(log, ['etcd2: refresh_packages'])
+  assert.deepEqual(
+    log.map(line => line.split(' ', 2).join(' ')),
+    ['etcd2: apt-get', 'etcd2: touch'],
+  )
 })
 
 test('a failed refresh stops the run only if the version is still missing', async () => {
@@ -150,7 +154,7 @@ test('a failed refresh stops the run only if the version is still missing', asyn
     const refreshed = new Set<unknown>()
     const w = simulate(packaged(), {
       functions: {
-        refresh_packages: machine => {
+        'apt-get update': machine => {
           refreshed.add(machine)
           return 'E: The repository does not have a Release file.'
         },
@@ -174,7 +178,7 @@ test('a missing version is refused with the available versions', async () => {
     error.output,
     'etcd1, etcd2: apt offers etcd-server 3.4.23-5, etcd-client 3.4.23-5\netcd3: dnf offers etcd 3.5.9-2.el9',
   )
-  assert.match(error.next!, /^set etcd\.version: 3\.4\.23 .*; or set install\.from: release/)
+  assert.match(adviceText(error.next), /^set etcd\.version: 3\.4\.23 .*; or set install\.from: release/)
 })
 
 const refusals: [string, Partial<ClusterSpec['install']>, string, RegExp][] = [
@@ -191,5 +195,5 @@ const refusals: [string, Partial<ClusterSpec['install']>, string, RegExp][] = [
 for (const [what, settings, printed, expected] of refusals)
   test(`${what} stops 01-install with advice`, async () => {
     const { exit, output, next } = await refusal(packaged('3.4.23', settings), printed)
-    assert.match(`${exit} ${output} ${next}`, expected)
+    assert.match(`${exit} ${output} ${adviceText(next)}`, expected)
   })

@@ -1,11 +1,21 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { render, sh, upload } from '../../../../lib/steps/script.ts'
-import { etcdBinaries } from '../../../../runbooks/etcd/install/release.ts'
+import { render } from '../../../../lib/steps/script.ts'
+import { command } from '../../../../lib/util/quote.ts'
+import { release } from '../../../../runbooks/01-install.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked } from '../../simulation/fake-members.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
@@ -15,7 +25,7 @@ const DIRECTORY = '/opt/etcd/3.5.33'
 const change = async (answers: Answers, install: object = {}) => {
   const demo = cluster({ sha256: { amd64: SUM, arm64: SUM } })
   const of = { ...demo, install: { ...demo.install, url: 'https://one', ...install } }
-  return asked(of, [answers], ({ members }) => etcdBinaries(members[0]!).at(-1)!(members[0]!))
+  return asked(of, [answers], ({ members }) => release(members[0]!))
 }
 const programs = ['etcd', 'etcdctl', 'etcdutl']
 const there = (manifest: string, sizes: Record<string, number> = {}): Answers => ({
@@ -30,9 +40,11 @@ test('a release is fetched for the architecture of its machine, from each site i
   const due = await change({ outputs: { uname: 'aarch64' } }, { fallbackUrl: 'https://two' })
   const archive = 'v3.5.33/etcd-v3.5.33-linux-arm64.tar.gz'
   assert.equal(due?.how, 'install 3.5.33')
-  assert.equal(
-    render(due.script!).text,
-    `install_release ${DIRECTORY} 3.5.33 arm64 ${SUM} https://one/${archive} https://two/${archive}`,
+  const { text } = render(due.script!)
+  assert.deepEqual(text.match(/(?<=curl .*)https:\S+/g), [`https://one/${archive}`, `https://two/${archive}`])
+  assert.match(
+    text,
+    new RegExp(`require_sha256 \\S+ ${SUM} .*linux-arm64/etcd.*put_release \\S+ ${DIRECTORY} 3.5.33$`, 's'),
   )
 })
 
@@ -59,8 +71,12 @@ test('an archive to push that is missing here is a usage error that names it', a
     message: '/nowhere/etcd-v3.5.33-linux-amd64.tar.gz is missing',
     details: {
       because: 'with install.from: push, this machine uploads the archive to the hosts',
-      next: `download it, or set install.archives to its directory:
-curl -fL --create-dirs -o /nowhere/etcd-v3.5.33-linux-amd64.tar.gz https://mirror/v3.5.33/etcd-v3.5.33-linux-amd64.tar.gz`,
+      next: [
+        'download it, or set install.archives to its directory:',
+        command(
+          'curl -fL --create-dirs -o /nowhere/etcd-v3.5.33-linux-amd64.tar.gz https://mirror/v3.5.33/etcd-v3.5.33-linux-amd64.tar.gz',
+        ),
+      ],
     },
   })
 })
@@ -78,10 +94,18 @@ const scene = (t: TestContext, version = '3.5.30', links: Record<string, string>
   for (const [name, target] of Object.entries(links)) symlinkSync(target, join(folder, name))
   execFileSync('tar', ['-czf', box.at('archive'), '-C', box.directory, FOLDER])
   const archive = readFileSync(box.at('archive'))
-  const release = box.at('work/3.5.30')
-  const install = (bytes: Buffer = archive, wanted = sum(bytes)) =>
-    box.run([sh`install_release ${release} 3.5.30 amd64 ${wanted} ${upload(bytes)}`])
-  return { ...box, archive, release, install }
+  /** Runs the script that 01-install builds for these sources. */
+  const from = async (sources: object, sha256: string) => {
+    const demo = cluster({ version: '3.5.30', sha256: { amd64: sha256 } })
+    Object.assign(demo.install, { directory: box.at('work'), ...sources })
+    const due = await asked(demo, [], ({ members }) => release(members[0]!))
+    return box.run([due!.script!])
+  }
+  const install = (bytes: Buffer = archive, wanted = sum(bytes)) => {
+    writeFileSync(box.at(`${FOLDER}.tar.gz`), bytes)
+    return from({ from: 'push', archives: box.directory }, wanted)
+  }
+  return { ...box, archive, release: box.at('work/3.5.30'), from, install }
 }
 
 test('a good archive is installed with a manifest', async t => {
@@ -143,18 +167,18 @@ for (const name of ['etcd', 'etcdutl'])
   })
 
 test('the second source is tried when the first does not answer, and both are named when none does', async t => {
-  const { run, stub, archive, release, at } = scene(t)
+  const { from, stub, archive, release, at } = scene(t)
   stub(
     'curl',
-    `for last; do :; done\ncase $last in *mirror2*) cp ${at('archive')} "$ARCHIVE" ;; *) exit 22 ;; esac`,
+    `case $* in *mirror2*) cp ${at('archive')} ${at('work/.3.5.30.new/archive.tar.gz')} ;; *) exit 22 ;; esac`,
   )
-  const urls = ['https://mirror1/a.tar.gz', 'https://mirror2/a.tar.gz']
-  const words = ['install_release', release, '3.5.30', 'amd64', sum(archive)]
-  const env = { ARCHIVE: at('work/.3.5.30.new/archive.tar.gz') }
-  const none = await run([sh`${words} ${urls[0]!} ${urls[0]!}`], env)
+  const download = (fallbackUrl: string, wanted = sum(archive)) =>
+    from({ url: 'https://mirror1', fallbackUrl }, wanted)
+  const none = await download('https://mirror3')
   assert.match(none.stderr, /set install\.from to push, mirror or package/)
-  assert.match(none.stderr, /all downloads failed: https:\/\/mirror1\/a\.tar\.gz https:/)
-  const { code, stderr } = await run([sh`${words} ${urls}`], env)
+  assert.match(none.stderr, /all downloads failed: https:\/\/mirror1\S+\.tar\.gz https:\/\/mirror3/)
+  assert.match((await download('https://mirror2', SUM)).stderr, /https:\/\/mirror2\S+ has sha256/)
+  const { code, stderr } = await download('https://mirror2')
   assert.equal(code, 0, stderr)
   assert.ok(existsSync(join(release, 'etcd')))
 })

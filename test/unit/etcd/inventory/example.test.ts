@@ -21,7 +21,7 @@ test('docs/hosts.schema.json is up to date', () =>
 test('The example loads without warnings', () => {
   const [cluster] = load(new URL('hosts.example.yaml', root).pathname)
   assert.deepEqual(
-    cluster!.warnings.filter(warning => !warning.includes('chmod go-w')),
+    cluster!.warnings.filter(({ message }) => !message.includes('can be changed by other users')),
     [],
   )
 })

@@ -3,8 +3,10 @@ import { chmodSync, symlinkSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { remarkOf } from '../../../../lib/output/lines.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
+import { remarkText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded, usageError, withLines } from './helper.ts'
 
@@ -164,5 +166,8 @@ test('A byte order mark and Windows line endings are accepted', () =>
 
 test('An inventory that other users can write gets a warning', () => {
   const [warning] = load(saved('open.yaml', SMALLEST, 0o664))[0]!.warnings
-  assert.match(warning!, /open\.yaml can be changed by other users.*: chmod go-w .*open\.yaml$/)
+  assert.match(
+    remarkText(remarkOf(warning!)),
+    /open\.yaml can be changed by other users.*\nchmod go-w .*open\.yaml$/,
+  )
 })

@@ -20,7 +20,8 @@ const inventoryOf = (input: string): string => {
 /** The errors of an inventory without their excerpts, or else its warnings. */
 const messagesOf = (text: string): string[] => {
   const errors = usageError(() => loaded(text)).match(/^\S.*/gm)
-  const messages = errors ?? loaded(text).flatMap(({ warnings }) => warnings.map(text => `warning ${text}`))
+  const messages =
+    errors ?? loaded(text).flatMap(({ warnings }) => warnings.map(({ message }) => `warning ${message}`))
   return messages.map(message => message.replace('hosts.yaml:', ''))
 }
 

@@ -9,6 +9,7 @@ import {
   minor,
   supports,
 } from '../../../../runbooks/etcd/inventory/releases.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { loaded, withLines } from './helper.ts'
 
 test('the newest patch releases have no warning', () => {
@@ -44,21 +45,21 @@ test('versions that are too old, too new, corrupting or no version are refused w
 test('old patch releases get a warning that names their bugs', () => {
   assert.match(
     checkVersion('3.5.30').warn ?? '',
-    /below 3\.5\.33: watches can skip.*GHSA-xg4h-6gfc-h4m8.*3\.5\.33/,
+    /use 3\.5\.33\. Before 3\.5\.33, watches can skip.*GHSA-xg4h-6gfc-h4m8/,
   )
   assert.match(checkVersion('3.5.16').warn ?? '', /defrag while a member catches up.*CVE-2026-33413/)
-  assert.match(checkVersion('3.6.4').warn ?? '', /fixed in 3\.6\.5/)
+  assert.match(checkVersion('3.6.4').warn ?? '', /Before 3\.6\.5/)
   assert.equal(
     checkVersion('3.7.1').warn,
-    'etcd 3.7.1 is below 3.7.4: it can panic at each start on data that came from 3.5 (fixed in 3.7.4): use 3.7.4',
+    'etcd 3.7.1 has 1 serious bug: use 3.7.4. Before 3.7.4, it can panic at each start on data that came from 3.5',
   )
   assert.match(checkVersion('3.4.45').warn ?? '', /3\.4 gets no more fixes/)
-  assert.doesNotMatch(checkVersion('3.4.45').warn ?? '', /below/)
-  assert.match(checkVersion('3.4.23').warn ?? '', /no more fixes.*below 3\.4\.42/)
+  assert.doesNotMatch(checkVersion('3.4.45').warn ?? '', /Before/)
+  assert.match(checkVersion('3.4.23').warn ?? '', /no more fixes.*Before 3\.4\.42/)
 })
 
 test('faults are listed until the release that fixed them', () => {
-  const faults = (version: string) => checkVersion(version).warn?.match(/\(fixed in /g)?.length ?? 0
+  const faults = (version: string) => checkVersion(version).warn?.match(/Before /g)?.length ?? 0
   assert.equal(faults('3.5.3'), 5)
   assert.equal(faults('3.5.28'), 1)
   assert.equal(faults('3.6.14'), 0)
@@ -111,7 +112,7 @@ test('an unknown sum is a usage error that shows how to look it up and where to 
       assert.equal(exit, 2)
       assert.equal(message, 'no sha256 is known for etcd 3.5.30 on s390x')
       assert.match(
-        details.next ?? '',
+        adviceText(details.next),
         /^curl -fsSL https:\/\/github\.com\/etcd-io\/etcd\/releases\/download\/v3\.5\.30\/SHA256SUMS \| grep etcd-v3\.5\.30-linux-s390x\.tar\.gz\n.*sha256: \{ s390x/,
       )
       return true

@@ -97,6 +97,7 @@ test('an inventory warning is shown without its location', () => {
   beside.sink({
     event: 'warning',
     message: '/srv/hosts.yaml:3:5: 1 member: when its machine is lost',
+    brief: '1 member: when its machine is lost',
     at: '',
   })
   assert.deepEqual(beside.row(0).news, ['1 member: when its machine is lost'])

@@ -7,8 +7,9 @@ import { version } from '../../../../runbooks/etcd/launcher/help.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 
 const cwd = fileURLToPath(new URL('../../../../', import.meta.url))
+const env = { ...process.env, PATH: `${cwd}bin:${process.env.PATH}` }
 const zx = (words: string[], input = '') => {
-  const { status, stdout, stderr } = spawnSync('bin/zx', words, { cwd, input, encoding: 'utf8' })
+  const { status, stdout, stderr } = spawnSync('bin/zx', words, { cwd, env, input, encoding: 'utf8' })
   return { status, stdout, stderr }
 }
 const names = readdirSync(`${cwd}/runbooks`).filter(name => name.endsWith('.ts'))

@@ -7,7 +7,7 @@ import { simulate } from '../../simulation/simulation.ts'
 const demo = cluster()
 /** Any file that is not the running script. */
 const FILE = { url: new URL('../../../../runbooks/etcd/index.ts', import.meta.url).href }
-const ABOUT = { title: 'Own', summary: '', about: '', examples: [] }
+const ABOUT = { title: 'Own', summary: '', examples: [] }
 const own = (script: (run: Run) => Promise<unknown>) => runbook(FILE, ABOUT, script)
 
 test('a runbook of one’s own refuses to start while a restore is unfinished', async () => {

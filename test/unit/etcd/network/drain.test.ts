@@ -4,7 +4,7 @@ import { HEADER } from '../../../../lib/resources/files.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { killedRuns } from '../../simulation/kill.ts'
+import { killedRuns, rewinding } from '../../simulation/kill.ts'
 import { started } from '../../simulation/started.ts'
 import { inventory } from './fixture.ts'
 
@@ -28,6 +28,10 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
         else if (state && failing.has('lb1')) return 'no socket'
         else drained.delete(name)
       },
+      'etcdctl endpoint hashkv': (_, __, { name }) => {
+        const stdout = hashOf(name)
+        return stdout ? { stdout } : 'context deadline exceeded'
+      },
       until_ok: (_, __, { name }) => {
         if (drained.has(name)) down.set(name, readsDown)
         return failing.delete(name) && 'unhealthy'
@@ -41,7 +45,7 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
       if (query.includes('haproxy_backends')) return ['etcd1', 'etcd2', 'etcd3'].map(stateOf).join('\n')
     },
   })
-  const actions = () => w.log.join().match(/etcd\d state \w+|restart_unit|shutdown|move-leader/g)
+  const actions = () => w.log.join().match(/etcd\d state \w+|systemctl restart|shutdown|move-leader/g)
   return { ...w, drained, down, failing, actions, roll: () => w.run(cluster, [], CHANGED) }
 }
 
@@ -49,9 +53,9 @@ test('each member is drained for its restart, and the run waits until HAProxy ha
   const w = await balanced({ readsDown: 3 })
   await w.roll()
   assert.deepEqual(w.actions(), [
-    ...['etcd2 state drain', 'restart_unit', 'etcd2 state ready'],
-    ...['etcd3 state drain', 'restart_unit', 'etcd3 state ready'],
-    ...['etcd1 state drain', 'move-leader', 'restart_unit', 'etcd1 state ready'],
+    ...['etcd2 state drain', 'systemctl restart', 'etcd2 state ready'],
+    ...['etcd3 state drain', 'systemctl restart', 'etcd3 state ready'],
+    ...['etcd1 state drain', 'move-leader', 'systemctl restart', 'etcd1 state ready'],
   ])
   assert.deepEqual([...w.down.values()], [0, 0, 0])
 })
@@ -62,20 +66,25 @@ test('a member that stays down in HAProxy is a warning, and the last member is n
   t.mock.method(Date, 'now', () => (now += 60_000))
   await w.roll()
   assert.match(JSON.stringify(w.events), /"warning","message":"HAProxy on lb1 sends no clients to etcd2/)
-  assert.deepEqual(w.actions()?.slice(6), ['move-leader', 'restart_unit'])
+  assert.deepEqual(w.actions()?.slice(6), ['move-leader', 'systemctl restart'])
 })
 
 test('a drain ends after a rollback', async () => {
   const w = await balanced()
   w.failing.add('etcd2')
   await assert.rejects(w.roll(), /etcd2 did not accept/)
-  assert.deepEqual(w.actions(), ['etcd2 state drain', 'restart_unit', 'restart_unit', 'etcd2 state ready'])
+  assert.deepEqual(w.actions(), [
+    'etcd2 state drain',
+    'systemctl restart',
+    'systemctl restart',
+    'etcd2 state ready',
+  ])
 })
 
 test('the next run ends the drain of a run that was killed at any command', async () => {
   const whole = await balanced()
   await whole.roll()
-  for await (const { w, at } of killedRuns(whole.log.keys(), balanced, w => w.roll())) {
+  for await (const { w, at } of killedRuns(whole.log.keys(), rewinding(await balanced()), w => w.roll())) {
     await w.roll()
     assert.deepEqual([...w.drained], [], `killed after ${at} commands`)
   }

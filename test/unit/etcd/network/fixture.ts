@@ -9,6 +9,7 @@ import {
 } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
 import { type More, simulate } from '../../simulation/simulation.ts'
+import { unitOn } from '../../simulation/system.ts'
 import { loaded } from '../inventory/helper.ts'
 
 /** Three members and two load balancers, with more YAML. */
@@ -50,30 +51,27 @@ export const holdsVirtualIp = (name: string) => ({
   [`${name} output ip -o addr`]: `2: eth0 inet 10.0.0.2${name.at(-1)}/24\n2: eth0 inet 10.0.0.20/32`,
 })
 
-const NO_EFFECT =
-  'reload_haproxy wait_ready systemctl until_vrrp_settles haproxy_command sh start_rollback_timer stop_rollback_timer'
+const NO_EFFECT = [
+  ...['systemctl reload', 'systemctl reload-or-restart', 'systemd-run', 'sh', 'cp', 'haproxy_command'],
+  ...['wait_for_new_worker', 'wait_ready', 'until_vrrp_settles', 'require_not_rolled_back'],
+]
 
 /** A simulation with packages, and with other units than etcd. `answers` come first, and may change between runs. */
 export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more: More = {}) => {
   const w: ReturnType<typeof simulate> = simulate(spec, {
     ...more,
     functions: {
-      ...Object.fromEntries(NO_EFFECT.split(' ').map(name => [name, () => {}])),
-      install_package: (_, [name], host) => w.write(host.name, `package ${name}`, ''),
-      start_unit: (_, [unit], host) => w.write(host.name, `active ${unit}`, ''),
-      disable_unit: (m, [, unit]) => m.files.delete(`active ${unit}`),
+      ...Object.fromEntries(NO_EFFECT.map(name => [name, () => {}])),
       ...more.functions,
     },
     query: (host, query) => {
-      const { files, runs } = w.machines.get(host.machine)!
+      const m = w.machines.get(host.machine)!
       const given = answerTo(answers, host, query)
       if (given !== undefined) return given
       if (query.startsWith('output ip -o addr show')) return `2: eth0 inet ${host.address}/24`
-      if (files.has(`package ${/rpm -q (\S+)/.exec(query)?.[1]}`)) return 'installed'
+      if (m.files.has(`package ${/rpm -q (\S+)/.exec(query)?.[1]}`)) return 'installed'
       const unit = /^unit (.*)/.exec(query)?.[1]
-      const isActive = unit === 'etcd.service' ? runs : files.has(`active ${unit}`)
-      const UnitFileState = files.has(`enabled ${unit}`) ? 'enabled' : ''
-      return unit && { ActiveState: isActive ? 'active' : 'inactive', UnitFileState, PrivateMounts: 'no' }
+      return unit && { ...unitOn(m, unit), PrivateMounts: 'no' }
     },
   })
   return w

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { hostsEntries } from '../../../../runbooks/etcd/network/hostnames.ts'
+import { hostname, hostsEntries } from '../../../../runbooks/etcd/network/hostnames.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
 import { loaded } from '../inventory/helper.ts'
 
 const demo = (text: string) => loaded(`clusters: { demo: { ${text} } }`)[0]!
@@ -36,4 +37,15 @@ test('the virtual IP gets no name, and a cluster of DNS names needs no block', a
   )
   const dns = demo('members: { etcd1: etcd1.example.com }')
   assert.deepEqual(await linesOf(dns), [])
+})
+
+test('the host name is set with a read-only /proc/sys, and also without the program hostname', async t => {
+  const host = (await fakeCluster(demo('members: { etcd1: 10.0.0.11 }'), () => () => undefined)).members[0]!
+  const { script } = (await hostname('vm-11')[1]!(host))!
+  const container = sandbox(t, { '/proc/sys/kernel': 'missing' })
+  container.stub('hostname', `echo "$1" >${container.at('name')}`)
+  assert.deepEqual([(await container.run([script!])).code, container.read('name')], [0, 'vm-11\n'])
+  const minimal = sandbox(t, { '/proc/sys/kernel': 'work' })
+  minimal.stub('hostname', 'exit 127')
+  assert.deepEqual([(await minimal.run([script!])).code, minimal.read('work/hostname')], [0, 'vm-11\n'])
 })

@@ -9,6 +9,7 @@ import { caExists, caPaths, loadCa, trustBundle } from '../../../../runbooks/etc
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { newKey, revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { cluster, later, NOW, spec } from './fixtures.ts'
 import { certificateFolder, openssl } from './openssl.ts'
@@ -18,7 +19,7 @@ const badFile = (message: RegExp, next: RegExp) => (error: unknown) => {
   assert.ok(error instanceof Problem, String(error))
   assert.equal(error.exit, 2)
   assert.match(error.message, message)
-  assert.match(error.details.next ?? '', next)
+  assert.match(adviceText(error.details.next), next)
   return true
 }
 

@@ -3,6 +3,7 @@ import { cpSync, renameSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { prepareCertificates } from '../../../../runbooks/etcd/pki/prepare.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { NO_PROMPTS } from './fixtures.ts'
 import { type CertificateFolder, openssl, providedCertificates } from './openssl.ts'
 
@@ -138,7 +139,7 @@ for (const [damage, what, next] of ROWS)
     damage(certs)
     const error: Problem = await prepareCertificates(demo(), {}, NO_PROMPTS).catch(error => error)
     assert.equal(error?.exit, 2)
-    const sentences = error.message.split('\n').map(line => line.trim())
+    const sentences = error.message.split('\n').map(line => line.replace(/^ +(\d+\. )?/, ''))
     assert.ok(sentences.includes(what), sentences.join('\n'))
-    assert.match(error.details.next ?? error.message, next)
+    assert.match(adviceText(error.details.next), next)
   })

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { chmodSync, rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { remarkOf } from '../../../../lib/output/lines.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { caPaths, loadCa } from '../../../../runbooks/etcd/pki/ca.ts'
@@ -9,6 +10,7 @@ import { providedPair } from '../../../../runbooks/etcd/pki/host-certificates.ts
 import { revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { prepareCertificates, problemsWith, warningsFor } from '../../../../runbooks/etcd/pki/prepare.ts'
 import { pairFor, readProvided } from '../../../../runbooks/etcd/pki/provided.ts'
+import { remarkText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { cluster, DAY, NO_PROMPTS } from './fixtures.ts'
 import { providedCertificates } from './openssl.ts'
@@ -35,7 +37,7 @@ test('a CA that expires before its certificates causes a warning', async () => {
   const demo = await withManagedCas(temporaryFolder(), 100)
   await prepare(demo)
   assert.equal(demo.warnings.length, 2)
-  assert.match(demo.warnings[0]!, /client-ca\.crt expires on .* Its certificates expire with it/)
+  assert.match(demo.warnings[0]!.message, /client-ca\.crt expires on .* Its certificates expire with it/)
 })
 
 test('an expired CA is refused, except for its rotation', async () => {
@@ -51,7 +53,7 @@ const messagesAfter = (days: number) => {
   const provided = readProvided(demo())!
   const now = new Date(Date.now() + days * DAY)
   const faults = problemsWith(provided, provided.pairs, now)
-  return [...faults.map(({ message }) => message), ...warningsFor(provided.pairs, now)]
+  return [...faults, ...warningsFor(provided.pairs, now)].map(({ message }) => message)
 }
 
 test('provided certificates and their CA are checked against the date', () => {
@@ -157,8 +159,14 @@ test('a readable key and an expiring certificate cause warnings', async () => {
   chmodSync(certs.at('etcd1-key.pem'), 0o644)
   const cluster = demo()
   await prepare(cluster)
-  assert.match(cluster.warnings.join('\n'), /certs\/admin\.pem expires on .* Get a new certificate from ca/)
-  assert.match(cluster.warnings.join('\n'), /certs\/etcd1-key\.pem can be read by others .*chmod 600/)
+  assert.match(
+    cluster.warnings.map(remarkOf).map(remarkText).join('\n'),
+    /certs\/admin\.pem expires on .* Get a new certificate from ca/,
+  )
+  assert.match(
+    cluster.warnings.map(remarkOf).map(remarkText).join('\n'),
+    /certs\/etcd1-key\.pem can be read by others .*\nchmod 600/,
+  )
   assert.equal(cluster.warnings.length, 2)
 })
 

@@ -5,6 +5,7 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { providedPair, uncoveredSourceAddress } from '../../../../runbooks/etcd/pki/host-certificates.ts'
 import { prepareCertificates } from '../../../../runbooks/etcd/pki/prepare.ts'
 import { localAddress, pairFor, verifiedName } from '../../../../runbooks/etcd/pki/provided.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { memberWith, NO_PROMPTS } from './fixtures.ts'
 import { CLIENTS, MEMBERS, openssl, providedCertificates } from './openssl.ts'
 
@@ -108,5 +109,5 @@ test('a provided peer certificate must cover the source address of its member', 
   const problem = await from('10.9.0.12')
   assert.equal(problem?.exit, 5)
   assert.equal(problem?.message, 'etcd1: its peer certificate certs/etcd1.pem does not cover 10.9.0.12')
-  assert.match(problem?.details.next ?? '', /10\.9\.0\.12/)
+  assert.match(adviceText(problem?.details.next), /10\.9\.0\.12/)
 })

@@ -1,11 +1,10 @@
 import { join } from 'node:path'
-import { running } from '../../../../lib/resources/systemd.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import type { TlsPhase } from '../../../../runbooks/etcd/config/etcd-yaml.ts'
 import type { EtcdStyle } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { settingsFiles } from '../../../../runbooks/etcd/service/settings.ts'
+import { runningEtcd } from '../../simulation/etcd.ts'
 import { type More, simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded } from '../inventory/helper.ts'
@@ -34,7 +33,7 @@ export const runningCluster = async ({ phase = 'tls', ...setup }: Setup = {}) =>
     await include(pki)
     await ensure('Start', members, async host => [
       ...settingsFiles(await inspectMember(host), phase),
-      running(UNIT),
+      runningEtcd,
     ])
   })
   site.w.log.length = 0
@@ -44,5 +43,9 @@ export const runningCluster = async ({ phase = 'tls', ...setup }: Setup = {}) =>
 /** The writes and restarts in a log: `etcd1 put_pair server`. */
 export const changesIn = (log: string[]): string[] =>
   log.flatMap(
-    line => /^(\w+): (put_pair|put_file|restart_unit) (?:\S*\/)?(\S+)/.exec(line)?.slice(1).join(' ') ?? [],
+    line =>
+      /^(\w+): (?:systemctl )?(put_pair|put_file|restart) (?:--\S+ )?(?:\S*\/)?(\S+)/
+        .exec(line)
+        ?.slice(1)
+        .join(' ') ?? [],
   )

@@ -169,15 +169,23 @@ const SERVICE = 'https://discovery.example.com'
 test('each kind of discovery service has its own token request', async () => {
   const script = (etcd: Partial<ClusterSpec['etcd']>) =>
     asked(cluster(etcd), [], ({ members }) => render(requestToken(members[0]!)).text)
-  assert.equal(await script({ discoveryUrl: SERVICE }), `token_from_service ${marker(0)} 3 ${SERVICE}`)
-  assert.equal(await script({ discoveryUrl: URL }), `token_from_etcd_v2 ${marker(0)} 3 ${URL}`)
-  assert.equal(
-    await script({
-      version: '3.6.14',
-      discoveryEndpoints: ['https://a', 'https://b'],
-      discoveryTls: { ca: '/ca' },
-    }),
-    `token_from_etcd_v3 ${marker(0)} 3 /opt/etcd/3.6.14/etcdctl --command-timeout=10s --endpoints=https://a,https://b --cacert=/etc/etcd/ssl/discovery/ca.crt`,
+  assert.match(
+    await script({ discoveryUrl: SERVICE }),
+    /curl .* 'https:\/\/discovery.example.com\/new\?size=3'/,
+  )
+  assert.match(
+    await script({ discoveryUrl: URL }),
+    /token=\S+\/v2\/keys\/discovery\/.*\n *curl .* -X PUT -d value=3 /,
+  )
+  const v3 = await script({
+    version: '3.6.14',
+    discoveryEndpoints: ['https://a', 'https://b'],
+    discoveryTls: { ca: '/ca' },
+  })
+  assert.ok(
+    v3.includes(
+      '/opt/etcd/3.6.14/etcdctl --command-timeout=10s --endpoints=https://a,https://b --cacert=/etc/etcd/ssl/discovery/ca.crt put ',
+    ),
   )
 })
 
@@ -192,8 +200,7 @@ test('an interrupted bootstrap keeps its token, unless etcd exited during discov
     let tokens = 0
     const w = simulate(inventory, {
       functions: {
-        token_from_service: (): void => w.write('etcd1', marker(0), `${SERVICE}/${++tokens}`),
-        stop_unjoined: () => {},
+        curl: (_, words) => words.includes(`${SERVICE}/new?size=3`) && { stdout: `${SERVICE}/${++tokens}` },
       },
     })
     w.skip('Start etcd')
@@ -202,7 +209,8 @@ test('an interrupted bootstrap keeps its token, unless etcd exited during discov
     await assert.rejects(w.run(CHAIN, ['--limit', 'etcd1,etcd2']), { exit: 5 })
     await w.run(CHAIN)
     assert.equal(await w.run(CHAIN), 0)
-    assert.equal(w.log.filter(line => line.includes('stop_unjoined')).length, 3 * (expected - 1))
+    const stops = w.events.filter(event => event.event === 'script' && event.step.startsWith('Stop members'))
+    assert.equal(stops.length, 3 * (expected - 1))
     for (const { loaded } of w.machines.values())
       assert.ok(loaded?.includes(`discovery: ${SERVICE}/${expected}`))
   }

@@ -4,6 +4,7 @@ import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { peerSpec } from '../../../../runbooks/etcd/pki/profiles.ts'
 import { wrongDnsRecords } from '../../../../runbooks/etcd/service/dns-srv.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
 import { asked } from '../../simulation/fake-members.ts'
 import { authority, spec } from '../pki/fixtures.ts'
@@ -43,7 +44,7 @@ test('missing records are printed as lines for the zone, with names that the cer
   const of = cluster(SRV, [member('a', '10.0.0.1', { peerAddress: 'fd00::1' }), member('b', 'b.example.com')])
   const { details } = (await check({ ...NO_RECORDS, of }))!
   assert.equal(details.output, ERROR)
-  assert.deepEqual(details.next?.split('\n').slice(1, -1), [
+  assert.deepEqual(adviceText(details.next).split('\n').slice(1, -1), [
     'a-peer.etcd.test.                IN AAAA fd00::1',
     'a.etcd.test.                     IN A    10.0.0.1',
     '_etcd-server-ssl._tcp.etcd.test. IN SRV  0 0 2380 a-peer.etcd.test.',
@@ -57,7 +58,8 @@ test('missing records are printed as lines for the zone, with names that the cer
 
 test('the scheme and etcd.discoverySrvName are parts of the service name', async () => {
   const of = cluster({ ...SRV, discoverySrvName: 'blue' })
-  const advice = async (plaintext: boolean) => (await check({ ...NO_RECORDS, of, plaintext }))!.details.next!
+  const advice = async (plaintext: boolean) =>
+    adviceText((await check({ ...NO_RECORDS, of, plaintext }))!.details.next)
   assert.match(await advice(true), /_etcd-server-blue\..*_etcd-client-blue\./s)
   assert.match(await advice(false), /_etcd-server-ssl-blue\..*_etcd-client-ssl-blue\./s)
   assert.equal((await advice(false)).match(/ IN A /g)?.length, 3)
@@ -87,7 +89,10 @@ const cases: [string, Parameters<typeof check>[0], addOrRemove?: string[]][] = [
 ]
 for (const [title, records, expected] of cases)
   test(`DNS discovery ${expected ? 'refuses' : 'accepts'} ${title}`, async () => {
-    assert.deepEqual((await check(records))?.details.next?.match(/\d{4} etcd\d|^http.*/gm), expected)
+    assert.deepEqual(
+      adviceText((await check(records))?.details.next).match(/\d{4} etcd\d|^http.*/gm) ?? undefined,
+      expected,
+    )
   })
 
 test('the peer certificate must cover the name in DNS', async () => {

@@ -39,6 +39,6 @@ test('the wait ends early if etcd is stuck, or crashes while it loads', async t 
 })
 
 test('the database of a survivor is not copied while etcd loads it', async t => {
-  const { stderr } = await starting(t, 'exit 1', 5100).run([sh`replay_wal etcd 2381 >&2`])
+  const { stderr } = await starting(t, 'exit 1', 5100).run([sh`wait_for_replay etcd 2381 >&2`])
   assert.match(stderr, /etcd is loading its database\n+$/)
 })

@@ -9,6 +9,7 @@ import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { renderUnit } from '../../../../runbooks/etcd/config/unit.ts'
 import { mustJoinFirst } from '../../../../runbooks/etcd/health/recovery.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { CHAIN, PLAINTEXT, started } from '../../simulation/started.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -20,7 +21,6 @@ const ALL = ['etcd1', 'etcd2', 'etcd3']
 const running = async ({ backups = false, inventory = demo } = {}) => {
   let isLost = false
   const w = await started(inventory, {
-    functions: { disable_unit: (m, words) => void m.files.delete(`enabled ${words.at(-1)}`) },
     output: (_, script) => (backups && script.includes('/*.db') && isLost ? 'a.db' : undefined),
   })
   const machine = (name: string) => [...w.machines.values()][ALL.indexOf(name)]!
@@ -41,10 +41,10 @@ const running = async ({ backups = false, inventory = demo } = {}) => {
       const before = w.log.length
       await assert.rejects(run(...how), ({ exit, details }: Problem) => {
         assert.equal(exit, 5)
-        assert.match(details.next ?? '', next)
+        assert.match(adviceText(details.next), next)
         return true
       })
-      assert.doesNotMatch(w.log.slice(before).join('\n'), /: (start|mark)_/)
+      assert.doesNotMatch(w.log.slice(before).join('\n'), /: (systemctl start|mark_bootstrap)/)
     },
   }
 }

@@ -9,6 +9,7 @@ import {
   quorumWouldBeLost,
   unusableCertificate,
 } from '../../../../runbooks/etcd/service/restart-checks.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, listOf, serving } from '../../simulation/fake-members.ts'
 import { started } from '../../simulation/started.ts'
@@ -43,9 +44,9 @@ test('the refusal counts the members, and gives advice', async () => {
     one.message,
     'Not restarting etcd1: etcd3 is down, and without etcd1 only 1 of 3 members would be left (2 needed).',
   )
-  assert.match(one.details.next ?? '', /bring etcd3 back first/)
+  assert.match(adviceText(one.details.next), /bring etcd3 back first/)
   assert.match((await refusal(5, 2))?.message ?? '', /etcd4, etcd5 are down, and without etcd1 only 2 of 5/)
-  assert.match((await refusal(1, 0))?.details.next ?? '', /--allow-downtime/)
+  assert.match(adviceText((await refusal(1, 0))?.details.next), /--allow-downtime/)
 })
 
 test('--allow-downtime lets one or two members restart, and never more', async () => {

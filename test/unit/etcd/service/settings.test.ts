@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { compare } from '../../../../lib/steps/ensure.ts'
-import unit from '../../../../runbooks/02-unit.ts'
+import unit, { etcdUnit } from '../../../../runbooks/02-unit.ts'
+import { settingsAndUnit } from '../../../../runbooks/04-cluster.ts'
 import { tlsPhaseFor } from '../../../../runbooks/etcd/cluster/state.ts'
 import {
   clientScheme,
@@ -15,7 +16,7 @@ import { flagsIn } from '../../../../runbooks/etcd/config/styles.ts'
 import type { ClusterSpec, EtcdStyle } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { clientCaFile, pair, startedLink, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { missingCertificates } from '../../../../runbooks/etcd/service/prerequisites.ts'
-import { etcdUnit, settingsAndUnit } from '../../../../runbooks/etcd/service/settings.ts'
+import { adviceText, remarkText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
 import { simulate } from '../../simulation/simulation.ts'
@@ -92,7 +93,7 @@ test('TLS needs certificates, and --plaintext cannot turn it off', async () => {
   assert.match(back?.message ?? '', /^etcd1 already uses TLS/)
   const bare = await problem([certified], false)
   assert.match(bare?.message ?? '', /^etcd2 has no certificates yet/)
-  assert.match(bare?.details.next ?? '', /05-pki\.ts/)
+  assert.match(adviceText(bare?.details.next), /05-pki\.ts/)
 })
 
 test('02-unit leaves a unit to 04-cluster if it needs a restart or other settings', async () => {
@@ -100,7 +101,7 @@ test('02-unit leaves a unit to 04-cluster if it needs a restart or other setting
   const postponed = async (w: ReturnType<typeof simulate>, style: EtcdStyle) => {
     w.events.length = 0
     await w.run(unit, [], inStyle(style))
-    return w.events.flatMap(event => (event.event === 'note' ? event.message : [])).join()
+    return w.events.flatMap(event => (event.event === 'note' ? remarkText(event) : [])).join()
   }
   assert.match(await postponed(simulate(withConfig()), 'flags'), /depend on the certificates/)
   assert.equal(await postponed(simulate(withConfig()), 'env'), '')

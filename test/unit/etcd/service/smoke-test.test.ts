@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { running } from '../../../../lib/resources/systemd.ts'
-import { UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { smokeTest } from '../../../../runbooks/etcd/service/smoke-test.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { runningEtcd } from '../../simulation/etcd.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 import { simulate } from '../../simulation/simulation.ts'
 
@@ -11,7 +10,7 @@ test('the smoke test passes if a delete times out, but was committed', async t =
   const commands: string[][] = []
   const w = simulate(cluster(), { functions: { must_print: (_, words) => void commands.push(words) } })
   await w.run(async run => {
-    await run.ensure('Start', run.members, () => [running(UNIT)])
+    await run.ensure('Start', run.members, () => [runningEtcd])
     await smokeTest(run)
   })
   const { at, run, stub } = sandbox(t)

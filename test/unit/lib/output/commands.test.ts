@@ -2,8 +2,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { wrapKeepingCommands } from '../../../../lib/output/commands.ts'
-import { type Event, emitter, type Target } from '../../../../lib/output/events.ts'
+import { type Event, emitter } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { commandLine, quote } from '../../../../lib/util/quote.ts'
 import { installed } from '../ssh/far-shell.ts'
@@ -54,82 +53,6 @@ test('NUL is refused, since no argument can carry it', () => {
   assert.throws(() => commandLine(['echo', '\0']), TypeError)
 })
 
-/** What sinks get of these events. */
-const told = (about: Target | undefined, ...events: Event[]): Event[] => {
-  const got: Event[] = []
-  const emit = emitter([({ at, ...event }) => got.push(event)], about)
-  for (const event of events) emit(event)
-  return got
-}
-const end = { exit: 0, changed: 0, failed: 0, ok: 0, hosts: 0, ms: 0 } as const
-const next = 'zx runbooks/05-pki.ts issues it anew, then: zx runbooks/06-tls.ts --yes'
-const events: Event[] = [
-  { event: 'error', exit: 5, message: 'No', details: { next } },
-  {
-    event: 'status',
-    health: 'degraded',
-    summary: '',
-    members: [],
-    loadBalancers: [],
-    findings: [{ level: 'fail', kind: 'x', message: 'm', next }],
-  },
-  { event: 'warning', message: next },
-  { event: 'note', message: next },
-  { event: 'end', ...end, next: ['zx runbooks/status.ts', 'docs/onboarding.md'] },
-]
-
-test('every printed command has the run’s inventory and cluster', () => {
-  const text = JSON.stringify(told({ hosts: 'my lab/hosts.yaml', cluster: 'demo' }, ...events))
-  const commands =
-    text.match(/zx runbooks\/[\w-]+\.ts( --hosts 'my lab\/hosts\.yaml' --cluster demo)?/g) ?? []
-  assert.equal(commands.length, 9)
-  for (const command of commands) assert.match(command, / --cluster demo$/)
-  assert.match(text, /06-tls\.ts --hosts 'my lab\/hosts\.yaml' --cluster demo --yes/)
-})
-
-test('where hosts.yaml and its only cluster are meant anyway, commands stay short', () => {
-  assert.deepEqual(told({ hosts: 'hosts.yaml' }, ...events), events)
-  assert.deepEqual(told(undefined, ...events), events)
-})
-
-test('the run’s own command and the hosts’ file contents are not rewritten', () => {
-  const said: Event = { event: 'output', host: 'etcd1', line: 'zx runbooks/all.ts' }
-  assert.deepEqual(told({ hosts: 'lab.yaml' }, said), [said])
-})
-
-const folded: [sentence: string, text: string, width: number, lines: string[]][] = [
-  [
-    'a runbook’s command with its options stays whole, the words around it fold',
-    'bring etcd3 back first: zx runbooks/status.ts --hosts lab.yaml --limit etcd3 shows why it is down',
-    60,
-    [
-      'bring etcd3 back first:',
-      'zx runbooks/status.ts --hosts lab.yaml --limit etcd3 shows',
-      'why it is down',
-    ],
-  ],
-  [
-    'so does any other command, up to where the sentence goes on',
-    'if nobody needs it: systemctl disable --now etcd.service   # on etcd1, its data stays where it is',
-    50,
-    ['if nobody needs it:', 'systemctl disable --now etcd.service # on etcd1,', 'its data stays where it is'],
-  ],
-  [
-    'a command longer than the window is left to the terminal, which copies it whole',
-    'curl -fsSL https://example.org/SHA256SUMS | grep etcd-v3.5.98-linux-amd64.tar.gz',
-    40,
-    ['curl -fsSL https://example.org/SHA256SUMS | grep etcd-v3.5.98-linux-amd64.tar.gz'],
-  ],
-  [
-    'a sentence without any folds like one',
-    'give the two roles of that machine different directories',
-    30,
-    ['give the two roles of that', 'machine different directories'],
-  ],
-]
-for (const [sentence, text, width, lines] of folded)
-  test(sentence, () => assert.deepEqual(wrapKeepingCommands(text, width), lines))
-
 const linesAt80 = (...events: Event[]): string[] => {
   const parts: string[] = []
   const stream = { write: (text: string) => parts.push(text), isTTY: true, isHeld: true, columns: 80 }
@@ -143,9 +66,4 @@ test('a warning fits the window', () => {
     { event: 'warning', message: 'a '.repeat(99) },
   )
   assert.equal(Math.max(...lines.map(line => line.length)), 79)
-})
-
-test('the exit code is not appended to a command on its own line', () => {
-  const lines = linesAt80({ event: 'error', exit: 2, message: 'm', details: { next: 'run:\nnpm ci' } })
-  assert.deepEqual(lines.slice(-3), ['npm ci', '(exit 2)', ''])
 })

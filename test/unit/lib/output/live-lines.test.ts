@@ -129,7 +129,7 @@ test('with several clusters, a bar names its cluster and ends with its step', t 
 test('the table of an included runbook is left out', t => {
   const { lines, send } = running(t)
   const cluster = { cluster: 'demo', etcd: '', members: [], loadBalancers: [], inventory: '' }
-  send({ event: 'start', schema: 4, runbook: '17-adopt', dryRun: false, ...cluster })
+  send({ event: 'start', schema: 5, runbook: '17-adopt', dryRun: false, ...cluster })
   for (const number of ['05', '17']) {
     send({ event: 'runbook', number, title: '' })
     send({ event: 'table', columns: ['table'], rows: [[`row of ${number}`]] })

@@ -16,7 +16,7 @@ test('a report shows who ran what when, each step, the table and the next comman
     'Install etcd 3.5.30 and check its sha256',
     '+PATH=/opt/etcd/bin:$PATH',
     '1 min ago, test-restored',
-    'zx runbooks/status.ts --watch',
+    'zx runbooks/status.ts',
   ])
     assert.ok(page.includes(part), part)
 })
@@ -74,6 +74,6 @@ test('a report without any event is still a page', () => {
 
 test('a report keeps the lines of warnings and notes, so that a command stands on its own line', () => {
   const page = report(stamped([{ event: 'warning', message: 'Slow\nbecause: b' }]))
-  assert.match(page, /<p class="warning">Slow\nbecause: b</)
+  assert.match(page, /<div class="warning">Slow\nbecause: b</)
   assert.match(page, /\.note, \.warning \{ white-space: pre-wrap/)
 })

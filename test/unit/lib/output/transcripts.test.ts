@@ -61,12 +61,3 @@ test('no line of running text is wider than the window', () => {
     for (const line of shown('fresh', { columns }).split('\n'))
       assert.ok(/^(Report|Next): /.test(line) || line.length <= columns, line)
 })
-
-test('the exit code is not on the line of a command', () => {
-  for (const next of ['zx runbooks/status.ts', 'check the agent:\nssh-add -l']) {
-    let text = ''
-    const sink = terminal({ stream: { write: part => (text += part) }, color: false })
-    sink({ event: 'error', exit: 5, message: 'Refused', details: { next }, at: '' })
-    assert.equal(text, `Refused\nNext: ${next}\n(exit 5)\n`)
-  }
-})

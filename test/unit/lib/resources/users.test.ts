@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { user } from '../../../../lib/resources/users.ts'
+import { etcdUser } from '../../../../runbooks/02-unit.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
 
@@ -9,5 +9,5 @@ test('an existing user gets its missing group', async () => {
     cluster(),
     () => query => (query.includes('passwd') ? 'etcd' : undefined),
   )
-  assert.equal((await user('etcd', '/')(members[0]!))?.resource, 'group etcd')
+  assert.equal((await etcdUser(members[0]!))?.resource, 'group etcd')
 })

@@ -100,7 +100,7 @@ for (const [later, error] of [
 for (const [wait, program, condition] of [
   [healthy, 'etcdctl', 'it is healthy'],
   [call(['until_vrrp_settles', '10.0.0.9']), 'ip', 'the virtual IP 10.0.0.9 stops moving'],
-  [call(['stop_member', 'etcd', '/data', '15']), 'timeout', 'etcd is stopped'],
+  [call(['wait_closed', '/data', '2379']), 'ss', 'port 2379 is closed'],
 ] as const)
   test(`a timeout inside ${program} names the condition`, async t => {
     const { run, stub } = sandbox(t)

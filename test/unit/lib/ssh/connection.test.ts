@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
-import { symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Event } from '../../../../lib/output/events.ts'
 import { sshConnector } from '../../../../lib/ssh/connection.ts'
+import { commandLog } from '../../../../lib/steps/command-log.ts'
 import { connectCluster } from '../../../../lib/steps/connect.ts'
 import { factCache } from '../../../../lib/steps/facts.ts'
-import { upload } from '../../../../lib/steps/script.ts'
+import { sh, upload, withCleanup } from '../../../../lib/steps/script.ts'
 import { sudoLogProblem } from '../../../../runbooks/etcd/health/preflight/sudo-log.ts'
 import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
@@ -63,16 +64,20 @@ test('growing files emit progress, and change neither this answer nor the next',
     seen.add(`${event.what} ${event.bytes / 1e6}`)
     writeFileSync(`${folder}/${event.what} seen`, '')
   }
+  const log = commandLog(emit)
   const { cluster, connections } = await connectCluster(
     demo,
     sshConnector(library, {}, emit),
     factCache(),
-    () => true,
+    log,
   )
   const host = cluster.members[0]!
   t.after(connections.get(host.machine)!.close)
   const growth = { total: 50e6, files: { save: `${folder}/a b.*`, restore: `${folder}/db` } }
-  const { exitCode, stdout, stderr } = await host.change({ growth, nothrow: true })`
+  const { exitCode, stdout, stderr } = await log.during(
+    'Grow',
+    false,
+    () => host.change({ growth, nothrow: true })`
     cd ${folder}
     touch 'a b.small'
     truncate -s 20kB db
@@ -82,13 +87,36 @@ test('growing files emit progress, and change neither this answer nor the next',
     truncate -s 49999968 db
     until [ -e 'restore seen' ]; do sleep 0.05; done
     echo full
-    exit 3`
+    exit 3`,
+  )
   assert.deepEqual([exitCode, stdout, stderr], [3, 'full\n', ''])
   assert.deepEqual(
     [...seen].filter(line => line !== 'full'),
     ['save 20', 'save 50', 'restore 50'],
   )
   assert.equal((await host.$`sleep 1.2`).stdout, '')
+})
+
+test('a cleanup runs after a timeout, and does not keep the watcher of growing files alive', {
+  skip,
+}, async t => {
+  const { folder } = localSsh(t)
+  const log = commandLog(() => {})
+  const { cluster, connections } = await connectCluster(demo, ssh, factCache(), log)
+  const host = cluster.members[0]!
+  t.after(connections.get(host.machine)!.close)
+  const growth = { total: 50e6, files: { save: `${folder}/db` } }
+  const cleanup = sh`sleep 0.1\necho $size_watcher >${folder}/watcher`
+  for (const [script, code] of [
+    [sh`true`, 0],
+    [sh`false`, 1],
+    [sh`sleep 9`, 124],
+  ] as const) {
+    rmSync(`${folder}/watcher`, { force: true })
+    const work = () => host.change({ growth, timeout: 1, nothrow: true })`${withCleanup(script, cleanup)}`
+    assert.equal((await log.during('Grow', false, work)).exitCode, code)
+    assert.ok(!existsSync(`/proc/${readFileSync(`${folder}/watcher`, 'utf8').trim()}`))
+  }
 })
 
 test('a failed login makes the host unreachable, and its reads throw', async t => {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { controlPath, sshArguments } from '../../../../lib/ssh/arguments.ts'
 import { loginError } from '../../../../lib/ssh/login-errors.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const folder = temporaryFolder()
@@ -36,7 +37,7 @@ const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
   ['Host key verification failed.', /not known yet/, /fingerprint matches:\nssh .*10\.0\.0\.11\n/],
   ['ssh: connect to host 10.0.0.11 port 22: Connection timed out', /nothing answered/, /start the machine/],
   ['ssh: Could not resolve hostname x: Name or service not known', /does not resolve/, /inventory/],
-  ['ssh: something new', /ended with “ssh: something new”/, /^ssh .*10\.0\.0\.11 -v$/m],
+  ['ssh: something new', /ended with “ssh: something new”/, /^ssh -v .*10\.0\.0\.11$/m],
   ['Password change required but no TTY available.', /password .* has expired/, /new password/],
   ['Your account has expired.\nConnection closed by 10.0.0.11', /account .* has expired/, /^chage/m],
   ['Received disconnect: 2: Too many authentication failures', /MaxAuthTries/, /ssh\.identityFile/],
@@ -46,7 +47,7 @@ for (const [said, because, next] of MEANINGS)
   test(`the ssh error “${said.slice(0, 50)}” is explained, with advice`, () => {
     const { details } = loginError('etcd1', target, { stderr: said })
     assert.match(details.because ?? '', because)
-    assert.match(details.next ?? '', next)
+    assert.match(adviceText(details.next), next)
   })
 
 test('an encrypted key without an agent gets advice, in both key formats', () => {
@@ -60,7 +61,7 @@ test('an encrypted key without an agent gets advice, in both key formats', () =>
   const locked = [made('new', 'secret'), made('old', 'secret', '-m', 'PEM')]
   for (const path of locked) {
     assert.equal(said(path).because, 'its private key has a passphrase, and no agent holds it')
-    assert.match(said(path).next ?? '', /\nssh-add .*\/(new|old)$/)
+    assert.match(adviceText(said(path).next), /\nssh-add .*\/(new|old)$/)
   }
   for (const path of [made('open', ''), `${locked[0]}.pub`])
     assert.match(said(path).because ?? '', /does not accept the key/)
@@ -76,7 +77,7 @@ test('a jump host that does not forward the connection is named instead of the h
     details.because ?? '',
     /^the jump host 10\.9\.9\.9 does not forward the connection: there is no network/,
   )
-  assert.match(details.next ?? '', /ssh\.proxyJump.*\nssh ssh:\/\/10\.9\.9\.9$/)
+  assert.match(adviceText(details.next), /ssh\.proxyJump.*\nssh ssh:\/\/10\.9\.9\.9$/)
   const beyond = loginError('etcd1', behind, {
     stderr: 'channel 0: open failed: connect failed: Connection refused\nstdio forwarding failed\n',
   })
@@ -102,11 +103,12 @@ test('a changed host key is reported with both fingerprints and advice', () => {
     loginError('etcd1', strict, {
       stderr: `@ WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED! @\nsent by the remote host is\n${NEW}.\n${where}Host key verification failed.`,
     }).details
-  const { output, because, next } = changed(`Offending ED25519 key in ${known}:3\r\n  remove with:\n`)
+  const { output, because, next: advice } = changed(`Offending ED25519 key in ${known}:3\r\n  remove with:\n`)
+  const next = adviceText(advice)
   assert.equal(output, `expected ${KNOWN}   ${known}:3\nreceived ${NEW}`)
   assert.match(because ?? '', /host key has changed/)
-  assert.ok(next?.includes(`ssh-keygen -R '[10.0.0.11]:2222' -f '${known}'\n`), next)
-  assert.ok(next?.endsWith(`ssh -p 2222 -o 'UserKnownHostsFile="${known}"' ops@10.0.0.11`), next)
+  assert.ok(next.includes(`ssh-keygen -R '[10.0.0.11]:2222' -f '${known}'\n`), next)
+  assert.ok(next.endsWith(`ssh -p 2222 -o 'UserKnownHostsFile="${known}"' ops@10.0.0.11`), next)
   assert.equal(changed('').output, `expected another key\nreceived ${NEW}`)
 })
 

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { Problem } from '../../../../lib/errors/problem.ts'
 import { type ConnectOptions, connect } from '../../../../lib/ssh/session.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { localSsh } from './local-ssh.ts'
 
@@ -130,7 +131,7 @@ for (const [how, words, because, next] of [
     const { exit, details } = await refusal()
     assert.equal(exit, 3)
     assert.match(details.because ?? '', because)
-    assert.match(details.next ?? '', next)
+    assert.match(adviceText(details.next), next)
   })
 
 test('a login that is not root where there is no sudo is refused', asRoot, async t => {
@@ -176,7 +177,7 @@ test('without OpenSSH, the error advises installing it', async t => {
   process.env.PATH = '/nonexistent' // localSsh restores it
   const error = await refusal()
   assert.equal(error.exit, 3)
-  assert.match(error.details.next ?? '', /install the OpenSSH client/)
+  assert.match(adviceText(error.details.next), /install the OpenSSH client/)
 })
 
 test('a host that lets in and then never answers is given up', async t => {

@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict'
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs'
 import { test } from 'node:test'
-import { sha256 } from '../../../../lib/resources/files.ts'
-import { call, mine, sandbox } from '../../simulation/sandbox.ts'
+import { file, MANAGED, sha256, whole } from '../../../../lib/resources/files.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
+import { sh } from '../../../../lib/steps/script.ts'
+import { killed } from '../../simulation/kill.ts'
+import { call, mine, sandbox, sent } from '../../simulation/sandbox.ts'
+import { started } from '../../simulation/started.ts'
 
 const put = (path: string, text: string) => call(['put_file', path, ...mine('0640'), sha256(text)], text)
 const UNIT = 'etcd.service'
@@ -105,6 +109,20 @@ test('files that are added to a change are rolled back too, and are kept only du
   assert.deepEqual([read('work/config'), read('work/program')], ['old config\n', 'new program\n'])
 })
 
+/** The script of a rolling restart for the unverified change of a killed run. */
+const resumedRestart = async () => {
+  const w = await started()
+  const restart = ({ members, rolling }: Run) =>
+    rolling('Restart', members.slice(0, 1), () => [file('/a', MANAGED, { effective: whole })], {
+      ...{ verb: 'Restart', unit: UNIT, files: [], isRunning: async () => true, order: async hosts => hosts },
+      restart: () => sh`systemctl restart ${UNIT}`,
+      untilStarted: () => sh`:`,
+    })
+  assert.ok(await killed(w, 2, () => w.run(restart)))
+  await w.run(restart)
+  return sent(w, 'was_restarted')
+}
+
 for (const [event, between, state, restarts] of [
   ['nothing', [], 'start', 1],
   ['a crash', [], 'auto-restart', 2],
@@ -116,7 +134,7 @@ for (const [event, between, state, restarts] of [
     const { run, at, read, stub } = sandbox(t, KEPT)
     stub('systemctl', `echo "$1" >>${at('calls')}; echo SubState=${state} NRestarts=0`)
     stub('edit', `sleep 0.05; : >${at('work/a')}`)
-    const restart = call(['restart_unit', UNIT])
+    const restart = await resumedRestart()
     await run([keep(at('work/a')), restart, ...between, restart])
     assert.equal(read('calls')!.match(/^restart$/gm)!.length, restarts)
   })

@@ -102,7 +102,7 @@ test('The image has all that its runbooks need', t => {
   for (const file of ['hosts.example.yaml', 'docs/restore.md', 'examples/renew-certificates.sh'])
     assert.ok(existsSync(join(image, file)), file)
   symlinkSync(`${ROOT}node_modules`, `${image}/node_modules`)
-  assert.match(run(`${image}/bin/zx`, '--help').output, /^zx .*runbooks\/all\.ts/m)
+  assert.match(run(`${image}/bin/zx`, '--help').output, /\bzx .*runbooks\/all\.ts/m)
   const help = run(`${image}/bin/zx`, `${image}/runbooks/all.ts`, '--help')
   assert.equal(help.code, 0, help.output)
 })

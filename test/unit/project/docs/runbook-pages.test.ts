@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { markdownTable } from '../../../docs/markdown.ts'
-import { collectPages, PAGES, prose } from '../../../docs/runbook-pages.ts'
+import { recordedRuns, withCommands } from '../../../docs/recorded-commands.ts'
+import { collectPages, PAGES } from '../../../docs/runbook-pages.ts'
+import { filesIn, textOf } from './files.ts'
 
 const STALE = 'run: npm run docs'
 
@@ -18,7 +19,12 @@ test('Every runbook has a page, and no page is left of one that is gone', () => 
   const scripts = readdirSync(new URL('../../runbooks/', PAGES))
     .filter(file => file.endsWith('.ts'))
     .map(file => file.replace(/\.ts$/, '.md'))
-  assert.deepEqual(readdirSync(PAGES).sort(), scripts.sort())
+  assert.deepEqual(
+    readdirSync(PAGES)
+      .filter(file => file.endsWith('.md'))
+      .sort(),
+    scripts.sort(),
+  )
 })
 
 test('A page lists the steps of local functions, of imported functions and of included runbooks, and links to its neighbours', () => {
@@ -30,24 +36,11 @@ test('A page lists the steps of local functions, of imported functions and of in
   assert.match(page('all'), /Run \[05-pki\].*\n6\. Run \[04-cluster\]/)
 })
 
-test('A placeholder is shown as code, with the path around it and without the full stop behind it', () => {
-  assert.equal(
-    prose('In <dataBase>/<name>.etcd, or pki/<cluster>.'),
-    'In `<dataBase>/<name>.etcd`, or `pki/<cluster>`.',
-  )
-})
-
-test('Indented lines stay lines of their own', () => {
-  assert.equal(
-    prose('Three times:\n\n  first   one\n  then    two\n\nDone.'),
-    'Three times:\n\n```\nfirst   one\nthen    two\n```\n\nDone.',
-  )
-})
-
-test('Indented lines at the very end are closed, too', () => {
-  assert.equal(prose('Twice:\n\n  one'), 'Twice:\n\n```\none\n```')
-})
-
-test('A bar in a cell does not end the cell', () => {
-  assert.equal(markdownTable(['a'], [['x | y']]), '| a |\n| --- |\n| x \\| y |')
+test('Every runbook shows what it runs, and each recorded command is still in the source', async () => {
+  for (const [file, text] of await collectPages()) assert.match(text, /^## What it runs$/m, file)
+  const source = ['lib', 'runbooks'].flatMap(folder => filesIn(folder, /\.(ts|sh)$/).map(textOf)).join()
+  const lines = recordedRuns().flatMap(({ steps }) => steps.flatMap(step => step.lines))
+  const verbs = lines.join('\n').match(/(?<=\$ )(systemctl [a-z-]+|[a-z_]+ (?=[^=]))/g)!
+  for (const verb of new Set(verbs)) assert.ok(source.includes(verb), `${verb}: run npm run docs:record`)
+  assert.equal(withCommands(textOf('docs/onboarding.md')), textOf('docs/onboarding.md'), 'run: npm run docs')
 })

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
+import { memberSettings } from '../../../../runbooks/04-cluster.ts'
 import { inspectMember } from '../../../../runbooks/etcd/cluster/state.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { memberSettings } from '../../../../runbooks/etcd/service/settings.ts'
 import { hasLowerQuota, raisedQuota } from '../../../../runbooks/tasks/09-restore/capacity.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
 import { simulate } from '../../simulation/simulation.ts'
@@ -47,7 +48,7 @@ for (const [source, words] of Object.entries(FORMS)) {
 
   test(`a restore from ${source} applies the advised quota, and no other setting`, async () => {
     const w = lost(4000)
-    const advice = await w.restore(words).catch(({ details }: Problem) => details.next)
+    const advice = await w.restore(words).catch(({ details }: Problem) => adviceText(details.next))
     const advised = Number(/bytes: (\d+)/.exec(String(advice))?.[1])
     const settings = () => [...w.machines.values()].map(({ files }) => files.get(configFile)!.text!)
     const expected = settings().map(text => text.replace('bytes: 4000', `bytes: ${advised}`))

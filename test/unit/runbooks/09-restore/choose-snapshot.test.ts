@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { restorable } from './restorable.ts'
 
 type World = ReturnType<typeof restorable>
@@ -24,7 +25,7 @@ const advice = async (w: World, words: string[]) => {
   w.log.length = 0
   const problem = (await w.restore(words).catch(error => error)) as Problem
   assert.deepEqual([problem.exit, w.log], [5, []])
-  return problem.details.next!.split('09-restore.ts ').at(-1)!.split(' ')
+  return adviceText(problem.details.next).split('09-restore.ts ').at(-1)!.split(' ')
 }
 
 for (const [accident, happen] of [

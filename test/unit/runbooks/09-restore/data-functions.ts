@@ -31,16 +31,13 @@ export const dataFunctions: More['functions'] = {
     m.files.delete(`${staging}/prepared`)
     remove(m, `${staging}/data`)
   },
-  unset: () => {},
   chown: () => {},
   seal_staged_data: () => {},
-  replay_wal: () => {},
-  disable_unit: (m, [unit]) => void m.files.delete(`enabled ${unit}`),
-  pause_backups: m => void m.files.set('paused', entry()),
-  resume_backups: m => void m.files.delete('paused'),
-  stop_member: m => {
-    m.runs = false
-  },
+  wait_for_replay: () => {},
+  wait_briefly_for_port: () => {},
+  'systemctl stop etcd-backup.timer': m => void m.files.set('paused', entry()),
+  'systemctl is-enabled': () => {},
+  'systemctl start etcd-backup.timer': m => void m.files.delete('paused'),
   rename_data: (m, [from = '', to = '']) => {
     if (!has(m, `${from}/member`)) return
     return has(m, to) ? `${to} is there already` : rename(m, from, to)

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { killedRuns, moments } from '../../simulation/kill.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { killedRuns, moments, rewinding } from '../../simulation/kill.ts'
+import { sandbox, sent } from '../../simulation/sandbox.ts'
 import { rename } from './data-functions.ts'
 import { restorable } from './restorable.ts'
 
@@ -12,7 +14,9 @@ const GIVE_UP = ['--give-up']
 
 const failedRestore = async (refusing = ['etcd1', 'etcd2', 'etcd3'], w = restorable()) => {
   w.refusing = refusing
-  await assert.rejects(w.restore(RESTORE), ({ details }: Problem) => /--give-up$/.test(details.next!))
+  await assert.rejects(w.restore(RESTORE), ({ details }: Problem) =>
+    /--give-up$/.test(adviceText(details.next)),
+  )
   return w
 }
 const assertRolledBack = (w: World) => {
@@ -41,7 +45,7 @@ test('giving up resumes after a kill or a reboot, and never turns back into a re
   const before = whole.log.length
   await whole.restore(GIVE_UP)
   const points = whole.log.slice(before).keys()
-  for await (const { w, at } of killedRuns(points, prepare, w => w.restore(GIVE_UP))) {
+  for await (const { w, at } of killedRuns(points, rewinding(await prepare()), w => w.restore(GIVE_UP))) {
     if (at % 2) w.reboot()
     if (w.left().join().includes('giving-up'))
       await assert.rejects(w.restore(RESTORE), /rollback is not finished/)
@@ -53,7 +57,7 @@ test('giving up resumes after a kill or a reboot, and never turns back into a re
 
 test('a restore that was killed before the members started can be given up', async () => {
   const { log } = await failedRestore()
-  const firstStart = log.findIndex(line => line.includes('start_or_restart'))
+  const firstStart = log.findIndex(line => line.includes('systemctl start'))
   for await (const { w } of killedRuns(moments(firstStart, 3), restorable, w => w.restore(RESTORE))) {
     await w.restore(GIVE_UP)
     assertRolledBack(w)
@@ -76,7 +80,7 @@ test('giving up is refused while a member of the restore is unreachable', async 
   await assert.rejects(w.restore([...GIVE_UP, '--without', 'etcd3']), /cannot be given up without etcd3/)
 })
 
-test('members that had no data stay stopped after giving up', async () => {
+test('members that had no data are neither enabled nor started after giving up', async t => {
   const w = restorable()
   for (const host of w.cluster.members) {
     w.wipe(host.name)
@@ -86,6 +90,10 @@ test('members that had no data stay stopped after giving up', async () => {
   await w.restore(GIVE_UP)
   for (const left of w.left()) assert.doesNotMatch(left, /restoring|enabled|runs: true/)
   assert.match(JSON.stringify(w.events), /no previous data on etcd1, etcd2, etcd3/)
+
+  const { run, stub } = sandbox(t, { '/var/lib/etcd/': 'work/' })
+  stub('systemctl', 'exit 1')
+  assert.equal((await run([sent(w, 'has_data')])).code, 0)
 })
 
 for (const step of ['Stop the members', 'Record that', 'Keep the restored data'])

@@ -7,22 +7,34 @@ import { type Table, tableLines } from '../../../../lib/output/table.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
-import { restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { binary, restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 import { restorable } from './restorable.ts'
 
 const KEYS = ['--keys', '/a/']
-const COMMANDS =
-  'create_scratch restore_scratch start_scratch scratch_etcdctl record_scratch_revision compare_keys write_keys systemctl'
+const COMMANDS = [
+  ...[
+    'retry',
+    'rm',
+    'install',
+    'systemd-run',
+    'isolation_check',
+    'half_of_free_memory',
+    'scratch_listen_flags',
+  ],
+  ...['scratch_etcdctl', 'record_scratch_revision', 'compare_keys', 'for_each_batch'],
+  binary(cluster(), 'etcdutl'),
+]
 
 /** A cluster with backups of revisions 3, 4 (empty), 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
 const comparing = (found: Record<string, number>) => {
   const w = restorable(3, undefined, {
-    functions: Object.fromEntries(COMMANDS.split(' ').map(name => [name, () => {}])),
+    functions: Object.fromEntries(COMMANDS.map(name => [name, () => {}])),
     query: (_, query) => {
       const [, list] = /\.scratch\/(\w+)/.exec(query) ?? []
       return list && String(found[list] ?? 0)
@@ -57,8 +69,8 @@ for (const [what, words, found, expected, happen] of refusals)
     const w = comparing(found)
     happen?.(w)
     const { exit, message, details } = (await w.restore(words).catch(error => error)) as Problem
-    assert.match(`${exit} ${message}: ${details.next}`, expected)
-    assert.deepEqual([w.asked, ran(w, 'write_keys')], [[], false])
+    assert.match(`${exit} ${message}: ${adviceText(details.next)}`, expected)
+    assert.deepEqual([w.asked, ran(w, 'for_each_batch')], [[], false])
   })
 
 test('the scratch etcd also runs in a dry run, and does not count as a change', async () => {
@@ -69,7 +81,7 @@ test('the scratch etcd also runs in a dry run, and does not count as a change', 
   ] as const) {
     const w = comparing(found)
     assert.equal(await w.restore([...words]), changes)
-    assert.deepEqual([w.asked, ran(w, 'start_scratch'), ran(w, 'write_keys')], [[], true, false])
+    assert.deepEqual([w.asked, ran(w, 'systemd-run'), ran(w, 'for_each_batch')], [[], true, false])
   }
 })
 
@@ -90,7 +102,7 @@ test('a key that was not written fails the run, and the advice names the same ba
     await assert.rejects(
       comparing({ deleted: 3, [list]: 1 }).restore(KEYS),
       ({ message, details }: Problem) =>
-        /^Skipped 1 key.*--snapshot \S+T100300Z.db$/s.test(message + details.next),
+        /^Skipped 1 key.*--snapshot \S+T100300Z.db$/s.test(message + adviceText(details.next)),
     )
 })
 

@@ -103,7 +103,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
 
   const etcdutl = (m: Machine, [, verb, copy = '', ...words]: string[]) => {
     if (!m.files.has(copy)) return 'there is no copy'
-    if (verb === 'status') return void m.files.set(words.at(-1)!, entry('{"revision":5}'))
+    if (verb === 'status') return { stdout: '{"revision":5}' }
     const flag = (name: string) => words.find(word => word.startsWith(`--${name}=`))?.slice(name.length + 3)
     const keys = `restored ${basename(copy, '.db')} ${flag('initial-cluster-token')}`
     listed.set(keys, new Set(flag('initial-cluster')!.match(/\w+(?==)/g)))
@@ -122,8 +122,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
 
   const functions: More['functions'] = {
     ...dataFunctions,
-    start_unit: (m, [unit], host) => (unit === paths.UNIT ? start(m, host) : undefined),
-    start_or_restart: (m, _, host) => start(m, host),
+    'systemctl start etcd.service': (m, _, host) => m.runs || start(m, host),
     pin_backup: (m, [from, staging, sum], { name }) => {
       const copy = `${staging}/${sum}.db`
       const isThere = m.files.has(copy) || backups.get(name)?.some(({ sha256 }) => sha256 === sum)
@@ -138,11 +137,6 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       }
       rename(m, aside, data)
       return rename(m, staged, givenUp)
-    },
-    start_previous: (m, [unit], host) => {
-      if (!keysOf(host)) return
-      w.write(host.name, `enabled ${unit}`, '')
-      start(m, host)
     },
     save_survivor: (m, [, staging], { name }) => {
       const { bytes, manifest } = snapshotOf(50, { revision: 9 })
@@ -248,7 +242,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     w.write(name, paths.binary(demo, 'etcd'), '', '0755')
     for (const pair of ['server', 'peer', 'client'] as const) w.write(name, paths.pair(pair).certificate, 'x')
     w.write(name, paths.unitFile, renderUnit(demo, host))
-    w.write(name, 'user etcd', '')
+    for (const account of ['user etcd', 'group etcd']) w.write(name, account, '')
     const text = renderConfig({ cluster: demo, member: host, phase: 'tls' })
     machineOf(host).files.set(paths.configFile, {
       ...entry(text),

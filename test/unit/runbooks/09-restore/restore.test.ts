@@ -78,22 +78,19 @@ test('the NOSPACE alarm in a snapshot is disarmed if the database fits now', asy
 test('each step is done on every member before the next begins', async () => {
   const w = restorable()
   await w.restore(RESTORE)
-  const all = calls(w)
   const phases = [
     'seal_staged_data',
-    'disable_unit',
-    'stop_member',
+    'systemctl disable etcd.service',
+    'systemctl stop etcd.service',
     'exchange_data',
-    'start_or_restart',
+    'systemctl start etcd.service --no-block',
     'switch_in',
   ]
-  for (const [at, name] of phases.slice(1).entries())
-    assert.ok(
-      all.findLastIndex(call => call.endsWith(` ${phases[at]}`)) <
-        all.findIndex(call => call.endsWith(` ${name}`)),
-      `${phases[at]}, ${name}`,
-    )
-  assert.match(w.log.join(), /stop_member \S+ \S+ 1 /, 'open watches delay a stop by 1 s at most')
+  for (const [at, name] of phases.slice(1).entries()) {
+    const end = w.log.findLastIndex(line => line.includes(` ${phases[at]}`))
+    assert.ok(end >= 0 && end < w.log.findIndex(line => line.includes(` ${name}`)), `${phases[at]}, ${name}`)
+  }
+  assert.match(w.log.join(), /timeout 1 systemctl stop etcd/, 'open watches delay a stop by 1 s at most')
 })
 
 test('members stop and start at the same time, but start in turn with the initial corruption check', async () => {
@@ -141,7 +138,7 @@ test('a dry run shows all steps and changes nothing', async () => {
   )
   assert.deepEqual(
     [...new Set(titles.map(how => how.split(' ')[0]))],
-    ['Copy', 'Restore', 'Disable', 'Stop', 'Rename', 'Start', 'Enable'],
+    ['Copy', 'Restore', 'Disable', 'Stop', 'Rename', 'Start', 'Disarm', 'Enable'],
   )
 })
 
@@ -215,7 +212,7 @@ test('no member stops if the prepared data is lost or outdated while the questio
       if (confirm.length) w.onConfirm('Disable etcd', () => happen(w))
       else w.onAsked(() => happen(w))
       await assert.rejects(w.restore([...RESTORE, ...confirm]), { exit: 5 })
-      assert.doesNotMatch(w.log.join(), /stop_member|disable_unit/)
+      assert.doesNotMatch(w.log.join(), /systemctl (stop|disable)/)
       w.onAsked(() => {})
       await w.restore(RESTORE)
     }

@@ -3,7 +3,10 @@ import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } f
 import { test } from 'node:test'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { sh } from '../../../../lib/steps/script.ts'
+import { stopMember } from '../../../../runbooks/etcd/service/replace-data.ts'
 import { withChecksum } from '../../etcd/backup/fixture.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
+import { asked } from '../../simulation/fake-members.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 
 const UNIT = 'etcd.service'
@@ -144,7 +147,9 @@ test('a staging directory is not removed with restored data in it', async t => {
 
 test('etcd is killed only if it does not stop in time', async t => {
   const { run, at, read, stub } = sandbox(t)
-  const stop = call(['stop_member', UNIT, at('work/data'), '15', '1'])
+  const stop = await asked(cluster({ dataBase: at('work'), clientPort: 1, peerPort: 1 }), [], ({ members }) =>
+    stopMember(members[0]!),
+  )
   stub('ss', ':')
   stub('systemctl', `echo "$*" >>${at('work/calls')}`)
   assert.equal((await run([stop])).code, 0)
@@ -174,9 +179,3 @@ for (const hadData of [true, false])
       assert.ok(killed > 0)
     }
   })
-
-test('a member without previous data is neither enabled nor started', async t => {
-  const { run, at, stub } = prepare(t)
-  stub('systemctl', 'exit 1')
-  assert.equal((await run([call(['start_previous', UNIT, at('none'), at('none/wal'), '2381'])])).code, 0)
-})

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { restorable } from './restorable.ts'
 
 let minute = 30
@@ -16,8 +17,8 @@ const advice = async (w: ReturnType<typeof restorable>, snapshot: string): Promi
   const problem = (await w.restore(['--snapshot', snapshot]).catch(error => error)) as Problem
   assert.match(String(problem.message), /was saved by etcd .* would start it with/)
   assert.equal(problem.exit, 5)
-  assert.doesNotMatch(w.log.join(), /stop_member|snapshot restore/)
-  return problem.details.next!
+  assert.doesNotMatch(w.log.join(), /systemctl stop|snapshot restore/)
+  return adviceText(problem.details.next)
 }
 
 test('a newer snapshot is refused although the inventory has its version', async () => {

@@ -210,17 +210,17 @@ test('a learner is enabled before its promotion, so a reboot cannot leave a voti
   const w = restorable()
   lose(w, 1)
   await w.join()
-  assert.match(w.log.join('\n'), /etcd2: wait_joined.*etcd2: enable_unit.*member promote/s)
+  assert.match(w.log.join('\n'), /etcd2: wait_joined.*etcd2: systemctl enable.*member promote/s)
 })
 
 test('a member stops before its removal, unless the removal needs its vote', async () => {
   for (const [size, first] of [
-    [3, 'stop_member'],
+    [3, 'systemctl stop etcd.service'],
     [2, 'member remove'],
   ] as const) {
     const w = restorable(size)
     await w.join({ ...w.cluster, members: w.cluster.members.slice(0, -1) })
-    assert.equal(/stop_member|member remove/.exec(w.log.join())?.[0], first)
+    assert.equal(/systemctl stop etcd.service|member remove/.exec(w.log.join())?.[0], first)
   }
 })
 

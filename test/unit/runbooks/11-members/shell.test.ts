@@ -2,14 +2,15 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
-import { call, sandbox } from '../../simulation/sandbox.ts'
+import { call, sandbox, sent } from '../../simulation/sandbox.ts'
 import { restorable } from '../09-restore/restorable.ts'
 
 const promote = call([
   'retry_unless',
   'can only promote a learner member$',
-  'etcdctl_at_leader',
+  'at_leader',
   'http://1,http://12',
+  'etcdctl',
   'member',
   'promote',
   'a1',
@@ -39,8 +40,7 @@ test('a `member add` that times out, but was committed, is done. Another member 
   w.wipe('etcd2')
   w.furnish(w.cluster.members[1]!, false)
   await w.join()
-  const script = w.scripts.find(text => text.includes('member add'))!
-  const [, url] = /--peer-urls=(\S+)/.exec(script)!
+  const [, url] = /--peer-urls=(\S+)/.exec(w.log.join('\n'))!
   const addWith = (entry: string) => {
     const { run, stub, at } = sandbox(t)
     stub(
@@ -51,7 +51,7 @@ if [ -e ${at('added')} ]; then echo 'Error: etcdserver: Peer URLs already exists
     )
     // The second pause stands for the timeout.
     stub('sleep', `[ ! -e ${at('paused')} ] || kill -TERM $PPID; : >${at('paused')}`)
-    return run([call(['eval', script])])
+    return run([sent(w, 'member add')])
   }
   assert.deepEqual(await addWith(`a1, unstarted, , ${url}, , true`), { code: 0, stderr: '' })
   assert.match((await addWith(`b2, started, etcd4, ${url}, https://c, false`)).stderr, /etcd4.*\n.*timed out/)

@@ -3,15 +3,16 @@ import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import install from '../../../../runbooks/01-install.ts'
+import { memberSettings } from '../../../../runbooks/04-cluster.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import { demotionRisk } from '../../../../runbooks/etcd/clients/patroni.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { etcdService } from '../../../../runbooks/etcd/service/restart.ts'
-import { memberSettings } from '../../../../runbooks/etcd/service/settings.ts'
 import { CLIENTS } from '../../etcd/clients/programs.ts'
 import { site } from '../../etcd/clients/site.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
+import { adviceText } from '../../simulation/advice.ts'
 
 const STOPPED = { '/service/pg/initialize': 1, '/service/pg/config': {} }
 
@@ -50,7 +51,7 @@ for (const [client, wrongEntry, ...keys] of [
       [refusal.exit, refusal.message, etcd.on],
       [5, `Authentication would lock out ${client}`, false],
     )
-    demo.access = { ...demo.access, ...accessOf(refusal.details.next!.split('\n')[1]!) }
+    demo.access = { ...demo.access, ...accessOf(adviceText(refusal.details.next).split('\n')[1]!) }
     await w.run(access)
     assert.equal(etcd.on, true)
   })

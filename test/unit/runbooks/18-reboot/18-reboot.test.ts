@@ -2,11 +2,15 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { HEADER } from '../../../../lib/resources/files.ts'
+import { aptInstall } from '../../../../lib/resources/packages.ts'
 import { BOOT_ID } from '../../../../lib/steps/boot.ts'
+import { sh } from '../../../../lib/steps/script.ts'
 import reboot from '../../../../runbooks/18-reboot.ts'
 import { haproxyConfig, rebootMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { type Answers, hasKeepalived, inventory } from '../../etcd/network/fixture.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
+import { planOf } from '../../simulation/plan.ts'
+import { sandbox, sent } from '../../simulation/sandbox.ts'
 import { started } from '../../simulation/started.ts'
 
 const TWO = inventory()
@@ -23,19 +27,18 @@ const site = async (changed: Answers = {}, spec = TWO) => {
   const stateOf = (name: string) => (starting.has(name) ? 'DOWN' : drained.has(name) ? 'DRAIN' : 'UP')
   const w = await started(spec, {
     functions: {
-      trap: () => {},
       until_vrrp_settles: () => {},
-      systemctl: (_, __, { name }) => {
+      'systemctl reboot': (_, __, { name }) => {
         boots.push(name)
         if (!answers[`${name} text ${BOOT_ID}`]) starting.add(name)
       },
       until_ok: (_, __, { name }) => void starting.delete(name),
-      release_virtual_ip: () => {
+      'systemctl restart keepalived.service': () => {
         holder = 'lb2'
       },
       haproxy_command: (_, [, command = '']) =>
         void drained[command.endsWith('drain') ? 'add' : 'delete'](/etcd\d/.exec(command)![0]),
-      refresh_all_sources: () => {},
+      ...Object.fromEntries(['apt-get', 'dpkg', 'dnf'].map(name => [name, () => {}])),
     },
     query: ({ name, role }, query) => {
       const given = Object.keys(answers).find(start => `${name} ${query}`.startsWith(start))
@@ -59,7 +62,8 @@ const site = async (changed: Answers = {}, spec = TWO) => {
 
 test('clients, leadership and the virtual IP move before a reboot', async () => {
   const w = await site()
-  assert.equal(await w.run(reboot, ['--dry-run', '--upgrade']), 5)
+  const plan = await planOf(w, async () => assert.equal(await w.run(reboot, ['--dry-run', '--upgrade']), 5))
+  assert.match(plan.join('\n'), /lb1: systemctl restart keepalived.*lb1: systemctl reboot/s)
   assert.doesNotMatch(JSON.stringify(w.events), /Refresh/)
   assert.equal(w.log.length, 0)
   await w.run(reboot)
@@ -67,10 +71,10 @@ test('clients, leadership and the virtual IP move before a reboot', async () => 
   assert.equal(
     w.log
       .join()
-      .match(/drain|move-leader|systemctl reboot|is healthy|state ready|release_virtual_ip/g)
+      .match(/drain|move-leader|systemctl reboot|is healthy|state ready|restart keepalived/g)
       ?.slice(-7)
       .join(),
-    'release_virtual_ip,systemctl reboot,drain,move-leader,systemctl reboot,is healthy,state ready',
+    'restart keepalived,systemctl reboot,drain,move-leader,systemctl reboot,is healthy,state ready',
   )
   assert.ok(!w.state().includes(rebootMarker))
 })
@@ -162,4 +166,31 @@ test('the clients of the only load balancer are named, and Patroni among them mu
   assert.match(JSON.stringify(w.events), /lb1 is the only load balancer.*Connected now: 10.0.0.88/)
   assert.match(w.asked.at(-1)!, /get no answer/)
   await assert.rejects((await withClient('10.0.0.77')).run(reboot), { exit: 5, message: /Patroni uses it/ })
+})
+
+test('package scripts get the usual umask, and needrestart does not run', async t => {
+  const box = sandbox(t)
+  for (const name of ['sync', 'dpkg']) box.stub(name, '')
+  box.stub('apt-get', 'echo "$(umask) $NEEDRESTART_SUSPEND"')
+  box.stub('dnf', 'echo "$(umask) $*"')
+  for (const [manager, printed] of Object.entries({ 'apt-get': '0022 1\n', dnf: '0022 -y -q upgrade\n' })) {
+    const w = await site({ 'lb2 output pending_upgrades': 'curl', 'lb2 output command -v apt-get': manager })
+    await w.run(reboot, ['--upgrade', '--if-needed'])
+    assert.equal((await box.run([sh`umask 077`, sent(w, ' upgrade ')])).stderr, printed)
+  }
+  assert.match((await box.run([aptInstall(['haproxy'])])).stderr, / 1\n/)
+})
+
+test('HAProxy starts again, also if the virtual IP cannot be released', async t => {
+  const w = await site()
+  await w.run(reboot, ['--limit=lb1'])
+  for (const [failing, code, calls] of [
+    ['nothing', 0, 'stop restart start '],
+    ['stop', 1, 'stop start '],
+    ['restart', 1, 'stop restart start '],
+  ] as const) {
+    const { run, stub, at, read } = sandbox(t)
+    stub('systemctl', `printf '%s ' $1 >>${at('calls')}; [ $1 != ${failing} ]`)
+    assert.deepEqual([(await run([sent(w, 'keepalived')])).code, read('calls')], [code, calls])
+  }
 })

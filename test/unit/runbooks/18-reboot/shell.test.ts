@@ -37,13 +37,3 @@ for (const [name, dnf, code, printed] of [
     box.stub('dnf', dnf)
     assert.deepEqual([(await box.run([WITHOUT_APT, sh`${name}`])).code, box.read('printed')], [code, printed])
   })
-
-test('package scripts get the usual umask, and needrestart does not run', async t => {
-  const box = sandbox(t)
-  for (const name of ['sync', 'dpkg']) box.stub(name, '')
-  box.stub('apt-get', 'echo "$(umask) $NEEDRESTART_SUSPEND"')
-  box.stub('dnf', 'echo "$(umask) $*"')
-  assert.equal((await box.run([sh`umask 077; upgrade_packages`])).stderr, '0022 1\n')
-  assert.equal((await box.run([WITHOUT_APT, sh`umask 077; upgrade_packages`])).stderr, '0022 -y -q upgrade\n')
-  assert.match((await box.run([sh`apt_install haproxy`])).stderr, / 1\n/)
-})

@@ -17,6 +17,7 @@ import {
 import { copyService, copyState } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import type { Elsewhere } from '../../../../../runbooks/etcd/inventory/schema/elsewhere.ts'
 import { restorable } from '../../../runbooks/09-restore/restorable.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { simulate } from '../../../simulation/simulation.ts'
 import { CHAIN, PLAINTEXT, withConfig } from '../../../simulation/started.ts'
 import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
@@ -97,7 +98,7 @@ test('a missing restic and a silent server are explained', async () => {
   )
   await assert.rejects(
     restic(fake('sleep 99'), [], options),
-    ({ details }: Problem) => details.next === 'wait',
+    ({ details }: Problem) => adviceText(details.next) === 'wait',
   )
 })
 
@@ -126,7 +127,7 @@ test('no empty cluster starts while the repository has copies or cannot be read'
     const w = simulate(withRepository(script))
     await assert.rejects(
       w.run(CHAIN, PLAINTEXT),
-      ({ exit, details }: Problem) => exit === 5 && next.test(details.next!),
+      ({ exit, details }: Problem) => exit === 5 && next.test(adviceText(details.next)),
     )
     assert.doesNotMatch(w.log.join('\n'), /: (start|mark)_/)
   }

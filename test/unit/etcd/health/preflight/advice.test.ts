@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { renderUnit } from '../../../../../runbooks/etcd/config/unit.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { brief, cluster, foundWith, type Machine, mounts, NO_UNIT, ROOM, rooms } from './machines.ts'
 
 const noexec = { prints: rooms(ROOM, '78377132 0 0 /opt'), texts: mounts('sdb /opt ext4 rw,noexec 0 0\n') }
@@ -18,10 +19,14 @@ const hardened = {
 
 const ADVICE: [string, Machine, RegExp][] = [
   ['noexec', noexec, /fail: \/opt is mounted noexec.*set install.directory/],
-  ['a full disk', { prints: rooms('48828 1000000 900000 /') }, /df -h \/ +# on etcd2/],
+  ['a full disk', { prints: rooms('48828 1000000 900000 /') }, /ssh 10.0.0.12 df -h \/$/],
   ['few inodes', { prints: rooms('78377132 100000 12 /') }, /df -i/],
   ['tmpfs', { texts: mounts('none / tmpfs rw 0 0\n') }, /set etcd.dataBase/],
-  ['a missing mount', { texts: { '/etc/fstab': 'sdb /var/lib/etcd ext4\n' } }, /mount \/var\/lib\/etcd +#/],
+  [
+    'a missing mount',
+    { texts: { '/etc/fstab': 'sdb /var/lib/etcd ext4\n' } },
+    /ssh \S+ mount \/var\/lib\/etcd$/,
+  ],
   [
     'a mounted data directory',
     mountedData,
@@ -40,7 +45,7 @@ const ADVICE: [string, Machine, RegExp][] = [
   ['riscv64', { prints: { 'uname -m': 'riscv64' } }, /amd64, arm64, ppc64le, s390x/],
   ['etcd in a container', { prints: docker }, /fail: another etcd.*docker-0a1b.scope/],
   ['SELinux', { prints: { getenforce: 'Enforcing' } }, /restorecon -Rv \/opt\/etcd \/var\/lib\/etcd /],
-  ['a firewall', { prints: { filtered_ports: '10.0.0.11/2380' } }, /nft list ruleset +# on etcd1/],
+  ['a firewall', { prints: { filtered_ports: '10.0.0.11/2380' } }, /ssh 10.0.0.11 nft list ruleset/],
   ['the year 1970', { clock: { offsetMs: -1.79e12, uncertaintyMs: 2 } }, /fail: its clock.*set-ntp true/],
 ]
 
@@ -48,7 +53,8 @@ for (const [fault, etcd2, expected] of ADVICE)
   test(`preflight explains ${fault}`, async () => {
     const problems = (await foundWith({ etcd2 })).map(({ problem }) => problem)
     const lines = problems.map(
-      ({ level, message, details }) => `${level}: ${message} ${JSON.stringify(details)}`,
+      ({ level, message, details }) =>
+        `${level}: ${message} ${details.because} ${adviceText(details.next).replaceAll('\n', ' ')}`,
     )
     assert.match(lines.join('\n'), expected)
   })
@@ -60,11 +66,11 @@ test('preflight prints the commands for firewalld and SELinux, which are on by d
   const etcd2 = { prints: { filtered_ports: '10.0.0.11/2380\n10.0.0.21/2379' } }
   const found = await foundWith({ etcd1: rhel('off'), etcd2, lb1: rhel('off') })
   assert.deepEqual(
-    found.map(({ problem }) => `${problem.level}: ${problem.details.next}`),
+    found.map(({ problem }) => `${problem.level}: ${adviceText(problem.details.next)}`),
     [
-      'fail: firewall-cmd --add-port=2380/tcp && firewall-cmd --permanent --add-port=2380/tcp   # on etcd1',
-      'warn: firewall-cmd --add-port=2379/tcp && firewall-cmd --permanent --add-port=2379/tcp   # on lb1',
-      'warn: setsebool -P haproxy_connect_any on   # on lb1',
+      'fail: ssh 10.0.0.11 "firewall-cmd --add-port=2380/tcp && firewall-cmd --permanent --add-port=2380/tcp"',
+      'warn: ssh 10.0.0.21 "firewall-cmd --add-port=2379/tcp && firewall-cmd --permanent --add-port=2379/tcp"',
+      'warn: ssh 10.0.0.21 setsebool -P haproxy_connect_any on',
     ],
   )
   assert.deepEqual(await foundWith({ lb1: rhel('on') }), [])

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../../../lib/steps/script.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { sandbox } from '../../../simulation/sandbox.ts'
 import {
   brief,
@@ -96,7 +97,10 @@ test('a data disk in fstab must be mounted', async () => {
 test('a data directory must not be a link', async () => {
   const found = await onlyFinding({ etcd1: { files: { '/var/lib/etcd': '/mnt/big disk' } } })
   assert.equal(found.message, '/var/lib/etcd is a link to /mnt/big disk')
-  assert.match(found.next, /^mount that disk on \/var\/lib\/etcd instead, or set .* to \/mnt\/big disk$/)
+  assert.match(
+    adviceText(found.next),
+    /^mount that disk on \/var\/lib\/etcd instead, or set .* to \/mnt\/big disk$/,
+  )
 })
 
 test('a slow fsync is a warning, and members with data are not tested', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MANAGED } from '../../../../../lib/resources/files.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { brief, cluster, listens, type Machine, NO_UNIT, onlyFinding } from './machines.ts'
 
 const unit = (rest: object) => ({ 'etcd.service': { ...NO_UNIT, LoadState: 'loaded', ...rest } })
@@ -16,7 +17,7 @@ const on = (etcd1: Machine, inventory?: ReturnType<typeof cluster>) => brief({ e
 test('a port in use is refused once, with the name and PID of its process', async () => {
   const found = await onlyFinding({ etcd1: { prints: listens('0.0.0.0', 2379, 'sshd', 458) } })
   assert.equal(found.message, 'port 2379 is taken by sshd (pid 458)')
-  assert.match(found.next, /^systemctl status 458 {3}# on etcd1;/)
+  assert.match(adviceText(found.next), /^ssh 10.0.0.11 systemctl status 458$/m)
 })
 
 test('a socket on another address is not a conflict', async () => {

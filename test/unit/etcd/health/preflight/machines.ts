@@ -4,6 +4,7 @@ import type { Clock } from '../../../../../lib/ssh/connection.ts'
 import { inspect } from '../../../../../runbooks/etcd/cluster/state.ts'
 import { type Finding, findingsOn } from '../../../../../runbooks/etcd/health/preflight/findings.ts'
 import type { ClusterSpec, HostSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { cluster as demo, loadBalancer } from '../../../simulation/cluster-spec.ts'
 import { fakeCluster } from '../../../simulation/fake-hosts.ts'
 
@@ -120,5 +121,5 @@ export const onlyFinding = async (...given: Parameters<typeof foundWith>) => {
   const [found, ...others] = await foundWith(...given)
   assert.deepEqual(others, [])
   const { level, message, details } = found!.problem
-  return { level, message, because: details.because ?? '', next: details.next ?? '' }
+  return { level, message, because: details.because ?? '', next: adviceText(details.next) }
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
 import { sh } from '../../../../../lib/steps/script.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { sandbox } from '../../../simulation/sandbox.ts'
 import { brief, cluster, onlyFinding } from './machines.ts'
 
@@ -51,8 +52,8 @@ test('a peer address that no route leads to is refused, naming both members', as
   const found = await onlyFinding({ etcd1: { prints: { 'route get 10.0.0.12': undefined } } })
   assert.equal(found.message, 'no route to etcd2 (10.0.0.12)')
   assert.equal(
-    found.next,
-    'ip route get 10.0.0.12   # on etcd1; add the route, or correct peerAddress of etcd2 in the inventory',
+    adviceText(found.next),
+    'add the route, or correct peerAddress of etcd2 in the inventory:\nssh 10.0.0.11 ip route get 10.0.0.12',
   )
 })
 

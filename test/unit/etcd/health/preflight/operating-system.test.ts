@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { formatOffset } from '../../../../../runbooks/etcd/health/preflight/clock.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { brief, cluster, foundWith, type Machine, NO_UNIT, onlyFinding, system } from './machines.ts'
 
 const on = (etcd1: Machine) => brief({ etcd1 })
-const next = async (etcd1: Machine) => (await foundWith({ etcd1 }))[0]?.problem.details.next
+const next = async (etcd1: Machine) => adviceText((await foundWith({ etcd1 }))[0]?.problem.details.next)
 const settled = { '/var/lib/etcd/etcd1.etcd/member': true } as const
 
 test('a distribution is recognized by ID or ID_LIKE', async () => {
@@ -16,10 +17,10 @@ test('a distribution is recognized by ID or ID_LIKE', async () => {
 test('missing tools are named with the packages that have them, by family', async () => {
   const prints = { 'command -v "$tool"': 'flock\nip\nss' }
   assert.deepEqual(await on({ prints }), ['etcd1 fail: flock, ip, ss missing'])
-  assert.equal(await next({ prints }), 'apt-get install util-linux iproute2   # on etcd1')
+  assert.equal(await next({ prints }), 'ssh 10.0.0.11 apt-get install -y util-linux iproute2')
   assert.equal(
     await next({ prints, texts: system('rocky', 'rhel') }),
-    'dnf install util-linux iproute   # on etcd1',
+    'ssh 10.0.0.11 dnf install -y util-linux iproute',
   )
 })
 
@@ -55,7 +56,7 @@ test('an archive without a known sha256 is refused', async () => {
   const unknown = cluster({ etcd: { ...cluster().etcd, version: '3.5.999', sha256: {} } })
   const [found] = await foundWith({}, unknown)
   assert.equal(found?.problem.message, 'no sha256 is known for etcd 3.5.999 on amd64')
-  assert.match(found?.problem.details.next ?? '', /SHA256SUMS/)
+  assert.match(adviceText(found?.problem.details.next), /SHA256SUMS/)
   const files = { '/opt/etcd/3.5.999/etcd': true } as const
   assert.deepEqual(await brief({ etcd1: { files }, etcd2: { files }, etcd3: { files } }, unknown), [])
 })
@@ -88,7 +89,7 @@ test('a low file limit of the machine or the unit is a warning', async () => {
   assert.deepEqual(await on({ files, units: loaded(512) }), ['etcd1 warn: etcd can open only 512 files'])
   assert.match(
     (await next({ files, units: loaded(512) })) ?? '',
-    /^systemctl cat etcd\.service {3}# on etcd1; remove Limit/,
+    /^remove Limit.*\nssh 10.0.0.11 systemctl cat etcd\.service$/,
   )
   assert.deepEqual(await on({ files, texts: limits('unlimited'), units: loaded(65_536) }), [])
 })

@@ -8,6 +8,7 @@ import {
   pair,
   peerCaFile,
 } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { config, demo, type Hosts, statusWith, TLS } from './fixture.ts'
 
 const violations = async (hosts: Hosts, spec = demo) =>
@@ -30,7 +31,7 @@ test('each file that is too open is reported with the runbook that repairs it', 
     const mode = `0${(maxMode | 0o2).toString(8)}`
     const [found, ...others] = await violations(withFile(path, { mode }))
     assert.deepEqual([found?.kind, others], [`cis-${item}`, []])
-    assert.equal(found?.next, `zx runbooks/${REPAIRS[path] ?? '05-pki'}.ts --limit etcd1`)
+    assert.equal(adviceText(found?.next), `zx runbooks/${REPAIRS[path] ?? '05-pki'}.ts --limit etcd1`)
     assert.ok(found?.message.startsWith(`${path} on etcd1 is too open, mode ${mode} -> 0`))
     assert.match((await violations(withFile(path, { owner: 'mallory' })))[0]!.message, /owner mallory -> /)
   }

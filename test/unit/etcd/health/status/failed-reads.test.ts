@@ -7,6 +7,7 @@ import { readStatus } from '../../../../../runbooks/etcd/health/status/status.ts
 import type { Status } from '../../../../../runbooks/etcd/health/status/table.ts'
 import type { ClusterSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { fakeCluster } from '../../../simulation/fake-hosts.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { answerer, DOWN, demo, type Hosts, NOW } from './fixture.ts'
@@ -34,7 +35,7 @@ test('a failed read is a finding with its path, and the row of the member stays'
   const [finding, ...others] = unreadable(status)
   assert.deepEqual([finding?.level, finding?.host, others], ['fail', 'etcd1', []])
   assert.equal(finding?.message, 'Cannot read /etc/etcd/etcd.yaml on etcd1: Input/output error')
-  assert.match(finding!.next, /^ssh 10.0.0.11 namei -l \/etc\/etcd\/etcd.yaml$/m)
+  assert.match(adviceText(finding!.next), /^ssh 10.0.0.11 namei -l \/etc\/etcd\/etcd.yaml$/m)
   const { role, dbSize, diskUsed } = status.members[0]!
   assert.deepEqual([status.health, role, dbSize, diskUsed], ['degraded', 'leader', 20_480, 25])
   assert.match(status.summary, /^3 of 3 members serve/)
@@ -107,7 +108,9 @@ for (const [title, hosts] of Object.entries({
 }))
   test(`no failed read becomes another finding or a role “down”: ${title}`, async () => {
     const others = ({ findings, members }: Status) => [
-      ...findings.flatMap(({ kind, message, next }) => (kind === 'unreadable' ? [] : `${message} → ${next}`)),
+      ...findings.flatMap(({ kind, message, next }) =>
+        kind === 'unreadable' ? [] : `${message} → ${adviceText(next)}`,
+      ),
       ...members.flatMap(({ member, role }) => (['down', 'unreachable'].includes(role) ? member : [])),
     ]
     const asked: string[][] = []

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { test } from 'node:test'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../../simulation/advice.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { authority } from '../../pki/fixtures.ts'
 import {
@@ -22,7 +23,10 @@ const finds = (title: string, hosts: Hosts, ...patterns: RegExp[]) =>
   test(`status findings: ${title}`, async () => {
     const lines = (await statusWith(hosts)).findings
       .filter(({ kind }) => kind !== 'no-backup')
-      .map(({ level, kind, host = '-', message, next }) => `${level} ${kind} ${host}: ${message} → ${next}`)
+      .map(
+        ({ level, kind, host = '-', message, next }) =>
+          `${level} ${kind} ${host}: ${message} → ${adviceText(next)}`,
+      )
     assert.equal(lines.length, patterns.length, lines.join('\n'))
     for (const [at, pattern] of patterns.entries()) assert.match(lines[at]!, pattern)
   })
@@ -79,7 +83,7 @@ onMember(
   /^fail member-unasked .* rejects its certificate: certificate signed by unknown authority → .*05-pki.ts$/,
 )
 onMember('untrusted admin', caWrittenAt(99), /admin certificate: unknown certificate authority → .*05-pki/)
-onMember('CA not loaded', caWrittenAt(101), /started before .* replaced → .*05-pki/, /pending-restart/)
+onMember('CA not loaded', caWrittenAt(101), /started before .* replaced → .*\n.*05-pki/, /pending-restart/)
 onMember('closed connection', tlsError('failed to write client preface'), /it closes the connection/)
 onMember('no admin certificate', tlsError('error reading server preface: EOF'), /no admin certificate/)
 onMember('no etcdctl', { ...REJECTED, error: 'there is no etcdctl on this host' }, /no etcdctl.*01-install/)
@@ -95,17 +99,21 @@ const corrupt = (etcd2: Overrides, etcd3: Hosts[string]) => ({
   etcd2,
   etcd3,
 })
-const NO_SUSPECT = /^fail alarm-corrupt .* unknown member.* → etcdctls endpoint hashkv/
+const NO_SUSPECT = /^fail alarm-corrupt .* unknown member.* → .*\nssh .*etcdctls endpoint hashkv/
 
 finds('NOSPACE', onAllMembers(FULL), /^fail alarm-nospace -: Alarm NOSPACE by etcd2: .*14-maintenance.ts$/)
 onMember(
   'CORRUPT: stop the member, disarm, then rejoin',
   { status: { errors: ['memberID:2 alarm:CORRUPT '] } },
-  /→ systemctl stop etcd && mv (\S+etcd2.etcd) \1.corrupt .*\netcdctls alarm disarm .*\nzx \S+11-members/,
+  /→ ssh 10.0.0.12 "systemctl stop etcd && mv (\S+etcd2.etcd) \1.corrupt"\nssh 10.0.0.11 \S+etcdctls alarm disarm\n.*\nzx \S+11-members/,
 )
-finds('CORRUPT, one hash differs', corrupt(hash(1), hash(2)), /by etcd3.* → systemctl stop .* # on etcd3/)
+finds('CORRUPT, one hash differs', corrupt(hash(1), hash(2)), /by etcd3.* → ssh 10.0.0.13 "systemctl stop /)
 const differs = (status = {}) => ({ etcd1: hash(1), etcd2: hash(1), etcd3: { ...hash(2), status } })
-finds('one hash differs without an alarm', differs(), /^fail different-data etcd3.* # on etcd3\n.*11-members/)
+finds(
+  'one hash differs without an alarm',
+  differs(),
+  /^fail different-data etcd3.* → ssh 10.0.0.13 .*\n.*\n.*11-members/,
+)
 finds('a large database is not hashed', differs({ dbSize: 2e8, dbSizeInUse: 2e8 }), /quota/)
 const compacted = (hash: number, revision = 9, previous = 5) => ({
   status: { dbSize: 2e8, dbSizeInUse: 2e8 },
@@ -155,7 +163,7 @@ finds(
 onMember(
   'split cluster',
   { status: { clusterId: '8' } },
-  /^fail .* 2 different clusters: .*etcd2 to 8.*\nsystemctl stop .* # on etcd2\n.*11-members/,
+  /^fail .* 2 different clusters: .*etcd2 to 8.*\nssh 10.0.0.12 "systemctl stop .*\n.*11-members/,
 )
 onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*all.ts --dry-run$/)
 finds('other minor', onAllMembers(runs('3.6.14')), /etcd.version to 3.6.14.*\n.*10-upgrade.ts --dry-run/)
@@ -234,7 +242,7 @@ onMember('one CA', { texts: { [paths.clientCaFile]: PEM } })
 onMember(
   'two CAs',
   { texts: { [paths.clientCaFile]: PEM + (await authority()).certificate } },
-  /^warn ca-replaced -: The client CA .*12-rotate/,
+  /^warn ca-replaced -: The client CA .*\n.*12-rotate/,
 )
 onMember('text before a certificate', { texts: { [SERVER]: `subject=CN=etcd1\n${PEM}` } })
 onMember('damaged certificate', { texts: { [SERVER]: 'damaged' } }, /^fail .* server .* cannot be read/)
@@ -243,9 +251,11 @@ test('the advice for an expired certificate depends on its issuer', async () => 
   const later = new Date(Date.parse(new X509Certificate(PEM).validTo) + 1000)
   const next = async (from?: string) => {
     const spec = { ...demo, pki: { ...demo.pki, from } }
-    return (await statusWith({ etcd1: { texts: { [SERVER]: PEM } } }, spec, later)).findings[0]!.next
+    return adviceText(
+      (await statusWith({ etcd1: { texts: { [SERVER]: PEM } } }, spec, later)).findings[0]!.next,
+    )
   }
-  assert.match(await next(), /^zx runbooks\/05-pki.ts/)
+  assert.match(await next(), /^reissue it .*\nzx runbooks\/05-pki.ts/)
   assert.match(await next('/certificates'), /^put a new certificate from your CA into \/certificates/)
 })
 

@@ -4,6 +4,7 @@ import { type Problem, unreachable } from '../../../../../lib/errors/problem.ts'
 import preflight from '../../../../../runbooks/00-preflight.ts'
 import { dataDirectory, firewallRules } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { unguardedMetricsPort } from '../../../../../runbooks/etcd/network/firewall/firewall.ts'
+import { planOf } from '../../../simulation/plan.ts'
 import type { More } from '../../../simulation/simulation.ts'
 import { type Answers, inventory, simulateServices } from '../fixture.ts'
 
@@ -38,11 +39,12 @@ test('rules are loaded under a timer, one host at a time, and on the leader last
   assert.deepEqual(w.hostsThatRan('until_ok'), ['etcd2', 'etcd3', 'etcd1'])
   assert.equal(
     w.log
-      .slice(-7)
+      .slice(-8)
       .map(line => line.split(' ')[1])
       .join(' '),
-    'start_rollback_timer sh wait_joined until_ok login stop_rollback_timer forget_old',
+    'systemd-run sh wait_joined until_ok login systemctl require_not_rolled_back forget_old',
   )
+  assert.equal(w.log.at(-3), 'etcd1: systemctl stop etcd-firewall-rollback.timer')
   assert.equal(await w.run(preflight), 0)
 })
 
@@ -71,7 +73,8 @@ test('the metrics port opens only behind a rule', async () => {
 
 test('a dry run shows how the loaded rules differ from the file', async () => {
   const w = running({ 'etcd1 output [ ! -x /opt/etcd/libexec/etcd-firewall': 'ufw is off\nmore' })
-  await w.run(preflight, ['--dry-run'])
+  const plan = await planOf(w, () => w.run(preflight, ['--dry-run']))
+  assert.match(plan.join('\n'), /etcd1: systemd-run .*etcd1: systemctl stop etcd-firewall-rollback.timer/s)
   assert.match(JSON.stringify(w.events), /"load the rules again: ufw is off"/)
 })
 

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { lutimesSync, mkdirSync, symlinkSync, utimesSync } from 'node:fs'
 import { type TestContext, test } from 'node:test'
-import { call, sandbox } from '../../simulation/sandbox.ts'
+import { clearFailedStart } from '../../../../lib/resources/systemd.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
 
-/** A host with a unit in this state for this many seconds, and a changed file. Returns the systemctl calls. */
+/** A host with a unit in this state for this many seconds, and a changed file. Returns the systemctl calls before its start. */
 const after = async (t: TestContext, state: string, startedAgo: number, now = 'running') => {
   const { run, stub, write, at, read } = sandbox(t, { '/run/systemd/units': 'units' })
   write('ca.crt', 'an authority')
@@ -15,15 +16,15 @@ const after = async (t: TestContext, state: string, startedAgo: number, now = 'r
   lutimesSync(at('units/invocation:etcd.service'), began, began)
   stub(
     'systemctl',
-    `case "$*" in *ActiveState*) echo ${state} ;; *SubState*) echo ${now} ;; *) echo "$*" >>${at('told')} ;; esac`,
+    `case $1 in show) echo ActiveState=${state} SubState=${now} ;; *) echo $1 >>${at('told')} ;; esac`,
   )
-  const { code, stderr } = await run([call(['start_or_restart', 'etcd.service', at('none'), at('ca.crt')])])
+  const { code, stderr } = await run([clearFailedStart('etcd.service', [at('none'), at('ca.crt')])])
   assert.equal(code, 0, stderr)
-  return read('told')!.trim().split('\n').at(-1)
+  return read('told')!
 }
 
-const STARTED = 'start --no-block etcd.service'
-const RENEWED = 'restart --no-block etcd.service'
+const STARTED = 'reset-failed\n'
+const RENEWED = 'stop\nreset-failed\n'
 
 test('a starting service is restarted if one of its files has changed', async t => {
   assert.equal(await after(t, 'activating', 60), RENEWED)

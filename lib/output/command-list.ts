@@ -1,0 +1,59 @@
+import type { Of } from './events.ts'
+
+// Groups the commands of a step, for the terminal and the report.
+
+/** `host` is set only if the group has commands of several hosts. */
+export type CommandLine = { host?: string; text: string; hasFailed: boolean }
+export type CommandGroup = { heading: string; lines: CommandLine[] }
+
+const textOf = ({ command, isSummary, exit }: Of<'command'>): string => {
+  const result = exit === null ? '   # result unknown' : exit ? `   # exit ${exit}` : ''
+  return `${isSummary ? '' : '$ '}${command.replaceAll('\n', '\n  ')}${result}`
+}
+
+/** One group for each host that changes at the same time, and one for each turn of a rolling change. Equal groups are merged. */
+export const groupCommands = (
+  step: Pick<Of<'step-start'>, 'title' | 'hosts'>,
+  commands: Of<'command'>[],
+): CommandGroup[] => {
+  const parts = new Map<string, Of<'command'>[]>()
+  for (const command of commands) {
+    const isTurn = command.step !== step.title
+    const name = isTurn
+      ? command.step
+      : step.hosts.length > 1
+        ? command.host
+        : (step.hosts[0] ?? command.host)
+    parts.set(name, [...(parts.get(name) ?? []), command])
+  }
+
+  const groups = new Map<
+    string,
+    { names: string[]; isTurn: boolean; lines: CommandLine[]; isExact: boolean }
+  >()
+  for (const [name, own] of parts) {
+    const host = name.split(' ').at(-1)!
+    const isMixed = own.some(one => one.host !== host)
+    const lines = own.map(one => ({
+      host: isMixed ? one.host : undefined,
+      text: textOf(one),
+      hasFailed: Boolean(one.exit),
+    }))
+    const key = JSON.stringify(lines).replaceAll(host, '')
+    const first = groups.get(key)
+    if (!first) groups.set(key, { names: [name], isTurn: name !== host, lines, isExact: true })
+    else {
+      first.names.push(host)
+      first.isExact &&= JSON.stringify(first.lines) === JSON.stringify(lines)
+    }
+  }
+  return [...groups.values()].map(({ names: [first, ...others], isTurn, lines, isExact }) => {
+    const start = isTurn ? first! : lines[0]?.host ? 'in this order' : `on ${first}`
+    if (!others.length || (isExact && !isTurn)) return { heading: [start, ...others].join(', '), lines }
+    const rest = `${isTurn ? 'then ' : ''}the same for ${others.join(', ')}`
+    return {
+      heading: `${start}; ${rest}${isExact ? '' : others[1] ? ', with their own names' : ', with its own name'}`,
+      lines,
+    }
+  })
+}

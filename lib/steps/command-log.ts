@@ -1,0 +1,59 @@
+import type { Command, Emit } from '../output/events.ts'
+import { splitCommands } from '../ssh/commands.ts'
+import type { Connection, Request } from '../ssh/connection.ts'
+import type { Result } from '../ssh/protocol.ts'
+
+/** The only way to change a host. It records each command. In a plan, it records the commands and sends none. */
+export const commandLog = (emit: Emit) => {
+  let current: { step: string; isPlan: boolean } | undefined
+  return {
+    /** Whether the running step only lists its commands, in a dry run. */
+    isPlan: () => current?.isPlan === true,
+
+    /** Allows changes while `work` runs. */
+    during: <T>(step: string, isPlan: boolean, work: () => Promise<T>): Promise<T> => {
+      current = { step, isPlan }
+      return work().finally(() => {
+        current = undefined
+      })
+    },
+
+    /** Returns the result with the last command that ran. `request` is called only if the script is sent. @throws Error outside of `during` */
+    send: async (
+      host: string,
+      connection: Connection,
+      text: string,
+      request: () => Promise<Request>,
+    ): Promise<Result & { command?: string }> => {
+      if (!current) throw new Error('host.change works only in a step that changes hosts')
+      const about = { host, step: current.step }
+      const commands = splitCommands(text)
+      const pending = commands.map((command): Command => {
+        const summary = connection.describe?.(command)
+        if (summary) return { command: summary, isSummary: true }
+        return { command: command.replace(/"\$SESSION"\/upload\d+/g, 'UPLOADED_FILE') }
+      })
+      if (current.isPlan || !commands.length) {
+        for (const command of pending) emit({ event: 'command', ...about, ...command })
+        return { code: 0, stdout: '', stderr: '' }
+      }
+
+      const prepared = await request()
+      let startedAt = Date.now()
+      let last: Command | undefined
+      const onExit = (exit: number | null) => {
+        const ms = Date.now() - startedAt
+        startedAt += ms
+        last = pending.shift()
+        if (last) emit({ event: 'command', ...about, ...last, exit, ms })
+      }
+      emit({ event: 'script', ...about, commands: [...pending] })
+      const result = await connection.run({ ...prepared, changes: { commands, onExit } }).catch(error => {
+        onExit(null)
+        throw error
+      })
+      return { ...result, command: last?.command }
+    },
+  }
+}
+export type CommandLog = ReturnType<typeof commandLog>

@@ -1,0 +1,92 @@
+import { zx } from '../../../lib/errors/advice.ts'
+import { firstFailure, refused } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { names } from '../../../lib/util/text.ts'
+import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
+import { differentMembers } from '../../etcd/cluster/identity.ts'
+import { unmanagedData } from '../../etcd/cluster/other-etcd.ts'
+import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
+import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, isEstablished, isStopped, membersOf } from '../../etcd/cluster/state.ts'
+import { otherMinorVersion, wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
+import { mustBeReplaced } from '../../etcd/health/data.ts'
+import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/recovery.ts'
+import { unguardedMetricsPort } from '../../etcd/network/firewall/firewall.ts'
+import { wrongDnsRecords } from '../../etcd/service/dns-srv.ts'
+import { missingCertificates, notReady } from '../../etcd/service/prerequisites.ts'
+/** All checks come before the first write, because a reboot starts etcd with whatever is on the disk. */
+export async function checkMembers(run: Run<'new-cluster'>) {
+  const { cluster, options, check } = run
+  const state = await inspect(cluster)
+  const members = membersOf(state, run.members)
+
+  await check('Check that the members can run this version', otherMinorVersion(state))
+  await check(
+    'Check the members and their data',
+    firstFailure(
+      unmanagedData(members),
+      members.map(mustBeReplaced),
+      differentMembers(state),
+      emptyMembers(state, members, options.own.has('new-cluster')),
+      !options.own.has('new-cluster') && uncheckedRepository(state),
+      members.map(notReady),
+      partialBootstrap(state, members),
+    ),
+    conflictingSettings(members),
+  )
+}
+
+export async function checkSettings(run: Run<'plaintext'>) {
+  const { cluster, options, check } = run
+  const state = await inspect(cluster)
+  const members = membersOf(state, run.members)
+  const plaintext = options.own.has('plaintext')
+
+  await check(
+    'Check the certificates and DNS records',
+    firstFailure(missingCertificates(members, plaintext), wrongDnsRecords(members, plaintext)),
+  )
+  await check('Check that the database fits the quota', quotaTooSmall(state))
+  await check('Check that a firewall guards the metrics port', unguardedMetricsPort(members))
+}
+
+/** Members have lost their data. --new-cluster overrides this only if no member has any data. */
+async function emptyMembers(state: ClusterState, members: Member[], newCluster: boolean) {
+  const loss = await lostData(state, members)
+  if (!loss || !isAllEmpty(state)) return loss
+  if (newCluster) return
+  return refused(loss.message, {
+    ...loss.details,
+    next: [loss.details.next, 'If you no longer need the old keys, --new-cluster starts without them.'],
+  })
+}
+
+/** --limit leaves out a member of a new cluster. */
+function partialBootstrap({ members }: ClusterState, chosen: Member[]) {
+  if (members.some(isEstablished) || !members.some(member => !member.unreachable && isStopped(member))) return
+  const missing = members.filter(member => !chosen.includes(member))
+  if (!missing.length) return
+  return refused(`A new cluster needs all of its members, but ${names(missing)} would be missing`, {
+    next: 'make every member reachable, and run this again without --limit',
+  })
+}
+
+/** This check comes late, because a stopped member must be able to start during an upgrade. */
+export async function checkVersions({ cluster, members, check }: Run) {
+  const state = await inspect(cluster)
+  await check(
+    'Check that the members can run this version',
+    state.members.some(isEstablished) && wouldEndUpgrade(state, membersOf(state, members)),
+  )
+}
+
+export const IF_START_FAILS = {
+  state: 'started members keep running, and systemd retries the other members',
+  next: [
+    'if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:',
+    zx('status'),
+  ],
+}
+
+export const isRunning = async (host: Host) => !isStopped(await inspectMember(host))

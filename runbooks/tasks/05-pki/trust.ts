@@ -1,0 +1,109 @@
+import { notice } from '../../../lib/errors/problem.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { hostsWhere } from '../../../lib/steps/host.ts'
+import type { Service } from '../../../lib/steps/rolling-restart.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { hostsOf } from '../../../lib/steps/spec.ts'
+import { names } from '../../../lib/util/text.ts'
+import { haproxyService, haproxySettings } from '../../07-haproxy.ts'
+import { inspectMember } from '../../etcd/cluster/state.ts'
+import { balancerSsl } from '../../etcd/inventory/paths.ts'
+import { hasHaproxy } from '../../etcd/network/haproxy.ts'
+import { isManagedCa } from '../../etcd/pki/ca.ts'
+import { certificatesIn } from '../../etcd/pki/certificate.ts'
+import { hasCertificates } from '../../etcd/pki/host-certificates.ts'
+import { hasOldCa, loadedCas, mayRunWithOldCas, trustedCas, wantedCas } from '../../etcd/pki/trusted-cas.ts'
+import { etcdService } from '../../etcd/service/restart.ts'
+import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
+// Changes which CAs the hosts trust. etcd must restart for that, and HAProxy must reload.
+
+export async function addCasToMembers(run: Run, members: Host[]) {
+  const caFiles = (host: Host) => trustedCas(host, { keepOld: true })
+  const loaded: Resource = async host => ((await runsWithTls(host)) ? loadedCas(host) : undefined)
+  // A member with current CA files and a bad certificate needs a new certificate before it can restart.
+  const ready = await hostsWhere(members, async host => {
+    const [changes, mustRestart] = await Promise.all([
+      compare(host, await caFiles(host)),
+      mayRunWithOldCas(host),
+    ])
+    return changes.length || !mustRestart || !(await unusableCertificate(host, new Date()))
+  })
+  await run.rolling(
+    'Install the CAs on the members',
+    ready,
+    async host => [...(await caFiles(host)), loaded],
+    restartForCas(run, effectOfNewCas(run.cluster), 'to load the CAs'),
+    { required: true },
+  )
+}
+
+export function addCaToLoadBalancers({ loadBalancers, rolling }: Run) {
+  return rolling(
+    'Install the client CA on the load balancers',
+    loadBalancers,
+    host => trustedCas(host, { keepOld: true }),
+    {
+      ...haproxyService,
+      files: [...haproxyService.files, balancerSsl.ca],
+      // HAProxy cannot reload while its certificate is missing.
+      isRunning: async host =>
+        (await haproxyService.isRunning(host)) &&
+        (await hasHaproxy(host)) &&
+        (await host.file(balancerSsl.check)) !== undefined,
+    },
+    { required: true },
+  )
+}
+
+export async function removeOldCas(run: Run, withOldCa: Host[]) {
+  const { cluster, ensure, rolling, report } = run
+
+  // A running HAProxy may still present a certificate from the old CA.
+  const withHaproxy = await hostsWhere(run.loadBalancers, hasHaproxy)
+  await rolling('Load the new certificate into HAProxy', withHaproxy, haproxySettings, haproxyService, {
+    required: true,
+  })
+
+  // So may the hosts outside --limit.
+  if (run.hosts.length < hostsOf(cluster).length)
+    return report(
+      withOldCa.map(({ name }) => notice(`${name} trusts the old CA until a run without --limit`)),
+    )
+
+  const members = withOldCa.filter(host => host.role === 'member')
+  const loadBalancers = withOldCa.filter(host => host.role !== 'member')
+  const effect = (await hostsWhere(members, host => hasOldCa(host, 'client'))).length
+    ? 'Clients with a certificate from the old client CA lose access.'
+    : 'Only the old peer CA is removed. Clients are not affected.'
+  const caFiles = (host: Host) => trustedCas(host, { keepOld: false })
+  const restart = restartForCas(run, effect, 'to refuse certificates of the old CA')
+  await ensure('Remove the old CA from the load balancers', loadBalancers, caFiles)
+  await rolling('Remove the old CAs from the members', members, caFiles, restart)
+}
+
+async function runsWithTls(host: Host): Promise<boolean> {
+  const { isActive, tlsPhase = 'plain' } = await inspectMember(host)
+  return isActive && tlsPhase !== 'plain' && hasCertificates(host)
+}
+
+/** A member without TLS gets its CA files without a restart. */
+function restartForCas(run: Run, effect: string, purpose: string): Service {
+  return {
+    ...etcdService(run),
+    isRunning: runsWithTls,
+    confirm: hosts => run.agree(`${effect} Restart ${names(hosts)}, one at a time, ${purpose}?`.trim()),
+  }
+}
+
+/** What loading the CAs means for clients. Empty unless there are several client CAs. */
+function effectOfNewCas(cluster: Cluster): string {
+  const cas = certificatesIn(wantedCas(cluster, 'client'))
+  if (cas.length < 2) return ''
+  const isCrossSigned =
+    isManagedCa(cluster, 'client') && cas.every(({ validTo }) => new Date(validTo) > new Date())
+  return isCrossSigned
+    ? 'Clients that trust only the old CA keep working.'
+    : 'If the client CA changes, clients must already trust the new CA. kube-apiserver needs a restart for that.'
+}

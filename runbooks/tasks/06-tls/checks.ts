@@ -1,0 +1,63 @@
+import { zx } from '../../../lib/errors/advice.ts'
+import type { Problems } from '../../../lib/errors/problem.ts'
+import { firstFailure, NOT_SET_UP, refused } from '../../../lib/errors/problem.ts'
+import { sourceTowards } from '../../../lib/resources/network.ts'
+import { reachable } from '../../../lib/steps/host.ts'
+import { names } from '../../../lib/util/text.ts'
+import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
+import { isEstablished, serving } from '../../etcd/cluster/state.ts'
+import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
+import { pair } from '../../etcd/inventory/paths.ts'
+import { isProvided } from '../../etcd/pki/ca.ts'
+import { inspectCertificate, sanValue } from '../../etcd/pki/certificate.ts'
+export function notReadyForTls(state: ClusterState): Problems {
+  const { members, etcd } = state
+  if (reachable(members).every(member => member.tlsPhase === 'tls')) return
+  const next = zx('04-cluster')
+
+  const otherStyle = members.filter(({ style }) => style && style !== etcd.style)
+  if (otherStyle.length)
+    return refused(`${names(otherStyle)}: not in etcd.style ${etcd.style} yet`, {
+      because: 'a migration changes one thing at a time',
+      next,
+    })
+
+  const down = members.filter(member => !serving(state).includes(member))
+  if (down.length)
+    return refused(`${names(down)} ${down[1] ? 'are' : 'is'} not serving`, {
+      kind: members.some(isEstablished) ? undefined : NOT_SET_UP,
+      because: 'a migration needs every member',
+      next: ['find the cause:', zx('status'), 'or start a stopped member:', next],
+    })
+
+  const unknown = members.filter(member => !member.tlsPhase)
+  if (unknown.length) return refused(`The TLS settings of ${names(unknown)} are not recognized`, { next })
+
+  return firstFailure(wouldEndUpgrade(state, members), members.map(refusedPeerCertificate))
+}
+
+/** A peer compares the source address of a connection with the certificate. A mismatch would cost the quorum. */
+async function refusedPeerCertificate(member: Member) {
+  const { cluster, name } = member
+  const sans = inspectCertificate((await member.text(pair('peer').certificate)) ?? '')?.sans
+  if (!sans) return refused(`${name} has no peer certificate`, { next: zx('05-pki') })
+  const covered = sans.filter(san => san.startsWith('IP:')).map(sanValue)
+
+  const peers = cluster.members.filter(peer => peer !== member)
+  return peers.map(async peer => {
+    const source = await sourceTowards(member, peer.peerAddress)
+    if (!source || covered.includes(source)) return
+    return refused(`${peer.name} would refuse ${name}'s peer certificate`, {
+      host: `${peer.name} (${peer.peerAddress})`,
+      command: `ip route get ${peer.peerAddress}, on ${name}`,
+      output: `${peer.peerAddress} src ${source}`,
+      because: `${name} connects from ${source}, which is not in its peer certificate (${covered.join(', ')})`,
+      next: [
+        isProvided(cluster, 'peer')
+          ? 'add that address to the certificate in pki.from, then install it:'
+          : 'reissue the certificate:',
+        zx('05-pki'),
+      ],
+    })
+  })
+}

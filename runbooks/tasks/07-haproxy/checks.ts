@@ -1,0 +1,111 @@
+import { zx } from '../../../lib/errors/advice.ts'
+import type { Problems } from '../../../lib/errors/problem.ts'
+import { failed, NO_CHANGE, NOT_SET_UP, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { interfaceWith } from '../../../lib/resources/network.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
+import { listed, names } from '../../../lib/util/text.ts'
+import type { ClusterState } from '../../etcd/cluster/state.ts'
+import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { bracket, url } from '../../etcd/inventory/formats.ts'
+import { pair } from '../../etcd/inventory/paths.ts'
+import { configuredPort } from '../../etcd/network/haproxy.ts'
+import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
+import { configuredVirtualIp, notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
+import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+/** Another port or virtual IP cuts off the clients of the old endpoint. */
+export async function askBeforeMoving({ cluster: { haproxy, virtualAddress }, agree }: Run, hosts: Host[]) {
+  const endpoints = await onAll(hosts, async host => {
+    const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
+    const movesVirtualIp = virtualIp && virtualAddress && virtualIp !== virtualAddress.address
+    if (!port || (port === haproxy.port && !movesVirtualIp)) return []
+    return `${bracket(virtualIp ?? host.address)}:${port}`
+  })
+  const old = [...new Set(endpoints.flat())]
+  if (old.length)
+    await agree(`Clients at ${listed(old)} will get no answer. Move to the endpoint in the inventory?`)
+}
+
+/** The problems that remain after a service had time to start. A dry run starts nothing, so it does not wait. */
+export function lasting({ cluster, options }: Run, problems: () => Problems) {
+  return options.dryRun ? problems() : waitFor(cluster, problems)
+}
+
+/** A member acts as the client, because it has a certificate. Without a serving member there is nothing to test. */
+export async function readFails(cluster: Cluster, address: string) {
+  const [client] = serving(await inspect(cluster))
+  if (!client) return
+  const read = sh`etcdctl_at ${url('http', address, cluster.haproxy.port)} get /etcd-runbooks/proof`
+  const output = await client.output(
+    sh`error=$(${read} 2>&1) && echo served || printf '%s\n' "$error" | tail -n 3`,
+  )
+  if (output === 'served') return
+  return failed(`Clients are not served at ${address}`, {
+    output,
+    state: 'the load balancers keep their configuration',
+    next: zx('status'),
+  })
+}
+
+async function missingCheckCertificate(host: Host, state: ClusterState) {
+  if (!checksUseTls(state) || (await checkCertificateHash(host))) return
+  return refused(`${host.name} has no certificate for health checks`, {
+    kind: NOT_SET_UP,
+    because: 'the members require a client certificate',
+    next: ['issue them, then run the same command again:', zx('05-pki')],
+  })
+}
+
+async function missingOwnAddress(host: Host) {
+  if (await interfaceWith(host, host.address)) return
+  return failed(`${host.name} does not have its address ${host.address}`, {
+    because: 'keepalived sends its VRRP advertisements from this address',
+    state: NO_CHANGE,
+    next: `correct the address of ${host.name} in the inventory`,
+  })
+}
+
+async function notInCertificates({ members }: Cluster, virtualIp: string) {
+  const uncovered = await hostsWhere(reachable(members), async member => {
+    const certificate = inspectCertificate((await member.text(pair('server').certificate)) ?? '')
+    return certificate && !certificate.sans.includes(`IP:${virtualIp}`)
+  })
+  if (!uncovered.length) return
+  return refused(`Clients would refuse ${names(uncovered)} at ${virtualIp}`, {
+    because: 'HAProxy passes TLS through, and the server certificates do not cover the virtual IP',
+    next: ['reissue them without a restart, then run the same command again:', zx('05-pki')],
+  })
+}
+
+export async function checkLoadBalancers({ cluster, check }: Run, hosts: Host[]) {
+  const state = await inspect(cluster)
+  const virtualIp = cluster.virtualAddress?.address
+  if (virtualIp) {
+    await check(
+      'Check that the virtual IP is free',
+      hosts.map(host => [missingOwnAddress(host), virtualIpInUse(host, virtualIp)]),
+    )
+    await check('Check that certificates cover the virtual IP', notInCertificates(cluster, virtualIp))
+  }
+  await check(
+    'Check the certificate for health checks',
+    hosts.map(host => missingCheckCertificate(host, state)),
+  )
+}
+
+/** Runs only after a change. */
+export async function testLoadBalancers({ cluster, verify }: Run, hosts: Host[]) {
+  const virtualIp = cluster.virtualAddress?.address
+  await verify('Read from the cluster through each load balancer', hosts, host =>
+    stopIf(waitFor(cluster, () => readFails(cluster, host.address))),
+  )
+  if (virtualIp)
+    await verify('Read from the cluster at the virtual IP', hosts, async host => {
+      await stopIf(waitFor(cluster, () => readFails(cluster, virtualIp)))
+      await host.change`until_vrrp_settles ${virtualIp}`
+      await stopIf(waitFor(cluster, () => notOneHolder(cluster)))
+    })
+}

@@ -1,0 +1,32 @@
+import type { Host } from '../../../lib/steps/host.ts'
+import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed } from '../../../lib/util/text.ts'
+import {
+  keepalivedCheckScript,
+  keepalivedConfig,
+  keepalivedDropIn,
+  keepalivedUnit,
+} from '../../etcd/inventory/paths.ts'
+import { configuredVirtualIp } from '../../etcd/network/virtual-ip.ts'
+/** An unmanaged keepalived stays. keepalived.conf is removed last, so a killed run resumes. */
+export async function removeKeepalived({ agree, change }: Run, hosts: Host[]) {
+  const managed = await hostsWhere(hosts, configuredVirtualIp)
+  if (!managed.length) return
+  const virtualIps = listed([...new Set(await onAll(managed, configuredVirtualIp))].map(String))
+  await agree(
+    `Clients at ${virtualIps} will get no answer. The inventory has no virtualAddress. Remove the virtual IP?`,
+  )
+  await change(
+    'Stop keepalived and remove the virtual IP',
+    managed,
+    host => host.change`
+      systemctl disable --now keepalived.service
+      flush_links
+      forget_old ${keepalivedUnit}
+      remove_file ${keepalivedCheckScript}
+      remove_file ${keepalivedDropIn}
+      systemctl daemon-reload
+      remove_file ${keepalivedConfig}`,
+  )
+}

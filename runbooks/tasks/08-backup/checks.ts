@@ -1,0 +1,28 @@
+import { zx } from '../../../lib/errors/advice.ts'
+import { NOT_SET_UP, refused } from '../../../lib/errors/problem.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { missingCopyProgram } from '../../etcd/backup/copy.ts'
+import { invalidSchedule } from '../../etcd/backup/schedule.ts'
+import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
+import type { Member } from '../../etcd/cluster/state.ts'
+import { inspect, membersOf } from '../../etcd/cluster/state.ts'
+export async function checkBackups({ cluster, members: hosts, check, report }: Run) {
+  const members = membersOf(await inspect(cluster), hosts)
+  await check('Check that etcd is installed', members.map(notInstalled))
+  await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
+  // Only warnings, because a full disk must not block new settings or the backups of other members.
+  await report(
+    members.map(member => noRoomForBackup(member)),
+    retentionTooLong(members),
+  )
+}
+
+function notInstalled({ name, cluster, isInstalled }: Member) {
+  return (
+    !isInstalled &&
+    refused(`etcd ${cluster.etcd.version} is not installed on ${name}, so there is nothing to back up`, {
+      kind: NOT_SET_UP,
+      next: ['set up the cluster first:', zx('all')],
+    })
+  )
+}

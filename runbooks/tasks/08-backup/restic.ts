@@ -1,0 +1,54 @@
+import { zx } from '../../../lib/errors/advice.ts'
+import { warning } from '../../../lib/errors/problem.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { newestBackupOf } from '../../etcd/backup/manifest.ts'
+import { createRepository, repositoryExists } from '../../etcd/backup/restic/repository.ts'
+import { copyServiceResources, credentialFiles, lastCopyOf } from '../../etcd/backup/restic/service.ts'
+import { backupTimeout, runService } from '../../etcd/backup/service.ts'
+import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
+import { copyService } from '../../etcd/inventory/paths.ts'
+import type { Elsewhere } from '../../etcd/inventory/schema/elsewhere.ts'
+// backup.elsewhere. It installs templates/etcd-backup-copy.sh and its service.
+
+/** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */
+export async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Host) {
+  const { cluster, members, check, change, changeLocally, ensure, report } = run
+  const verified = await hostsWhere(
+    reachable(cluster.members),
+    async member => (await lastCopyOf(member)) && !(await compare(member, credentialFiles(elsewhere))).length,
+  )
+
+  // This check keeps wrong credentials from replacing the credentials that work.
+  if (savedOn || !verified.length) {
+    const exists = repositoryExists(elsewhere)
+    await check(
+      'Check the restic repository',
+      exists.then(() => undefined),
+    )
+    if (!(await exists)) {
+      await report(verified.length > 0 && warning(`${elsewhere.repository} is gone, with all earlier copies`))
+      await changeLocally('Create the restic repository', () => createRepository(elsewhere), {
+        required: true,
+      })
+    }
+  }
+  const resources = (member: Host) => copyServiceResources(member, elsewhere)
+  await ensure('Install restic and the copy service', members, resources, { required: true })
+
+  const untested = verified.length ? [] : await hostsWhere(members, member => newestBackupOf([member]))
+  const options = {
+    ...dataTimeout(cluster),
+    timeout: backupTimeout(cluster),
+    state: 'the local backups are good. The next backup tries the copy again',
+    next: ['fix the cause, then run:', zx('08-backup', '--now')],
+  }
+  await change(
+    'Copy a backup to restic, and read it back',
+    savedOn ? [savedOn] : untested,
+    member => member.change(options)`${runService(copyService)}`,
+    options,
+  )
+}
