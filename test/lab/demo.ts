@@ -19,8 +19,11 @@ zx(
   ...process.argv.slice(2).filter(word => word.startsWith('--')),
 )
 console.log(`
-Try next:
-  bin/zx runbooks/status.ts --hosts test/lab/hosts.yaml     how the cluster is
-  npm run lab -- ssh etcd1 -- bash -lc 'etcdctl member list -w table'
-  bin/zx runbooks/all.ts --hosts test/lab/hosts.yaml        again: nothing to change
-When you are done: npm run lab -- down`)
+See the health of the cluster:
+  bin/zx runbooks/status.ts --hosts test/lab/hosts.yaml
+List its members on a host:
+  npm run lab -- ssh etcd1 -- bash -lc 'etcdctl member list'
+Run the setup again. It changes nothing:
+  bin/zx runbooks/all.ts --hosts test/lab/hosts.yaml
+Remove the lab:
+  npm run lab -- down`)

@@ -15,18 +15,22 @@ export const down = (name: string): Promise<void> =>
     const lab = read(name)
     if (!lab) return already(`There is no lab ${name}`)
     const { directory, inventory, keys, leftBehind } = labPaths(name)
-    await doing(`Take down the lab ${name}`, lab.hosts.map(host => host.name).join(' '), async () => {
-      await Promise.all([
-        stopMirror(name),
-        ...lab.hosts.map(async host => {
-          await hangUp(name, host.name)
-          await kill(lab, host)
-          await removeDisk(name, host.name)
-        }),
-      ])
-      await removeNetwork(lab)
-      for (const path of [inventory, keys, ...leftBehind]) await rm(path, { recursive: true, force: true })
-      // Last, so that an interrupted removal can resume.
-      await rm(directory, { recursive: true, force: true })
-    })
+    await doing(
+      name === 'lab' ? 'Take down the lab' : `Take down the lab ${name}`,
+      lab.hosts.map(host => host.name).join(' '),
+      async () => {
+        await Promise.all([
+          stopMirror(name),
+          ...lab.hosts.map(async host => {
+            await hangUp(name, host.name)
+            await kill(lab, host)
+            await removeDisk(name, host.name)
+          }),
+        ])
+        await removeNetwork(lab)
+        for (const path of [inventory, keys, ...leftBehind]) await rm(path, { recursive: true, force: true })
+        // Last, so that an interrupted removal can resume.
+        await rm(directory, { recursive: true, force: true })
+      },
+    )
   })

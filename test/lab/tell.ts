@@ -23,7 +23,7 @@ export const doing = async <T>(what: string, where: string, work: () => Promise<
 export const seconds = (started: number): string => `${((performance.now() - started) / 1000).toFixed(1)} s`
 
 const line = (mark: string, what: string, where: string, time = ''): void =>
-  console.log(`  ${mark} ${`${what.padEnd(52)}  ${where.padEnd(22)} ${time}`.trimEnd()}`)
+  console.log(`  ${mark} ${`${what.padEnd(44)}  ${where.padEnd(22)} ${time}`.trimEnd()}`)
 
 const clear = (): void => {
   if (process.stdout.isTTY) process.stdout.write('\r\x1b[K')

@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { chalk } from 'zx'
+import { wrap } from '../../lib/util/text.ts'
 import { clientNumber, network } from './addresses.ts'
 import { ensureDisk } from './disk.ts'
 import { furnish } from './furnish.ts'
@@ -91,7 +92,8 @@ const headline = (lab: Lab): string => {
     ...(balancers ? [`load balancer${balancers.includes(' ') ? 's' : ''} ${balancers}`] : []),
     network(lab.slot).subnet,
   ]
-  return `${chalk.bold(lab.name)} · ${parts.join(' · ')}`
+  const line = wrap([lab.name, ...parts].join(' · '), process.stdout.columns || Number.POSITIVE_INFINITY)
+  return chalk.bold(lab.name) + line.join('\n').slice(lab.name.length)
 }
 
 /** Each systemd needs several inotify instances, and the kernel's default of 128 is for all of them together. */
