@@ -3,7 +3,7 @@ import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { type Host, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
-import { listed, names } from '../lib/util/text.ts'
+import { listed } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
@@ -39,9 +39,9 @@ import {
   joiningSettings,
   joiningUrl,
   joinProgress,
+  joinQuestion,
   notInCluster,
   promotionOf,
-  reasonToJoin,
   replacedEntries,
   replayedBytes,
   servingPeers,
@@ -157,7 +157,9 @@ async function checkClients({ cluster, options, check }: Run<'clients-updated'>,
 
 /** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */
 async function addMembers(run: Run) {
-  for (const host of await joiningMembers(run.members)) {
+  const joining = await joiningMembers(run.members)
+  const unconfirmed = joining.filter(member => !markerOf(member))
+  for (const host of joining) {
     await run.check(`Check that ${host.name} can join`, cannotJoin(host))
     const member = await inspectMember(host)
     const [peer] = servingPeers(member)
@@ -165,6 +167,7 @@ async function addMembers(run: Run) {
     if (!peer) return
     const done = joinProgress(member)
 
+    if (host === unconfirmed[0]) await run.agree(await joinQuestion(unconfirmed))
     if (!done.emptied) await emptyDataDirectory(run, host)
     if (!done.added) await addLearner(run, host, peer)
     // With other settings, an empty member would bootstrap a new cluster.
@@ -176,17 +179,13 @@ async function addMembers(run: Run) {
   }
 }
 
-async function emptyDataDirectory({ cluster, options, agree, change, report }: Run, host: Host) {
+async function emptyDataDirectory({ cluster, options, change, report }: Run, host: Host) {
   const member = await inspectMember(host)
   const { name, hasData } = member
   const data = dataDirectory(cluster, host)
   const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
   const marker: Marker = { format: 1, again: '11-members.ts', stage: 'stopping', timestamp }
 
-  if (!markerOf(member))
-    await agree(
-      `${name} ${await reasonToJoin(member)}. Until it votes, the cluster depends on ${names(servingPeers(member))}. Add ${name} now?`,
-    )
   if (hasData) await report(keptData(host, timestamp))
 
   const empty = async () => {

@@ -10,9 +10,10 @@ import { type Recorded, readSerialRecord, serialsOf } from '../../etcd/pki/seria
 /** etcd compares serial numbers without the issuer. A shorter number could also belong to a client of another CA. */
 const UNIQUE_DIGITS = 14
 
-/** Certificates that only former machines have. A machine counts as replaced once its successor serves. */
+/** Certificates that only former machines have. A machine counts as replaced once its successor serves, or if `gone` names it. */
 export const formerCertificates = async (
   state: ClusterState,
+  gone: { name: string }[] = [],
 ): Promise<(Recorded & { isRevoked: boolean })[]> => {
   const [list] = state.lists
   if (!list) return []
@@ -24,7 +25,7 @@ export const formerCertificates = async (
   const isServing = (name: string) => serving(state).some(member => member.name === name && listEntry(member))
   const mayReturn = [...list.members, ...state.members]
     .map(({ name }) => name)
-    .filter(name => !isServing(name))
+    .filter(name => !isServing(name) && !gone.some(one => one.name === name))
   const kept = [
     ...inUse.flat(),
     ...all.filter(({ name }) => mayReturn.includes(name)).map(({ serial }) => serial),

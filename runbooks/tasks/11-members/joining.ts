@@ -1,7 +1,8 @@
 import { firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
-import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { names } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, inspectMembers, type Member, serving, tlsPhaseFor } from '../../etcd/cluster/state.ts'
@@ -36,6 +37,14 @@ export const joiningMembers = async (hosts: Host[]): Promise<Member[]> => {
   const joining = await hostsWhere(await inspectMembers(hosts), reasonToJoin)
   const rank = (member: Member) => (listEntry(member)?.isLearner ? 0 : markerOf(member) ? 1 : 2)
   return joining.toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** The one question before these hosts join. */
+export const joinQuestion = async (hosts: Host[]): Promise<string> => {
+  const members = await joiningMembers(hosts)
+  const reasons = await onAll(members, async member => `${member.name} ${await reasonToJoin(member)}.`)
+  const risk = `Until ${members[0]!.name} votes, the cluster depends on ${names(servingPeers(members[0]!))}.`
+  return `${reasons.join(' ')} ${risk} Add ${names(members)}${members[1] ? ', one at a time' : ' now'}?`
 }
 
 /** `https://10.0.0.14:2380`, or http if the other members use that. */

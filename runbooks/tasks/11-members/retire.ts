@@ -5,6 +5,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { noCopyService } from '../../etcd/backup/restic/service.ts'
+import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataDirectory } from '../../etcd/inventory/paths.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
@@ -12,6 +13,7 @@ import { timestampFor } from '../../etcd/service/marker.ts'
 import { oldDataPath, PAUSE_BACKUPS, renameData, stopMember } from '../../etcd/service/replace-data.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
 import { formerCertificates, isReused } from './former-machines.ts'
+import { joiningMembers } from './joining.ts'
 import { cannotRemove, isRemoved } from './leaving.ts'
 
 // The last steps of 11-members for machines that have left the cluster.
@@ -46,7 +48,10 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
 
 /** Revokes the certificates of removed and replaced machines, with a rolling change. */
 export async function revokeCertificates(run: Run) {
-  const former = await formerCertificates(await inspect(run.cluster))
+  const state = await inspect(run.cluster)
+  // A dry run has removed and replaced no member.
+  const gone = run.options.dryRun ? [...unlistedMembers(state), ...(await joiningMembers(run.members))] : []
+  const former = await formerCertificates(state, gone)
   if (!former.length) return
   const owners = [...new Set(former.filter(({ isRevoked }) => !isRevoked).map(({ name }) => name))]
   if (owners.length)

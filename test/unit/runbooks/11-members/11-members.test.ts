@@ -64,9 +64,18 @@ test('a lost machine is replaced in one run', async () => {
   assert.equal(w.keysOf(member(w, 1)), 'old')
   assert.match(
     w.asked[0] ?? '',
-    /^etcd2 is replaced: .* Until it votes, the cluster depends on etcd1, etcd3\./,
+    /^etcd2 is replaced: .* Until etcd2 votes, the cluster depends on etcd1, etcd3\./,
   )
   await killedAnywhere(lost)
+})
+
+test('one question covers all members that join', async () => {
+  const w = restorable(5)
+  lose(w, 1)
+  lose(w, 3)
+  await w.join()
+  assert.deepEqual([w.wrong, w.asked.length], [[], 1])
+  assert.match(w.asked[0]!, /^etcd2 is replaced: .* etcd4 is replaced: .* Add etcd2, etcd4, one at a time\?$/)
 })
 
 test('a member of the cluster keeps its data, running or not', async () => {

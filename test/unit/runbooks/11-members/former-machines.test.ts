@@ -5,6 +5,7 @@ import pki from '../../../../runbooks/05-pki.ts'
 import { pair, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { planOf } from '../../simulation/plan.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { restorable } from '../09-restore/restorable.ts'
 
@@ -51,6 +52,14 @@ test('the certificates of a member that leaves are revoked, and reissued when it
     serials('etcd3').filter(serial => old.includes(serial)),
     [],
   )
+})
+
+test('a dry run lists the revocation of a member that leaves', async () => {
+  const { w } = await site(temporaryFolder())
+  const plan = await planOf(w, () =>
+    w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) }, ['--dry-run']),
+  )
+  assert.match(plan.join('\n'), /member remove.*etcd1: write \S+revoked.crl.*etcd1: close all client/s)
 })
 
 test('a member keeps its certificates while it is only unreachable, or its removal is skipped', async () => {
