@@ -1,5 +1,4 @@
 import { haproxyService, haproxySettings } from './07-haproxy.ts'
-import { listEntry, peerEndpoint } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { TLS_PHASES, type TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
@@ -20,6 +19,7 @@ import {
   smokeTest,
   template,
   untilHealthy,
+  updatePeerUrl,
   zx,
 } from './etcd/index.ts'
 import { wrapperValues } from './etcd/install/etcdctl-wrapper.ts'
@@ -111,13 +111,9 @@ function restartForTls(run: Run, question: string): Service {
       hasAgreed = true
     },
     // The member connects to its peers itself, so it can join before they know its new URL.
-    // The scheme comes from its settings, so the command also fits a rollback.
     untilStarted: async host => {
       const member = await inspectMember(host)
-      const id = listEntry(member)?.id ?? '<member ID>'
-      return sh`
-        ${untilHealthy(member)}
-        etcdctl member update ${id} --peer-urls="$(peer_scheme)"://${peerEndpoint(member)}`
+      return sh`${[untilHealthy(member), updatePeerUrl(member)]}`
     },
   }
 }

@@ -80,7 +80,7 @@ export default runbook(
   },
 )
 
-/** They include keepalived's check, because a check of an old port would move the virtual IP. */
+/** HAProxy's files. They include keepalived's check, because a check of an old port would move the virtual IP. */
 export async function haproxySettings(host: Host) {
   const { virtualAddress, haproxy } = host.cluster
   return [

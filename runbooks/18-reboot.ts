@@ -99,7 +99,9 @@ export default runbook(
       if (await isDue(machine)) await reboot(run, machine)
     }
 
-    const marked = await hostsWhere(machines, machine => machine.file(rebootMarker))
+    const marked = options.dryRun
+      ? planned
+      : await hostsWhere(machines, machine => planned.includes(machine) || machine.file(rebootMarker))
     await change('Remove the marker files', marked, machine => machine.change`remove_file ${rebootMarker}`, {
       notes: [],
     })

@@ -175,20 +175,24 @@ async function stopCluster(run: RemoveRun, needsBackup: boolean) {
     systemctl disable etcd.service
     flush_links
     ${stopMember(member)}`
+  const stopping = (members: Host[]) => ({
+    ...REQUIRED,
+    notes: members.map(({ name }) => ({ host: name, what: 'unit etcd.service', how: 'stop, disable' })),
+  })
 
   const last = needsBackup ? await newestMember(cluster) : undefined
   const others = (await inspect(cluster)).members.filter(
     member =>
       member.hasManagedUnit && member.service.ActiveState !== 'inactive' && member.name !== last?.name,
   )
-  await change('Stop members to end all writes', others, stop, REQUIRED)
+  await change('Stop members to end all writes', others, stop, stopping(others))
   if (needsBackup && !last)
     await run.report(warning('No member runs. The last backup may lack writes that the renamed data has.'))
   if (!last) return
   if (!run.options.dryRun && (await revisionOf(last)) !== (await lastBackup(cluster))?.revision)
     await backUpAndFetch(run, [last])
   if (await last.file(paths.copyScript(cluster))) await copyElsewhere(run, last)
-  await change('Stop the last member', [last], stop, REQUIRED)
+  await change('Stop the last member', [last], stop, stopping([last]))
 }
 
 /** A failure is only a warning, because the member and this machine have the backup. */

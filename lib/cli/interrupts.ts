@@ -20,7 +20,7 @@ export const interrupts = (print: (line: string) => void, end: () => void = () =
     if (asked === 1)
       return print(`Finishing ${what} first (up to ${seconds} s). Press Ctrl-C again to stop immediately.`)
     print(
-      `Stopped immediately. ${what} may still run on its host for up to ${seconds} s and keeps the lock until then. (exit 130)`,
+      `Stopped immediately. ${what} may still run on its host for up to ${seconds} s and keeps the lock until then.`,
     )
     end()
     // The runs on other clusters must get the signal first.

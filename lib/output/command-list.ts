@@ -2,8 +2,8 @@ import type { Of } from './events.ts'
 
 // Groups the commands of a step, for the terminal and the report.
 
-/** `host` is set only if the group has commands of several hosts. */
-export type CommandLine = { host?: string; text: string; hasFailed: boolean }
+/** `host` is a padded column. It is empty unless the group has commands of several hosts. */
+type CommandLine = { host: string; text: string; hasFailed: boolean }
 export type CommandGroup = { heading: string; lines: CommandLine[] }
 
 const textOf = ({ command, isSummary, exit }: Of<'command'>): string => {
@@ -16,38 +16,35 @@ export const groupCommands = (
   step: Pick<Of<'step-start'>, 'title' | 'hosts'>,
   commands: Of<'command'>[],
 ): CommandGroup[] => {
-  const parts = new Map<string, Of<'command'>[]>()
+  // Hosts answer in any order, but are listed in the order of the step.
+  const parts = new Map<string, Of<'command'>[]>(step.hosts.map(host => [host, []]))
   for (const command of commands) {
-    const isTurn = command.step !== step.title
-    const name = isTurn
-      ? command.step
-      : step.hosts.length > 1
-        ? command.host
-        : (step.hosts[0] ?? command.host)
+    const host = step.hosts.length === 1 ? step.hosts[0]! : command.host
+    const name = command.step === step.title ? host : command.step
     parts.set(name, [...(parts.get(name) ?? []), command])
   }
 
-  const groups = new Map<
-    string,
-    { names: string[]; isTurn: boolean; lines: CommandLine[]; isExact: boolean }
-  >()
+  const groups = new Map<string, { names: string[]; lines: CommandLine[]; isExact: boolean }>()
   for (const [name, own] of parts) {
+    if (!own.length) continue
     const host = name.split(' ').at(-1)!
     const isMixed = own.some(one => one.host !== host)
+    const column = Math.max(...own.map(one => one.host.length)) + 2
     const lines = own.map(one => ({
-      host: isMixed ? one.host : undefined,
+      host: isMixed ? one.host.padEnd(column) : '',
       text: textOf(one),
       hasFailed: Boolean(one.exit),
     }))
     const key = JSON.stringify(lines).replaceAll(host, '')
     const first = groups.get(key)
-    if (!first) groups.set(key, { names: [name], isTurn: name !== host, lines, isExact: true })
+    if (!first) groups.set(key, { names: [name], lines, isExact: true })
     else {
       first.names.push(host)
       first.isExact &&= JSON.stringify(first.lines) === JSON.stringify(lines)
     }
   }
-  return [...groups.values()].map(({ names: [first, ...others], isTurn, lines, isExact }) => {
+  return [...groups.values()].map(({ names: [first, ...others], lines, isExact }) => {
+    const isTurn = first!.includes(' ')
     const start = isTurn ? first! : lines[0]?.host ? 'in this order' : `on ${first}`
     if (!others.length || (isExact && !isTurn)) return { heading: [start, ...others].join(', '), lines }
     const rest = `${isTurn ? 'then ' : ''}the same for ${others.join(', ')}`

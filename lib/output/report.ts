@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { type Advice, adviceLines } from '../errors/problem.ts'
 import { count, notable, plain } from '../util/text.ts'
-import type { CommandGroup } from './command-list.ts'
-import { groupCommands } from './command-list.ts'
+import { type CommandGroup, groupCommands } from './command-list.ts'
 import { grouped, withNewFiles } from './diff.ts'
 import type { ChangeNote, Event, Of, Stamped } from './events.ts'
 import { DETAILS, nextLines, resultOf, STATUS, timingTable } from './lines.ts'
@@ -70,7 +69,7 @@ const changeMarkup = ({ hosts, what, how, diff, content }: ChangeNote & { hosts:
 const commandsMarkup = ({ heading, lines }: CommandGroup): Markup =>
   html`<p class="note">${heading}</p><pre>${lines.map(
     ({ host, text, hasFailed }) =>
-      html`<span class="${hasFailed ? 'del' : !text.startsWith('$') && 'soft'}">${host && html`<b>${host}  </b>`}${text}</span>`,
+      html`<span class="${hasFailed ? 'del' : !text.startsWith('$') && 'soft'}">${host && html`<b>${host}</b>`}${text}</span>`,
   )}</pre>`
 
 /** A step with its commands and notes. A step that has not ended counts as failed. */
@@ -93,7 +92,6 @@ const detailsMarkup = (step: Step): Markup => {
     step.notes,
     grouped(changes).map(changeMarkup),
     groupCommands(step, step.commands).map(commandsMarkup),
-    step.status === 'failed' && html`<p class="note"><a href="#failed">Why, and what to do</a></p>`,
   ])}</div>`
 }
 
@@ -145,6 +143,9 @@ export const report = (events: Stamped[]): string => {
         step = { ...event, status: 'failed', changes: [], ms: 0, commands: [], notes: [] }
         book?.steps.push(step)
         break
+      case 'mutation':
+        step?.changes.push(...(event.changes ?? []))
+        break
       case 'script':
         pending.set(
           event.host,
@@ -160,8 +161,9 @@ export const report = (events: Stamped[]): string => {
         else warn(event)
         break
       case 'step-end':
-        // The hosts of the start decide how the commands are grouped.
-        if (step) Object.assign(step, event, step.commands.length > 0 && { hosts: step.hosts })
+        // The hosts of the start decide how the commands are grouped. A failed step keeps the changes that it has tried.
+        if (step && event.status === 'failed') step.ms = event.ms
+        else if (step) Object.assign(step, event, step.commands.length > 0 && { hosts: step.hosts })
         step = undefined
         pending.clear()
         break
@@ -179,6 +181,7 @@ export const report = (events: Stamped[]): string => {
         break
       case 'error': {
         const place = event.step && [book?.name, book?.title, '›', event.step].filter(Boolean).join(' ')
+        if (event.step) book?.steps.at(-1)?.notes.push(html`<a href="#failed">Why, and what to do</a>`)
         failures.push(html`${place && html`<p class="soft">${place}</p>`}${errorMarkup(event)}`)
       }
     }

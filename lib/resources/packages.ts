@@ -1,8 +1,7 @@
 import { failed } from '../errors/problem.ts'
 import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
-import type { Script } from '../steps/script.ts'
-import { sh } from '../steps/script.ts'
+import { type Script, sh } from '../steps/script.ts'
 import { linesOf } from '../util/text.ts'
 import { whileHeld } from './systemd.ts'
 

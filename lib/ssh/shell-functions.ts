@@ -28,7 +28,7 @@ export const readShellFiles = (root: string, folders: string[]): ShellLibrary['f
 export const definedIn = memoize((text: string): string[] => text.match(/^\w+(?=\(\)|=)/gm) ?? [])
 
 /** The line numbers stay. */
-export const withoutComments = (text: string): string => text.replace(/^ *#.*|(?<=^\w+\(\) [{(]) #.*/gm, '')
+const withoutComments = (text: string): string => text.replace(/^ *#.*|(?<=^\w+\(\) [{(]) #.*/gm, '')
 
 const wordsIn = memoize((text: string) => new Set(withoutComments(text).match(/\w+/g)))
 

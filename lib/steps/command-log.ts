@@ -1,4 +1,4 @@
-import type { Command, Emit } from '../output/events.ts'
+import type { ChangeNote, Command, Emit } from '../output/events.ts'
 import { splitCommands } from '../ssh/commands.ts'
 import type { Connection, Request } from '../ssh/connection.ts'
 import type { Result } from '../ssh/protocol.ts'
@@ -7,6 +7,9 @@ import type { Result } from '../ssh/protocol.ts'
 export const commandLog = (emit: Emit) => {
   let current: { step: string; isPlan: boolean } | undefined
   return {
+    /** What the steps of a dry run would have changed so far. */
+    planned: [] as ChangeNote[],
+
     /** Whether the running step only lists its commands, in a dry run. */
     isPlan: () => current?.isPlan === true,
 

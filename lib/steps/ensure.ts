@@ -49,13 +49,16 @@ const noteOf = ({ name }: Host, { resource, how, diff, content }: Change): Chang
 
 /** @throws Problem exit 5 for an unmanaged file, unless --adopt was given */
 export const findDrift = async (
-  { options, wasPreviewed }: Steps,
+  { options, log }: Steps,
   hosts: Host[],
   resourcesOf: ResourcesOf,
 ): Promise<Drift[]> => {
+  // A dry run writes nothing, so later steps find the same difference again. Only the first step would change it.
+  const isPlanned = (note: ChangeNote) =>
+    log.planned.some(other => JSON.stringify(other) === JSON.stringify(note))
   const all = await onAll(hosts, async host => ({
     host,
-    changes: (await compare(host, await resourcesOf(host))).filter(one => !wasPreviewed(noteOf(host, one))),
+    changes: (await compare(host, await resourcesOf(host))).filter(one => !isPlanned(noteOf(host, one))),
   }))
   const unmanaged = all.flatMap(({ changes }) => changes).find(change => change.unmanaged)?.unmanaged
   if (unmanaged && !options.adopt) throw unmanaged

@@ -34,6 +34,9 @@ type Work<One> = (host: One) => Promise<unknown>
 /** Runs `work` with the right to change hosts. Returns false in a dry run, or if the operator skips the step. */
 export type Apply = (title: string, options: ChangeOptions, work: () => Promise<unknown>) => Promise<boolean>
 
+const stopsDryRun = (error: unknown) =>
+  error instanceof Problem && (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable)
+
 /** Creates the steps of one run. `requireLock` throws if another run holds the lock. */
 export const createSteps = (
   { options, emit, prompts, interrupts }: Terminal,
@@ -43,31 +46,22 @@ export const createSteps = (
 ) => {
   const { dryRun } = options
   const shown = new Set<string>()
-  const previewed = new Set<string>()
   let lastChange = 'the first checks'
   const log = commandLog(emit)
 
   /** In a dry run, a problem may exist only because earlier changes were not made. Then it is a note. */
   const excuse = (error: unknown): boolean => {
-    if (!dryRun || !progress.totals.changed || !(error instanceof Problem)) return false
-    if (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable) return false
+    if (!dryRun || !progress.totals.changed || !(error instanceof Problem) || stopsDryRun(error)) return false
     emit({ event: 'note', message: `this is checked again after the changes above: ${error.message}` })
     return true
   }
 
-  /** A dry run writes nothing, so later steps find the same difference again. Only the first step would change it. */
-  const wasPreviewed = (note: ChangeNote): boolean => previewed.has(JSON.stringify(note))
-
   /** Lists the commands of a step. Its work may need a result that only a real run has. */
   const plan = (title: string, work: () => Promise<unknown>) =>
     log.during(title, true, work).catch(error => {
-      if (error instanceof Problem && [EXIT.interrupted, EXIT.unreachable].some(exit => exit === error.exit))
-        throw error
+      if (stopsDryRun(error)) throw error
       const cause = error instanceof Problem ? `: ${error.message}` : ''
-      emit({
-        event: 'note',
-        message: `its remaining commands depend on the result of earlier changes${cause}`,
-      })
+      emit({ event: 'note', message: `its remaining commands depend on earlier results${cause}` })
     })
 
   /** The hosts can change while the operator thinks, so they are read again afterwards. */
@@ -109,7 +103,7 @@ export const createSteps = (
       if (!(await confirm(required))) return false
       if (dryRun && !temporary) {
         if (hosts.length) await plan(title, work)
-        for (const note of notes) previewed.add(JSON.stringify(note))
+        log.planned.push(...notes)
       } else {
         interrupts.busy(`“${title}”`, timeout)
         await log.during(title, false, work).finally(() => hosts.length && facts.expire())
@@ -141,12 +135,9 @@ export const createSteps = (
     onAll(hosts, async host => {
       if (log.isPlan()) return work(host)
       const resources = notes.filter(note => note.host === host.name && note.what !== 'action')
-      const about = {
-        host: host.name,
-        step: title,
-        what: resources.length ? resources.map(({ what }) => what) : [title],
-      }
-      emit({ event: 'mutation', phase: 'begin', ...about })
+      const what = resources.length ? resources.map(note => note.what) : [title]
+      const about = { host: host.name, step: title, what }
+      emit({ event: 'mutation', phase: 'begin', ...about, changes: resources })
       await work(host).finally(() => emit({ event: 'mutation', phase: 'end', ...about }))
     })
 
@@ -174,9 +165,9 @@ export const createSteps = (
   }
 
   const forRunbooks = {
-    /** Stops the run if a check finds a problem. Warnings and notices are only shown. A check that is `false` does not apply. */
+    /** Stops the run if a check finds a problem. Warnings and notices are only shown. `false` and `[]` do not apply. */
     check: async (title: string, ...checks: Problems[]): Promise<void> => {
-      if (checks.every(one => one === false)) return
+      if (checks.flat().every(one => one === false)) return
       const willBeSetUp = dryRun && progress.totals.changed > 0
       const found = allProblems(checks).then(all =>
         all.filter(({ kind }) => !willBeSetUp || kind !== NOT_SET_UP),
@@ -225,7 +216,7 @@ export const createSteps = (
     /** Shows warnings and notices, each once in a run. */
     report,
   }
-  return { forRunbooks, step, mutate, excuse, options, emit, progress, log, wasPreviewed }
+  return { forRunbooks, step, mutate, excuse, options, emit, progress, log }
 }
 export type Steps = ReturnType<typeof createSteps>
 

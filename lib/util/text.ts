@@ -100,11 +100,9 @@ export const wrap = (text: string, width: number): string[] =>
   text.split('\n').flatMap(line => {
     if (displayWidth(line) <= width) return [line]
     const lines: string[] = []
-    for (const word of line.split(/ +/)) {
-      const last = lines.at(-1)
-      const longer = last ? `${last} ${word}` : word
-      if (last !== undefined && displayWidth(longer) <= width) lines[lines.length - 1] = longer
-      else lines.push(word)
+    for (const [word] of line.matchAll(/ *[^ ]+/g)) {
+      if (lines.length && displayWidth(lines.at(-1) + word) <= width) lines[lines.length - 1] += word
+      else lines.push(word.trimStart())
     }
     return lines
   })

@@ -24,7 +24,8 @@ export const stepTitles = (runbook: URL): string[] => {
     visited.add(found.text)
     return [...found.text.matchAll(TOKEN)].flatMap(([, title, included, called]) => {
       if (title) return title.slice(1, -1).replace(/\$\{[^}]*\}/g, '…')
-      if (called) return titlesIn(called, found.file)
+      // A function such as `planRotation` repeats the steps of an included runbook for a dry run.
+      if (called) return /^plan[A-Z]/.test(called) ? [] : titlesIn(called, found.file)
       const other = new RegExp(`^import ${included} from '[./]+/(.+)\\.ts'`, 'm').exec(
         readFileSync(found.file, 'utf8'),
       )?.[1]

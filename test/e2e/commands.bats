@@ -68,6 +68,10 @@ last_record() { find "$ROOT/test/lab/.runs" -maxdepth 1 -name "*-$1" | sort | ta
   [ "$(commands_in "$EVENTS" | grep -c 'etcdutl snapshot restore')" = 3 ]
 }
 
+@test 'H1: a reboot runs the commands of its plan' {
+  as_planned 18-reboot
+}
+
 @test 'H1: the record of a killed run has the restart that was running' {
   setting 'config: { quota-backend-bytes: 40000000 }'
   begin 04-cluster --yes

@@ -2,8 +2,7 @@ import type { Emit } from '../../../lib/output/events.ts'
 import { progressMeter } from '../../../lib/output/meter.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { dataTimeout } from '../inventory/data-timeout.ts'
-import type { Snapshot } from './snapshot.ts'
-import { chunksOf } from './snapshot.ts'
+import { chunksOf, type Snapshot } from './snapshot.ts'
 /** Sends a snapshot to a member, as `DIRECTORY/SHA256.db`. @throws Problem exit 1 if the copy is incomplete */
 export const uploadSnapshot = async (
   host: Host,

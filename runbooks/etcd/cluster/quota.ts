@@ -1,5 +1,4 @@
-import type { Problems } from '../../../lib/errors/problem.ts'
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Problem, type Problems, refused } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { bytes, names } from '../../../lib/util/text.ts'
 import { quotaLimit } from '../config/etcd-yaml.ts'

@@ -163,7 +163,7 @@ export const settingsOf = (input: SettingsInput) => {
 }
 
 /** etcd's own default for `quota-backend-bytes`. */
-export const DEFAULT_QUOTA = 2 * 1024 ** 3
+const DEFAULT_QUOTA = 2 * 1024 ** 3
 
 /** A value of `quota-backend-bytes` in bytes. etcd reads 0 as the default, and a negative value as no limit. */
 export const quotaLimit = (value: unknown): number =>

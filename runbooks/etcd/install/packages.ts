@@ -56,7 +56,7 @@ export const readPackages = async (host: Host) => {
 }
 
 /** The package's unit would bootstrap a single-member cluster, at installation and at each boot. Write this first. */
-export const blockedPackageUnit = (): Resource[] => [
+const blockedPackageUnit = (): Resource[] => [
   directory(guardDirectory),
   file(guardFile, template('etcd.service.d/etcd-runbooks.conf')),
 ]

@@ -9,7 +9,7 @@ import {
   wantsColor,
 } from '../../../lib/output/screen.ts'
 import { tableLines } from '../../../lib/output/table.ts'
-import { ago, count, duration, plain, truncate, wrap } from '../../../lib/util/text.ts'
+import { ago, count, duration, hangingIndent, plain, wrap } from '../../../lib/util/text.ts'
 import { earliestEnd, newestBackup, type Status, untilEnd } from '../health/status/table.ts'
 
 // The terminal output of a run on several clusters.
@@ -23,23 +23,12 @@ const bySeverity = (rows: ClusterRow[]): ClusterRow[] =>
     return Number(needsAttention(a)) - Number(needsAttention(b))
   })
 
-/** Characters in the last column. */
-const LONGEST = 60
-
-const cellsOf = ({
-  cluster,
-  versions,
-  health,
-  certificateDays,
-  backupAgeSeconds,
-  news,
-}: ClusterRow): string[] => {
-  const [first = '', ...others] = news
-  const more = others.length ? `; ${others.length} more` : ''
-  const ends = certificateDays !== undefined && untilEnd(certificateDays)
-  const saved = backupAgeSeconds !== undefined && ago(backupAgeSeconds)
-  const summary = truncate(plain(first).split('\n')[0]!, LONGEST - more.length) + more
-  return [cluster, versions.join(', '), health, ends, saved, summary].map(cell => cell || '–')
+const cellsOf = (row: ClusterRow): string[] => {
+  const ends = row.certificateDays !== undefined && untilEnd(row.certificateDays)
+  const saved = row.backupAgeSeconds !== undefined && ago(row.backupAgeSeconds)
+  const [first = '', ...others] = row.news
+  const news = plain(first).split('\n')[0] + (others.length ? `; ${others.length} more` : '')
+  return [row.cluster, row.versions.join(', '), row.health, ends, saved, news].map(cell => cell || '–')
 }
 
 /** The table of all clusters, and the number of clusters that need attention. */
@@ -54,8 +43,14 @@ export const clusterLines = (layout: Layout, { clusters, exit, ms }: Of<'cluster
   const last = `${count(clusters.length, 'cluster')} in ${duration(ms)}: ${summary.join(', ')}.${exit ? ` (exit ${exit})` : ''}`
   const columns = ['cluster', 'version', 'health', 'certificate', 'backup', 'news']
   const rows = bySeverity(clusters).map(cellsOf)
+  const table = tableLines(layout, { columns, rows, optional: ['news'] })
+  // News that does not fit into its row stands below the table.
+  const news = table[0]?.includes('NEWS') ? [] : rows.filter(row => row.at(-1) !== '–')
+  const below = news.flatMap(row =>
+    hangingIndent(`  ${row[0]}: `, wrap(row.at(-1)!, width - row[0]!.length - 4)),
+  )
   return [
-    ...(rows.length ? ['', ...tableLines(layout, { columns, rows })] : []),
+    ...[rows.length ? table : [], below].flatMap(lines => (lines.length ? ['', ...lines] : [])),
     '',
     ...wrap(last, width).map(line => (urgent ? paint.red.bold(line) : paint.green(line))),
   ]

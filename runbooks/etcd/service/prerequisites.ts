@@ -1,8 +1,7 @@
 import { NOT_SET_UP, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
-import type { Member } from '../cluster/state.ts'
-import { tlsPhaseFor } from '../cluster/state.ts'
+import { type Member, tlsPhaseFor } from '../cluster/state.ts'
 import { ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 

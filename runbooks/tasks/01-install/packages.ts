@@ -1,17 +1,16 @@
 import { failed, notice, refused } from '../../../lib/errors/problem.ts'
 import { APT_UPDATE, packageManager } from '../../../lib/resources/packages.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
-import type { Host } from '../../../lib/steps/host.ts'
-import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { otherEtcdData, otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
-import type { Member } from '../../etcd/cluster/state.ts'
-import { inspectMembers } from '../../etcd/cluster/state.ts'
+import { inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { packagedEtcd, readPackages } from '../../etcd/install/packages.ts'
 import { program, unitFile } from '../../etcd/inventory/paths.ts'
 import { releaseOf } from '../../etcd/inventory/releases.ts'
+
 // install.from: package. etcd/install/packages.ts has the commands of apt-get and dnf.
 
 export async function installPackages({ cluster, members, check, change, ensure, report }: Run) {

@@ -15,6 +15,7 @@ import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/rec
 import { unguardedMetricsPort } from '../../etcd/network/firewall/firewall.ts'
 import { wrongDnsRecords } from '../../etcd/service/dns-srv.ts'
 import { missingCertificates, notReady } from '../../etcd/service/prerequisites.ts'
+
 /** All checks come before the first write, because a reboot starts etcd with whatever is on the disk. */
 export async function checkMembers(run: Run<'new-cluster'>) {
   const { cluster, options, check } = run

@@ -1,8 +1,8 @@
-import type { Host } from '../../../lib/steps/host.ts'
-import { onAll } from '../../../lib/steps/host.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { day, daysLeft, inspectCertificate, sanValue } from '../../etcd/pki/certificate.ts'
 import { installedCertificates } from '../../etcd/pki/host-certificates.ts'
+
 export async function showCertificates({ hosts, table }: Run) {
   const rowsOf = async (host: Host) =>
     Object.entries(await installedCertificates(host)).flatMap(([use, pem = '']) => {

@@ -1,8 +1,6 @@
 import { notice } from '../../../lib/errors/problem.ts'
-import type { Resource } from '../../../lib/steps/ensure.ts'
-import { compare } from '../../../lib/steps/ensure.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
-import { hostsWhere } from '../../../lib/steps/host.ts'
+import { compare, type Resource } from '../../../lib/steps/ensure.ts'
+import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Service } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { hostsOf } from '../../../lib/steps/spec.ts'
@@ -17,6 +15,7 @@ import { hasCertificates } from '../../etcd/pki/host-certificates.ts'
 import { hasOldCa, loadedCas, mayRunWithOldCas, trustedCas, wantedCas } from '../../etcd/pki/trusted-cas.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
 import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
+
 // Changes which CAs the hosts trust. etcd must restart for that, and HAProxy must reload.
 
 export async function addCasToMembers(run: Run, members: Host[]) {

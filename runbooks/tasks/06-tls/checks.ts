@@ -1,15 +1,14 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import type { Problems } from '../../../lib/errors/problem.ts'
-import { firstFailure, NOT_SET_UP, refused } from '../../../lib/errors/problem.ts'
+import { firstFailure, NOT_SET_UP, type Problems, refused } from '../../../lib/errors/problem.ts'
 import { sourceTowards } from '../../../lib/resources/network.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
-import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
-import { isEstablished, serving } from '../../etcd/cluster/state.ts'
+import { type ClusterState, isEstablished, type Member, serving } from '../../etcd/cluster/state.ts'
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import { isProvided } from '../../etcd/pki/ca.ts'
 import { inspectCertificate, sanValue } from '../../etcd/pki/certificate.ts'
+
 export function notReadyForTls(state: ClusterState): Problems {
   const { members, etcd } = state
   if (reachable(members).every(member => member.tlsPhase === 'tls')) return

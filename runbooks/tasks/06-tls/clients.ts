@@ -3,6 +3,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import { folderNames, updateFolders } from '../../etcd/clients/hand-out.ts'
+
 /** Clients need their certificates while the members still serve http. 13-client-access works only afterwards. */
 export async function handOutFirstFolders(run: Run) {
   const folders = clientFolders(run.cluster)

@@ -1,21 +1,19 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import type { Problems } from '../../../lib/errors/problem.ts'
-import { failed, NO_CHANGE, NOT_SET_UP, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { failed, NO_CHANGE, NOT_SET_UP, type Problems, refused, stopIf } from '../../../lib/errors/problem.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
-import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed, names } from '../../../lib/util/text.ts'
-import type { ClusterState } from '../../etcd/cluster/state.ts'
-import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { bracket, url } from '../../etcd/inventory/formats.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import { configuredPort } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
 import { configuredVirtualIp, notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+
 /** Another port or virtual IP cuts off the clients of the old endpoint. */
 export async function askBeforeMoving({ cluster: { haproxy, virtualAddress }, agree }: Run, hosts: Host[]) {
   const endpoints = await onAll(hosts, async host => {

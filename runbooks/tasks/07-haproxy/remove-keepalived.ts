@@ -1,5 +1,4 @@
-import type { Host } from '../../../lib/steps/host.ts'
-import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import {
@@ -9,6 +8,7 @@ import {
   keepalivedUnit,
 } from '../../etcd/inventory/paths.ts'
 import { configuredVirtualIp } from '../../etcd/network/virtual-ip.ts'
+
 /** An unmanaged keepalived stays. keepalived.conf is removed last, so a killed run resumes. */
 export async function removeKeepalived({ agree, change }: Run, hosts: Host[]) {
   const managed = await hostsWhere(hosts, configuredVirtualIp)

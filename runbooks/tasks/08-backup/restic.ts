@@ -1,8 +1,7 @@
 import { zx } from '../../../lib/errors/advice.ts'
 import { warning } from '../../../lib/errors/problem.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
-import type { Host } from '../../../lib/steps/host.ts'
-import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
 import { createRepository, repositoryExists } from '../../etcd/backup/restic/repository.ts'
@@ -11,6 +10,7 @@ import { backupTimeout, runService } from '../../etcd/backup/service.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { copyService } from '../../etcd/inventory/paths.ts'
 import type { Elsewhere } from '../../etcd/inventory/schema/elsewhere.ts'
+
 // backup.elsewhere. It installs templates/etcd-backup-copy.sh and its service.
 
 /** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */

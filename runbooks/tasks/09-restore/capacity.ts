@@ -6,8 +6,7 @@ import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { databaseFileSize, inventoryQuota, overQuota, quotaIn, quotaValue } from '../../etcd/cluster/quota.ts'
 import { inspectMember, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
-import type { RestoreRun } from './options.ts'
-import { includedMembers } from './options.ts'
+import { includedMembers, type RestoreRun } from './options.ts'
 import { staging } from './staging.ts'
 
 /** A snapshot of `size` bytes. If it does not exist yet, each of the `survivors` will save its own. */

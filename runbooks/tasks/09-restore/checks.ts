@@ -13,8 +13,7 @@ import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeo
 import { markerOf, type NewCluster } from '../../etcd/service/marker.ts'
 import { missingCertificates, missingPrerequisite } from '../../etcd/service/prerequisites.ts'
 import { neededBump } from './new-cluster.ts'
-import type { RestoreRun } from './options.ts'
-import { includedMembers, restoreCommand, wantsLatest } from './options.ts'
+import { includedMembers, type RestoreRun, restoreCommand, wantsLatest } from './options.ts'
 import { membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
 
 /** A restore needs every reachable member, everything that etcd needs to start, and data that can be renamed. */

@@ -2,8 +2,7 @@ import { notice } from '../../../lib/errors/problem.ts'
 import { count, duration } from '../../../lib/util/text.ts'
 import type { Source } from '../../etcd/backup/catalog.ts'
 import { countKeys, removeScratchEtcd, startScratchEtcd } from '../../etcd/service/scratch-etcd.ts'
-import type { RestoreRun } from './options.ts'
-import { includedMembers } from './options.ts'
+import { includedMembers, type RestoreRun } from './options.ts'
 
 /** --rehearse: restores the snapshot as a scratch etcd, and estimates the time of a real restore. */
 export async function rehearseRestore(run: RestoreRun, snapshot: Source) {

@@ -7,8 +7,7 @@ import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { compareVersions, minor, minorNumber, newestOf, supports } from '../../etcd/inventory/releases.ts'
 import { dataVersion } from './data-version.ts'
-import type { RestoreRun } from './options.ts'
-import { includedMembers, restoreCommand } from './options.ts'
+import { includedMembers, type RestoreRun, restoreCommand } from './options.ts'
 
 /** The oldest version that a member's unit starts. */
 export const oldestVersionOn = async (members: Host[]): Promise<string> =>

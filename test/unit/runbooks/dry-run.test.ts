@@ -73,15 +73,26 @@ const CASES: [Runbook, string[], () => Promise<Site>, RegExp][] = [
     /tar -xzf.*systemctl restart/s,
   ],
   [rotate, [], serving, /write a certificate and its key/],
+  [
+    rotate,
+    ['--ca', 'peer'],
+    serving,
+    /^(?!.*client-ca).*peer-ca.crt.*restart etcd.*ssl\/peer \(.*peer-ca.crt.*restart etcd/s,
+  ],
   [access, [], site, /user add team-a/],
   [maintenance, ['--compare'], after(({ w }) => w.fill()), /compact 7.*defrag.*alarm disarm.*hashkv/s],
   [withoutPreflight(monitoring), [], serving, /etcd-backup.timer/],
-  [reboot, [], serving, /etcd3: systemctl reboot.*move-leader.*etcd1: systemctl reboot/s],
+  [
+    reboot,
+    [],
+    serving,
+    /etcd3: systemctl reboot.*move-leader.*etcd1: systemctl reboot.*etcd1: remove \S+reboot/s,
+  ],
   [
     remove,
     [],
     after(({ w, demo }) => w.write('etcd1', backupScript(demo), HEADER)),
-    /start etcd-backup.*stop etcd.service.*\.removed-<time>/s,
+    /^(?!.*disable --now etcd.service).*start etcd-backup.*stop etcd.service.*\.removed-<time>/s,
   ],
 ]
 for (const [runbook, words, prepare, commands] of CASES)

@@ -1,5 +1,4 @@
-import type { Problems } from '../../../../lib/errors/problem.ts'
-import { refused, zx } from '../../../../lib/errors/problem.ts'
+import { type Problems, refused, zx } from '../../../../lib/errors/problem.ts'
 import { file, noFile, whole } from '../../../../lib/resources/files.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'

@@ -46,9 +46,17 @@ test('a cluster whose status could not be read needs attention', () => {
   assert.equal(lines([row('a', { health: undefined })]).at(-1), '1 cluster in 12 s: 1 needs you.')
 })
 
-test('long news stay readable in 80 columns', () => {
-  const shown = lines([row('a', { exit: 1, news: ['word '.repeat(40), 'another'] })], 1, 80)
-  assert.ok(shown.every(line => line.length <= 80) && shown.length <= 8, shown.join('\n'))
+test('in 80 columns each cluster keeps its row, and long news stand below the table in full', () => {
+  const news = ['etcd2 does not answer, because its unit has failed five times in the last ten seconds', 'b']
+  const clusters = [row('production-eu', { exit: 1, versions: ['3.5.30', '3.6.17'], news }), row('test')]
+  assert.deepEqual(lines(clusters, 1, 80).slice(1, -2), [
+    '  CLUSTER        VERSION         HEALTH   CERTIFICATE  BACKUP',
+    '  test           3.6.17          healthy  364 days     2 h ago',
+    '  production-eu  3.5.30, 3.6.17  healthy  364 days     2 h ago',
+    '',
+    '  production-eu: etcd2 does not answer, because its unit has failed five times',
+    '                 in the last ten seconds; 1 more',
+  ])
 })
 
 const member: MemberRow = {

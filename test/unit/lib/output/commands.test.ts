@@ -67,3 +67,23 @@ test('a warning fits the window', () => {
   )
   assert.equal(Math.max(...lines.map(line => line.length)), 79)
 })
+
+test('unchanged steps are silent, except tests and the checks after a change', () => {
+  const step = (title: string, hosts: string[], status: 'ok' | 'changed', ...inside: Event[]): Event[] => {
+    const about = { runbook: '04', n: 1, title, hosts }
+    return [
+      { event: 'step-start', ...about },
+      ...inside,
+      { event: 'step-end', ...about, status, changes: [], ms: 0 },
+    ]
+  }
+  const lines = linesAt80(
+    { event: 'runbook', number: '', title: 'Cluster' },
+    ...step('Precondition', [], 'ok'),
+    ...step('Change', ['a'], 'changed'),
+    ...step('Unchanged', ['a'], 'ok'),
+    ...step('Test', ['a'], 'ok', { event: 'mutation', phase: 'begin', host: 'a', step: 'Test', what: [] }),
+    ...step('Check', [], 'ok'),
+  )
+  assert.deepEqual(lines.join().match(/[●✓] \w+/g), ['● Change', '✓ Test', '✓ Check'])
+})

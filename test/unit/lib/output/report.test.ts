@@ -77,3 +77,45 @@ test('a report keeps the lines of warnings and notes, so that a command stands o
   assert.match(page, /<div class="warning">Slow\nbecause: b</)
   assert.match(page, /\.note, \.warning \{ white-space: pre-wrap/)
 })
+
+const turn = { host: 'etcd2', step: 'Restart etcd2' }
+const changes = [{ host: 'etcd2', what: 'file etcd.yaml', how: 'update', diff: '+quota: 8' }]
+/** A rolling change whose first command has ended. */
+const restarting: Event[] = [
+  { event: 'runbook', number: '04', title: 'Cluster' },
+  {
+    event: 'step-start',
+    runbook: stepEnd.runbook,
+    n: stepEnd.n,
+    title: stepEnd.title,
+    hosts: ['etcd1', 'etcd2'],
+  },
+  { event: 'mutation', phase: 'begin', ...turn, what: ['file etcd.yaml'], changes },
+  {
+    event: 'script',
+    ...turn,
+    commands: [{ command: 'systemctl restart etcd' }, { command: 'etcdctl member list' }],
+  },
+  { event: 'command', ...turn, command: 'systemctl restart etcd', exit: 0 },
+]
+const textOf = (...events: Event[]) => report(stamped(events)).replace(/<style>.*<\/style>|<[^>]*>/gs, ' ')
+
+test('a report opens with an overview that names the restarts, and links to their files and commands', () => {
+  const events: Event[] = [...restarting, { ...stepEnd, status: 'changed', changes }]
+  assert.match(
+    textOf(...events),
+    /What changed.*One at a time: Restart etcd2.*Cluster.*\+quota: 8.*\$ systemctl restart etcd/s,
+  )
+  assert.match(report(stamped(events)), /<a href="#([\w-]+)">.*<div id="\1">/s)
+})
+
+test('a failed step shows the diff that it has tried, and the command that failed', () => {
+  const failed: Event = { event: 'command', ...turn, command: 'etcdctl member list', exit: 1 }
+  const text = textOf(...restarting, failed, { ...stepEnd, status: 'failed', changes: [] })
+  assert.match(text, /\+quota: 8.*etcdctl member list +# exit 1/s)
+})
+
+test('a run that was stopped immediately shows what the host may still run, and links to no error', () => {
+  assert.match(textOf(...restarting), /\+quota: 8.*restart etcd +\$ etcdctl member list +# result unknown/s)
+  assert.doesNotMatch(report(stamped(restarting)), /href="#failed"/)
+})

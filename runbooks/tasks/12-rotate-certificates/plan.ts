@@ -1,0 +1,45 @@
+import { file } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import haproxy, { haproxyService } from '../../07-haproxy.ts'
+import type { CaKind } from '../../etcd/pki/ca.ts'
+import { hostCertificates } from '../../etcd/pki/host-certificates.ts'
+import { caFilesOn } from '../../etcd/pki/trusted-cas.ts'
+import { etcdService } from '../../etcd/service/restart.ts'
+
+// A dry run creates and removes no CA, so 05-pki would find nothing to do. These steps list what it does in the real run.
+
+/** The steps after the new CAs were `created`. The old CAs of the kinds in `removed` go in the same run. */
+export async function planRotation(run: Run, created: CaKind[], removed: CaKind[]) {
+  const { hosts, members, loadBalancers, ensure, rolling, include } = run
+  const withNewCas = caFiles(created, 'add the new CA')
+  await rolling('Install the CAs on the members', members, withNewCas, etcdService(run))
+  await rolling('Install the client CA on the load balancers', loadBalancers, withNewCas, haproxyService)
+  await ensure('Install certificates from the new CAs', hosts, async host =>
+    (await hostCertificates(host, new Date())).map(certificate => async () => {
+      const change = await certificate(host)
+      return created.includes(change?.resource.endsWith('/peer') ? 'peer' : 'client') ? change : undefined
+    }),
+  )
+  await include(haproxy)
+  await planRemoval(run, removed)
+}
+
+/** The steps that remove the old CAs from the hosts. */
+export async function planRemoval(run: Run, removed: CaKind[]) {
+  const withoutOldCas = caFiles(removed, 'remove the old CA')
+  await run.ensure('Remove the old CA from the load balancers', run.loadBalancers, withoutOldCas)
+  await run.rolling('Remove the old CAs from the members', run.members, withoutOldCas, etcdService(run))
+}
+
+function caFiles(kinds: CaKind[], how: string) {
+  const rewritten =
+    (path: string): Resource =>
+    async host => {
+      const { resource, script } = (await file(path, how, { secret: true })(host))!
+      return { resource, how, script, restarts: true }
+    }
+  return (host: Host) =>
+    caFilesOn(host).flatMap(([kind, path]) => (kinds.includes(kind) ? rewritten(path) : []))
+}
