@@ -2,6 +2,7 @@ import { etcdUnit } from './02-unit.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
+  checkPkiForFolders,
   clearFailedStart,
   dataTimeout,
   directory,
@@ -77,6 +78,8 @@ export default runbook(
     await checkMembers(run)
     if (await isNew(cluster)) await prepareHosts(run)
     await checkSettings(run)
+    // Starting a stopped member is always allowed.
+    if (!(await membersToStart(run)).length) await checkPkiForFolders(run)
 
     if (cluster.etcd.discoveryTls)
       await ensure('Install the certificates for the discovery service', members, discoveryCertificates)

@@ -1,7 +1,8 @@
 import { relative } from 'node:path'
 import { etcdUser } from './02-unit.ts'
-import { copyPki, restoreMissingPki } from './etcd/backup/restic/pki.ts'
+import { copyPki } from './etcd/backup/restic/pki.ts'
 import {
+  checkPki,
   type Host,
   handOutFolders,
   hostsWhere,
@@ -21,6 +22,7 @@ import { hasOldCa, mayRunWithOldCas } from './etcd/pki/trusted-cas.ts'
 import { trustProblems, unknownAdminUser, unlockKeys } from './tasks/05-pki/checks.ts'
 import { showCertificates } from './tasks/05-pki/table.ts'
 import { addCasToMembers, addCaToLoadBalancers, removeOldCas } from './tasks/05-pki/trust.ts'
+import { isUpdate, updatePki } from './tasks/05-pki/update.ts'
 
 // Creates two CAs in pki/<cluster>, and installs certificates from them. The keys are generated here, and stored only on
 // their host. etcd loads a new certificate at the next handshake, but reads its CAs only at startup.
@@ -38,6 +40,11 @@ export default runbook(
     title: 'Certificates',
     summary: 'Create CAs; issue and renew certificates',
     takes: ['allow-downtime', 'pki-passphrase-fd'],
+    options: {
+      fetch: 'only replace an old pki/ with its newest copy in restic',
+      'accept-record': 'only accept what an old pki/ lacks, if no newer copy exists',
+    },
+    needs: run => (isUpdate(run) ? [] : run.hosts),
     examples: [
       'zx runbooks/05-pki.ts --dry-run  # show what would change',
       'zx runbooks/05-pki.ts            # issue missing and expiring certificates',
@@ -49,7 +56,8 @@ export default runbook(
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
-    await restoreMissingPki(run)
+    if (isUpdate(run)) return updatePki(run)
+    await checkPki(run)
     await check('Check which CAs the hosts trust', trustProblems(run))
     if (isProvided(cluster, 'client'))
       await check('Check that the admin certificate names an etcd user', unknownAdminUser(cluster))

@@ -3,6 +3,7 @@ import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { TLS_PHASES, type TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
   type Cluster,
+  checkPkiForFolders,
   etcdService,
   file,
   type Host,
@@ -49,6 +50,7 @@ export default runbook(
   async run => {
     const { cluster, members, loadBalancers, check, ensure, rolling } = run
 
+    await checkPkiForFolders(run)
     const state = await inspect(cluster)
     await check('Check that the members are ready for TLS', notReadyForTls(state))
     await check('Check that the database fits the quota', quotaTooSmall(state))

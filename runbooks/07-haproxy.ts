@@ -1,4 +1,6 @@
 import {
+  checkPki,
+  checkPkiForFolders,
   file,
   type Host,
   handOutFolders,
@@ -31,6 +33,7 @@ import {
   testLoadBalancers,
 } from './tasks/07-haproxy/checks.ts'
 import { removeKeepalived } from './tasks/07-haproxy/remove-keepalived.ts'
+import { formerLoadBalancers, revokeLoadBalancers } from './tasks/07-haproxy/revoke.ts'
 
 // Gives clients one address that stays the same when members change. HAProxy passes TLS through to the healthy members.
 // With virtualAddress, keepalived keeps that virtual IP on one healthy load balancer.
@@ -52,8 +55,10 @@ export default runbook(
   async run => {
     const { cluster, check, ensure, rolling, report } = run
     const hosts = reachable(run.loadBalancers)
+    await ((await formerLoadBalancers(run)).length ? checkPki(run) : checkPkiForFolders(run))
     if (!cluster.loadBalancers.length) {
       await report(notice('the inventory has no loadBalancers, so clients connect to the members'))
+      await revokeLoadBalancers(run)
       return handOutFolders(run)
     }
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
@@ -76,6 +81,7 @@ export default runbook(
     else await removeKeepalived(run, hosts)
 
     await testLoadBalancers(run, hosts)
+    await revokeLoadBalancers(run)
     await handOutFolders(run)
   },
 )

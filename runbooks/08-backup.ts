@@ -1,12 +1,13 @@
 import { dirname } from 'node:path'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
-import { copyPki } from './etcd/backup/restic/pki.ts'
+import { copyPki, isPkiCopyOutdated } from './etcd/backup/restic/pki.ts'
 import { credentialFiles, noCopyService } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
 import { backupProgramValues, backupServiceValues, backupTimerValues } from './etcd/backup/service.ts'
 import { backupRoom } from './etcd/backup/space.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import {
+  checkPki,
   directory,
   file,
   hostsWhere,
@@ -46,6 +47,8 @@ export default runbook(
   async run => {
     const { cluster, members, options, ensure } = run
 
+    // An old pki/ must not prevent a backup in an emergency. Its copy is refused at the end.
+    if (isPkiCopyOutdated(cluster) && !options.own.has('now')) await checkPki(run)
     await checkBackups(run)
 
     await ensure('Install the backup program', members, async member => [

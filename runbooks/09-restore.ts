@@ -9,6 +9,7 @@ import { CHOOSE_BACKUP } from './etcd/backup/catalog.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { staleTokens } from './etcd/clients/patroni.ts'
+import { missingAuth } from './etcd/clients/users.ts'
 import { inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand } from './etcd/cluster/unfinished-restore.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
@@ -217,7 +218,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
       ${enableMember(member)}`,
     QUICK,
   )
-  if (!run.options.dryRun) await run.report(staleTokens(members[0]!))
+  if (!run.options.dryRun) await run.report(staleTokens(members[0]!), missingAuth(run.cluster))
 }
 
 async function stopOldCluster(

@@ -13,7 +13,7 @@ import backup from './08-backup.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
 import { noRoomForBackup } from './etcd/backup/space.ts'
-import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { checkPkiForFolders, handOutFolders } from './etcd/clients/hand-out.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
@@ -61,6 +61,7 @@ export default runbook(
   async run => {
     const { cluster, members, options, check, ensure, include, report } = run
 
+    await checkPkiForFolders(run)
     const state = await inspect(cluster)
     await checkMembers(run, state)
     await check('Check that the settings fit the new version', state.members.map(incompatibleSetting))

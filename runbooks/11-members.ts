@@ -3,7 +3,6 @@ import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { type Host, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
-import { listed } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
@@ -13,6 +12,7 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
+import { checkPki, copyPki } from './etcd/backup/restic/pki.ts'
 import { strandedClients } from './etcd/clients/endpoints.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
@@ -49,13 +49,14 @@ import {
 import {
   cannotRemove,
   canStopBeforeRemoval,
+  connectToLeaving,
   isRemoved,
   leavingHosts,
   nameOrId,
   noQuorumAfterRemoval,
   votes,
 } from './tasks/11-members/leaving.ts'
-import { showPlan } from './tasks/11-members/plan.ts'
+import { showPlan, showRetirement } from './tasks/11-members/plan.ts'
 import { isEnabled, keptData, retireHosts, revokeCertificates } from './tasks/11-members/retire.ts'
 
 /** Seconds to stop etcd. */
@@ -79,8 +80,9 @@ export default runbook(
     next: zx('status'),
   },
   async run => {
-    const { cluster, options, check, connect, include } = run
+    const { cluster, options, check, include } = run
 
+    await checkPki(run)
     let state = await inspect(cluster)
     await check(
       'Check the name and version of the cluster',
@@ -90,9 +92,13 @@ export default runbook(
     await check('Check that empty members have a cluster to join', nothingToJoin(state))
     await checkCapacity(run)
 
-    const leaving = await Promise.all((await leavingHosts(state)).map(connect))
+    const confirmed = unlistedMembers(state).map(({ id }) => id)
+    const outside = await leavingHosts(state)
+    await showPlan(run, outside)
+    const leaving = await connectToLeaving(run, outside)
+    state = await inspect(cluster)
     const stillMembers = leaving.filter(host => !isRemoved(state, host))
-    await showPlan(run, leaving)
+    await showRetirement(run, leaving)
     await checkClients(run, leaving)
 
     // Prepare the new machines.
@@ -101,12 +107,13 @@ export default runbook(
     await include(unit)
     await include(datadir, { membersWillJoin: true })
     await include(pki)
-    if (stillMembers.length) await recordSerials(run, stillMembers)
+    if (stillMembers.length) await recordSerials(run, { leaving: stillMembers })
 
     // A member that does not vote blocks every join, so it leaves first. A member that votes helps quorum, so it leaves last.
     state = await inspect(cluster)
-    const notVoting = unlistedMembers(state).filter(entry => !votes(state, entry))
-    const voting = unlistedMembers(state).filter(entry => votes(state, entry))
+    const entries = unlistedMembers(state).filter(({ id }) => confirmed.includes(id))
+    const notVoting = entries.filter(entry => !votes(state, entry))
+    const voting = entries.filter(entry => votes(state, entry))
     await removeMembers(run, notVoting, leaving)
     await addMembers(run)
     await removeMembers(run, voting, leaving)
@@ -123,6 +130,7 @@ export default runbook(
     await include(haproxy)
     await include(backup)
     await handOutFolders(run)
+    await copyPki(run)
   },
 )
 
@@ -264,9 +272,6 @@ async function finishJoin({ cluster, change }: Run, host: Host) {
 
 async function removeMembers(run: Run<'clients-updated'>, entries: ListedMember[], leaving: Host[]) {
   if (!entries.length) return
-  await run.agreeByName(
-    `${listed(entries.map(nameOrId))} will leave the cluster. The data is renamed, not deleted.`,
-  )
   await checkClients(run, leaving)
   for (const entry of entries) await removeMember(run, entry, leaving)
 }

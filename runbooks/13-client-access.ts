@@ -1,34 +1,37 @@
 import { join, relative } from 'node:path'
-import { firstFailure, NO_CHANGE, notice, paste, refused, warning, zx } from '../lib/errors/problem.ts'
+import {
+  failed,
+  firstFailure,
+  NO_CHANGE,
+  notice,
+  paste,
+  refused,
+  warning,
+  zx,
+} from '../lib/errors/problem.ts'
 import { textOf } from '../lib/resources/local-files.ts'
 import { compare } from '../lib/steps/ensure.ts'
 import { type Host, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck } from '../lib/steps/wait.ts'
 import { listed, names } from '../lib/util/text.ts'
-import { copyPki } from './etcd/backup/restic/pki.ts'
+import { checkPki, copyPki } from './etcd/backup/restic/pki.ts'
 import {
   type ClientFolder,
+  certificatesOf,
   clientFolders,
   clientNames,
   describeAccess,
   moveToRevoked,
   removedClients,
-  revokedClients,
-  serialsOfClients,
   usesGateway,
 } from './etcd/clients/access.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { ensureClientFolder, prepareClients } from './etcd/clients/folder.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
-import { isPasswordRejected, passwordWouldBeLogged, resetPassword } from './etcd/clients/passwords.ts'
+import { isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
-import {
-  adminUsers,
-  certificatesWithoutUser,
-  isAuthEnabled,
-  readUsersAndRoles,
-} from './etcd/clients/users.ts'
+import { certificatesWithoutUser, isAuthEnabled, readUsersAndRoles, wantsAuth } from './etcd/clients/users.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
 import { etcdctlOn } from './etcd/install/etcdctl-wrapper.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
@@ -36,8 +39,10 @@ import { revokedFile } from './etcd/inventory/paths.ts'
 import { compareVersions } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { day, inspectCertificate } from './etcd/pki/certificate.ts'
-import { REVOKED, revokedButInUse, revokedLocally, revokeSerials } from './etcd/pki/revocation.ts'
-import { casNotLoaded, trustsAnotherCa } from './etcd/pki/trusted-cas.ts'
+import { asRetired, REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
+import { revokedButInUse, revokeSerials } from './etcd/pki/revocation.ts'
+import { recordSerials } from './etcd/pki/serial-record.ts'
+import { casNotLoaded } from './etcd/pki/trusted-cas.ts'
 import { etcdService } from './etcd/service/restart.ts'
 import {
   describeClients,
@@ -45,7 +50,7 @@ import {
   remainingSteps,
   wouldBeLockedOut,
 } from './tasks/13-client-access/lockout.ts'
-import { allUsers } from './tasks/13-client-access/user-resources.ts'
+import { allUsers, recreateUsers, unmanagedUsers } from './tasks/13-client-access/user-resources.ts'
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
@@ -67,6 +72,7 @@ export default runbook(
   async run => {
     const { cluster, hosts, members, check, agree, changeLocally, ensure, rolling } = run
 
+    await checkPki(run)
     const state = await inspect(cluster)
     await check(
       'Check that members verify client certificates',
@@ -88,17 +94,22 @@ export default runbook(
     }
     // A dry run has not moved the folders.
     const pending = run.options.dryRun ? removed : []
-    const crl = () => revokeSerials([...revokedLocally(cluster), ...serialsOfClients(cluster, pending)])
+    const planned = certificatesOf(cluster, pending).map(asRetired)
+    const crl = () => revokeSerials([...revokedLocally(cluster), ...planned.map(({ serial }) => serial)])
     await rolling('Update the certificate revocation list', members, crl, etcdService(run))
 
     // Users and roles are replicated, so one member is enough.
     const [member] = serving(await inspect(cluster))
-    const notLoaded = hosts.map(host => casNotLoaded(host, zx('all')))
     await check(
       'Check that the hosts trust the client CA',
-      firstFailure(trustsAnotherCa(reachable(hosts)), notLoaded),
+      firstFailure(hosts.map(host => casNotLoaded(host, zx('all')))),
     )
     for (const folder of clientFolders(cluster)) await ensureClientFolder(run, folder)
+    const unwritten = clientFolders(cluster).filter(
+      ({ certificate }) => run.options.dryRun && !textOf(certificate),
+    )
+    const toIssue = unwritten.map(({ user }) => ({ kind: 'client', name: user, serial: '00' }) as const)
+    await recordSerials(run, { planned: [...planned, ...toIssue] })
     if (!member)
       throw refused(`No member of ${cluster.name} serves requests, so users and roles cannot be updated`, {
         state: 'revoked certificates stay revoked, and no permission was changed',
@@ -114,7 +125,7 @@ export default runbook(
     await ensure('Update users and roles', [member], host => allUsers(host, pending))
 
     const isSwitching = await shouldEnableAuth(member)
-    if (isSwitching) await enableAuth(run, member, withPassword)
+    if (isSwitching) await enableAuth(run, member)
 
     await showClients(run, member)
     await showUnmanagedAccess(run, member)
@@ -131,7 +142,7 @@ export default runbook(
   },
 )
 
-async function enableAuth(run: Run<'clients-updated'>, member: Host, withPassword: ClientFolder[]) {
+async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   const { cluster, options, check, agree, change, report } = run
   const lockout = () => wouldBeLockedOut(member, options.own.has('clients-updated'))
   const [clients, connected] = await Promise.all([detectClients(member), connectedClients(cluster)])
@@ -145,27 +156,34 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host, withPasswor
     connected.length > 0 && notice(`Connected now: clients on ${listed(connected)}`),
     later.length > 0 && notice(`After the switch, restart ${describeClients(later)} with a password`),
   )
+  const unmanaged = await unmanagedUsers(member)
   await agree(
-    `Only ${listed([...clientNames(cluster), 'the admin'])} keep access. Certificates that were issued elsewhere under other names stop working. ` +
+    `Only ${listed([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${name}`)])} keep access. ` +
+      'Certificates that were issued elsewhere under other names stop working, and so do passwords of managed users that were set by hand. ' +
       'Clients of the HTTP gateway, such as curl, need a password. Switch authentication on?',
   )
   await change('Switch authentication on', [member], async () => {
     // A question may have been open for hours, and --confirm can skip the users.
     await recheck(cluster, () => [missingUsers(member), lockout()])
-    // etcd cannot verify a password while authentication is off, so each password is set again.
     await member.change`
-      ${withPassword.map(resetPassword)}
+      ${await recreateUsers(member)}
       etcdctl auth enable`
+    await recheck(cluster, async () => !(await isAuthEnabled(member)) && authUnknown(member))
+  })
+}
+
+function authUnknown({ name }: Host) {
+  return failed(`${name} does not confirm that authentication is on`, {
+    state: 'the users exist, but every certificate may still have full access',
+    next: ['find the cause, then run the same command again:', zx('status')],
   })
 }
 
 async function shouldEnableAuth(member: Host): Promise<boolean> {
-  return (
-    member.cluster.authentication &&
-    clientNames(member.cluster).length > 0 &&
-    !(await isAuthEnabled(member)) &&
-    !(await certificatesWithoutUser(member)).length
-  )
+  if (!wantsAuth(member.cluster)) return false
+  const isEnabled = await isAuthEnabled(member)
+  if (isEnabled === undefined) throw authUnknown(member)
+  return !isEnabled && !(await certificatesWithoutUser(member)).length
 }
 
 async function hasAnotherPassword(member: Host, folder: ClientFolder) {
@@ -272,17 +290,10 @@ async function showClients({ cluster, table, report }: Run, member: Host) {
 }
 
 async function showUnmanagedAccess({ cluster, members, report }: Run, member: Host) {
-  const { users } = await readUsersAndRoles(member)
-  const managed = [
-    ...(await adminUsers(member)),
-    ...clientNames(cluster),
-    ...removedClients(cluster),
-    ...revokedClients(cluster),
-  ]
-  const unmanaged = [...users.keys()].filter(name => !managed.includes(name))
+  const unmanaged = await unmanagedUsers(member)
   if (unmanaged.length)
     await report(
-      notice(`Unmanaged users keep their access: ${listed(unmanaged)}`, {
+      warning(`Unmanaged users keep their access: ${listed(unmanaged)}`, {
         next: ['To delete a user:', etcdctlOn(member, 'user', 'delete', unmanaged[0]!)],
       }),
     )

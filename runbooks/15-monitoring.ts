@@ -1,7 +1,6 @@
 import { basename, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { notice, warning, zx } from '../lib/errors/problem.ts'
-import { ensureLocalFiles } from '../lib/resources/local-files.ts'
 import { hostsWhere } from '../lib/steps/host.ts'
 import { quote } from '../lib/util/quote.ts'
 import { names } from '../lib/util/text.ts'
@@ -9,13 +8,14 @@ import preflight from './00-preflight.ts'
 import startCluster from './04-cluster.ts'
 import backup from './08-backup.ts'
 import { schedulePeriod } from './etcd/backup/schedule.ts'
-import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { checkPkiForFolders, handOutFolders } from './etcd/clients/hand-out.ts'
 import { quorum } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { bracket } from './etcd/inventory/formats.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { dashboard } from './tasks/15-monitoring/grafana.ts'
+import { ensureLocalFiles } from './tasks/15-monitoring/local-files.ts'
 
 const DAY = 86_400
 
@@ -35,6 +35,7 @@ export default runbook(
   async run => {
     const { cluster, members, include, report, summary } = run
 
+    await checkPkiForFolders(run)
     await include(preflight)
     await include(startCluster)
     await include(backup)

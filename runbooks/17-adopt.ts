@@ -11,6 +11,7 @@ import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { command } from '../lib/util/quote.ts'
 import { bytes, linesOf, names } from '../lib/util/text.ts'
+import { makeUntracked } from '../lib/util/untracked.ts'
 import install from './01-install.ts'
 import { etcdUser } from './02-unit.ts'
 import { dataDirectories } from './03-datadir.ts'
@@ -46,10 +47,11 @@ import {
 import {
   certificateFiles,
   clusterAt,
+  connectToPeers,
+  hasOtherMembers,
   inventoryEntry,
   type NamedMember,
   nameMembers,
-  peersOf,
   USE_OWN_FOLDER,
   withEntry,
 } from './tasks/17-adopt/inventory.ts'
@@ -216,12 +218,15 @@ async function moveData(member: Member) {
 
 /** The run with --from. */
 async function writeInventory(run: Run) {
-  const { cluster, connect, check, changeLocally, table, report } = run
-  const hosts = [...run.members]
-  for (const peer of peersOf(await inspectMember(hosts[0]!))) hosts.push(await connect(peer))
+  const { cluster, check, changeLocally, table, report } = run
+  const hosts = [...run.members, ...(await connectToPeers(run))]
   const inspected = await inspectMembers(reachable(hosts))
   const members = nameMembers(inspected)
 
+  await check(
+    'Check that the members belong to one cluster',
+    inspected.map(member => hasOtherMembers(member, inspected[0]!)),
+  )
   if (members.length) table(overview(members))
   await report(adoptionWarnings(inspected))
   await check('Check that every member can be adopted', inspected.map(notAdoptable))
@@ -256,7 +261,7 @@ async function copyCertificates({ cluster, changeLocally }: Run, members: NamedM
   const logged = missing.find(({ host }) => host.sudoLogs?.output)
   if (logged) throw keyWouldBeLogged(logged.host)
   await changeLocally(`Copy certificates and keys to ${pkiFolder}`, async () => {
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    makeUntracked(folder)
     for (const { host, path, name } of missing) {
       const { stdout } = await host.$`cat ${path}`
       writeOnce(join(folder, name), `${stdout.trimEnd()}\n`, 0o600)

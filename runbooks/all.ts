@@ -9,16 +9,17 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
-import { copyPki } from './etcd/backup/restic/pki.ts'
+import { checkPki, copyPki } from './etcd/backup/restic/pki.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isEstablished } from './etcd/cluster/state.ts'
 import { refusesWrites } from './etcd/cluster/writes.ts'
 import { removedCluster } from './etcd/health/recovery.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
-import { advertisedAddresses } from './etcd/pki/host-certificates.ts'
+import { advertisedAddresses } from './etcd/pki/host-names.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
 export default runbook(
@@ -43,6 +44,7 @@ export default runbook(
   async run => {
     const { cluster, options, include, check, report, summary } = run
 
+    await checkPki(run)
     const isNew = !(await inspect(cluster)).members.some(isEstablished)
     if (!options.own.has('new-cluster')) await stopIf(removedCluster(await inspect(cluster)))
 
@@ -62,7 +64,7 @@ export default runbook(
     await include(backup)
 
     await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
-    await report(isNew && !options.dryRun && firstSteps(cluster))
+    await report(isNew && !options.dryRun && firstSteps(cluster), missingAuth(cluster))
     await summary(() => memberTable(cluster))
     await handOutFolders(run)
     await copyPki(run)

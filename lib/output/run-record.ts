@@ -1,5 +1,6 @@
 import { appendFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { makeUntracked } from '../util/untracked.ts'
 import type { Sink, Stamped } from './events.ts'
 import { report } from './report.ts'
 
@@ -17,7 +18,7 @@ const isWorthKeeping = (event: Stamped): boolean =>
 
 /** Creates `<UTC time>-<name>`, with a number if that name is taken. Removes the oldest records of its kind. */
 const makeFolder = (runs: string, time: string, name: string, most: number): string => {
-  mkdirSync(runs, { recursive: true, mode: 0o700 })
+  makeUntracked(runs)
   const base = `${time.slice(0, 19).replaceAll(':', '-')}-${name}`
   // A nightly drift check must not displace the records of changes.
   const others = readdirSync(runs).filter(

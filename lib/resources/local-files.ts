@@ -3,7 +3,6 @@ import {
   closeSync,
   existsSync,
   fsyncSync,
-  mkdirSync,
   openSync,
   readFileSync,
   renameSync,
@@ -11,10 +10,8 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import { basename, dirname, join, relative } from 'node:path'
-import { type Details, failed, Problem, usage } from '../errors/problem.ts'
-import { unifiedDiff } from '../output/diff.ts'
-import type { Run } from '../steps/run.ts'
+import { basename, dirname, join } from 'node:path'
+import { type Details, Problem, usage } from '../errors/problem.ts'
 import { command } from '../util/quote.ts'
 
 /** The problem for a local file that cannot be read. Rethrows errors that are not from the file system. */
@@ -68,33 +65,4 @@ export const replaceFile = (path: string, content: string | Buffer, mode: number
 /** Like `replaceFile`, but keeps an existing file. The cluster lock prevents a race between runs. */
 export const writeOnce = (path: string, content: string | Buffer, mode: number): void => {
   if (!existsSync(path)) replaceFile(path, content, mode)
-}
-
-/** A step that writes local files, given by name, if they differ. A dry run shows the diff. */
-export const ensureLocalFiles = async (
-  run: Run,
-  title: string,
-  folder: string,
-  texts: Record<string, string>,
-) => {
-  const shown = relative(run.cluster.inventory.directory, folder)
-  const before = (name: string) => textOf(join(folder, name))
-  const changed = Object.entries(texts).filter(([name, text]) => before(name) !== text)
-  const notes = changed.map(([name, text]) => {
-    const old = before(name)
-    const change = old === undefined ? { how: 'create' } : { how: 'update', diff: unifiedDiff(old, text) }
-    return { host: 'here', what: `file ${shown}/${name}`, ...change }
-  })
-  const write = () => {
-    try {
-      mkdirSync(folder, { recursive: true })
-      for (const [name, text] of changed) replaceFile(join(folder, name), text, 0o644)
-    } catch (error) {
-      throw failed(`${folder} cannot be written`, {
-        because: (error as Error).message,
-        next: 'make it writable and run this again',
-      })
-    }
-  }
-  if (changed.length) await run.changeLocally(title, write, { notes })
 }

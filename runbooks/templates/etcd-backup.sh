@@ -173,6 +173,7 @@ manifest() { # FILE
   # The revision may be compacted already. A backup without a count is still good.
   count_keys "$(field revision "$content")" || count_keys 0 || :
   [ ! -e .manual ] || printf '"manual":true,'
+  local_etcdctl 5 auth status 2>/dev/null | sed -nE 's/^Authentication Status: (true|false)$/"authentication":\1,/p' | tr -d '\n'
   printf '"version":"%s","revision":%s,"hash":"%x","size":%s,"sha256":"%s","restored":true}\n' \
     "$(field version "$status")" "$(field revision "$content")" "$(field hash "$content")" "$size" "$sum"
 }

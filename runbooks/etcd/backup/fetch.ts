@@ -1,19 +1,11 @@
-import {
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  renameSync,
-  rmSync,
-  statfsSync,
-  writeFileSync,
-} from 'node:fs'
+import { closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Advice, failed } from '../../../lib/errors/problem.ts'
 import type { Emit } from '../../../lib/output/events.ts'
 import { progressMeter } from '../../../lib/output/meter.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { makeUntracked } from '../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { dataTimeout } from '../inventory/data-timeout.ts'
 import { backupDirectory } from '../inventory/paths.ts'
@@ -50,7 +42,7 @@ export const receiveBackup = async (
   { name, place, ifDamaged, send }: Sender,
 ): Promise<Snapshot> => {
   const directory = cluster.backup.fetchTo
-  mkdirSync(directory, { recursive: true, mode: 0o700 })
+  makeUntracked(directory)
   requireSpace(directory, manifest, place)
   const path = join(directory, manifest.file)
   const part = `${path}.part`

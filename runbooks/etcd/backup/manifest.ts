@@ -32,8 +32,18 @@ const FIELDS = {
   keys: /^\d{0,15}$/,
   /** Taken by `08-backup --now` or before an upgrade. */
   manual: /^(true)?$/,
+  /** Whether authentication was on. Missing with etcd 3.4, and if the member had no leader. */
+  authentication: /^(true|false)?$/,
 }
-type NonText = { format: 1; revision: number; size: number; restored: boolean; keys?: number; manual?: true }
+type NonText = {
+  format: 1
+  revision: number
+  size: number
+  restored: boolean
+  keys?: number
+  manual?: true
+  authentication?: boolean
+}
 
 /** The line of JSON next to each snapshot. */
 export type Manifest = NonText & { [key in Exclude<keyof typeof FIELDS, keyof NonText>]: string }

@@ -4,7 +4,7 @@ import { sync } from '../../../lib/resources/local-files.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
-import { REVOKED, serialsIn } from '../pki/revocation.ts'
+import { localRecord, REVOKED, type Recorded, retire } from '../pki/local-record.ts'
 
 // The clients that the inventory lists under `access`.
 
@@ -78,29 +78,34 @@ export const previousFolders = ({ user, path }: ClientFolder): string[] =>
     .sort()
     .map(name => join(dirname(path), name))
 
-const unlistedOwners = (cluster: ClusterSpec, directory: string): string[] =>
-  [...new Set(foldersIn(directory).map(ownerOf))].filter(name => !clientNames(cluster).includes(name))
+const recordedClients = (cluster: ClusterSpec) => localRecord(cluster).filter(({ kind }) => kind === 'client')
+
+/** The record also has the clients whose folder was deleted or lost. */
+const unlistedOwners = (cluster: ClusterSpec, directory: string, isRetired: boolean): string[] => {
+  const recorded = recordedClients(cluster).flatMap(one => (one.isRetired === isRetired ? one.name : []))
+  const all = new Set([...foldersIn(directory).map(ownerOf), ...recorded])
+  return [...all].filter(name => !clientNames(cluster).includes(name))
+}
 
 /** Clients that were removed from the inventory, and are not revoked yet. */
-export const removedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, accessDirectory(cluster))
+export const removedClients = (cluster: ClusterSpec) =>
+  unlistedOwners(cluster, accessDirectory(cluster), false)
 
-/** Clients that were removed from the inventory, and whose folders are in pki/<cluster>/revoked. */
-export const revokedClients = (cluster: ClusterSpec) => unlistedOwners(cluster, revokedDirectory(cluster))
+/** Clients that were removed from the inventory, and are revoked. */
+export const revokedClients = (cluster: ClusterSpec) =>
+  unlistedOwners(cluster, revokedDirectory(cluster), true)
 
-const foldersOf = (cluster: ClusterSpec, clients: string[]): string[] =>
-  foldersIn(accessDirectory(cluster)).filter(folder => clients.includes(ownerOf(folder)))
+/** All certificates that these clients have had. */
+export const certificatesOf = (cluster: ClusterSpec, clients: string[]): Recorded[] =>
+  recordedClients(cluster).filter(({ name }) => clients.includes(name))
 
-/** Serial numbers of the certificates that `moveToRevoked` would move. */
-export const serialsOfClients = (cluster: ClusterSpec, clients: string[]): string[] =>
-  foldersOf(cluster, clients).flatMap(folder => serialsIn(cluster, join('access', folder)))
-
-/** Moves all folders of these clients to pki/<cluster>/revoked. */
+/** Marks the certificates of these clients as revoked, and moves their folders to pki/<cluster>/revoked. */
 export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {
   const [from, to] = [accessDirectory(cluster), revokedDirectory(cluster)]
-  for (const folder of foldersOf(cluster, clients)) {
+  retire(cluster, certificatesOf(cluster, clients))
+  for (const folder of foldersIn(from).filter(folder => clients.includes(ownerOf(folder)))) {
     mkdirSync(join(to, ownerOf(folder)), { recursive: true, mode: 0o700 })
     renameSync(join(from, folder), join(to, ownerOf(folder), `${folder}.${Date.now()}`))
+    for (const directory of [from, to]) sync(directory)
   }
-  sync(from)
-  sync(to)
 }

@@ -5,15 +5,30 @@ login_error() { # NAME PASSWORD_UPLOAD: prints etcdctl's error, if any
   { etcdctl --user="$1" get x <"$SESSION/$2" >/dev/null; } 2>&1 || :
 }
 
-users_and_roles() { # prints `user NAME JSON` and `role NAME JSON`, or etcdctl's error
+# etcd 3.4 has no `auth status`, and prints its help instead. There, a read with a certificate that has no user shows it.
+auth_state() { # CERTIFICATE KEY: prints `on` or `off`, or fails
+  case $(etcdctl auth status 2>/dev/null) in
+    'Authentication Status: true'*) echo on ;;
+    'Authentication Status: false'*) echo off ;;
+    *)
+      # The value of the key is discarded, because a client can choose it.
+      error=$({ etcdctl --cert="$1" --key="$2" get x --consistency=s >/dev/null; } 2>&1) && echo off && return
+      case $error in *'permission denied'* | *'user name is empty'*) echo on ;; *) return 1 ;; esac
+      ;;
+  esac
+}
+
+# While authentication is off, a client can create any name. So only the JSON has all names, and none can forge a line.
+users_and_roles() { # prints `users JSON`, `user NAME JSON`, and the same for roles, or etcdctl's error
   for kind in user role; do
-    etcdctl "$kind" list >"$SESSION/names" 2>&1 || {
-      cat "$SESSION/names"
+    if ! all=$(etcdctl "$kind" list -w json 2>&1) || ! names=$(etcdctl "$kind" list 2>&1); then
+      printf '%s\n' "$all" "${names-}"
       return 0
-    }
-    while read -r name; do
-      printf '%s %s %s\n' "$kind" "$name" "$(etcdctl "$kind" get "$name" -w json </dev/null)"
-    done <"$SESSION/names"
+    fi
+    printf '%ss %s\n' "$kind" "$(printf '%s\n' "$all" | tail -n 1)"
+    printf '%s\n' "$names" | grep -ax '[^{][^{]*' | while IFS= read -r name; do
+      printf '%s %s %s\n' "$kind" "$name" "$(etcdctl "$kind" get -w json -- "$name" </dev/null)"
+    done
   done
   echo complete
 }

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { failed, usage, zx } from '../../../lib/errors/problem.ts'
 import { backupPath, isPrivate, sync, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
@@ -7,6 +7,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
+import { makeUntracked } from '../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { caExists, caPaths, isProvided, loadCa } from '../pki/ca.ts'
 import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
@@ -19,10 +20,10 @@ import {
   type PassphrasePrompt,
   revealKey,
 } from '../pki/keys.ts'
+import { revokedLocally } from '../pki/local-record.ts'
 import { prepareCertificates } from '../pki/prepare.ts'
 import { clientSpec, gatewayClientSpec, needOfClient } from '../pki/profiles.ts'
 import { clientPair, type Pair } from '../pki/provided.ts'
-import { revokedLocally } from '../pki/revocation.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { type ClientFolder, clientFolders, previousFolders, usesGateway } from './access.ts'
 import { configurationFiles } from './configuration.ts'
@@ -165,10 +166,9 @@ const replaceFolder = (folder: string, files: Record<string, string | Buffer>): 
   const staged = join(parent, `.${basename(folder)}.part`)
   try {
     rmSync(staged, { recursive: true, force: true })
-    mkdirSync(staged, { recursive: true, mode: 0o700 })
+    makeUntracked(staged)
     chmodSync(staged, 0o700)
-    // The inventory is often in git, and the key must not be.
-    for (const [path, content] of Object.entries({ ...files, '.gitignore': '*\n' }))
+    for (const [path, content] of Object.entries(files))
       writeOnce(join(staged, basename(path)), content, 0o600)
     if (existsSync(folder)) {
       chmodSync(folder, 0o700)

@@ -15,12 +15,15 @@ import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
+import { checkPki, copyPki } from '../backup/restic/pki.ts'
 import { unlistedMembers } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
 import { configuredPort } from '../network/haproxy.ts'
 import { configuredVirtualIp } from '../network/virtual-ip.ts'
-import { casNotLoaded, trustsAnotherCa } from '../pki/trusted-cas.ts'
+import { outdatedPki } from '../pki/outdated.ts'
+import { recordSerials } from '../pki/serial-record.ts'
+import { casNotLoaded } from '../pki/trusted-cas.ts'
 import { type ClientFolder, clientFolders } from './access.ts'
 import {
   ensureClientFolder,
@@ -33,15 +36,28 @@ import {
 
 const ALL = zx('all')
 
+const existingFolders = (cluster: ClusterSpec) =>
+  clientFolders(cluster).filter(folder => existsSync(folder.path) || unreportedVersions(folder).length)
+
+const compareFolders = async (cluster: ClusterSpec, folders: ClientFolder[]) => {
+  const cannotIssue = await prepareClients(cluster, {}, NO_PROMPT).then(() => undefined, toProblem)
+  const differs = cannotIssue ? hasOutdatedFile : folderChange
+  return { cannotIssue, outdated: folders.filter(folder => differs(cluster, folder)) }
+}
+
+/** The first step of a run that needs the PKI directory only if `handOutFolders` writes a folder. */
+export const checkPkiForFolders = async (run: Run): Promise<void> => {
+  const folders = run.isIncluded ? [] : existingFolders(run.cluster)
+  if (folders.length && (await compareFolders(run.cluster, folders)).outdated.length) await checkPki(run)
+}
+
 /**
  * Ends a run: updates the existing client folders, and names each folder that its client needs again.
  * It does nothing in an included runbook, and reads no host while the folders are up to date.
  */
 export const handOutFolders = async (run: Run): Promise<void> => {
   if (run.isIncluded) return
-  const folders = clientFolders(run.cluster).filter(
-    folder => existsSync(folder.path) || unreportedVersions(folder).length,
-  )
+  const folders = existingFolders(run.cluster)
   if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
 
   // A folder is missing if a run was killed, and --confirm then skipped its step.
@@ -61,8 +77,7 @@ export const folderNames = ({ inventory }: ClusterSpec, folders: ClientFolder[])
 /** Writes the folders that differ. If they cannot be written or would not work yet, it warns and returns false. */
 export const updateFolders = async (run: Run, folders: ClientFolder[]): Promise<boolean> => {
   const { cluster, options, report } = run
-  const cannotIssue = await prepareClients(cluster, {}, NO_PROMPT).then(() => undefined, toProblem)
-  const outdated = folders.filter(folder => (cannotIssue ? hasOutdatedFile : folderChange)(cluster, folder))
+  const { cannotIssue, outdated } = await compareFolders(cluster, folders)
   if (!outdated.length) return true
 
   const obstacle = cannotIssue ?? (options.dryRun ? undefined : await notApplied(cluster))
@@ -74,7 +89,11 @@ export const updateFolders = async (run: Run, folders: ClientFolder[]): Promise<
         state: undefined,
       }),
     )
-  else for (const folder of outdated) await ensureClientFolder(run, folder)
+  else {
+    for (const folder of outdated) await ensureClientFolder(run, folder)
+    await recordSerials(run)
+    await copyPki(run)
+  }
   return !obstacle
 }
 
@@ -90,7 +109,7 @@ const notApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
     !serving(state).length && refused('no member is serving', { next: zx('status') }),
     unlistedMembers(state).length > 0 &&
       refused('the members differ from the inventory', { next: zx('11-members') }),
-    trustsAnotherCa(hostsOf(cluster)),
+    outdatedPki(cluster),
     hostsOf(cluster).map(host => casNotLoaded(host, ALL)),
     reachable(cluster.loadBalancers).map(hasOtherEndpoint),
   )

@@ -29,13 +29,19 @@ export type Patroni = {
   nodes: { name: string; address: string; version: string; isPaused: boolean }[]
 }
 
-type Value = { pause?: unknown; retry_timeout?: unknown; version?: string; api_url?: string }
+type Value = { pause?: unknown; retry_timeout?: unknown; version?: unknown; api_url?: string }
+
+/** A client chooses its keys and values. Only a plain prefix becomes an argument or advice. */
+export const isPlainPrefix = (prefix: string): boolean => /^\/[\p{L}\p{N}_.@+=~ /-]*$/u.test(prefix)
+
+const matching = (value: unknown, form: RegExp) => form.exec(JSON.stringify(value) ?? '')?.[1]
 
 /** The prefixes of Patroni clusters among these keys. `leader` expires during an outage, but `config` stays. */
 export const patroniPrefixes = (keys: string[]): string[] => {
   const all = new Set(keys)
   return [...all]
     .flatMap(key => /^(.*\/)initialize$/.exec(key)?.[1] ?? [])
+    .filter(isPlainPrefix)
     .filter(prefix => all.has(`${prefix}config`) || all.has(`${prefix}leader`))
 }
 
@@ -52,13 +58,12 @@ export const readPatroni = async (member: Host, prefix: string): Promise<Patroni
     prefix,
     isPaused: values.get('config')?.pause === true,
     hasLeader: values.has('leader'),
-    retryTimeout: Number(values.get('config')?.retry_timeout ?? 10),
+    retryTimeout: Number(matching(values.get('config')?.retry_timeout, /^"?(\d+)/) ?? 10),
     nodes: [...values].flatMap(([key, node]) => {
       const [, name] = /^members\/(.+)/.exec(key) ?? []
       const address = attempt(() => hostIn(node?.api_url ?? '')) ?? ''
-      return name
-        ? { name, address, version: node?.version ?? 'of unknown version', isPaused: node?.pause === true }
-        : []
+      const version = matching(node?.version, /^"(\d+\.\d+[\w.]{0,20})/) ?? 'of unknown version'
+      return name ? { name, address, version, isPaused: node?.pause === true } : []
     }),
   }
 }

@@ -1,18 +1,21 @@
-import { failed, zx } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { failed, type Problem, warning, zx } from '../../../lib/errors/problem.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf } from '../../../lib/util/text.ts'
+import { inspect, serving } from '../cluster/state.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
 import { pair } from '../inventory/paths.ts'
 import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
+import { validClientCertificates } from '../pki/local-record.ts'
 import { ADMIN_USER } from '../pki/profiles.ts'
-import { validClientCertificates } from '../pki/revocation.ts'
 import { wantedCas } from '../pki/trusted-cas.ts'
 import { clientNames, type Permission } from './access.ts'
 
 // etcd uses the common name of a client certificate as the user name (etcd docs, "Role-based access control").
 
 type PermissionJson = { permType?: number; key?: string; range_end?: string }
+type ListJson = { users?: string[]; roles?: string[]; perm?: PermissionJson[] }
 
 const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJson): Permission => ({
   type: ['read', 'write', 'readwrite'][permType]!,
@@ -33,8 +36,10 @@ export const readUsersAndRoles = async (member: Host) => {
   const users = new Map<string, string[]>()
   const roles = new Map<string, Permission[]>()
   for (const line of lines) {
-    const [, kind, name = '', json = ''] = /^(user|role) (.*?) (\{.*)$/.exec(line) ?? []
-    const entry: { roles?: string[]; perm?: PermissionJson[] } = attempt(() => JSON.parse(json)) ?? {}
+    const [, kind, name = '', json = ''] = /^(users?|roles?) (?:([^{]*) )?(\{.*)$/s.exec(line) ?? []
+    const entry: ListJson = attempt(() => JSON.parse(json)) ?? {}
+    if (kind === 'users') for (const name of entry.users ?? []) users.set(name, [])
+    if (kind === 'roles') for (const name of entry.roles ?? []) roles.set(name, [])
     if (kind === 'user') users.set(name, entry.roles ?? [])
     if (kind === 'role') roles.set(name, entry.perm?.map(parsePermission) ?? [])
   }
@@ -47,11 +52,40 @@ export const adminUsers = async (member: Host): Promise<string[]> => {
   return [...new Set([ADMIN_USER, admin?.commonName ?? ADMIN_USER])]
 }
 
-/** Tries a read with the server certificate, which has no user. etcd 3.4 has no `auth status`. */
-export const isAuthEnabled = async (member: Host): Promise<boolean> => {
+/** Undefined if the member does not answer. */
+export const isAuthEnabled = async (member: Host): Promise<boolean | undefined> => {
   const { certificate, key } = pair('server')
-  const output = await member.output(sh`etcdctl --cert=${certificate} --key=${key} get x 2>&1 || :`)
-  return output?.includes('permission denied') === true
+  const state = await member.output(sh`auth_state ${certificate} ${key}`)
+  return state ? state === 'on' : undefined
+}
+
+/** Whether the inventory asks for authentication. */
+export const wantsAuth = (cluster: ClusterSpec): boolean =>
+  cluster.authentication && clientNames(cluster).length > 0
+
+/** What a serving member reports. Undefined if none answers. */
+export const clusterHasAuth = async (cluster: Cluster): Promise<boolean | undefined> => {
+  const [member] = serving(await inspect(cluster))
+  return member && isAuthEnabled(member)
+}
+
+/** A warning unless authentication is on as the inventory asks. A restore or `etcdctl auth disable` switches it off. */
+export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined> => {
+  if (!wantsAuth(cluster) || !serving(await inspect(cluster)).length) return
+  const isEnabled = await clusterHasAuth(cluster)
+  if (isEnabled) return
+  return isEnabled === undefined
+    ? warning('Cannot read whether authentication is on', {
+        kind: 'authentication-unknown',
+        next: zx('13-client-access', '--dry-run'),
+      })
+    : warning(
+        'Authentication is off, although the inventory lists clients. Every certificate has full access',
+        {
+          kind: 'authentication-off',
+          next: ['switch it on:', zx('13-client-access')],
+        },
+      )
 }
 
 /** Valid certificates in the PKI directory that authentication would lock out. */

@@ -3,9 +3,11 @@ import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
+import * as paths from '../inventory/paths.ts'
+import { readCaFiles } from '../pki/trusted-cas.ts'
 import { withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { hostIn, listEntry } from './member-list.ts'
@@ -106,4 +108,33 @@ export const differentMembers = async (state: ClusterState): Promise<Problem | u
       output,
       next: ['rename its data directory, and add it as an empty member:', zx('11-members')],
     })
+}
+
+export const CORRECT_ADDRESS = 'correct its address in the inventory, or remove the host from the inventory'
+
+/** Where managed files name their cluster. */
+const CLUSTER_NAMES = {
+  [paths.unitFile]: /^Description=etcd member \S+ of (\S+)$/m,
+  [paths.haproxyConfig]: /^# Load balancer for the etcd cluster (\S+)\./m,
+  [paths.firewallUnitFile]: /^Description=Firewall .*, cluster (\S+)$/m,
+}
+
+/** The machine belongs to another cluster. It reads only files, so it also works while etcd is down. */
+export const ofAnotherCluster = async (host: Host): Promise<Problem | undefined> => {
+  const details = { host: `${host.name} (${host.address})`, next: CORRECT_ADDRESS }
+  for (const [path, pattern] of Object.entries(CLUSTER_NAMES)) {
+    const name = pattern.exec((await host.text(path)) ?? '')?.[1]
+    if (name && name !== host.cluster.name)
+      return refused(`${host.name} belongs to the cluster ${name}`, {
+        ...details,
+        because: `${path} has that name`,
+      })
+  }
+  // Two clusters can have the same name.
+  for (const { path, found, wanted, old } of await readCaFiles(host))
+    if (wanted.length && found.length && old.length === found.length)
+      return refused(`${host.name} belongs to a cluster with another CA`, {
+        ...details,
+        because: `${path} has none of the inventory's CAs`,
+      })
 }

@@ -1,4 +1,5 @@
 import type { Host } from '../../../lib/steps/host.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
 import type { ListedMember } from './etcdctl-json.ts'
@@ -33,13 +34,16 @@ export const unlistedMembers = ({ lists, members }: ClusterState): ListedMember[
 /** The host name or address in a URL, without brackets. */
 export const hostIn = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
 
-/** The host of an unlisted member, with the ssh settings of `like`. Undefined if the member never started. */
+/**
+ * The host of an unlisted member, with the ssh settings of `like`. Undefined if the member never started.
+ * A member chose this address, so the operator must agree before a login.
+ */
 export const hostAt = (
   like: HostSpec,
   { name, clientUrls: [url] }: Pick<ListedMember, 'name' | 'clientUrls'>,
 ): HostSpec | undefined => {
-  if (!name || !url) return undefined
-  const address = hostIn(url)
+  const address = attempt(() => hostIn(url!)) ?? ''
+  if (!name || !/^[\w:][\w.:-]*$/.test(address)) return undefined
   const machine = `${address}:${like.ssh.port ?? 22}`
   return { ...like, name, address, peerAddress: address, machine, ssh: { ...like.ssh, host: address } }
 }

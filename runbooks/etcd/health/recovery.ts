@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Advice, listOption, type RunbookCommand, zx } from '../../../lib/errors/advice.ts'
 import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
@@ -8,6 +8,7 @@ import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
+import { makeUntracked } from '../../../lib/util/untracked.ts'
 import { localBackups, pickLatest } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { listEntry } from '../cluster/member-list.ts'
@@ -26,7 +27,7 @@ const RECORD = 'bootstrapped'
 export const recordBootstrap = ({ name, backup, pki }: ClusterSpec): void => {
   const text = `The cluster ${name} was bootstrapped. This file stops an empty cluster from replacing it.\n`
   try {
-    mkdirSync(backup.fetchTo, { recursive: true, mode: 0o700 })
+    makeUntracked(backup.fetchTo)
     replaceFile(join(backup.fetchTo, RECORD), text, 0o600)
     if (existsSync(pki.directory)) replaceFile(join(pki.directory, RECORD), text, 0o600)
   } catch (error) {

@@ -24,8 +24,11 @@ export const peerCaFile = `${sslDirectory}/peer-ca.crt`
 export const discoverySsl = `${sslDirectory}/discovery`
 /** The certificate revocation list. etcd reads it at each handshake, and rejects all clients if it is missing. */
 export const revokedFile = `${sslDirectory}/revoked.crl`
-/** Serial numbers of the certificates of all members, past and present. */
-export const certificateRecord = `${sslDirectory}/member-serials`
+/** Serial numbers of issued certificates, past and present, by the role of the host. */
+export const certificateRecord = {
+  member: `${sslDirectory}/member-serials`,
+  loadBalancer: '/etc/haproxy/etcd/serials',
+}
 /** Files that are read only when etcd starts. Key pairs are read at each handshake. */
 export const startupFiles: readonly string[] = [
   clientCaFile,

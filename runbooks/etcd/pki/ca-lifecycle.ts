@@ -1,7 +1,8 @@
 import { createPublicKey, type X509Certificate } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
 import { failed, notice, Problem } from '../../../lib/errors/problem.ts'
 import { backupPath, replaceFile, sync, writeOnce } from '../../../lib/resources/local-files.ts'
+import { makeUntracked } from '../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import {
   CA_KINDS,
@@ -18,6 +19,7 @@ import {
 } from './ca.ts'
 import { certificatesIn } from './certificate.ts'
 import { keyIn, newKey, revealKey } from './keys.ts'
+import { caEntry, retire } from './local-record.ts'
 import { caSpec } from './profiles.ts'
 
 // Creates and replaces the CAs in the PKI directory. Its files show how far a rotation is:
@@ -43,9 +45,8 @@ export const ensureCa = async (cluster: ClusterSpec, kind: CaKind, now: Date): P
   const files = caPaths(cluster, kind)
   try {
     if (!caExists(files)) {
-      mkdirSync(directory, { recursive: true, mode: 0o700 })
+      makeUntracked(directory)
       chmodSync(directory, 0o700)
-      writeOnce(`${directory}/.gitignore`, '*\n', 0o600)
       writeOnce(files.certificate, await signCa(cluster, kind, files.key, now), 0o644)
     }
     return loadCa(files, now)
@@ -116,6 +117,10 @@ export const finishRotation = (cluster: ClusterSpec, kind: CaKind): void =>
 export const removeOldCa = (cluster: ClusterSpec, kind: CaKind): void => {
   const files = caPaths(cluster, kind)
   replaceFile(rotationMarker(cluster, kind), '', 0o600)
+  retire(
+    cluster,
+    oldCas(cluster, kind).map(ca => caEntry(kind, String(ca))),
+  )
   // A client that was not restarted still trusts only the old CA, and needs the cross-signed certificate.
   if (kind === 'peer') rmSync(crossSignedPath(files), { force: true })
   replaceFile(files.certificate, loadCa(files, new Date()).certificate, 0o644)

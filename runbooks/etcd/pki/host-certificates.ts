@@ -1,26 +1,19 @@
-import { type Problem, refused } from '../../../lib/errors/problem.ts'
-import { type Attributes, difference, MANAGED } from '../../../lib/resources/files.ts'
-import { sourceTowards } from '../../../lib/resources/network.ts'
+import { refused } from '../../../lib/errors/problem.ts'
+import { type Attributes, difference } from '../../../lib/resources/files.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { balancerSsl, configFile, ETCD_USER, environmentFile, pair, unitFile } from '../inventory/paths.ts'
+import { balancerSsl, ETCD_USER, pair } from '../inventory/paths.ts'
 import { type CaKind, caExists, caPaths, loadCa } from './ca.ts'
-import {
-  type CertificateSpec,
-  covers,
-  inspectCertificate,
-  isIssuedBefore,
-  pemOf,
-  san,
-} from './certificate.ts'
+import { type CertificateSpec, inspectCertificate, isIssuedBefore, pemOf } from './certificate.ts'
+import { keptNames } from './host-names.ts'
 import { type KeyPair, openKey, revealKey } from './keys.ts'
 import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
 import { type Pair, pairFor } from './provided.ts'
-import { revocationList, revokedOnMembers } from './revocation.ts'
+import { revocationList, revokedOnAnyMember } from './revocation.ts'
 import { systemTrust } from './trusted-cas.ts'
 import { whyReissue } from './validity.ts'
 
@@ -29,10 +22,9 @@ export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<
   const { cluster } = host
   const { adminGroup } = cluster
   // A machine that left and joins again still has its revoked certificates.
-  const { revoked, sources, advertised } = await gather({
-    revoked: revokedOnMembers(cluster),
-    sources: host.role === 'member' ? sourceAddresses(host) : [],
-    advertised: host.role === 'member' ? advertisedAddresses(host) : [],
+  const { revoked, kept } = await gather({
+    revoked: revokedOnAnyMember(cluster),
+    kept: host.role === 'member' ? keptNames(host) : { server: [], peer: [] },
   })
 
   const source = (use: Use, spec: CertificateSpec): Source => {
@@ -50,8 +42,8 @@ export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<
     const check = source('check', clientSpec(cluster, HAPROXY_USER))
     return [keyPair(balancerSsl.pairDirectory, check, { joined: true }), systemTrust]
   }
-  const server = source('server', serverSpec(cluster, host, advertised))
-  const peer = source('peer', peerSpec(cluster, host, [...sources, ...advertised]))
+  const server = source('server', serverSpec(cluster, host, kept.server))
+  const peer = source('peer', peerSpec(cluster, host, kept.peer))
   const admin = source('admin', clientSpec(cluster, ADMIN_USER))
   return [
     keyPair(pair('server').directory, server, { owner: ETCD_USER }),
@@ -161,38 +153,6 @@ export const keyPair =
       script: sh`put_pair ${directory} ${version} ${mode} ${owner} ${group} ${joined ? 'joined' : 'split'} ${certificate} ${key}`,
     }
   }
-
-/** The source addresses of a member's connections to its peers. */
-const sourceAddresses = async (host: Host): Promise<string[]> => {
-  const peers = host.cluster.members.filter(({ machine }) => machine !== host.machine)
-  const sources = await Promise.all(peers.map(({ peerAddress }) => sourceTowards(host, peerAddress)))
-  return [...new Set(sources.flatMap(source => source ?? []))].sort()
-}
-
-/** The addresses in a member's current settings. A member that moves still uses them until it restarts. */
-export const advertisedAddresses = async (host: Host): Promise<string[]> =>
-  (await Promise.all([configFile, environmentFile, unitFile].map(host.text)))
-    .flatMap(
-      text => (text?.includes(MANAGED) && text.match(/advertise[-_](?:client|peer)[-_]urls\b.*/gi)) || [],
-    )
-    .flatMap(line => [...line.matchAll(/\/\/(?:\[([^\]]+)\]|([^:/\s]+)):\d/g)])
-    .map(([, ip6, other]) => (ip6 ?? other)!)
-
-/** A peer certificate in `pki.from` lacks a source address, which peers verify (etcd docs, "Transport security model"). */
-export const uncoveredSourceAddress = async (host: Host): Promise<Problem | undefined> => {
-  const file = pairFor(host.cluster, 'peer', host)?.file
-  const leaf = file?.certificates[0]
-  if (!leaf || host.unreachable) return
-  const missing = (await sourceAddresses(host)).filter(source => !covers(leaf, san(source)))
-  if (!missing.length) return
-  const brief = `its peer certificate ${file.shown} does not cover ${missing.join(', ')}`
-  return refused(`${host.name}: ${brief}`, {
-    brief,
-    because: `${host.name} connects to its peers from there, so they would refuse the certificate`,
-    state: 'no certificate was changed',
-    next: `reissue it with ${missing.join(' ')} added, and replace the file`,
-  })
-}
 
 /** The certificates on a host as PEM, by their use. Undefined if missing. */
 export const installedCertificates = async (host: Host): Promise<Record<string, string | undefined>> => {

@@ -1,47 +1,14 @@
-import { X509Certificate } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { attempt, memoize } from '../../../lib/util/functions.ts'
-import type { ClusterSpec } from '../inventory/cluster.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
-import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.ts'
+import { inspectCertificate } from './certificate.ts'
 import { decodeCrl, encodeCrl } from './crl.ts'
-
-/** The subdirectory of the PKI directory for revoked certificates. */
-export const REVOKED = 'revoked'
-
-// PEM or DER.
-const certificateIn = memoize(file =>
-  attempt(() => inspectCertificate(String(new X509Certificate(Buffer.from(file, 'latin1'))))),
-)
-
-const filesBelow = (folder: string): string[] =>
-  existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : []
-
-/** The client certificates in all subdirectories of the PKI directory, or in `only`. `path` is relative to the PKI directory. */
-const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only = '') =>
-  filesBelow(join(pki.directory, only))
-    .map(path => join(only, path))
-    // In the directory for revoked certificates, any file name counts.
-    .filter(path => /^revoked\/.*(?<!\.key)$|\/.*\.(crt|cer|pem)$/.test(path))
-    .sort()
-    .flatMap(path => {
-      const facts = certificateIn(attempt(() => readFileSync(join(pki.directory, path), 'latin1')) ?? '')
-      return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
-    })
-
-/** Serial numbers of the client certificates in a subdirectory of the PKI directory. */
-export const serialsIn = (cluster: Pick<ClusterSpec, 'pki'>, subdirectory: string): string[] =>
-  clientCertificates(cluster, subdirectory).map(({ serial }) => serial)
-
-/** Serial numbers of the certificates that the operator has revoked. */
-export const revokedLocally = (cluster: Pick<ClusterSpec, 'pki'>): string[] => serialsIn(cluster, REVOKED)
+import { clientCertificates, REVOKED, revokedLocally } from './local-record.ts'
 
 /** The operator has revoked a certificate that this host still uses. */
 export const revokedButInUse = async (host: Host): Promise<Problem | undefined> => {
@@ -58,32 +25,41 @@ export const revokedButInUse = async (host: Host): Promise<Problem | undefined> 
   })
 }
 
-/** The client certificates from these CAs that are neither revoked nor expired. */
-export const validClientCertificates = (cluster: Pick<ClusterSpec, 'pki'>, cas: X509Certificate[]) =>
-  clientCertificates(cluster).filter(
-    ({ isRevoked, notAfter, pem }) =>
-      !isRevoked && notAfter > new Date() && issuerAmong(certificatesIn(pem)[0]!, cas),
-  )
+/** The serial numbers in a member's CRL. Undefined for a missing or corrupt CRL. */
+const readCrl = async (host: Host) => {
+  const text = await host.output(sh`base64 -w 0 ${revokedFile}`)
+  return text === undefined ? undefined : attempt(() => decodeCrl(Buffer.from(text, 'base64')))
+}
 
-/** The serial numbers in each member's CRL. Undefined for a missing or corrupt CRL. */
-const readCrls = ({ members }: Cluster) =>
-  onAll(reachable(members), async host => {
-    const text = await host.output(sh`base64 -w 0 ${revokedFile}`)
-    return text === undefined ? undefined : attempt(() => decodeCrl(Buffer.from(text, 'base64')))
-  })
+const readCrls = async ({ members }: Cluster) =>
+  (await onAll(reachable(members), readCrl)).filter(crl => crl !== undefined)
 
 /** Serial numbers that any reachable member refuses. */
-export const revokedOnMembers = async (cluster: Cluster): Promise<string[]> =>
-  (await readCrls(cluster)).flatMap(serials => serials ?? [])
+export const revokedOnAnyMember = async (cluster: Cluster): Promise<string[]> =>
+  (await readCrls(cluster)).flat()
+
+/** Serial numbers in a majority of the CRLs that can be read. So one compromised member cannot revoke for its peers. */
+export const revokedOnMembers = async (cluster: Cluster): Promise<string[]> => {
+  const crls = (await readCrls(cluster)).map(serials => new Set(serials))
+  const hasMajority = (serial: string) => crls.filter(crl => crl.has(serial)).length > crls.length / 2
+  return [...new Set(crls.flatMap(crl => [...crl]))].filter(hasMajority)
+}
 
 /**
- * A member's CRL: the CRLs of all members, plus `revoked`. So an old copy of the PKI directory cannot undo a revocation.
- * The first CRL of a cluster contains the certificates that the operator has revoked.
+ * A member's CRL only grows. It gets `revoked`, what a majority refuses, and the operator's revocations that have reached
+ * any member. The first CRL of a cluster gets all of the operator's revocations.
  */
-export const revocationList = async (host: Host, revoked?: string[]): ReturnType<Resource> => {
-  const crls = await readCrls(host.cluster)
-  const added = revoked ?? (crls.some(Boolean) ? [] : revokedLocally(host.cluster))
-  const all = [...new Set([...added, ...crls.flatMap(serials => serials ?? [])])].sort()
+export const revocationList = async (host: Host, revoked: string[] = []): ReturnType<Resource> => {
+  const { cluster } = host
+  const [own = [], agreed, crls] = await Promise.all([
+    readCrl(host),
+    revokedOnMembers(cluster),
+    readCrls(cluster),
+  ])
+  const begun = revokedLocally(cluster).filter(
+    serial => !crls.length || crls.some(crl => crl.includes(serial)),
+  )
+  const all = [...new Set([...own, ...agreed, ...begun, ...revoked])].sort()
   return file(revokedFile, encodeCrl(all), { secret: true })(host)
 }
 

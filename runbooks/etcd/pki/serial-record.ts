@@ -1,20 +1,30 @@
+import { dirname } from 'node:path'
 import { file, HEADER } from '../../../lib/resources/files.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { certificateRecord, sslDirectory } from '../inventory/paths.ts'
+import { hostsOf } from '../inventory/cluster.ts'
+import { certificateRecord } from '../inventory/paths.ts'
+import { CA_KINDS, type CaKind, isExternalCa, isProvided } from './ca.ts'
 import { inspectCertificate, splitPem } from './certificate.ts'
 import { installedCertificates } from './host-certificates.ts'
+import {
+  asRetired,
+  caEntry,
+  formatRecord,
+  localRecord,
+  mergeRecords,
+  parseRecord,
+  type Recorded,
+  writeLocalRecord,
+} from './local-record.ts'
+import { wantedCas } from './trusted-cas.ts'
 
-// A lost machine cannot be asked for its certificates. So every member records the serial numbers of all members.
+// A lost machine cannot be asked for its certificates, and a copy of the PKI directory may be old. So every member
+// records the certificates of all hosts and clients, and the retired CAs. A load balancer records only its own.
 
-/** A certificate that was installed on a member's machine. */
-export type Recorded = { name: string; address: string; serial: string }
-
-const recordOn = async (host: Host) =>
-  [...((await host.text(certificateRecord)) ?? '').matchAll(/^(\S+) (\S+) ([0-9A-F]+)( local)?$/gm)].map(
-    ([, name = '', address = '', serial = '', local]) => ({ name, address, serial, isLocal: Boolean(local) }),
-  )
+/** The record that one host has. */
+export const recordOn = async (host: Host) => parseRecord(await host.text(certificateRecord[host.role]))
 
 /** Serial numbers of all certificates that this machine has or had. Empty for an unreachable host. */
 export const serialsOf = async (host: Host): Promise<string[]> => {
@@ -22,7 +32,7 @@ export const serialsOf = async (host: Host): Promise<string[]> => {
   // A renewal leaves the previous pair on disk.
   const { current, previous, record } = await gather({
     current: installedCertificates(host),
-    previous: host.output(`cat ${sslDirectory}/.*-*/tls.crt`),
+    previous: host.output(`cat ${dirname(certificateRecord[host.role])}/.*-*/tls.crt`),
     record: recordOn(host),
   })
   const onDisk = [...Object.values(current), ...splitPem(previous ?? '')]
@@ -31,27 +41,79 @@ export const serialsOf = async (host: Host): Promise<string[]> => {
   return [...onDisk, ...record.filter(({ isLocal }) => isLocal)].map(({ serial }) => serial)
 }
 
-/** The records of all members, merged with the certificates that are on the members and on `leaving` now. */
-export const readSerialRecord = async ({ members }: Cluster, leaving: Host[] = []): Promise<Recorded[]> => {
-  const found = await onAll([...members, ...leaving], async host =>
-    (await serialsOf(host)).map(serial => ({ name: host.name, address: host.address, serial })),
-  )
-  const all = [...(await onAll(reachable(members), recordOn)), ...found].flat()
-  return [...new Map(all.map(one => [`${one.name} ${one.serial}`, one])).values()]
+const entriesOf = async (host: Host): Promise<Recorded[]> => {
+  const { role, name, address } = host
+  const kind = role === 'member' ? role : 'load-balancer'
+  return (await serialsOf(host)).map(serial => ({ kind, name, address, serial }))
 }
 
-/** The step that writes the record. `local` distinguishes a machine from an earlier machine with the same name. */
-export const recordSerials = (
-  run: Pick<Run, 'cluster' | 'members' | 'ensure' | 'options'>,
-  leaving: Host[] = [],
-) =>
-  run.ensure('Record the serial numbers on every member', reachable(run.members), async host => {
-    const [all, own] = await Promise.all([readSerialRecord(run.cluster, leaving), serialsOf(host)])
-    const lines = all.map(
-      ({ name, address, serial }) => `${name} ${address} ${serial}${own.includes(serial) ? ' local' : ''}\n`,
+/**
+ * The records of all members and of the PKI directory, without CAs, and the certificates on the hosts and on `leaving`.
+ * Clients and retirements come only from the PKI directory, so a member cannot forge them.
+ */
+export const readSerialRecord = async (cluster: Cluster, leaving: Host[] = []): Promise<Recorded[]> => {
+  const [recorded, found] = await Promise.all([
+    onAll(reachable(cluster.members), recordOn),
+    onAll([...hostsOf(cluster), ...leaving], entriesOf),
+  ])
+  const ofHosts = recorded.flat().filter(({ kind, isRetired }) => kind !== 'client' && !isRetired)
+  return mergeRecords([...ofHosts, ...found.flat(), ...localRecord(cluster)]).filter(
+    ({ kind }) => kind !== 'ca',
+  )
+}
+
+/** The CAs that the inventory and the PKI directory have now. */
+export const currentCas = (cluster: Cluster): Recorded[] =>
+  CA_KINDS.flatMap(kind => splitPem(wantedCas(cluster, kind)).map(pem => caEntry(kind, pem)))
+
+/** The CAs that this directory has retired. An external CA is retired when the inventory no longer has it. */
+export const retiredCas = (cluster: Cluster): Recorded[] => {
+  const current = currentCas(cluster)
+  return localRecord(cluster)
+    .filter(
+      ({ kind, name, isRetired }) => kind === 'ca' && (isRetired || isExternalCa(cluster, name as CaKind)),
     )
-    // A dry run has installed no certificate.
-    return own.length || (run.options.dryRun && !leaving.length)
-      ? [file(certificateRecord, `${HEADER}\n${lines.sort().join('')}`, { secret: true })]
+    .filter(ca => !current.some(({ name, serial }) => name === ca.name && serial === ca.serial))
+    .map(asRetired)
+}
+
+/**
+ * The step that writes the record to the hosts. It first updates the record in the PKI directory.
+ * `planned`: entries that a dry run has not written there.
+ */
+export const recordSerials = async (
+  { cluster, hosts, options, ensure }: Run,
+  { leaving = [] as Host[], planned = [] as Recorded[] } = {},
+) => {
+  const cas = retiredCas(cluster)
+  const all = mergeRecords([...(await readSerialRecord(cluster, leaving)), ...planned])
+  const shared = all.filter(({ kind }) => kind !== 'member')
+  if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...currentCas(cluster), ...cas])
+
+  await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
+    const path = certificateRecord[host.role]
+    const [own, directory] = await Promise.all([serialsOf(host), host.file(dirname(path))])
+    const entries = [...all, ...cas]
+      .map(one => ({ ...one, isLocal: own.includes(one.serial) }))
+      .filter(({ isLocal }) => isLocal || host.role === 'member')
+    // A dry run has not created the directory.
+    return directory || (options.dryRun && !leaving.length)
+      ? [file(path, `${HEADER}\n${formatRecord(entries)}`, { secret: true })]
       : []
   })
+}
+
+/** etcd compares serial numbers without the issuer. A shorter number could also belong to a client of another CA. */
+const UNIQUE_DIGITS = 14
+
+/** Recorded certificates of this kind that no host and no client has now. `mayReturn` names machines that keep theirs. */
+export const unusedCertificates = async (cluster: Cluster, kind: Recorded['kind'], mayReturn: string[]) => {
+  // A load balancer cannot save a member's certificate from revocation. Only pki.from can give it the same certificate.
+  const users = kind === 'member' && !isProvided(cluster, 'client') ? cluster.members : hostsOf(cluster)
+  const [all, inUse] = await Promise.all([readSerialRecord(cluster), onAll(users, serialsOf)])
+  const reserved = all.filter(one => one.kind === 'client' || mayReturn.includes(one.name))
+  const kept = [...inUse.flat(), ...reserved.map(({ serial }) => serial)]
+  return all.filter(
+    one => one.kind === kind && !kept.includes(one.serial) && one.serial.length >= UNIQUE_DIGITS,
+  )
+}

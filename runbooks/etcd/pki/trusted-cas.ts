@@ -2,10 +2,9 @@ import { type Advice, type Problem, refused } from '../../../lib/errors/problem.
 import { directory, file, whole } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import { type Host, onAll } from '../../../lib/steps/host.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
-import { names } from '../../../lib/util/text.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import { type CaKind, caPaths, isProvided, trustBundle } from './ca.ts'
@@ -92,34 +91,6 @@ export const casNotLoaded = async (host: Host, next?: Advice): Promise<Problem |
     state: 'no certificate was changed',
     next,
   })
-}
-
-/** Hosts trust none of the inventory's CAs. Usually the real PKI directory is on another operator's machine. */
-export const trustsAnotherCa = async (hosts: Host[]): Promise<Problem | undefined> => {
-  const unknownOn = async (host: Host) =>
-    (await readCaFiles(host)).find(({ found, old }) => old.length && old.length === found.length)
-  const all = await onAll(hosts, unknownOn)
-  const unknown = all.find(Boolean)
-  if (!unknown) return
-  const affected = hosts.filter((_, at) => all[at]?.kind === unknown.kind)
-  const { cluster, name } = affected[0]!
-  const { kind, path, wanted } = unknown
-  const { given, certificate } = caPaths(cluster, kind)
-  const external = readProvided(cluster)?.cas[kind]?.shown ?? (given ? certificate : undefined)
-  const { directory } = cluster.pki
-  return refused(
-    wanted.length
-      ? `${name} trusts another ${kind} CA than ${external ?? `the CA in ${directory}`}`
-      : `${name} already trusts a ${kind} CA, but ${directory} has none`,
-    {
-      host: names(affected),
-      because: 'members and clients would refuse certificates from another CA',
-      state: 'no certificate was changed',
-      next: external
-        ? `use the CA that the hosts trust. To replace that CA, first make every client trust both. Then append ${path} of ${name} to ${external}, and run this again (docs/certificates.md, “Another CA”)`
-        : `copy the directory from the machine that set up this cluster to ${directory}. If no copy exists, see docs/certificates.md, “Replace lost CA keys”`,
-    },
-  )
 }
 
 /** The client CA is in the system trust store if `pki.trustStore` is set, and is removed from it otherwise. */

@@ -10,6 +10,7 @@ import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import preflight, { lacksNamesOrFirewall } from '../../00-preflight.ts'
 import pki from '../../05-pki.ts'
+import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import {
   bootstrapToken,
   isDiscoveryDone,
@@ -44,6 +45,7 @@ export async function prepareHosts(run: Run<'plaintext'>) {
   if (run.isIncluded || run.options.own.has('plaintext')) return
   if (!(await missingCertificates(await inspectMembers(run.members)))) return
   await run.prepare(pki)
+  await checkPki(run)
   if ((await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) {
     await run.report(notice('The hosts lack their names or firewall rules, so 00-preflight runs first.'))
     await run.include(preflight)

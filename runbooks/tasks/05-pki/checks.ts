@@ -7,18 +7,16 @@ import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../../etcd/clients
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
-import { uncoveredSourceAddress } from '../../etcd/pki/host-certificates.ts'
+import { uncoveredSourceAddress } from '../../etcd/pki/host-names.ts'
 import { requirePeerGuard } from '../../etcd/pki/peer-guard.ts'
 import { prepareCertificates } from '../../etcd/pki/prepare.ts'
 import { pairFor } from '../../etcd/pki/provided.ts'
-import { casNotLoaded, trustsAnotherCa } from '../../etcd/pki/trusted-cas.ts'
+import { casNotLoaded } from '../../etcd/pki/trusted-cas.ts'
 /** Also checks the hosts outside --limit, because they must accept the new certificates. */
 export async function trustProblems({ cluster, hosts }: Run) {
   const problemOf = (host: Host) =>
     hosts.includes(host) ? uncoveredSourceAddress(host) : casNotLoaded(host, 'run this again without --limit')
-  const all = hostsOf(cluster)
-  const [otherCa, problems] = await Promise.all([trustsAnotherCa(all), onAll(all, problemOf)])
-  return otherCa ?? problems
+  return onAll(hostsOf(cluster), problemOf)
 }
 
 /** Refuses a new admin certificate from `pki.from` that would lock out the operator. */

@@ -27,7 +27,7 @@ import { writeJson } from '../../etcd/service/marker.ts'
 import { checkCapacity } from './capacity.ts'
 import type { RestoreRun } from './options.ts'
 import { includedMembers, restoreCommand, snapshotName, snapshotPath, wantsLatest } from './options.ts'
-import { restoreQuestion } from './preview.ts'
+import { endsAuth, restoreQuestion } from './preview.ts'
 import { lastRestore } from './progress.ts'
 import { slow, snapshotCopy, staging, suspectCopy } from './staging.ts'
 
@@ -47,6 +47,7 @@ export async function chooseSnapshot(run: RestoreRun): Promise<Source | undefine
 
   if (options.own.has('rehearse')) return snapshot
 
+  await run.report(endsAuth(run, snapshot))
   await fetchFromRepository(run, snapshot)
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot

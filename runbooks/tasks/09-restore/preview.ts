@@ -16,6 +16,7 @@ import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { restoreDemotes } from '../../etcd/clients/patroni.ts'
+import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
 import { snapshotRevision } from './new-cluster.ts'
@@ -102,6 +103,18 @@ export async function showComparison(
       { next: 'In Kubernetes, restart kube-apiserver first, then the controllers and kubelets.' },
     ),
   )
+}
+
+/** Users, roles and the switch are a part of the data. Only a manifest shows the state in a snapshot. */
+export async function endsAuth({ cluster }: RestoreRun, { manifest }: Snapshot) {
+  if (manifest?.authentication || !(wantsAuth(cluster) || (await clusterHasAuth(cluster)))) return
+  const cause =
+    manifest?.authentication === false
+      ? 'This snapshot has authentication off'
+      : 'If this snapshot has authentication off'
+  return warning(`${cause}: after the restore, every certificate has full access`, {
+    next: ['switch it on after the restore:', zx('13-client-access')],
+  })
 }
 
 /** What the operator confirms with the cluster's name. */

@@ -1,13 +1,14 @@
-import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { notice, type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { hostAt, isConnected, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
-import { type ClusterState, inspectMember } from '../../etcd/cluster/state.ts'
+import { type ClusterState, inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { url } from '../../etcd/inventory/formats.ts'
-import { halfRetired } from './former-machines.ts'
+import { halfRetired, isFormerMember } from './former-machines.ts'
 
 // Members that the inventory no longer lists. The commands are in runbooks/11-members.ts.
 
@@ -22,13 +23,46 @@ export const votes = (state: ClusterState, entry: ListedMember): boolean =>
 export const leavingHosts = async (state: ClusterState): Promise<HostSpec[]> => {
   const removed = (await halfRetired(state)).map(({ name, address }) => ({
     name,
-    clientUrls: [url('https', address, state.etcd.clientPort)],
+    clientUrls: [url('https', address!, state.etcd.clientPort)],
   }))
   return [...unlistedMembers(state), ...removed].flatMap(entry => hostAt(state.members[0]!, entry) ?? [])
 }
 
+/**
+ * Asks for the cluster's name, and then logs in to the hosts outside the inventory. Only the members know their addresses.
+ * Leaves out a host that cannot prove that it belongs to this cluster.
+ */
+export async function connectToLeaving(run: Run, wanted: HostSpec[]): Promise<Host[]> {
+  const { cluster, options, agreeByName, report } = run
+  const entries = unlistedMembers(await inspect(cluster))
+  const places = listed(wanted.map(({ name, address }) => `${name} (${address})`))
+  const question = [
+    entries.length && `${listed(entries.map(nameOrId))} will leave the cluster.`,
+    wanted.length && `This logs in to ${places}, and stops etcd there. The data is renamed, not deleted.`,
+  ].filter(Boolean)
+  if (question.length) await agreeByName(question.join(' '))
+  if (wanted.length && options.dryRun && !options.confirmCluster) {
+    const next = zx('11-members', '--dry-run', '--confirm-cluster', cluster.name)
+    await report(
+      notice(`A real run also stops etcd on ${places}. To log in there and show these steps:`, { next }),
+    )
+    return []
+  }
+
+  const hosts = await Promise.all(wanted.map(run.connect))
+  const strangers = await hostsWhere(reachable(hosts), async host => !(await isFormerMember(host)))
+  await report(
+    strangers.map(({ name, address }) =>
+      warning(`${address} is not changed: its files do not show that it was ${name} of ${cluster.name}`, {
+        next: 'if it was that member, disable etcd there by hand. If it never was, a member has named a false address: see SECURITY.md',
+      }),
+    ),
+  )
+  return hosts.filter(host => !strangers.includes(host))
+}
+
 /** Whether the member of a leaving host is gone from the member list. False if there is no list. */
-export const isRemoved = (state: ClusterState, host: Host): boolean =>
+export const isRemoved = (state: ClusterState, host: HostSpec): boolean =>
   state.lists.length > 0 && !unlistedMembers(state).some(({ name }) => name === host.name)
 
 /** The members that stay would have no quorum. */

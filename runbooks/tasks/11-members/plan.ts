@@ -6,6 +6,7 @@ import { listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { type ClusterState, inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
+import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { backupTimer, UNIT } from '../../etcd/inventory/paths.ts'
 import { CA_KINDS, isProvided } from '../../etcd/pki/ca.ts'
 import { readSerialRecord, serialsOf } from '../../etcd/pki/serial-record.ts'
@@ -15,8 +16,8 @@ import { isRemoved } from './leaving.ts'
 
 const NONE = '–'
 
-/** Shows what 11-members will do to each member and to its certificates. `leaving`: the hosts of unlisted members. */
-export const showPlan = async ({ cluster, members, table, report }: Run, leaving: Host[]): Promise<void> => {
+/** Shows what 11-members will do to each member. `leaving`: the hosts outside the inventory. */
+export const showPlan = async ({ cluster, members, table }: Run, leaving: HostSpec[]): Promise<void> => {
   const state = await inspect(cluster)
   const rows = [
     ...(await onAll(membersOf(state, members), async member => [
@@ -26,11 +27,17 @@ export const showPlan = async ({ cluster, members, table, report }: Run, leaving
       await actionFor(member),
     ])),
     ...unlistedMembers(state).map(entry => [entry.name || '(not started)', addressOf(entry), NONE, 'leaves']),
+    ...leaving
+      .filter(host => isRemoved(state, host))
+      .map(({ name, address }) => [name, address, NONE, 'has left; etcd is stopped there']),
   ]
   if (rows.some(row => row.at(-1) !== NONE))
     table({ columns: ['member', 'now', 'wanted', 'what happens'], rows })
-  await report(leaving.map(cannotRetire), revocationNotes(state, leaving))
 }
+
+/** Shows what happens to the machines that leave, and to their certificates. */
+export const showRetirement = async ({ cluster, report }: Run, leaving: Host[]): Promise<void> =>
+  report(leaving.map(cannotRetire), revocationNotes(await inspect(cluster), leaving))
 
 const addressOf = ({ peerUrls: [url = ''] }: ListedMember) => url.replace(/^https?:\/\/|:\d+$/g, '')
 
@@ -53,7 +60,9 @@ const cannotRetire = (host: Host) =>
 /** Announces the revocation, and warns about certificates that it cannot cover. */
 const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
   const stillMembers = leaving.filter(host => !isRemoved(state, host))
-  const known = (await readSerialRecord(state, stillMembers)).map(({ name }) => name)
+  const known = (await readSerialRecord(state, stillMembers)).flatMap(({ kind, name }) =>
+    kind === 'member' ? name : [],
+  )
   const replaced = await hostsWhere(
     reachable(state.members),
     async member => listEntry(member)?.name && !(await serialsOf(member)).length,

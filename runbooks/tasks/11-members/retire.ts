@@ -12,7 +12,7 @@ import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { timestampFor } from '../../etcd/service/marker.ts'
 import { oldDataPath, PAUSE_BACKUPS, renameData, stopMember } from '../../etcd/service/replace-data.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
-import { formerCertificates, isReused } from './former-machines.ts'
+import { formerCertificates } from './former-machines.ts'
 import { joiningMembers } from './joining.ts'
 import { cannotRemove, isRemoved } from './leaving.ts'
 
@@ -25,7 +25,7 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
     await stopIf(waitFor(cluster, async () => cannotRemove(await inspect(cluster))))
   const removed = await hostsWhere(await inspectMembers(reachable(leaving)), async host => {
     if (!options.dryRun && !isRemoved(host.cluster, host)) return false
-    return (host.isActive || host.hasData) && !(await isReused(host))
+    return host.isActive || host.hasData
   })
   const timestamp = timestampFor(options)
   // This file would raise alerts about the certificates of the host.

@@ -7,6 +7,7 @@ import { linesOf, listed } from '../../../lib/util/text.ts'
 import { type ClientFolder, clientFolders } from '../../etcd/clients/access.ts'
 import {
   canDemote,
+  isPlainPrefix,
   type Patroni,
   patroniInKnownNamespaces,
   patroniPrefixes,
@@ -72,7 +73,7 @@ export const detectClients = async (member: Host): Promise<DetectedClient[]> => 
     : ((await patroniInKnownNamespaces(member)) ?? [])
   return [
     ...clusters.map(patroni => ({ ...client('patroni', patroni.prefix), patroni })),
-    ...[...new Set(apisix)].map(prefix => client('apisix', prefix)),
+    ...[...new Set(apisix)].filter(isPlainPrefix).map(prefix => client('apisix', prefix)),
     ...(keys.some(key => key.startsWith(REGISTRY)) ? [client('kubernetes', REGISTRY)] : []),
   ]
 }

@@ -4,9 +4,11 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
 import {
   clientFolders,
+  clientNames,
   describeAccess,
   type Permission,
   permissionsFor,
+  removedClients,
   revokedClients,
   roleOf,
   usesGateway,
@@ -30,6 +32,33 @@ export async function allUsers(member: Host, alsoRevoked: string[] = []): Promis
       .filter(name => !admins.includes(name))
       .map(deletedUser),
   ]
+}
+
+/** Creates each managed user again. While authentication was off, any client could give a user its own password. */
+export async function recreateUsers(member: Host): Promise<Script[]> {
+  const admins = await adminUsers(member)
+  const withoutPassword = (name: string, role: string) => sh`
+    etcdctl user delete ${name}
+    etcdctl user add ${name} --no-password
+    etcdctl user grant-role ${name} ${role}`
+  return [
+    ...admins.map(name => withoutPassword(name, 'root')),
+    ...clientFolders(member.cluster)
+      .filter(({ user }) => !admins.includes(user))
+      .map(one =>
+        usesGateway(one.access)
+          ? resetPassword(one)
+          : withoutPassword(one.user, roleOf(one.user, one.access)),
+      ),
+  ]
+}
+
+/** The users that these runbooks did not create. */
+export async function unmanagedUsers(member: Host): Promise<string[]> {
+  const { cluster } = member
+  const [admins, { users }] = await Promise.all([adminUsers(member), readUsersAndRoles(member)])
+  const managed = [...admins, ...clientNames(cluster), ...removedClients(cluster), ...revokedClients(cluster)]
+  return [...users.keys()].filter(name => !managed.includes(name))
 }
 
 function user(name: string, access: Access): Resource {

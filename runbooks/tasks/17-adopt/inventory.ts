@@ -1,9 +1,12 @@
 import { dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { refused, usage } from '../../../lib/errors/problem.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
-import type { Member } from '../../etcd/cluster/state.ts'
+import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import type { Settings } from '../../etcd/config/etcd-yaml.ts'
 import { asYaml, nanoseconds } from '../../etcd/config/formats.ts'
@@ -32,13 +35,38 @@ export const clusterAt = (from: string, file: string): ClusterSpec => {
 const isLocal = (address: string): boolean => /^(localhost|127\..*|::1?|0\.0\.0\.0)$/.test(address)
 
 /** The hosts of the other entries in a member's list. */
-export const peersOf = (member: Member): HostSpec[] =>
+const peersOf = (member: Member): HostSpec[] =>
   (member.status?.list?.members ?? []).flatMap(({ id, name, clientUrls, peerUrls }) => {
     // etcd advertises localhost to clients by default.
     const urls = [...clientUrls, ...peerUrls].filter(url => !isLocal(hostIn(url)))
     const host = id !== member.status?.id && hostAt(member, { name, clientUrls: urls })
     return host ? { ...host, name: host.address } : []
   })
+
+/** One member names these addresses, so the operator agrees before any login. @throws Problem exit 2 in a dry run without --yes */
+export async function connectToPeers({ members: [first], options, agree, connect }: Run): Promise<Host[]> {
+  const peers = peersOf(await inspectMember(first!))
+  if (!peers.length) return []
+  const found = `${first!.address} names ${names(peers)} as its peers`
+  if (options.dryRun && !options.yes)
+    throw usage(found, { next: 'add --yes to log in there. A dry run asks no question' })
+  await agree(`${found}. Log in there as root or with sudo, to read their settings and keys?`)
+  return Promise.all(peers.map(connect))
+}
+
+/** A peer proves with its own member list that it belongs to the cluster of `first`. */
+export const hasOtherMembers = (peer: Member, first: Member) => {
+  const [own, named] = [peer, first].map(({ status }) => status?.list)
+  const isSame = own?.id === named?.id && isDeepStrictEqual(new Set(own?.members), new Set(named?.members))
+  return (
+    own &&
+    !isSame &&
+    refused(`${peer.address} has another member list than ${first.address}`, {
+      because: 'it belongs to another cluster, or the members are changing',
+      next: `compare the output of etcdctl member list on both hosts`,
+    })
+  )
+}
 
 /** The unmanaged members with their inventory names. Invalid or duplicate names become etcd1, etcd2 and so on. */
 export const nameMembers = (hosts: Member[]) => {

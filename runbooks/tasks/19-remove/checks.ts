@@ -1,45 +1,16 @@
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { CORRECT_ADDRESS } from '../../etcd/cluster/identity.ts'
 import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
-import { readCaFiles } from '../../etcd/pki/trusted-cas.ts'
-
-const CORRECT = 'correct its address in the inventory, or remove the host from the inventory'
-
-/** Where managed files name their cluster. */
-const CLUSTER_NAMES = {
-  [paths.unitFile]: /^Description=etcd member \S+ of (\S+)$/m,
-  [paths.haproxyConfig]: /^# Load balancer for the etcd cluster (\S+)\./m,
-  [paths.firewallUnitFile]: /^Description=Firewall .*, cluster (\S+)$/m,
-}
-
-/** The machine belongs to another cluster. It reads only files, so it also works while etcd is down. */
-export const ofAnotherCluster = async (host: Host): Promise<Problem | undefined> => {
-  const details = { host: `${host.name} (${host.address})`, next: CORRECT }
-  for (const [path, pattern] of Object.entries(CLUSTER_NAMES)) {
-    const name = pattern.exec((await host.text(path)) ?? '')?.[1]
-    if (name && name !== host.cluster.name)
-      return refused(`${host.name} belongs to the cluster ${name}`, {
-        ...details,
-        because: `${path} has that name`,
-      })
-  }
-  // Two clusters can have the same name.
-  for (const { path, found, wanted, old } of await readCaFiles(host))
-    if (wanted.length && found.length && old.length === found.length)
-      return refused(`${host.name} belongs to a cluster with another CA`, {
-        ...details,
-        because: `${path} has none of the inventory's CAs`,
-      })
-}
 
 /** The etcd on this host is unmanaged, or its data is not where the inventory expects it. */
 export const notThisMember = (member: Member): Problem | undefined => {
   const { name, cluster, settings, hasManagedUnit, hasProcess, hasData } = member
   if (!hasManagedUnit && (hasProcess || hasData))
-    return refused(`${name} has an etcd that these runbooks do not manage`, { next: CORRECT })
+    return refused(`${name} has an etcd that these runbooks do not manage`, { next: CORRECT_ADDRESS })
   const expected = {
     'data-dir': paths.dataDirectory(cluster, member),
     'wal-dir': paths.walFilesDirectory(cluster, member),

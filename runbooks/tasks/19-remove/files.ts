@@ -107,7 +107,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     paths.configFile,
     paths.environmentFile,
     paths.profileFile,
-    paths.certificateRecord,
+    ...Object.values(paths.certificateRecord),
     paths.wrapperFile(cluster),
     paths.backupScript(cluster),
     paths.haproxyConfig,

@@ -7,6 +7,7 @@ import { etcdUser } from '../../02-unit.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { backupsOn } from '../../etcd/backup/manifest.ts'
 import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/backup/restic/service.ts'
+import { missingAuth } from '../../etcd/clients/users.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
@@ -14,7 +15,7 @@ import { findingsOn } from '../../etcd/health/preflight/findings.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { readDrains } from '../../etcd/network/drain.ts'
-import { revokedOnMembers } from '../../etcd/pki/revocation.ts'
+import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
 import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
 
@@ -25,12 +26,12 @@ import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
 export const prefetch = async (cluster: Cluster): Promise<void> => {
   const { members, loadBalancers } = cluster
   await Promise.allSettled([
-    ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host)]),
-    ...members.flatMap(host => [etcdUser(host), serialsOf(host), backupsOn(host)]),
+    ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host), serialsOf(host)]),
+    ...members.flatMap(host => [etcdUser(host), backupsOn(host), compare(host, revokeSerials([]))]),
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host)]),
     ...members.map(readCopyService),
-    revokedOnMembers(cluster),
     missingCopyProgram(members),
+    missingAuth(cluster),
     inspect(cluster).then(state =>
       Promise.all([
         findingsOn([...state.members, ...loadBalancers], { dryRun: true }),
@@ -69,7 +70,7 @@ const onMember = (cluster: Cluster) => {
   return {
     texts: [
       ...paths.startupFiles,
-      paths.certificateRecord,
+      paths.certificateRecord.member,
       paths.removalGuardFile,
       `${paths.releaseDirectory(cluster)}/.manifest`,
       ...pairs.flatMap(({ certificate, directory }) => [certificate, `${directory}/.sums`]),
@@ -88,6 +89,7 @@ const onMember = (cluster: Cluster) => {
 const ON_LOAD_BALANCER = {
   texts: [
     paths.balancerSsl.ca,
+    paths.certificateRecord.loadBalancer,
     paths.haproxyConfig,
     paths.keepalivedConfig,
     ...['tls.crt', '.sums'].map(name => `${paths.balancerSsl.pairDirectory}/${name}`),

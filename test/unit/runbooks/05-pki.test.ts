@@ -17,14 +17,14 @@ const filesOn = (host: string, changes: string[]) =>
 test('a first run creates the CAs and all certificates, and a second run changes nothing', async () => {
   const { w, demo, folder } = emptyCluster({ loadBalancer: true })
   const predicted = await w.run(pki, ['--dry-run'])
-  assert.deepEqual([predicted, w.log.length, readdirSync(folder)], [35, 0, []])
+  assert.deepEqual([predicted, w.log.length, readdirSync(folder)], [36, 0, []])
 
   await w.run(pki)
   assert.equal(
     filesOn('etcd2', changesIn(w.log)),
     'client-ca.crt peer-ca.crt server peer revoked.crl client member-serials',
   )
-  assert.equal(filesOn('lb1', changesIn(w.log)), 'client-ca.crt check')
+  assert.equal(filesOn('lb1', changesIn(w.log)), 'client-ca.crt check serials')
   const rows = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
   assert.deepEqual(
     rows.filter(([host]) => host === 'etcd2').map(row => row.slice(1, 4)),
@@ -91,7 +91,7 @@ test('all members load a new CA before it issues certificates, and the old CA is
     order.flatMap(name => [`${name} put_file client-ca.crt`, `${name} restart etcd.service`]),
   )
   for (const name of order) assert.equal(filesOn(name, added), 'server client member-serials')
-  assert.equal(filesOn('lb1', added), 'client-ca.crt check')
+  assert.equal(filesOn('lb1', added), 'client-ca.crt check serials')
   assert.equal(await w.run(pki, [], both), 0)
 
   assert.equal(await w.run(pki, ['--limit', 'etcd1'], onlyNew), 0)

@@ -46,9 +46,9 @@ test('a killed migration resumes, and members are never two phases apart', async
   }
 })
 
-test('a source address that the peer certificate lacks is refused, until 05 reissues it', async () => {
+test('a source address that the peer certificate lacks is refused, until the inventory lists it and 05 reissues the certificate', async () => {
   let route: string | undefined
-  const { w } = await plainCluster({
+  const { w, demo } = await plainCluster({
     output: (_, script, { name }) => (name === 'etcd2' && script.includes('route get') ? route : undefined),
   })
   route = '10.0.0.11 dev eth0 src 10.0.9.2 uid 0'
@@ -56,6 +56,11 @@ test('a source address that the peer certificate lacks is refused, until 05 reis
   assert.equal(message, "etcd1 would refuse etcd2's peer certificate")
   assert.equal(details.command, 'ip route get 10.0.0.11, on etcd2')
   assert.match(details.because, /etcd2 connects from 10\.0\.9\.2, .*\(10\.0\.0\.12\)$/)
+  await assert.rejects(w.run(pki), {
+    exit: 5,
+    message: 'etcd2: its peer certificate would not cover 10.0.9.2',
+  })
+  demo.members[1]!.addresses = ['10.0.9.2']
   await w.run([pki, tls])
 })
 

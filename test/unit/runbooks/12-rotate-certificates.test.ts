@@ -6,6 +6,7 @@ import rotate from '../../../runbooks/12-rotate-certificates.ts'
 import { clientFolders } from '../../../runbooks/etcd/clients/access.ts'
 import { ensureClientFolder } from '../../../runbooks/etcd/clients/folder.ts'
 import { clientCaFile, pair, peerCaFile, startedLink } from '../../../runbooks/etcd/inventory/paths.ts'
+import { ensureCa } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn } from '../../../runbooks/etcd/pki/certificate.ts'
 import { CLIENTS } from '../etcd/clients/programs.ts'
 import { DAY } from '../etcd/pki/fixtures.ts'
@@ -117,7 +118,8 @@ test('after the CAs have expired, a majority restarts at the same time', async t
 
 test('--ca refuses an external CA and an unknown name', async () => {
   const { w, demo } = emptyCluster()
-  demo.pki.clientCa = { certificate: '/ca.crt', key: '/ca.key' }
+  const { certificate, key } = (await ensureCa(demo, 'client', new Date())).files
+  demo.pki.clientCa = { certificate, key }
   await assert.rejects(w.run(rotate, ['--ca']), { exit: 2, message: /cannot replace the external client CA/ })
   await assert.rejects(w.run(rotate, ['--ca', 'server']), { exit: 2, message: /client.*peer/ })
 })

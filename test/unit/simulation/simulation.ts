@@ -81,6 +81,8 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   const scripts: string[] = []
   const events: Event[] = []
   const asked: string[] = []
+  /** The address of each login. */
+  const logins: string[] = []
   let answering = () => {}
   const heard = (question: string) => {
     asked.push(question)
@@ -162,6 +164,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   }
 
   const connector = async (host: HostSpec): Promise<Connection> => {
+    logins.push(host.address)
     if (off.has(host.machine) || !machines.has(host.machine))
       return fakeConnection(host, unreachable(`${host.machine} is off`))
     const connection = fakeConnection(host, query => more.query?.(host, query) ?? answer(host.machine, query))
@@ -215,6 +218,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     scripts,
     events,
     asked,
+    logins,
     counts,
     killAfter: (commands: number) => {
       lastCommand = counts.commands + commands

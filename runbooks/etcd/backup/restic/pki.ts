@@ -1,11 +1,15 @@
-import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { failed, toProblem, zx } from '../../../../lib/errors/problem.ts'
+import { failed, notice, toProblem, zx } from '../../../../lib/errors/problem.ts'
 import { sha256 } from '../../../../lib/resources/files.ts'
-import { replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
+import { backupPath, replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
+import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
+import { makeUntracked } from '../../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
+import { LOCAL_RECORD } from '../../pki/local-record.ts'
+import { outdatedPki } from '../../pki/outdated.ts'
 import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
 import { createRepository, restic, resticSnapshots } from './repository.ts'
 
@@ -23,7 +27,7 @@ const filesIn = (directory: string): string[] =>
 const digestOf = (directory: string): string =>
   sha256(
     filesIn(directory)
-      .filter(path => /\.(crt|key|pem)$|^password$/.test(basename(path)))
+      .filter(path => path === LOCAL_RECORD || /\.(crt|key|pem)$|^password$/.test(basename(path)))
       .map(path => `${sha256(readFileSync(join(directory, path)))} ${path}\n`)
       .join(''),
   )
@@ -50,7 +54,7 @@ const withDownload = async <T>(
   const download = `${cluster.pki.directory}.part`
   const remove = () => rmSync(download, { recursive: true, force: true })
   remove()
-  mkdirSync(download, { recursive: true, mode: 0o700 })
+  makeUntracked(download)
   const words = ['restore', '--no-lock', id, `--target=${download}`]
   return restic(pkiRepository(cluster)!, words, dataTimeout(cluster))
     .then(() => use(download))
@@ -77,6 +81,8 @@ export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> 
   const isLost = async () =>
     ifLost && !(await resticSnapshots(cluster, pkiRepository(cluster)!, 'pki')).length
   if (!isPkiCopyOutdated(cluster) && !(await isLost())) return
+  // An old directory must not become the newest copy.
+  await run.check('Check that the copy of pki/ would be current', outdatedPki(cluster))
   const copy = () =>
     uploadAndReadBack(cluster).catch(error => {
       const { message, details } = toProblem(error)
@@ -90,12 +96,13 @@ export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> 
   await run.changeLocally('Copy the CAs to restic, and read them back', copy)
 }
 
-/** Restores a missing or empty directory from its newest copy. New CAs would cut off every client. */
-export const restoreMissingPki = async (run: Run): Promise<void> => {
+/** Restores a missing or empty directory from its newest copy. With `replace`, an existing directory is renamed. */
+export const restorePki = async (run: Run, { replace = false } = {}): Promise<void> => {
   const { cluster } = run
   const { directory } = cluster.pki
   const settings = pkiRepository(cluster)
-  if (!settings || (existsSync(directory) && readdirSync(directory).length)) return
+  const hasFiles = existsSync(directory) && readdirSync(directory).length > 0
+  if (!settings || (hasFiles && !replace)) return
   const copies = resticSnapshots(cluster, settings, 'pki')
   await run.check(
     'Look for a copy of the CAs',
@@ -103,9 +110,12 @@ export const restoreMissingPki = async (run: Run): Promise<void> => {
   )
   const [newest] = await copies
   if (!newest) return
+  const old = backupPath(directory)
+  if (hasFiles) await run.report(notice(`The old directory is kept as ${old}`))
   const moveIn = (download: string) => {
     for (const path of filesIn(download)) sync(join(download, path))
     replaceFile(join(download, RECORD), recordFor(cluster, download), 0o600)
+    if (hasFiles) renameSync(directory, old)
     renameSync(download, directory)
   }
   await run.changeLocally(
@@ -113,4 +123,14 @@ export const restoreMissingPki = async (run: Run): Promise<void> => {
     () => withDownload(cluster, newest.id, moveIn),
     { required: true },
   )
+}
+
+const checked = new WeakSet<Cluster>()
+
+/** The first step of a run that uses the PKI directory. An included runbook does not repeat it. @throws Problem exit 5 */
+export const checkPki = async (run: Run): Promise<void> => {
+  if (checked.has(run.cluster)) return
+  checked.add(run.cluster)
+  await restorePki(run)
+  await run.check('Check that pki/ is not older than the cluster', outdatedPki(run.cluster))
 }

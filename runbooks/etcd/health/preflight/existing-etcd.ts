@@ -4,7 +4,7 @@ import type { Member } from '../../cluster/state.ts'
 import { wouldEndUpgrade } from '../../cluster/versions.ts'
 import { UNIT, unitFile } from '../../inventory/paths.ts'
 import { checkVersion, compareVersions, minor } from '../../inventory/releases.ts'
-import { uncoveredSourceAddress } from '../../pki/host-certificates.ts'
+import { uncoveredSourceAddress } from '../../pki/host-names.ts'
 
 /** Checks for an unmanaged etcd on the host, and the version of a running member. */
 export const existingEtcdProblems = (member: Member): Problems =>

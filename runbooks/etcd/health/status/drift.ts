@@ -72,6 +72,12 @@ export function* versions({ state, members }: ClusterReading): Findings {
   else yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, next)
 }
 
+/** Authentication is off although the inventory asks for it, or its state cannot be read. */
+export function* authentication({ missingAuth, hasAuth }: ClusterReading): Findings {
+  const level = hasAuth === false ? fail : warn
+  if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
+}
+
 const usesPlaintext = ({ scheme, host }: MemberReading): boolean =>
   scheme === 'http' || /(^|,)http:/.test(host.settings?.['listen-client-urls'] ?? '')
 

@@ -7,6 +7,7 @@ import { isPkiCopyOutdated } from '../../backup/restic/pki.ts'
 import { lastCopyOf } from '../../backup/restic/service.ts'
 import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
+import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
@@ -104,6 +105,8 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     retentionProblem: retentionTooLong(state.members),
     // The user who runs status may have no access to the keys.
     isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
+    hasAuth: clusterHasAuth(cluster),
+    missingAuth: missingAuth(cluster),
     backupPeriod: schedulePeriod(state.members),
     virtualIpProblem: state.virtualAddress && notOneHolder(state),
   })

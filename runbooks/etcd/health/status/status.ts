@@ -4,7 +4,7 @@ import { type Findings, onEach, unreachableHost } from '../finding.ts'
 import { memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
-import { membership, unfinishedSetup, versions } from './drift.ts'
+import { authentication, membership, unfinishedSetup, versions } from './drift.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
 import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
@@ -46,6 +46,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each([...members, ...loadBalancers], expiringCertificates),
     ...each([...members, ...loadBalancers], insecureFiles),
     ...each(members, insecurePorts),
+    ...authentication(cluster),
     ...databaseSize(cluster),
     ...each(members, raftLag),
     ...each(members, slowDisk),

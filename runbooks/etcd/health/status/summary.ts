@@ -46,5 +46,7 @@ export const summarize = (cluster: ClusterReading): string => {
   const sentences = [availability(cluster)]
   const [holder, second] = loadBalancers.filter(({ holdsVirtualIp }) => holdsVirtualIp)
   if (holder && !second) sentences.push(`The virtual IP ${holder.virtualIp} is on ${holder.name}`)
+  if (cluster.hasAuth === false && !cluster.missingAuth)
+    sentences.push('Authentication is off: every certificate has full access')
   return sentences.join('. ')
 }

@@ -70,7 +70,8 @@ export const host = section({
     example: 'eth1',
   },
   addresses: {
-    about: 'Additional IP addresses and DNS names for the host’s certificates.',
+    about:
+      'Additional IP addresses and DNS names for the host’s certificates. List a source address here if the member connects to its peers from it.',
     type: list(anyAddress),
     default: [],
     example: ['192.0.2.13', 'etcd3.example.com'],

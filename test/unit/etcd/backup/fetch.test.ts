@@ -35,7 +35,7 @@ test('a snapshot arrives whole, with its manifest, for its owner alone', async (
   assert.deepEqual(parseManifest(readFileSync(path.replace(/db$/, 'json'), 'utf8')), manifest)
   assert.equal(mode(directory), '700')
   assert.equal(mode(path), '600')
-  assert.deepEqual(readdirSync(directory).sort(), [FILE, FILE.replace(/db$/, 'json')])
+  assert.deepEqual(readdirSync(directory).sort(), ['.gitignore', FILE, FILE.replace(/db$/, 'json')])
 })
 
 test('a truncated or changed copy leaves nothing behind', async () => {
@@ -49,7 +49,7 @@ test('a truncated or changed copy leaves nothing behind', async () => {
   ] as const) {
     const directory = join(root, name)
     await assert.rejects(fetch(directory, manifest, sent), /is damaged/)
-    assert.deepEqual(readdirSync(directory), [])
+    assert.deepEqual(readdirSync(directory), ['.gitignore'])
   }
 })
 

@@ -85,7 +85,7 @@ test('the next run names the folders of killed runs, also after a kill between t
   demo.authentication = false
   await w.run(writeFolders)
   rmSync(clientFolders(demo)[3]!.path, { recursive: true })
-  assert.equal(await w.run(handOutFolders), 1)
+  assert.equal(await w.run(handOutFolders), 1 + 3, 'one folder, and the record of each member')
   assert.deepEqual(named(warnings(w)), ['production', 'billing'])
 })
 

@@ -72,6 +72,7 @@ test('no folder is written while a member trusts another CA, or uses plain HTTP'
   const { w, directory, issueFor } = await siteWith()
   w.write('etcd2', clientCaFile, await issueFor('another CA'))
   await assert.rejects(w.run(access), { exit: 5, message: /^etcd2 trusts another client CA/ })
+  w.write('etcd2', clientCaFile, '')
   w.write('etcd2', configFile, '# Managed by etcd-runbooks\nlisten-client-urls: http://0.0.0.0:1\n')
   await assert.rejects(w.run(access), { exit: 5, message: /^etcd2 does not verify client certificates/ })
   assert.equal(existsSync(`${directory}/access`), false)

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { directory as folder } from '../../../../lib/resources/files.ts'
 import { memberSettings } from '../../../../runbooks/04-cluster.ts'
-import { revokedFile, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { revokedFile, sslDirectory, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
@@ -17,7 +18,7 @@ export const site = async (more: More = {}) => {
   const passwords = new Map<string, string>()
   const scan = { keys: {} as Record<string, unknown>, timesOut: false }
   const commands: Record<string, (name: string, ...more: string[]) => unknown> = {
-    'user delete': name => etcd.users.delete(name),
+    'user delete': name => [etcd.users.delete(name), passwords.delete(name)],
     'user grant-role': (name, role) => etcd.users.get(name)!.push(role!),
     'user revoke-role': (name, role) =>
       etcd.users.set(
@@ -53,7 +54,7 @@ export const site = async (more: More = {}) => {
       const [, login] = /^login_error (\S+)/.exec(script) ?? []
       if (login)
         return etcd.on && passwords.get(login) !== fileOf(login, 'password') ? 'authentication failed' : ''
-      if (script.includes(' get x')) return etcd.on ? 'Error: etcdserver: permission denied' : ''
+      if (script.startsWith('auth_state')) return etcd.on ? 'on' : 'off'
       if (script.startsWith('client_keys'))
         return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')
       if (script.startsWith('etcdctl get --keys-only --prefix /service/'))
@@ -88,7 +89,9 @@ export const site = async (more: More = {}) => {
   const ca = await ensureCa(demo, 'client', new Date())
   const issueFor = async (commonName: string) =>
     (await issue(spec({ commonName }), ca, new Date())).certificate
-  await w.run(({ members, ensure }) => ensure('Configure', members, memberSettings))
+  await w.run(({ members, ensure }) =>
+    ensure('Configure', members, async host => [folder(sslDirectory), ...(await memberSettings(host))]),
+  )
   await w.run(({ members, change }) => change('Start', members, host => host.change`systemctl start ${UNIT}`))
   const revoked = () =>
     [...w.machines.values()].map(({ files }) =>

@@ -7,7 +7,8 @@ import { pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl, encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
-import { revocationList, revokedButInUse, revokedLocally } from '../../../../runbooks/etcd/pki/revocation.ts'
+import { revokedLocally } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { revocationList, revokedButInUse } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -22,7 +23,7 @@ test('a CRL has the format that openssl and etcd read, and can be parsed again',
   for (const serials of [[], ['7F'], many]) assert.deepEqual(decodeCrl(encodeCrl(serials)), serials)
 })
 
-test('each member’s CRL gets the local revocations, and those of all other members', async () => {
+test('each member’s CRL gets the local revocations, and those of a majority, but not those of one other member', async () => {
   const demo = cluster(temporaryFolder())
   const revoked = join(demo.pki.directory, 'revoked')
   mkdirSync(revoked, { recursive: true })
@@ -33,11 +34,13 @@ test('each member’s CRL gets the local revocations, and those of all other mem
     demo,
     ({ name }) =>
       query =>
-        query.includes('base64') ? encodeCrl(name === 'etcd1' ? ['4711'] : []).toString('base64') : undefined,
+        query.includes('base64')
+          ? encodeCrl(name === 'etcd1' ? ['0666'] : ['4711']).toString('base64')
+          : undefined,
   )
   for (const host of members)
     assert.deepEqual(await uploadsOf(await revocationList(host, revokedLocally(demo))), [
-      encodeCrl([serial, '4711'].sort()),
+      encodeCrl([serial, '4711', ...(host.name === 'etcd1' ? ['0666'] : [])].sort()),
     ])
 
   for (const name of ['client', 'peer'] as const) {

@@ -53,7 +53,7 @@ test('only the newest records stay, each in its own folder, and other files are 
     mkdirSync(join(directory, '.runs', name), { recursive: true })
   recorded([mutation], 'all', 2)
   recorded([mutation], 'all', 2)
-  assert.deepEqual(runs(), ['2026-11-21T06-25-29-all', '2026-11-21T06-25-29-all-2', 'notes'])
+  assert.deepEqual(runs(), ['.gitignore', '2026-11-21T06-25-29-all', '2026-11-21T06-25-29-all-2', 'notes'])
 })
 
 test('dry runs and real runs do not displace each other', () => {

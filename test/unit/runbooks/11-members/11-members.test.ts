@@ -91,7 +91,9 @@ test('an unlisted member leaves after the cluster name is typed, and its host is
   for (const path of [metrics, 'enabled etcd-backup.timer']) w.write('etcd3', path, '')
   const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
   await w.join(wanted)
-  assert.deepEqual(w.asked, ['etcd3 will leave the cluster. The data is renamed, not deleted.'])
+  assert.deepEqual(w.asked, [
+    'etcd3 will leave the cluster. This logs in to etcd3 (10.0.0.13), and stops etcd there. The data is renamed, not deleted.',
+  ])
   assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
   assert.deepEqual(
     w.log.flatMap(line => /^etcd3: rename_data (\S+)/.exec(line)?.[1] ?? []),
@@ -128,7 +130,11 @@ test('a member that serves in another cluster keeps its data', async () => {
 test('a dry run shows every step, and skipping a step of a join stops the run', async () => {
   const w = restorable(5)
   lose(w, 1)
-  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 4) }, ['--dry-run'])
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 4) }, [
+    '--dry-run',
+    '--confirm-cluster',
+    'demo',
+  ])
   const titles = w.events.flatMap(one => (one.event === 'step-end' && one.changes.length ? one.title : []))
   assert.equal(
     titles.map(title => title.split(' ')[0]).join(),

@@ -2,9 +2,16 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import pki from '../../../../runbooks/05-pki.ts'
-import { pair, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import {
+  certificateRecord,
+  clientCaFile,
+  pair,
+  revokedFile,
+  unitFile,
+} from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { authority } from '../../etcd/pki/fixtures.ts'
 import { planOf } from '../../simulation/plan.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { restorable } from '../09-restore/restorable.ts'
@@ -72,3 +79,31 @@ test('a member keeps its certificates while it is only unreachable, or its remov
   await w.join(w.cluster, ['--limit', 'etcd1,etcd2'])
   assert.deepEqual(revoked('etcd1'), [])
 })
+
+test('a host outside the inventory gets no login before the cluster name is typed, also in a dry run', async () => {
+  const { w } = await site(temporaryFolder())
+  const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
+  w.write('etcd1', certificateRecord.member, `ghost 10.9.9.9 ${'4A'.repeat(16)}\n`)
+  w.logins.length = 0
+  await w.join(wanted, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /also stops etcd on etcd3 \(10.0.0.13\) and ghost \(10.9.9.9\)/)
+  w.onAsked(() => assert.fail('no'))
+  await assert.rejects(w.join(wanted), /no/)
+  assert.match(w.asked[0]!, /logs in to etcd3 \(10.0.0.13\) and ghost \(10.9.9.9\)/)
+  assert.deepEqual([...new Set(w.logins)], ['10.0.0.11', '10.0.0.12'])
+})
+
+for (const [what, path, text] of [
+  ['another cluster', unitFile, 'Description=etcd member etcd3 of prod'],
+  ['another member', unitFile, 'Description=etcd member etcd1 of demo'],
+  ['an unmanaged etcd', unitFile, 'Description=etcd'],
+  ['another CA', clientCaFile, (await authority()).certificate],
+])
+  test(`a host with ${what} is not changed, although the members name its address`, async () => {
+    const { w } = await site(temporaryFolder())
+    w.write('etcd3', path!, text!)
+    w.log.length = 0
+    await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
+    assert.doesNotMatch(w.log.join('\n'), /^etcd3:/m)
+    assert.match(JSON.stringify(w.events), /10.0.0.13 is not changed/)
+  })

@@ -174,3 +174,36 @@ test('an upgrade that would put an old Patroni at risk is refused before it chan
   await assert.rejects(w.run(upgrade, ['--yes'], demo), { exit: 5, message: /can demote PostgreSQL/ })
   assert.deepEqual(w.log, [])
 })
+
+test('no password from before the switch survives, and the question names the unmanaged users', async () => {
+  const { w, etcd, passwords } = await site()
+  for (const name of ['root', 'team-a', 'haproxy-check']) {
+    etcd.users.set(name, ['root'])
+    passwords.set(name, 'mine')
+  }
+  await w.run(access)
+  assert.deepEqual([etcd.on, [...passwords.keys()]], [true, ['haproxy-check']])
+  assert.match(w.asked[0]!, /the unmanaged user haproxy-check keep access/)
+})
+
+test('a switch that has no effect fails, and so does a state that cannot be read', async () => {
+  for (const answer of ['off', '']) {
+    const { w } = await site({ query: (_, query) => (query.includes('auth_state') ? answer : undefined) })
+    await assert.rejects(w.run(access), { exit: 1, message: /does not confirm that authentication is on/ })
+  }
+})
+
+test('keys and values of a client become no option, no advice and no crash', async () => {
+  const hostile = ['--endpoints=evil/', '/x/, all: true }#/y/'].flatMap(prefix =>
+    ['initialize', 'config', 'plugin_metadata/'].map(key => [prefix + key, {}]),
+  )
+  const { w, etcd, printed } = await siteWith({
+    ...Object.fromEntries(hostile),
+    ...STOPPED,
+    '/service/pg/config': { pause: true, retry_timeout: { valueOf: 1, toString: 1 } },
+    '/service/pg/members/pg1': { version: 7, pause: true },
+  })
+  await w.run(access)
+  assert.equal(etcd.on, true)
+  assert.doesNotMatch(printed(), /evil|all: true/)
+})

@@ -154,7 +154,7 @@ test('a restore changes nothing after a wrong password, a damaged copy, or a cop
   ] as const) {
     const w = restoring(script)
     await assert.rejects(w.restore(LATEST), message)
-    assert.deepEqual([w.log, readdirSync(w.cluster.backup.fetchTo)], [[], []])
+    assert.deepEqual([w.log, readdirSync(w.cluster.backup.fetchTo)], [[], ['.gitignore']])
   }
 })
 

@@ -96,3 +96,23 @@ test('the table at the end of a run never fails the run', async () => {
   const { rows } = await memberTable(await clusterWith({ etcd2: NO_SSH, etcd3: NO_LEADER, lb1: NO_SSH }))
   assert.equal(rows.map(([, , , role]) => role).join(), 'leader,down,down')
 })
+
+test('authentication that is off is urgent if the inventory lists clients, and is otherwise stated', async () => {
+  const withClients = { ...demo, access: { team: { all: true, read: [], write: [] } } }
+  for (const [spec, answer, expected] of [
+    [withClients, 'off', /^degraded authentication-off .*1 failure$/],
+    [withClients, '', /^healthy authentication-unknown /],
+    [withClients, 'on', /^healthy {2}.*1 failure$/],
+    [{ ...withClients, authentication: false }, 'off', /^healthy {2}.*Authentication is off/],
+    [demo, 'off', /^healthy {2}.*Authentication is off: every certificate has full access$/],
+  ] as const) {
+    const { health, findings, summary } = await statusWith(
+      onAllMembers({ outputs: { auth_state: answer } }),
+      spec,
+    )
+    assert.match(
+      `${health} ${findings.flatMap(({ kind }) => (kind.startsWith('auth') ? kind : []))} ${summary}`,
+      expected,
+    )
+  }
+})

@@ -1,0 +1,86 @@
+import { isIP } from 'node:net'
+import { type Problem, refused } from '../../../lib/errors/problem.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
+import { sourceTowards } from '../../../lib/resources/network.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { hostsOf } from '../inventory/cluster.ts'
+import { normalizeAddress } from '../inventory/formats.ts'
+import { configFile, environmentFile, pair, unitFile } from '../inventory/paths.ts'
+import { isProvided } from './ca.ts'
+import { certificatesIn, covers, inspectCertificate, issuerAmong, san, sanValue } from './certificate.ts'
+import { namesOf, peerSpec, serverSpec } from './profiles.ts'
+import { pairFor } from './provided.ts'
+import { revokedOnAnyMember } from './revocation.ts'
+import { wantedCas } from './trusted-cas.ts'
+
+// The names in a member's certificates come from the inventory. Its host can only keep a name that it was given before.
+
+/** The source addresses of a member's connections to its peers. */
+const sourceAddresses = async (host: Host): Promise<string[]> => {
+  const peers = host.cluster.members.filter(({ machine }) => machine !== host.machine)
+  const sources = await Promise.all(peers.map(({ peerAddress }) => sourceTowards(host, peerAddress)))
+  return [...new Set(sources.flatMap((source = '') => (isIP(source) ? normalizeAddress(source) : [])))].sort()
+}
+
+/** The addresses in a member's current settings. A member that moves still uses them until it restarts. */
+export const advertisedAddresses = async (host: Host): Promise<string[]> =>
+  (await Promise.all([configFile, environmentFile, unitFile].map(host.text)))
+    .flatMap(
+      text =>
+        (text?.includes(MANAGED) && text.match(/^(?!\s*#).*advertise[-_](?:client|peer)[-_]urls\b.*/gim)) ||
+        [],
+    )
+    .flatMap(line => [...line.matchAll(/\/\/(?:\[([^\]]+)\]|([^:/\s]+)):\d/g)])
+    .map(([, ip6, other]) => normalizeAddress((ip6 ?? other)!))
+
+/** Certificates are public, so a host can show any. Only this cluster's own count, without the names of other hosts. */
+const grantedNames = async (host: Host): Promise<string[]> => {
+  const { cluster } = host
+  const [use, kind, spec] = isProvided(cluster, 'peer')
+    ? (['server', 'client', serverSpec(cluster, host)] as const)
+    : (['peer', 'peer', peerSpec(cluster, host, [])] as const)
+  const [pem = '', revoked] = await Promise.all([
+    host.text(pair(use).certificate),
+    revokedOnAnyMember(cluster),
+  ])
+  const facts = inspectCertificate(pem)
+  if (!facts || facts.commonName !== spec.commonName || revoked.includes(facts.serial)) return []
+  if (!issuerAmong(certificatesIn(pem)[0]!, certificatesIn(wantedCas(cluster, kind)))) return []
+  const taken = hostsOf(cluster)
+    .filter(({ machine }) => machine !== host.machine)
+    .flatMap(other => [...namesOf(cluster, other), other.peerAddress].map(normalizeAddress))
+  return facts.sans.map(sanValue).filter(name => !name.includes('*') && !taken.includes(name))
+}
+
+/** The names that a member still uses, and that its certificates may therefore keep. */
+export const keptNames = async (host: Host) => {
+  const { granted, advertised, sources } = await gather({
+    granted: grantedNames(host),
+    advertised: advertisedAddresses(host),
+    sources: sourceAddresses(host),
+  })
+  const ofMachine = host.cluster.members.flatMap(one => (one.machine === host.machine ? one.peerAddress : []))
+  const kept = (names: string[]) => names.filter(name => granted.includes(name) || ofMachine.includes(name))
+  return { server: kept(advertised), peer: kept([...sources, ...advertised]) }
+}
+
+/** The peer certificate would lack a source address, which peers verify (etcd docs, "Transport security model"). */
+export const uncoveredSourceAddress = async (host: Host): Promise<Problem | undefined> => {
+  if (host.unreachable || host.role !== 'member') return
+  const file = pairFor(host.cluster, 'peer', host)?.file
+  const leaf = file?.certificates[0]
+  const [sources, kept] = await Promise.all([sourceAddresses(host), keptNames(host)])
+  const { sans } = peerSpec(host.cluster, host, kept.peer)
+  const missing = sources.filter(source => !(leaf ? covers(leaf, san(source)) : sans.includes(san(source))))
+  if (!missing.length) return
+  const brief = `its peer certificate ${file ? `${file.shown} does` : 'would'} not cover ${missing.join(', ')}`
+  return refused(`${host.name}: ${brief}`, {
+    brief,
+    because: `${host.name} connects to its peers from there, so they would refuse the certificate`,
+    state: 'no certificate was changed',
+    next: file
+      ? `reissue it with ${missing.join(' ')} added, and replace the file`
+      : `if that address belongs to ${host.name}, add “addresses: [${missing.join(', ')}]” to the member in the inventory`,
+  })
+}

@@ -1,0 +1,132 @@
+import { X509Certificate } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
+import { attempt, memoize } from '../../../lib/util/functions.ts'
+import { makeUntracked } from '../../../lib/util/untracked.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
+import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.ts'
+
+// What the PKI directory has issued and retired. The members have a record in the same format: see serial-record.ts.
+//
+//   etcd1 10.0.0.11 SERIAL [local]                  only on the members
+//   load-balancer:lb1 SERIAL [local] [retired]
+//   client:billing SERIAL [retired]
+//   ca:client FINGERPRINT [retired]
+
+/** The subdirectory of the PKI directory for revoked certificates. */
+export const REVOKED = 'revoked'
+/** The name of the record in the PKI directory. */
+export const LOCAL_RECORD = 'serials'
+
+export type Recorded = {
+  kind: 'member' | 'load-balancer' | 'client' | 'ca'
+  name: string
+  /** Only for a member. */
+  address?: string
+  /** In upper-case hexadecimal. For a CA it is the SHA-256 fingerprint. */
+  serial: string
+  /** The machine with this record has had the certificate. An earlier machine may have had the same name. */
+  isLocal?: boolean
+  isRetired?: boolean
+}
+
+const LINE =
+  /^(?:(load-balancer|client|ca):([\w.@-]+)|([a-z\d-]+) ([\w.:-]+)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?$/gm
+
+/** Invalid lines are ignored. */
+export const parseRecord = (text = ''): Recorded[] =>
+  [...text.matchAll(LINE)].map(([, kind = 'member', name, member, address, serial = '', local, retired]) => ({
+    kind: kind as Recorded['kind'],
+    name: name ?? member!,
+    address,
+    serial,
+    isLocal: Boolean(local),
+    isRetired: Boolean(retired),
+  }))
+
+/** Sorted lines, so that equal records are equal files. */
+export const formatRecord = (entries: Recorded[]): string =>
+  entries
+    .map(({ kind, name, address, serial, isLocal, isRetired }) => {
+      const owner = kind === 'member' ? `${name} ${address}` : `${kind}:${name}`
+      return `${owner} ${serial}${isLocal ? ' local' : ''}${isRetired ? ' retired' : ''}\n`
+    })
+    .sort()
+    .join('')
+
+/** One entry for each owner and certificate. It is retired if any of its duplicates is. */
+export const mergeRecords = (entries: Recorded[]): Recorded[] => {
+  const keyOf = ({ kind, name, serial }: Recorded) => `${kind} ${name} ${serial}`
+  const retired = new Set(entries.filter(({ isRetired }) => isRetired).map(keyOf))
+  const distinct = new Map(entries.map(one => [keyOf(one), one]))
+  return [...distinct].map(([key, one]) => ({ ...one, isLocal: false, isRetired: retired.has(key) }))
+}
+
+/** The entry of a CA certificate in PEM. `name` is `client` or `peer`. */
+export const caEntry = (name: string, pem: string): Recorded => ({
+  kind: 'ca',
+  name,
+  serial: certificatesIn(pem)[0]!.fingerprint256.replaceAll(':', ''),
+})
+
+// PEM or DER.
+const certificateIn = memoize(file =>
+  attempt(() => inspectCertificate(String(new X509Certificate(Buffer.from(file, 'latin1'))))),
+)
+
+const filesBelow = (folder: string): string[] =>
+  existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : []
+
+/** The client certificates in all subdirectories of the PKI directory, or in `only`. `path` is relative to the PKI directory. */
+export const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only = '') =>
+  filesBelow(join(pki.directory, only))
+    .map(path => join(only, path))
+    // In the directory for revoked certificates, any file name counts.
+    .filter(path => /^revoked\/.*(?<!\.key)$|\/.*\.(crt|cer|pem)$/.test(path))
+    .sort()
+    .flatMap(path => {
+      const facts = certificateIn(attempt(() => readFileSync(join(pki.directory, path), 'latin1')) ?? '')
+      return facts && !facts.isCa ? [{ path, isRevoked: path.startsWith(`${REVOKED}/`), ...facts }] : []
+    })
+
+/** The client certificates from these CAs that are neither revoked nor expired. */
+export const validClientCertificates = (cluster: Pick<ClusterSpec, 'pki'>, cas: X509Certificate[]) =>
+  clientCertificates(cluster).filter(
+    ({ isRevoked, notAfter, pem }) =>
+      !isRevoked && notAfter > new Date() && issuerAmong(certificatesIn(pem)[0]!, cas),
+  )
+
+/** The record in the PKI directory, merged with the client folders and the revoked certificates there. */
+export const localRecord = (cluster: Pick<ClusterSpec, 'pki'>): Recorded[] => {
+  const certificates = clientCertificates(cluster)
+  const clients = certificates.flatMap(({ path, serial }): Recorded | [] => {
+    const [, name] = /^(?:access|revoked)\/(\w[\w.@-]*)(?:[./].*)?\/\1\.crt$/.exec(path) ?? []
+    return name ? { kind: 'client', name, serial } : []
+  })
+  const revoked = certificates.filter(({ isRevoked }) => isRevoked).map(({ serial }) => serial)
+  return mergeRecords([...parseRecord(textOf(join(cluster.pki.directory, LOCAL_RECORD))), ...clients]).map(
+    one => ({ ...one, isRetired: one.isRetired || revoked.includes(one.serial) }),
+  )
+}
+
+/** Replaces the record in the PKI directory, if it differs. */
+export const writeLocalRecord = ({ pki }: Pick<ClusterSpec, 'pki'>, entries: Recorded[]): void => {
+  const [path, text] = [join(pki.directory, LOCAL_RECORD), formatRecord(mergeRecords(entries))]
+  if (text === (textOf(path) ?? '')) return
+  makeUntracked(pki.directory)
+  replaceFile(path, text, 0o600)
+}
+
+export const asRetired = (entry: Recorded): Recorded => ({ ...entry, isRetired: true })
+
+/** Records a retirement here, before any host learns of it. So a killed run resumes, and does not find its directory outdated. */
+export const retire = (cluster: Pick<ClusterSpec, 'pki'>, entries: Recorded[]): void =>
+  writeLocalRecord(cluster, [...localRecord(cluster), ...entries.map(asRetired)])
+
+/** Serial numbers of the certificates that the operator has revoked. */
+export const revokedLocally = (cluster: Pick<ClusterSpec, 'pki'>): string[] =>
+  [
+    ...clientCertificates(cluster, REVOKED),
+    ...localRecord(cluster).filter(({ kind, isRetired }) => isRetired && kind !== 'ca'),
+  ].map(({ serial }) => serial)

@@ -1,0 +1,118 @@
+import { relative } from 'node:path'
+import { type Advice, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Cluster, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { listed, names } from '../../../lib/util/text.ts'
+import { hostsOf } from '../inventory/cluster.ts'
+import { CA_KINDS, type CaKind, caPaths, isExternalCa } from './ca.ts'
+import { hasNextCa, managedCas } from './ca-lifecycle.ts'
+import { certificatesIn, issuerAmong, nameOf, readableCertificates } from './certificate.ts'
+import { installedCertificates } from './host-certificates.ts'
+import { asRetired, caEntry, localRecord, type Recorded } from './local-record.ts'
+import { readProvided } from './provided.ts'
+import { revokedOnMembers } from './revocation.ts'
+import { currentCas, recordOn, retiredCas } from './serial-record.ts'
+import { readCaFiles } from './trusted-cas.ts'
+
+// A copy of the PKI directory ages whenever a colleague or a pipeline changes the cluster. An old copy would undo that.
+
+const howToUpdate = ({ backup, pki }: Cluster): Advice => [
+  backup.elsewhere?.pki
+    ? [
+        'update the inventory, fetch the newest copy from restic, and run this again:',
+        zx('05-pki', '--fetch'),
+      ]
+    : `update the inventory, and copy the directory from the machine that last changed this cluster to ${pki.directory}. Then run this again.`,
+  'If that does not help, see docs/team.md, “If pki/ is refused”.',
+]
+
+const isBehind = (cluster: Cluster, because: string, next = howToUpdate(cluster)) =>
+  refused(`${relative(cluster.inventory.directory, cluster.pki.directory)} is older than the cluster`, {
+    because,
+    next,
+  })
+
+/** A host trusts a CA that this directory neither has nor has retired, or trusts none of its CAs. */
+const unknownCa = async (cluster: Cluster, kind: CaKind) => {
+  const retired = retiredCas(cluster).map(({ serial }) => serial)
+  const files = await onAll(hostsOf(cluster), async host =>
+    (await readCaFiles(host)).flatMap(({ old, ...file }) => {
+      const isForeign = old.length === file.found.length
+      const unknown = old.find(pem => isForeign || !retired.includes(caEntry(kind, pem).serial))
+      return file.kind === kind && unknown ? { ...file, host, name: host.name, isForeign, unknown } : []
+    }),
+  )
+  const [first] = files.flat()
+  if (!first) return
+  const { name, path, wanted, isForeign, unknown } = first
+  const source = readProvided(cluster)?.cas[kind]?.shown ?? caPaths(cluster, kind).certificate
+  const next = isExternalCa(cluster, kind)
+    ? `update the inventory and your CA files. To replace a CA, first make every client trust both. Then append ${path} of ${name} to ${source}, and run this again (docs/certificates.md, “Another CA”)`
+    : howToUpdate(cluster)
+  const ca = nameOf(certificatesIn(unknown)[0]!.subject)
+  if (!isForeign)
+    return isBehind(cluster, `${path} on ${names(files.flat())} has the unknown CA “${ca}”`, next)
+  return refused(
+    wanted.length
+      ? `${name} trusts another ${kind} CA than ${source}`
+      : `${name} already trusts a ${kind} CA, but ${cluster.pki.directory} has none`,
+    {
+      host: names(files.flat()),
+      because: 'members and clients would refuse certificates from another CA',
+      next,
+    },
+  )
+}
+
+/** This directory is from the start of a rotation, and would sign with the old CA again. */
+const signsWithOldCa = async (cluster: Cluster, kind: CaKind) => {
+  if (!hasNextCa(cluster, kind)) return
+  const next = managedCas(cluster, kind).slice(0, 1)
+  const ahead = await hostsWhere(hostsOf(cluster), async host =>
+    Object.values(await installedCertificates(host)).some((pem = '') =>
+      readableCertificates(pem).some(certificate => issuerAmong(certificate, next)),
+    ),
+  )
+  return ahead.length > 0 && isBehind(cluster, `the new ${kind} CA already signs for ${names(ahead)}`)
+}
+
+/** What the members have recorded or revoked, and the PKI directory lacks. `on` is the member with that record. */
+export const missingEntries = async (cluster: Cluster): Promise<(Recorded & { on?: string })[]> => {
+  const [local, cas, members] = [localRecord(cluster), currentCas(cluster), reachable(cluster.members)]
+  const isMissing = ({ kind, name, serial, isRetired }: Recorded) => {
+    const known = local.filter(one => one.kind === kind && one.name === name && (one.isRetired || !isRetired))
+    if (kind === 'member' || known.some(one => one.serial === serial)) return false
+    if (kind === 'ca') return isRetired && cas.some(ca => ca.serial === serial)
+    if (kind === 'client' || isRetired) return true
+    // A renewal for a load balancer changes nothing that this directory needs.
+    return !cluster.loadBalancers.some(host => host.name === name) && known.every(one => one.isRetired)
+  }
+  const [records, revoked] = await Promise.all([onAll(members, recordOn), revokedOnMembers(cluster)])
+  const recorded = records.flatMap((record, at) => record.map(one => ({ ...one, on: members[at]!.name })))
+  const onlyInCrl = local.filter(({ serial }) => revoked.includes(serial)).map(asRetired)
+  return [...recorded, ...onlyInCrl].filter(isMissing)
+}
+
+const describeEntry = ({ kind, name, isRetired }: Recorded): string =>
+  kind === 'ca'
+    ? `the removal of the old ${name} CA`
+    : `${isRetired ? 'the revocation' : 'a certificate'} of the ${kind.replace('-', ' ')} ${name}`
+
+/** `a certificate of the client crm and the revocation of the client shop` */
+export const describeEntries = (entries: Recorded[]): string =>
+  listed([...new Set(entries.map(describeEntry))])
+
+const lacksEntries = async (cluster: Cluster) => {
+  const missing = await missingEntries(cluster)
+  const witnesses = listed([...new Set(missing.flatMap(({ on }) => on ?? []))]) || 'the members'
+  return (
+    missing.length > 0 && isBehind(cluster, `it lacks ${describeEntries(missing)}, recorded on ${witnesses}`)
+  )
+}
+
+/** Why this copy of the PKI directory must not be used, as a refusal. Unreachable hosts are not asked. */
+export const outdatedPki = (cluster: Cluster): Promise<Problem | undefined> =>
+  firstFailure(
+    CA_KINDS.map(kind => unknownCa(cluster, kind)),
+    CA_KINDS.map(kind => signsWithOldCa(cluster, kind)),
+    lacksEntries(cluster),
+  )

@@ -1,0 +1,27 @@
+import type { Run } from '../../../lib/steps/run.ts'
+import { checkPki, restorePki } from '../../etcd/backup/restic/pki.ts'
+import { localRecord, writeLocalRecord } from '../../etcd/pki/local-record.ts'
+import { describeEntries, missingEntries, outdatedPki } from '../../etcd/pki/outdated.ts'
+
+type PkiRun = Run<'fetch' | 'accept-record'>
+
+export const isUpdate = ({ options: { own } }: PkiRun) => own.has('fetch') || own.has('accept-record')
+
+/** --fetch and --accept-record: two ways to update an old PKI directory. They change no host. */
+export async function updatePki(run: PkiRun) {
+  const { cluster, options, agree, changeLocally } = run
+  run.suggest([])
+  if (options.own.has('fetch')) await restorePki(run, { replace: Boolean(await outdatedPki(cluster)) })
+
+  // No record can replace the key of a CA.
+  const missing = (await missingEntries(cluster)).filter(({ kind }) => kind !== 'ca')
+  if (options.own.has('accept-record') && missing.length) {
+    await agree(
+      `Later runs revoke the clients and load balancers that the inventory lacks, and give certificates to all that it lists. Accept ${describeEntries(missing)}?`,
+    )
+    await changeLocally('Copy the record of the members to pki/', () =>
+      writeLocalRecord(cluster, [...localRecord(cluster), ...missing]),
+    )
+  }
+  await checkPki(run)
+}

@@ -1,0 +1,35 @@
+import { join, relative } from 'node:path'
+import { failed } from '../../../lib/errors/problem.ts'
+import { unifiedDiff } from '../../../lib/output/diff.ts'
+import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { makeUntracked } from '../../../lib/util/untracked.ts'
+
+/** A step that writes local files, given by name, if they differ. A dry run shows the diff. */
+export const ensureLocalFiles = async (
+  run: Run,
+  title: string,
+  folder: string,
+  texts: Record<string, string>,
+) => {
+  const shown = relative(run.cluster.inventory.directory, folder)
+  const before = (name: string) => textOf(join(folder, name))
+  const changed = Object.entries(texts).filter(([name, text]) => before(name) !== text)
+  const notes = changed.map(([name, text]) => {
+    const old = before(name)
+    const change = old === undefined ? { how: 'create' } : { how: 'update', diff: unifiedDiff(old, text) }
+    return { host: 'here', what: `file ${shown}/${name}`, ...change }
+  })
+  const write = () => {
+    try {
+      makeUntracked(folder, 0o755)
+      for (const [name, text] of changed) replaceFile(join(folder, name), text, 0o644)
+    } catch (error) {
+      throw failed(`${folder} cannot be written`, {
+        because: (error as Error).message,
+        next: 'make it writable and run this again',
+      })
+    }
+  }
+  if (changed.length) await run.changeLocally(title, write, { notes })
+}

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
+import { call, sandbox } from '../../simulation/sandbox.ts'
+import { cluster, memberWith } from '../pki/fixtures.ts'
+
+/** What a shell function prints if etcdctl is this script. Undefined if it fails. */
+const printed = async (t: TestContext, words: string[], etcdctl: string) => {
+  const box = sandbox(t)
+  box.stub('etcdctl', etcdctl)
+  const { code } = await box.run([call(words)], { CLIENT_PORT: '2379' })
+  return code ? undefined : box.read('printed')?.trim()
+}
+
+test('no value of a key decides whether authentication is on', async t => {
+  for (const [status, get, expected] of [
+    ['echo Authentication Status: true', 'true', 'on'],
+    ['echo Authentication Status: false', 'echo permission denied', 'off'],
+    ['echo NAME: auth', 'echo x; echo permission denied', 'off'],
+    ['echo NAME: auth', 'echo permission denied >&2; false', 'on'],
+    ['false', 'echo context deadline exceeded >&2; false', undefined],
+  ]) {
+    const etcdctl = `case $* in *'auth status') ${status} ;; *) ${get} ;; esac`
+    assert.equal(await printed(t, ['auth_state', 'tls.crt', 'tls.key'], etcdctl), expected)
+  }
+})
+
+test('no name of a user hides that user, or the roles of another user', async t => {
+  const users = [' hidden', 'a\nb', 'team', 'team {"roles":[]}']
+  const output = await printed(
+    t,
+    ['users_and_roles'],
+    `case $* in
+      *'user list -w json') printf '%s\\n' '${JSON.stringify({ users })}' ;;
+      *'role list -w json') echo '{}' ;;
+      *'user list') printf '%s\\n' '${users.join('\n')}' ;;
+      *'user get'*' team'*) echo '{"roles":["root"]}' ;;
+    esac`,
+  )
+  const found = await readUsersAndRoles(await memberWith(cluster('/tmp'), { output }))
+  assert.deepEqual([[...found.users.keys()], found.users.get('team')], [users, ['root']])
+})
