@@ -24,7 +24,8 @@ clusters:
         #peerAddress: 10.1.0.13
         # Network interface that must have the address. It is checked before any change.
         #interface: eth1
-        # Additional IP addresses and DNS names for the host’s certificates.
+        # Additional IP addresses and DNS names for the host’s certificates. List a source address
+        # here if the member connects to its peers from it.
         #addresses: [ 192.0.2.13, etcd3.example.com ]
         # Host name that 00-preflight sets and the certificates include. Default: unchanged.
         #hostname: etcd3

@@ -121,6 +121,14 @@ export const ROWS: Row[] = [
       'A reviewer sees the [commands](commands.md) and the new files before a change. The record has the commands',
       '04-cluster, 09-restore, 14-maintenance',
     ],
+    2: [
+      'Several operators [work on one cluster](team.md) from their own repository. An old copy of `pki/` is refused',
+      '05-pki, 12-rotate-certificates, 13-client-access',
+    ],
+    3: [
+      'A [compromised host](../SECURITY.md) chooses no login and no name in a certificate, and loses its access when it leaves',
+      '05-pki, 07-haproxy, 11-members',
+    ],
   }),
 ]
 
