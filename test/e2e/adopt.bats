@@ -41,8 +41,8 @@ taken_over() {
   # What others than the operator's machine know of the lab.
   mirror=$(sed -n '/^    install:/,$p' "$INVENTORY") sum=$(grep sha256: "$INVENTORY") first=$(address etcd1)
   PATH=$BATS_FILE_TMPDIR/bin:$PATH INVENTORY=$BATS_TEST_TMPDIR/hosts.yaml
-  run -0 runbook 17-adopt --from "$first"
-  unchanged 17-adopt --from "$first"
+  run -0 runbook 17-adopt --from "$first" --yes
+  unchanged 17-adopt --from "$first" --yes
   grep -q 'from: package' "$INVENTORY" || {
     sed -i "/^      version:/a\\$sum" "$INVENTORY"
     echo "$mirror" >>"$INVENTORY"

@@ -65,7 +65,7 @@ narrow() {
   mv 'my lab/pki' 'my lab/pki.away'
   run -5 "$ROOT/bin/zx" runbooks/all.ts "${TARGET[@]}" --dry-run
   [ "$(grep -c 'already trusts a client CA' <<<"$output")" = 1 ]
-  [[ $output == *'      host      etcd1, etcd2, etcd3'*'      next      copy the directory'* ]]
+  [[ $output == *'      host      etcd1, etcd2, etcd3'*'      next      update the inventory, and copy the directory'* ]]
 }
 
 @test "on new machines, the list of backups advises --set-up" {
@@ -84,6 +84,6 @@ narrow() {
   chmod +x "$BATS_TEST_TMPDIR/ssh"
   PATH=$BATS_TEST_TMPDIR:$ROOT/bin:$PATH
   printf 'clusters:\n%s\n' "$OTHER" >hosts.yaml
-  run -0 zx runbooks/17-adopt.ts --from "$(address etcd1)"
+  run -0 zx runbooks/17-adopt.ts --from "$(address etcd1)" --yes
   run -10 follow 'zx runbooks/17-adopt.ts'
 }

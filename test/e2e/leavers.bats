@@ -67,7 +67,7 @@ start_empty_alone() {
   begin 11-members --yes --confirm-cluster "$LAB"
   eventually 120 happened '"phase":"end".*"step":"Remove etcd4'
   kill_run
-  runbook 11-members --yes --wait 2m
+  runbook 11-members --yes --wait 2m --confirm-cluster "$LAB"
   [ "$(accepted etcd4)" = '' ]
   on etcd4 sh -c 'ls -d /var/lib/etcd/*.etcd.before-*/member'
   run ! on etcd4 systemctl is-enabled etcd-backup.timer

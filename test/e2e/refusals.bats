@@ -181,7 +181,7 @@ END
   alter '/^    install:$/i\    pki: { directory: elsewhere }'
   for book in 05-pki all; do
     run -5 runbook "$book" --yes
-    [[ $output == *'copy the directory from the machine that set up this cluster'* ]]
+    [[ $output == *'copy the directory from the machine that last changed this cluster'* ]]
   done
   [ ! -e "$ROOT/test/lab/elsewhere/e2e-refusals/client-ca.key" ]
   [ "$(serials)" = "$before" ]

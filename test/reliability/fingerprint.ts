@@ -46,7 +46,7 @@ const certificate = (pem: string): string => {
 }
 
 // Serial numbers are random, and every renewal or removal adds more of them.
-const SERIAL_LISTS = /^\/etc\/etcd\/ssl\/(?:member-serials|revoked\.crl)$/
+const SERIAL_LISTS = /^\/etc\/(?:etcd\/ssl\/(?:member-serials|revoked\.crl)|haproxy\/etcd\/serials)$/
 const serialsOf = (path: string, content: Buffer): string =>
   path.endsWith('.crl')
     ? (attempt(() => (decodeCrl(content).length ? 'some revoked' : 'none revoked')) ?? 'unreadable')

@@ -168,7 +168,7 @@ export const clusters: Entry[] = [
       arrange: ({ inventory }) =>
         inventory(found => found.replace(/^ {4}install:\n/m, '    pki: { directory: elsewhere }\n$&')),
     },
-    'copy the directory from the machine that set up this cluster',
+    'copy the directory from the machine that last changed this cluster',
   ),
   onCluster(
     '93',
