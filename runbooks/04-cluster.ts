@@ -76,10 +76,10 @@ export default runbook(
     const settings = (member: Host) => memberSettings(member, { plaintext: options.own.has('plaintext') })
 
     await checkMembers(run)
-    if (await isNew(cluster)) await prepareHosts(run)
-    await checkSettings(run)
     // Starting a stopped member is always allowed.
     if (!(await membersToStart(run)).length) await checkPkiForFolders(run)
+    if (await isNew(cluster)) await prepareHosts(run)
+    await checkSettings(run)
 
     if (cluster.etcd.discoveryTls)
       await ensure('Install the certificates for the discovery service', members, discoveryCertificates)

@@ -94,11 +94,15 @@ test('all members load a new CA before it issues certificates, and the old CA is
   assert.equal(filesOn('lb1', added), 'client-ca.crt check serials')
   assert.equal(await w.run(pki, [], both), 0)
 
-  assert.equal(await w.run(pki, ['--limit', 'etcd1'], onlyNew), 0)
+  await w.run(pki, ['--limit', 'etcd1'], onlyNew)
+  assert.equal(filesOn('etcd', changesIn(w.log.splice(0))), 'member-serials')
   assert.match(JSON.stringify(w.events), /etcd1 trusts the old CA until a run without --limit/)
 
   await w.run(pki, [], onlyNew)
-  for (const name of order) assert.equal(filesOn(name, changesIn(w.log)), 'client-ca.crt etcd.service')
+  for (const name of order) {
+    const record = name === 'etcd1' ? '' : 'member-serials '
+    assert.equal(filesOn(name, changesIn(w.log)), `${record}client-ca.crt etcd.service`)
+  }
   assert.equal(await w.run(pki, [], onlyNew), 0)
   assert.equal(w.asked.length, 2)
   assert.match(w.asked[0]!, /must already trust the new CA.* Restart etcd2, etcd3, etcd1, one at a time/)
