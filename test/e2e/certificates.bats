@@ -83,7 +83,7 @@ health_of() {
   all_serve
   [ "$(etcdctls etcd1 --endpoints="https://$(address lb1):2379" put /cfssl yes)" = OK ]
   [[ $(certificate etcd3 /etc/etcd/ssl/peer/tls.crt -issuer) == *'Example CA'* ]]
-  [ ! -e "$ROOT/test/lab/pki/$LAB" ]
+  run ! grep -r -e "-----BEGIN" "$ROOT/test/lab/pki/$LAB"
   unchanged all
 }
 
