@@ -154,7 +154,8 @@ test('a restore changes nothing after a wrong password, a damaged copy, or a cop
   ] as const) {
     const w = restoring(script)
     await assert.rejects(w.restore(LATEST), message)
-    assert.deepEqual([w.log, readdirSync(w.cluster.backup.fetchTo)], [[], ['.gitignore']])
+    const fetched = readdirSync(w.cluster.backup.fetchTo).filter(name => name !== '.gitignore')
+    assert.deepEqual([w.log, fetched], [[], []])
   }
 })
 
