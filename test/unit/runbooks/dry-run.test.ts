@@ -172,7 +172,8 @@ test('a dry run of 11-members lists a join and a removal, and has no effect', as
   const w = restorable(5)
   lose(w, 1)
   const smaller = { ...w.cluster, members: w.cluster.members.slice(0, 4) }
-  const plan = await planOf(w, () => w.join(smaller, DRY), w.cluster.backup.fetchTo)
+  const words = [...DRY, '--confirm-cluster', w.cluster.name]
+  const plan = await planOf(w, () => w.join(smaller, words), w.cluster.backup.fetchTo)
   assert.match(
     plan.join('\n'),
     /member add etcd2 .*member promote '<ID of the learner>'.*member remove.*etcd5: rename/s,

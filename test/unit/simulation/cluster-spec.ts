@@ -50,7 +50,7 @@ export const cluster = (
     packages: [],
   },
   pki: {
-    directory: '',
+    directory: '/nonexistent/pki',
     algorithm: 'ecdsa-p256',
     caDays: 3650,
     leafDays: 365,
