@@ -1,9 +1,25 @@
+import { foreignDirectories } from './etcd/cluster/directories.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
-import { directory, file, type Host, inspect, link, paths, runbook, sh, template, zx } from './etcd/index.ts'
+import {
+  directory,
+  file,
+  type Host,
+  inspect,
+  link,
+  paths,
+  runbook,
+  sh,
+  stopIf,
+  template,
+  zx,
+} from './etcd/index.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { matchesManifest } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
 import { installPackages } from './tasks/01-install/packages.ts'
+
+/** The path of a binary of a release, or of a package. */
+const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
 
 // Installs etcd, etcdctl and etcdutl from a release archive, or from the distribution's packages (install.from).
 // Nothing restarts: the unit names the directory of its version, and 04-cluster changes the unit.
@@ -26,6 +42,7 @@ export default runbook(
 
     const state = await inspect(cluster)
     if (!minorUpgrade) await check('Check that the members can run this version', otherMinorVersion(state))
+    await stopIf(members.map(host => foreignDirectories(host)))
 
     if (install.from === 'package') await installPackages(run)
     else
@@ -36,7 +53,9 @@ export default runbook(
 
     await ensure('Add the etcd binaries to PATH', members, () => [
       directory(install.bin),
-      ...binariesOf(etcd.version).map(name => link(`${install.bin}/${name}`, paths.binary(cluster, name))),
+      ...binariesOf(etcd.version).map(name =>
+        link(`${install.bin}/${name}`, paths.binary(cluster, name), MANAGED_BINARY),
+      ),
       file('/etc/profile.d/etcd.sh', template('profile.d/etcd.sh', profileValues(cluster))),
     ])
   },

@@ -1,4 +1,5 @@
 import { etcdUser } from './02-unit.ts'
+import { baseDirectory, basesOf, claimBases } from './etcd/cluster/directories.ts'
 import { unmanagedData } from './etcd/cluster/other-etcd.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import {
@@ -33,16 +34,17 @@ export default runbook(
     await check('Check for data of another cluster', unmanagedData(membersOf(state, members)))
     if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
 
+    await claimBases(run, members)
     await ensure('Create the etcd system user', members, () => [etcdUser])
-    await ensure('Create the data directory', members, dataDirectories)
+    await ensure('Create the data directory', members, member => dataDirectories(member))
   },
 )
 
 /** The directories for the data and the write-ahead log. Only the etcd user can read them. */
-export function dataDirectories(host: Host) {
-  const { cluster } = host
-  const all = [cluster.etcd.dataBase, paths.dataDirectory(cluster, host), paths.walDirectory(cluster, host)]
-  return all.flatMap(path => (path ? directory(path, { owner: 'etcd', group: 'etcd', mode: '0700' }) : []))
+export function dataDirectories(host: Host, bases = basesOf(host)) {
+  const ownOnly = { owner: 'etcd', group: 'etcd', mode: '0700' }
+  const own = [paths.dataDirectory(host.cluster, host), paths.walDirectory(host.cluster, host)]
+  return [...bases.map(baseDirectory), ...own.flatMap(path => (path ? directory(path, ownOnly) : []))]
 }
 
 /** Only a warning, because a restore needs the data directories. The advice leaves out this runbook. */

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { Secret } from '../lib/util/secret.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
 import { copyPki } from './etcd/backup/restic/pki.ts'
 import { credentialFiles, noCopyService } from './etcd/backup/restic/service.ts'
@@ -48,17 +49,21 @@ export default runbook(
 
     await checkBackups(run)
 
-    await ensure('Install the backup program', members, async member => [
-      directory(paths.backupDirectory(cluster), { mode: '0700' }),
-      directory(cluster.install.directory),
-      directory(dirname(paths.backupScript(cluster))),
-      // Only root may read the program, because backup.copy can hold a password.
-      file(
-        paths.backupScript(cluster),
-        template('etcd-backup.sh', backupProgramValues(cluster, member, await backupRoom(member))),
-        { mode: '0700' },
-      ),
-    ])
+    await ensure('Install the backup program', members, async member => {
+      const program = template(
+        'etcd-backup.sh',
+        backupProgramValues(cluster, member, await backupRoom(member)),
+      )
+      return [
+        directory(paths.backupDirectory(cluster), { mode: '0700' }),
+        directory(cluster.install.directory),
+        directory(dirname(paths.backupScript(cluster))),
+        // Only root may read the program, because backup.copy can hold a password.
+        file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(program) : program, {
+          mode: '0700',
+        }),
+      ]
+    })
     await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [
       serviceFile('/etc/systemd/system/etcd-backup.service', kernel =>
         template('etcd-backup.service', { ...backupServiceValues(cluster, member), ...kernel }),

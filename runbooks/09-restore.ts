@@ -9,6 +9,7 @@ import { CHOOSE_BACKUP } from './etcd/backup/catalog.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { staleTokens } from './etcd/clients/patroni.ts'
+import { claimBases } from './etcd/cluster/directories.ts'
 import { inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand } from './etcd/cluster/unfinished-restore.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
@@ -33,8 +34,20 @@ import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import type { RestoreRun } from './tasks/09-restore/options.ts'
 import { includedMembers, usesScratchEtcd, validateOptions } from './tasks/09-restore/options.ts'
-import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
-import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
+import {
+  listBackups,
+  restoreQuestion,
+  resumeQuestion,
+  showComparison,
+  showOldData,
+} from './tasks/09-restore/preview.ts'
+import {
+  interruptedRestore,
+  membersIn,
+  notYet,
+  type RestoreMarker,
+  wasConfirmed,
+} from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
 import { prepareSetUp, setUpNewMachines, writeMissingSettings } from './tasks/09-restore/set-up.ts'
 import {
@@ -99,6 +112,7 @@ export default runbook(
       const interrupted = await interruptedRestore(cluster)
       if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
       await check('Check that the members can be restored', cannotRestore(run))
+      if (!options.own.has('rehearse')) await claimBases(run, includedMembers(run))
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
       if (options.own.has('rehearse')) return
@@ -135,10 +149,11 @@ async function restore(run: RestoreRun) {
   await switchData(run, marker, notReady)
 }
 
-/** The operator has already confirmed this restore. The snapshot file is needed only if a member lost its copy. */
+/** The snapshot file is needed only if a member lost its copy. */
 async function resume(run: RestoreRun, marker: RestoreMarker) {
   const snapshot = await findSnapshot(run)
   await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
+  if (!(await wasConfirmed(run, marker))) await run.agreeByName(resumeQuestion(run, marker))
   const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
   if (snapshot) await checkCapacity(run, snapshot, unprepared)
   await prepareData(run, marker.newCluster, snapshot)
@@ -170,6 +185,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
       const { etcdutl } = await installedEtcd(member)
       const flags = await restoreFlags(run, member, newCluster)
       const copy = snapshotCopy(member, newCluster)
+      const [, wal] = stagedPaths(member)
       const status = `${staging(member)}/status`
       // `snapshot status` reads the whole file again.
       const recordRevision =
@@ -186,7 +202,8 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
         unset ETCDCTL_API
         ${etcdutl} snapshot restore ${copy} ${flags}
         ${recordRevision}
-        chown -R etcd:etcd ${stagedPaths(member)}
+        chown -R etcd:etcd ${staging(member)}/data
+        ${wal ? sh`move_as_etcd ${staging(member)}/wal ${wal}` : []}
         seal_staged_data ${staging(member)} ${stagedPaths(member)}
         ${writeJson(`${staging(member)}/prepared`, newCluster)}`.catch(checkCopy)
     },

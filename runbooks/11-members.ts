@@ -1,4 +1,4 @@
-import { firstFailure, stopIf, zx } from '../lib/errors/problem.ts'
+import { firstFailure, notice, stopIf, zx } from '../lib/errors/problem.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { type Host, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -19,7 +19,7 @@ import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
-import { unlistedMembers } from './etcd/cluster/member-list.ts'
+import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
@@ -92,6 +92,8 @@ export default runbook(
 
     const leaving = await Promise.all((await leavingHosts(state)).map(connect))
     const stillMembers = leaving.filter(host => !isRemoved(state, host))
+    const losesMachine =
+      leaving.length > 0 || state.members.some(member => !member.hasData && listEntry(member))
     await showPlan(run, leaving)
     await checkClients(run, leaving)
 
@@ -123,6 +125,12 @@ export default runbook(
     await include(haproxy)
     await include(backup)
     await handOutFolders(run)
+    if (cluster.backup.elsewhere && losesMachine)
+      await run.report(
+        notice('A lost or stolen machine can still read all copies in restic', {
+          next: 'see “Change the password” in docs/restic.md',
+        }),
+      )
   },
 )
 

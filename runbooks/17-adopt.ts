@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { refused, zx } from '../lib/errors/problem.ts'
+import { refused, stopIf, zx } from '../lib/errors/problem.ts'
 import { unifiedDiff } from '../lib/output/diff.ts'
 import { replaceFile, textOf, writeOnce } from '../lib/resources/local-files.ts'
-import { keyWouldBeLogged } from '../lib/ssh/sudo.ts'
+import { secretWouldBeLogged } from '../lib/ssh/sudo.ts'
 import type { Resource } from '../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
@@ -18,6 +18,7 @@ import { settingsAndUnit } from './04-cluster.ts'
 import pki from './05-pki.ts'
 import { etcdctls } from './06-tls.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
+import { basesOf, claimBases, foreignDirectories } from './etcd/cluster/directories.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
@@ -87,6 +88,7 @@ export default runbook(
     await check('Check that the cluster matches the inventory', differsFromInventory(state))
     await check('Check for conflicting settings', conflictingSettings(state.members))
     await check('Check that the database fits the quota', quotaTooSmall(state))
+    await stopIf(members.map(host => foreignDirectories(host)))
     await report(adoptionWarnings(state.members))
     const isResumed = state.members.some(member => member.hasUnverifiedChange)
 
@@ -97,6 +99,7 @@ export default runbook(
 
     await saveSnapshot(run)
     await adoptMembers(run)
+    await claimBases(run, members)
     await ensure('Install the etcdctls wrapper', members, etcdctls)
     await smokeTest(run)
 
@@ -121,7 +124,7 @@ async function saveSnapshot({ cluster, change }: Run) {
     if (!cluster.isPlan()) recordBootstrap(cluster)
     const growth = { total: member.status?.size, files: { save: `${path}.part` } }
     await member.change({ ...dataTimeout(cluster), growth })`
-      make_directory ${directory} 700 root root
+      mkdir -p ${directory}
       require_snapshot_space ${directory} ${member.status?.size ?? 0}
       ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`
   }
@@ -162,12 +165,15 @@ async function managedMember(host: Host): Promise<Resource[]> {
   if (isAdopted(member)) return []
   const { cluster } = member
   const phase = cluster.pki.from ? 'tls' : 'plain'
+  // After a rollback, the old etcd may need a base directory as its data directory. So it keeps them until the end.
+  const owners = await Promise.all(basesOf(member).map(member.file))
+  const bases = basesOf(member).filter((_, at) => owners[at]?.owner !== ETCD_USER)
   const resources = [
     etcdUser,
     // Packages are slow to install, so the old etcd still runs meanwhile.
     ...(cluster.install.from === 'package' ? packagedEtcd(member) : []),
     () => moveData(member),
-    ...dataDirectories(member),
+    ...dataDirectories(member, bases),
     ...settingsAndUnit(member, phase),
   ]
 
@@ -254,7 +260,7 @@ async function copyCertificates({ cluster, changeLocally }: Run, members: NamedM
   const missing = files.filter(({ name }) => !existsSync(join(folder, name)))
   if (!missing.length) return
   const logged = missing.find(({ host }) => host.sudoLogs?.output)
-  if (logged) throw keyWouldBeLogged(logged.host)
+  if (logged) throw secretWouldBeLogged(logged.host)
   await changeLocally(`Copy certificates and keys to ${pkiFolder}`, async () => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     for (const { host, path, name } of missing) {

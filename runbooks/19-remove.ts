@@ -20,6 +20,7 @@ import type { Manifest } from './etcd/backup/manifest.ts'
 import { backUpAndFetch } from './etcd/backup/save.ts'
 import { backupTimeout, runService } from './etcd/backup/service.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
+import { claimBases } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { differentMembers } from './etcd/cluster/identity.ts'
 import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
@@ -86,6 +87,10 @@ export default runbook(
       await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
     }
 
+    await claimBases(
+      run,
+      members.filter(member => member.hasManagedUnit),
+    )
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
     await change('Write the marker files', machines, mark, REQUIRED)
@@ -101,10 +106,11 @@ export default runbook(
     await ensure('Remove packages and package holds', machines, () => noManagedPackages, REQUIRED)
     await removeUser(run, machines)
 
-    const finish = (host: Host) => host.change`
+    const finish = async (host: Host) => host.change`
       systemctl daemon-reload
       rm -rf ${paths.stateDirectory}/kept /var/lib/systemd/timers/stamp-${paths.backupTimer}
       remove_if_empty ${ownDirectories(host)}
+      ${(await hasPreviousUnit(host)) ? sh`make_directory ${cluster.etcd.dataBase} 0700 etcd etcd` : []}
       remove_file ${markerFile(host)}
       remove_if_empty ${paths.installedPackages} ${paths.stateDirectory}`
     await change('Remove empty directories and the marker files', machines, finish, REQUIRED)
@@ -217,6 +223,14 @@ async function renameData({ members, change }: RemoveRun, timestamp: string) {
     dataPaths(host).map(path => ({ host: host.name, what: `data ${path}`, how: `-> ${renamed(path)}` })),
   )
   await change('Rename the data directories', withData, rename, { ...REQUIRED, notes })
+}
+
+/** A previous unit may use etcd.dataBase itself as its data directory. */
+async function hasPreviousUnit(host: Host) {
+  return (
+    (await host.file(paths.removalGuardFile)) &&
+    (await host.file(host.cluster.etcd.dataBase))?.group === 'etcd'
+  )
 }
 
 /** The next system user can get the same ID, and must not be able to read the data. So root takes over the files first. */

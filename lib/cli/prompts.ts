@@ -4,7 +4,7 @@ import { interrupted, usage } from '../errors/problem.ts'
 import type { Emit } from '../output/events.ts'
 import { limiter } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
-import { wrap } from '../util/text.ts'
+import { plain, wrap } from '../util/text.ts'
 import { SIGNALS } from './interrupts.ts'
 
 const ANSWER_WIDTH = ' yes'.length
@@ -20,7 +20,7 @@ const ownTerminal = (): Terminal | null => {
 /** One line of input; undefined at ^C, SIGTERM or end of input. */
 const line = ({ input, output }: Terminal, question: string, hidden: boolean): Promise<string | undefined> =>
   new Promise(resolve => {
-    const lines = wrap(question.trimEnd(), (output.columns || Number.POSITIVE_INFINITY) - ANSWER_WIDTH)
+    const lines = wrap(plain(question).trimEnd(), (output.columns || Number.POSITIVE_INFINITY) - ANSWER_WIDTH)
     const prompt = `${lines.pop()} `
     output.write(lines.map(text => `${text}\n`).join('') + (hidden ? prompt : ''))
     const terminal = (input as { isTTY?: boolean }).isTTY === true

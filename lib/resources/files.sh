@@ -33,6 +33,7 @@ switch_in() { # STAGED PATH: an atomic rename that survives a power cut
 
 # Shown as: create the directory $1 ($2 $3:$4)
 make_directory() { # PATH MODE OWNER GROUP
+  [ ! -L "$1" ] || die "$1 is a link, not a directory"
   # Missing parents must let the owner through. Rust's coreutils apply the umask to them.
   (umask 022 && install -d -m "$2" -o "$3" -g "$4" "$1")
   flush_name "$1"

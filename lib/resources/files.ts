@@ -4,7 +4,8 @@ import { refused } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
-import { sh, upload } from '../steps/script.ts'
+import { type Content, sh, upload } from '../steps/script.ts'
+import { bytesOf } from '../util/secret.ts'
 
 /** Every managed file contains this text. */
 export const MANAGED = 'Managed by etcd-runbooks'
@@ -56,15 +57,19 @@ else
   ! rpm -V ${name} | grep " ${path}$"
 fi`)) !== undefined
 
+/** Whether a file has this text. The content does not leave the host. */
+export const contains = async (host: Host, path: string, text = MANAGED): Promise<boolean> =>
+  (await host.output(sh`test -f ${path} && grep -qaF -e ${text} ${path}`)) !== undefined
+
 /** A file, replaced atomically. An unmanaged file is refused. With --adopt it is replaced, and kept as .before. */
 export const file =
-  (path: string, content: string | Buffer, options: FileOptions = {}): Resource =>
+  (path: string, content: Content, options: FileOptions = {}): Resource =>
   async host => {
-    const text = String(content)
+    const text = String(bytesOf(content))
     const { effective, marker = MANAGED, checkedBy, from, shown, secret } = options
     const wanted = attributes(options)
     const words = [path, wanted.mode, wanted.owner, wanted.group]
-    const sum = sha256(content)
+    const sum = sha256(bytesOf(content))
     const resource = `file ${path}`
     const found = await host.file(path)
     if (found?.type === 'file' && found.sha256 === sum) {
@@ -72,7 +77,9 @@ export const file =
       return how ? { resource, how, script: sh`set_attributes ${words}` } : undefined
     }
     const before = found && !secret ? ((await host.text(path)) ?? '') : ''
-    const isManaged = !found || (found.type === 'file' && (secret || before.includes(marker)))
+    const isManaged =
+      !found ||
+      (found.type === 'file' && (secret ? await contains(host, path, marker) : before.includes(marker)))
     const isMasked = path.startsWith(UNITS) && found?.target === '/dev/null'
     // An unmanaged file that is not world-readable can hold secrets in any format.
     const isHidden = secret || (!isManaged && !/[4-7]$/.test(found.mode))
@@ -96,7 +103,8 @@ export const file =
     }
   }
 
-const unmanagedFile = (host: Host, message: string, output?: string) =>
+/** The refusal that --adopt overrides. */
+export const unmanagedFile = (host: Host, message: string, output?: string) =>
   refused(`${message}, on ${host.name}`, {
     host: `${host.name} (${host.address})`,
     output,
@@ -144,16 +152,16 @@ export const directory =
     }
   }
 
-/** A symbolic link, switched by one rename. */
+/** A symbolic link, switched by one rename. An existing link is managed if its target matches `managed`. */
 export const link =
-  (path: string, target: string): Resource =>
+  (path: string, target: string, managed: RegExp): Resource =>
   async host => {
     const found = await host.file(path)
     if (found?.type === 'link' && found.target === target) return
     const put = sh`put_link ${path} ${target}`
     const resource = `link ${path}`
     if (!found) return { resource, how: `create, to ${target}`, script: put }
-    if (found.type === 'link') return { resource, how: `${found.target} -> ${target}`, script: put }
+    if (found.target?.match(managed)) return { resource, how: `${found.target} -> ${target}`, script: put }
     return {
       resource,
       how: `replace by a link to ${target}`,

@@ -12,10 +12,11 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
-import { type Details, failed, Problem, usage } from '../errors/problem.ts'
+import { type Details, failed, Problem, refused, usage } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { Run } from '../steps/run.ts'
 import { command } from '../util/quote.ts'
+import { MANAGED } from './files.ts'
 
 /** The problem for a local file that cannot be read. Rethrows errors that are not from the file system. */
 export const unreadable = (error: unknown, path: string, details: Details): Problem => {
@@ -70,7 +71,7 @@ export const writeOnce = (path: string, content: string | Buffer, mode: number):
   if (!existsSync(path)) replaceFile(path, content, mode)
 }
 
-/** A step that writes local files, given by name, if they differ. A dry run shows the diff. */
+/** A step that writes local files, given by name, if they differ. The folder is managed if one of them has the header. */
 export const ensureLocalFiles = async (
   run: Run,
   title: string,
@@ -80,6 +81,9 @@ export const ensureLocalFiles = async (
   const shown = relative(run.cluster.inventory.directory, folder)
   const before = (name: string) => textOf(join(folder, name))
   const changed = Object.entries(texts).filter(([name, text]) => before(name) !== text)
+  const existing = Object.keys(texts).flatMap(name => before(name) ?? [])
+  if (changed.some(([name]) => before(name)) && !existing.some(text => text.includes(MANAGED)))
+    throw refused(`${shown} has files that these runbooks did not write`, { next: 'move them away' })
   const notes = changed.map(([name, text]) => {
     const old = before(name)
     const change = old === undefined ? { how: 'create' } : { how: 'update', diff: unifiedDiff(old, text) }

@@ -15,6 +15,11 @@ export type Signal = { signal: string; words: string[] }
 
 export type Incoming = Result | Signal | { output: string } | { bytes: Buffer }
 
+/** Bytes of one answer. The host chooses its size, and this machine keeps it in memory. */
+const MAX_ANSWER = 32e6
+/** The `stderr` of a larger answer. Its exit code is 1. */
+export const TOO_LARGE = `the answer is larger than ${MAX_ANSWER / 1e6} MB`
+
 /**
  * Parses the output of session.sh in chunks of any size. Control lines start with the nonce. Login banners are
  * dropped. After the control line `binary`, the standard output of a script is passed on as `bytes`, and is not kept.
@@ -26,6 +31,7 @@ export const resultReader = (nonce: string) => {
   let texts: string[] = []
   let lines: string[] = []
   let shown = 0
+  let size = 0
   /** The incomplete last line. */
   let part = ''
   const endOfOutput = Buffer.from(`\n@${nonce} stderr\n`)
@@ -46,6 +52,9 @@ export const resultReader = (nonce: string) => {
   const readLine = (bytes: Buffer, found: Incoming[]): Buffer | undefined => {
     const end = bytes.indexOf('\n')
     part += end < 0 ? decoder.write(bytes) : decoder.end(bytes.subarray(0, end))
+    size += end < 0 ? bytes.length : end + 1
+    // Keeps only enough to find the control line that ends the answer.
+    if (size > MAX_ANSWER) [part, lines, texts] = [part.slice(0, 200), [''], []]
     if (end < 0) return undefined
     // A control line always follows a newline of its own.
     if (lines.length && part.startsWith(`@${nonce} `)) {
@@ -54,7 +63,9 @@ export const resultReader = (nonce: string) => {
       if (/^\d/.test(signal)) {
         const [stdout = '', stderr = ''] = texts
         const [from = 0, to = 0] = words.map(Number)
-        found.push({ code: Number(signal), stdout, stderr, remoteMs: 10 * Math.round(100 * (to - from)) })
+        const result = { code: Number(signal), stdout, stderr, remoteMs: 10 * Math.round(100 * (to - from)) }
+        found.push(size > MAX_ANSWER ? { code: 1, stdout: '', stderr: TOO_LARGE } : result)
+        size = 0
       } else if (signal === 'binary') held = Buffer.alloc(0)
       else if (signal !== 'stderr') found.push({ signal, words })
       if (signal !== 'stderr') texts = []

@@ -2,6 +2,7 @@ import { failed, type Problem } from '../errors/problem.ts'
 import { quote } from '../util/quote.ts'
 import { linesOf } from '../util/text.ts'
 import { onHost } from './arguments.ts'
+import { TOO_LARGE } from './protocol.ts'
 import type { Machine } from './target.ts'
 
 /**
@@ -16,7 +17,7 @@ export const readError = (machine: Machine, query: string, stderr: string): Prob
     onHost(machine, 'journalctl -k -p warning -n 20 --no-pager'),
     'Fix the cause, then run the same command again',
   ]
-  if (!path || !error.includes(path))
+  if (!path || !(error.includes(path) || error === TOO_LARGE))
     return failed(`Cannot read the state of ${name}`, {
       host: name,
       because: error,

@@ -1,6 +1,8 @@
 import { quote } from '../util/quote.ts'
+import type { Secret } from '../util/secret.ts'
 
-type Content = string | Buffer
+/** A `Secret` is never sent through a stream that sudo logs. */
+export type Content = string | Buffer | Secret
 type Upload = { read: () => Content | Promise<Content> }
 
 /** Shell text with the files that travel with it. */

@@ -14,6 +14,10 @@ export class Secret {
   }
 }
 
+/** Reveals a secret. Other content stays as it is. */
+export const bytesOf = (content: string | Buffer | Secret): Buffer =>
+  content instanceof Secret ? content.reveal() : Buffer.from(content)
+
 const eachLine = (text: string): Secret[] =>
   text.split(/\r?\n/).flatMap(line => (line ? new Secret(line) : []))
 

@@ -5,7 +5,6 @@ MEMBER={{member}}
 DIRECTORY={{directory}}
 ENVIRONMENT=/etc/etcd/restic/environment
 STATE=/var/lib/etcd-backup-copy
-METRICS={{metricsFile}}
 KEEP_HOURLY={{keepHourly}}
 KEEP_DAILY={{keepDaily}}
 PRUNE={{prune}}
@@ -110,16 +109,6 @@ prune() {
   fi
 }
 
-# For node_exporter's textfile collector: when the last copied backup was saved.
-write_metrics() {
-  [ -d "${METRICS%/*}" ] || return 0
-  saved=0
-  [ ! -s "$STATE/copied" ] || saved=$(date -d "$(field at <"$STATE/copied")" +%s)
-  echo "etcd_backup_last_copy_timestamp_seconds{cluster=\"$CLUSTER\",member=\"$MEMBER\"} $saved" >"$METRICS.part"
-  chmod 644 "$METRICS.part"
-  mv "$METRICS.part" "$METRICS"
-}
-
 if [ $# != 0 ]; then
   with_flags "$@"
   exit
@@ -131,14 +120,12 @@ ERRORS=$TMPDIR/errors
 rm -rf "$TMPDIR"
 mkdir -p "$TMPDIR"
 touch "$ERRORS" "$STATE/copied"
-trap 'write_metrics || :' EXIT
 cd "$DIRECTORY"
 
 # systemd does not start this service again for a backup that ends while it runs.
 find_newest
 until [ "$manifest" = "$(cat "$STATE/copied")" ]; do
   copy
-  write_metrics || :
   [ "$PRUNE" = false ] || prune
   find_newest
 done

@@ -7,6 +7,8 @@ ENDPOINT={{endpoint}}
 CA=/etc/etcd/ssl/client-ca.crt
 CERTIFICATE=/etc/etcd/ssl/client/tls.crt
 KEY=/etc/etcd/ssl/client/tls.key
+SETTINGS='/etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service'
+COPIED=/var/lib/etcd-backup-copy/copied
 ETCDCTL={{etcdctl}}
 RESTORER={{restorer}}
 KEEP_HOURLY={{keepHourly}}
@@ -18,7 +20,8 @@ TEXTFILES={{textfiles}}
 STEP_TIMEOUT={{stepTimeout}}
 
 # Saves a snapshot of this host's member, test-restores it, and prunes old snapshots.
-# Usage: etcd-backup      as root
+# Usage: etcd-backup            as root
+#        etcd-backup metrics    only writes the files for node_exporter. Both backup services run this when they end
 #
 # A snapshot is a backup only if its manifest is next to it. The manifest is written last and removed first. All other
 # work happens in .working. So after a kill, each backup is either complete or removed by the next run.
@@ -75,10 +78,19 @@ local_etcdctl() { # SECONDS WORDS...
   with_timeout "$ETCDCTL" --endpoints="$scheme://$ENDPOINT" --dial-timeout=3s --command-timeout="${limit}s" "$@"
 }
 
+# While etcd is stopped, any local user can answer on its port. Only TLS detects that, so http needs a reason.
+can_use() { # SCHEME
+  # shellcheck disable=SC2086 # a list of paths
+  case $1 in
+    https) [ -r "$KEY" ] ;;
+    *) grep -ls 'Managed by etcd-runbooks' $SETTINGS | xargs -r grep -hi '^[^#]*listen.client.urls' | grep -q http:// ;;
+  esac
+}
+
 # A member with certificates still uses http until its migration to TLS.
 detect_scheme() {
   for scheme in https http; do
-    [ "$scheme" = http ] || [ -r "$KEY" ] || continue
+    can_use "$scheme" || continue
     status=$(local_etcdctl 5 endpoint status -w json 2>>"$WORK/output") || continue
     [ -z "$(field dbSize "$status")" ] || return 0
   done
@@ -211,12 +223,20 @@ expiry_of() { # FILE
   date -ud "${expiry:?}" +%s
 }
 
+# Another user may control the textfile directory. So the file is new, has its final mode, and is then only renamed.
+publish() { # NAME: writes the standard input to the current directory
+  rm -f ".$1.$$"
+  (umask 022 && dd of=".$1.$$" conv=excl status=none)
+  mv -fT ".$1.$$" "$1"
+}
+
 # For node_exporter's textfile collector. After a failure, the time of the last good backup stays.
 write_metrics() {
-  [ -d "$TEXTFILES" ] || return 0
+  cd -P "$TEXTFILES" 2>/dev/null || return 0
+  [ "$PWD" = "$TEXTFILES" ] || die 2 "$TEXTFILES leads to $PWD. Set monitoring.textfiles to a path without links"
   labels="cluster=\"$CLUSTER\",member=\"$MEMBER\""
   saved=0
-  for file in "$CLUSTER-$MEMBER"-*.json; do
+  for file in "$DIRECTORY/$CLUSTER-$MEMBER"-*.json; do
     if [ -e "$file" ]; then saved=$(date -r "$file" +%s); fi
   done
   {
@@ -225,12 +245,17 @@ write_metrics() {
       expiry=$(expiry_of "${CA%/*}/$file" 2>/dev/null) || continue
       echo "etcd_certificate_not_after_timestamp_seconds{$labels,certificate=\"$file\"} $expiry"
     done
-  } >"$TEXTFILES/etcd.prom.part"
-  chmod 644 "$TEXTFILES/etcd.prom.part"
-  mv "$TEXTFILES/etcd.prom.part" "$TEXTFILES/etcd.prom"
+  } | publish etcd.prom
+  [ -e "$COPIED" ] || return 0
+  at=$(field at "$(cat "$COPIED")")
+  echo "etcd_backup_last_copy_timestamp_seconds{$labels} $(date -d "${at:-@0}" +%s)" | publish etcd-backup-copy.prom
 }
 
-[ $# = 0 ] || die 2 'usage: etcd-backup'
+if [ "$*" = metrics ]; then
+  write_metrics
+  exit
+fi
+[ $# = 0 ] || die 2 'usage: etcd-backup [metrics]'
 for program in "$ETCDCTL" "$RESTORER"; do
   [ -x "$program" ] || die 2 "$program is missing. Run runbooks 01 and 08"
 done
@@ -241,13 +266,14 @@ exec 9>>.lock
 flock -n 9 || die 75 'another backup is running on this host. Follow it with: journalctl -fu etcd-backup'
 WORK=.working
 rm -rf "$WORK"
-trap 'write_metrics || :; rm -rf "$WORK" .manual' EXIT
+trap 'rm -rf "$WORK" .manual' EXIT
 trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 exec 8>&2
 trap 'trap "" ALRM; wait; timed_out 7 "nothing was saved, because a step" 2>&8' ALRM
 mkdir "$WORK"
+: >"$WORK/output"
 
 detect_scheme
 [ -n "$(field leader "$status")" ] ||

@@ -5,6 +5,7 @@ import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/ho
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { count } from '../../../lib/util/text.ts'
+import { INTEGER, optional, parseRecord } from '../cluster/answers.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
 import { type ClusterState, inspect, inspectMember, leader } from '../cluster/state.ts'
 import { backupsOn, type Manifest, newestFirst, parseManifest } from './manifest.ts'
@@ -26,6 +27,15 @@ export const sourceOf = (cluster: Cluster, backup: Backup): Source => {
   const { file, size, sha256, at } = backup.manifest
   return { ...backup, path: join(cluster.backup.fetchTo, file), size, sha256, modified: new Date(at) }
 }
+
+export const FORGED_COPY = 'pass the ID of a backup to --snapshot. See “A forged copy” in docs/restic.md'
+
+/** Whether a backup with another checksum has the same name. */
+export const isAmbiguous = ({ manifest: { file, sha256 } }: Backup, all: Backup[]): boolean =>
+  all.some(({ manifest }) => manifest.file === file && manifest.sha256 !== sha256)
+
+/** Distinguishes backups with the same name: the ID of a restic snapshot, or else the checksum. */
+export const idOf = ({ resticId, manifest }: Backup): string => resticId ?? manifest.sha256
 
 /** The good backups on all reachable members. */
 export const memberBackups = async ({ members }: Cluster, read = backupsOn) => {
@@ -60,7 +70,8 @@ export const currentContent = async (cluster: Cluster): Promise<Content> => {
   // The response counts all keys despite the limit. A serializable read needs no quorum.
   const countKeys = sh`etcdctl get '' --prefix --keys-only --limit=1 --consistency=s -w json`
   const response = await hosts[revisions.indexOf(revision)]!.output(countKeys)
-  return { revision, keys: attempt(() => JSON.parse(response ?? '').count ?? 0) }
+  const counted = parseRecord<{ count?: number }>(response, { header: /^{/, count: optional(INTEGER) })
+  return { revision, keys: counted && (counted.count ?? 0) }
 }
 
 /** Sorts backups by revision, then by time. */

@@ -1,5 +1,6 @@
 import {
   closeSync,
+  existsSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -9,16 +10,17 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { type Advice, failed } from '../../../lib/errors/problem.ts'
+import { type Advice, failed, refused } from '../../../lib/errors/problem.ts'
 import type { Emit } from '../../../lib/output/events.ts'
 import { progressMeter } from '../../../lib/output/meter.ts'
-import { replaceFile } from '../../../lib/resources/local-files.ts'
+import { backupPath, replaceFile, writeOnce } from '../../../lib/resources/local-files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
+import { command } from '../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { dataTimeout } from '../inventory/data-timeout.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 import type { Manifest } from './manifest.ts'
-import { type Snapshot, snapshotHash } from './snapshot.ts'
+import { type Snapshot, snapshotHash, trailerOf } from './snapshot.ts'
 
 /** Where a snapshot comes from. `name` labels the progress bar, `place` is like `on etcd1`, and `ifDamaged` is advice. */
 type Sender = {
@@ -41,7 +43,7 @@ const requireSpace = (directory: string, { file, size }: Manifest, place: string
 /**
  * Copies a snapshot to `backup.fetchTo` on this machine, and verifies it on the way. The file gets its name only after
  * it matches the manifest. The manifest is written last.
- * @throws Problem exit 1 if the disk is too full, or if the copy differs
+ * @throws Problem exit 1 if the disk is too full, or if the copy differs; exit 5 if the name has another local file
  */
 export const receiveBackup = async (
   cluster: ClusterSpec,
@@ -51,36 +53,52 @@ export const receiveBackup = async (
 ): Promise<Snapshot> => {
   const directory = cluster.backup.fetchTo
   mkdirSync(directory, { recursive: true, mode: 0o700 })
-  requireSpace(directory, manifest, place)
   const path = join(directory, manifest.file)
+  const isKnown = existsSync(path)
+  if (isKnown && trailerOf(path) !== manifest.sha256)
+    throw refused(`${path} exists, and has another checksum than the backup with that name ${place}`, {
+      because: 'a name is used only once, so one of the two files is forged or damaged',
+      state: 'the local file is unchanged',
+      next: [
+        'restore the local file by its path. Or move it away, then run the same command again:',
+        command`mv ${path} ${backupPath(path)}`,
+      ],
+    })
+  requireSpace(directory, manifest, place)
   const part = `${path}.part`
   rmSync(part, { force: true })
   const handle = openSync(part, 'wx', 0o600)
   const { size, sha256 } = manifest
   const hash = snapshotHash(size)
   const showProgress = progressMeter(emit, name, 'fetch', size)
+  const damaged = (because: string) =>
+    failed(`The copy of ${manifest.file} is damaged`, {
+      because,
+      state: `the copy was deleted. The snapshot stays ${place}`,
+      next: ifDamaged,
+    })
   let received = 0
   const write = (bytes: Buffer) => {
+    received += bytes.length
+    if (received > size) throw damaged(`it is larger than the ${size} bytes in its manifest`)
     hash.update(bytes)
     writeFileSync(handle, bytes)
-    received += bytes.length
     showProgress(received)
   }
   try {
     await send(write)
     if (hash.digest() !== sha256)
-      throw failed(`The copy of ${manifest.file} is damaged`, {
-        because: received === size ? 'its checksum does not match' : `${received} of ${size} bytes arrived`,
-        state: `the copy was deleted. The snapshot stays ${place}`,
-        next: ifDamaged,
-      })
+      throw damaged(
+        received === size ? 'its checksum does not match' : `${received} of ${size} bytes arrived`,
+      )
     fsyncSync(handle)
     renameSync(part, path)
   } finally {
     closeSync(handle)
     rmSync(part, { force: true })
   }
-  replaceFile(path.replace(/db$/, 'json'), `${JSON.stringify(manifest)}\n`, 0o600)
+  const writeManifest = isKnown ? writeOnce : replaceFile
+  writeManifest(path.replace(/db$/, 'json'), `${JSON.stringify(manifest)}\n`, 0o600)
   return { path, size, sha256, modified: new Date(manifest.at), manifest }
 }
 
@@ -95,5 +113,5 @@ export const fetchBackup = (
     name: host.name,
     place: `on ${manifest.member}`,
     ifDamaged: `run the same command again. If it fails again, check the disk of ${host.name}`,
-    send: stdout => host.$({ ...dataTimeout(host.cluster), stdout })`cat ${from}`,
+    send: stdout => host.$({ ...dataTimeout(host.cluster), stdout })`head -c ${manifest.size + 1} ${from}`,
   })

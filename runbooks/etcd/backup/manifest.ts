@@ -1,13 +1,12 @@
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
-import { attempt } from '../../../lib/util/functions.ts'
 import { quote } from '../../../lib/util/quote.ts'
+import { HEX_ID, hasForm, INTEGER, optional, parseRecord, SHA256 } from '../cluster/answers.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 
 const NAME = /^"[a-z0-9-]+"$/
-const INTEGER = /^\d{1,15}$/
 
-/** The JSON form of each field. IDs are in hex, because they exceed 2^53. */
+/** The JSON form of each field. */
 const FIELDS = {
   format: /^1$/,
   /** The snapshot. The name cannot point out of the manifest's directory. */
@@ -15,21 +14,21 @@ const FIELDS = {
   /** When saving started, in UTC. */
   at: /^"\d{4}-\d\d-\d\dT[\d:.]+Z"$/,
   cluster: NAME,
-  clusterId: /^"[0-9a-f]{1,16}"$/,
+  clusterId: HEX_ID,
   member: NAME,
   /** The version of etcd that saved the snapshot. */
-  version: /^"\d+\.\d+\.\d+/,
+  version: /^"\d+\.\d+\.\d+[\w.+-]{0,32}"$/,
   revision: INTEGER,
   /** The CRC-32 that `snapshot status` prints. */
   hash: /^"[0-9a-f]{1,8}"$/,
   /** Bytes of the whole file. */
   size: INTEGER,
   /** The checksum in the last 32 bytes of the file. It covers all bytes before it. */
-  sha256: /^"[0-9a-f]{64}"$/,
+  sha256: SHA256,
   /** The snapshot was test-restored. */
   restored: /^(true|false)$/,
   /** Number of keys. Missing if the member refused the read. */
-  keys: /^\d{0,15}$/,
+  keys: optional(INTEGER),
   /** Taken by `08-backup --now` or before an upgrade. */
   manual: /^(true)?$/,
 }
@@ -39,24 +38,24 @@ type NonText = { format: 1; revision: number; size: number; restored: boolean; k
 export type Manifest = NonText & { [key in Exclude<keyof typeof FIELDS, keyof NonText>]: string }
 
 /** Whether this is a name that `--snapshot list` prints, without a directory. */
-export const isBackupName = (name: string): boolean => FIELDS.file.test(JSON.stringify(name))
+export const isBackupName = (name: string): boolean => hasForm(name, FIELDS.file)
 
 /** Undefined if the text is truncated or has another format. */
 export const parseManifest = (json: string): Manifest | undefined => {
-  const found = attempt(() => JSON.parse(json))
-  const isValid = Object.entries(FIELDS).every(([key, form]) => form.test(JSON.stringify(found?.[key]) ?? ''))
-  return isValid ? found : undefined
+  const found = parseRecord<Manifest>(json, FIELDS)
+  // Clusters can share backup.fetchTo, so a backup cannot take the name of another cluster.
+  return found?.file.startsWith(`${found.cluster}-`) && Date.parse(found.at) ? found : undefined
 }
 
 /** Sorts manifests by the time of their snapshots. */
 export const newestFirst = (a: Manifest, b: Manifest): number => Date.parse(b.at) - Date.parse(a.at)
 
-/** Parses one manifest per line. Returns the test-restored backups, the newest first. */
-export const goodBackups = (lines = ''): Manifest[] =>
+/** Parses one manifest per line. Returns the test-restored backups of this cluster, the newest first. */
+export const goodBackups = ({ name }: { name: string }, lines = ''): Manifest[] =>
   lines
     .split('\n')
     .flatMap(line => parseManifest(line) ?? [])
-    .filter(({ restored }) => restored)
+    .filter(({ restored, cluster }) => restored && cluster === name)
     .sort(newestFirst)
 
 /** A script that prints each manifest whose snapshot exists. */
@@ -68,7 +67,7 @@ for manifest in *.json; do [ ! -e "\${manifest%.json}.db" ] || set -- "$@" "$man
 
 /** The good backups on a member, the newest first. */
 export const backupsOn = async (host: Host): Promise<Manifest[]> =>
-  goodBackups(await host.output(listManifests(host.cluster)))
+  goodBackups(host.cluster, await host.output(listManifests(host.cluster)))
 
 /** The newest good backup on any of these hosts that is reachable. */
 export const newestBackupOf = async (hosts: Host[]): Promise<Manifest | undefined> =>

@@ -74,6 +74,14 @@ export const snapshotHash = (size: number) => {
   }
 }
 
+/** The checksum at the end of a snapshot file, in hex. It is not verified. */
+export const trailerOf = (path: string): string => {
+  const [handle, trailer] = [openSync(path, 'r'), Buffer.alloc(TRAILER)]
+  readSync(handle, trailer, 0, TRAILER, Math.max(0, fstatSync(handle).size - TRAILER))
+  closeSync(handle)
+  return trailer.toString('hex')
+}
+
 /** Checks the length and the checksum, and returns the checksum. */
 const verify = (path: string, handle: number, size: number): string => {
   const start = Buffer.alloc(6)

@@ -35,7 +35,7 @@ export const passwordWouldBeLogged = (member: Host) =>
 const uploadPassword = (folder: ClientFolder): Script =>
   upload(() => {
     const password = passwordOf(folder)
-    if (password) return password.reveal()
+    if (password) return password
     throw failed(`${folder.user} has no password, because its folder was not written`, {
       next: 'run the same command again, and do not skip that step',
     })
@@ -53,7 +53,7 @@ export const resetPassword = (folder: ClientFolder): Script => sh`
 
 /** Whether etcd rejects the login. Always false while authentication is off: etcd then checks no password. */
 export const isPasswordRejected = async (member: Host, folder: ClientFolder): Promise<boolean> => {
-  const password = upload(passwordOf(folder)?.reveal() ?? 'unknown')
+  const password = upload(passwordOf(folder) ?? 'unknown')
   const { stdout } = await member.$`login_error ${folder.user} ${password}`
   return /authentication failed|no password user/.test(stdout)
 }

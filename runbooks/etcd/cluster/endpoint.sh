@@ -5,7 +5,7 @@ query_endpoint() { # URL
   scheme=none reply='' tls_error=''
   order='http https'
   if uses_tls; then order='https http'; fi
-  if listening "${1##*:}"; then
+  if etcd_listens "${1##*:}"; then
     for candidate in $order; do
       [ "$candidate" = http ] || [ -s /etc/etcd/ssl/client-ca.crt ] || continue
       if reply=$(etcdctl_over "$candidate" "$1" --command-timeout=4s endpoint status -w json 2>&1); then

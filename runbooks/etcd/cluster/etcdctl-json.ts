@@ -1,4 +1,5 @@
 import { attempt } from '../../../lib/util/functions.ts'
+import { asWord, validUrls } from './answers.ts'
 
 // What etcdctl prints as JSON.
 
@@ -37,15 +38,15 @@ export const readEndpointStatus = (text = '') =>
       memberId: hexId(status.header.member_id),
       clusterId: hexId(status.header.cluster_id),
       leaderId: hexId(status.leader ?? 0),
-      version: status.version,
-      revision: String(status.header.revision ?? 0),
+      version: asWord(status.version),
+      revision: asWord(status.header.revision ?? 0),
       raftTerm: Number(status.header.raft_term),
       raftIndex: Number(status.raftIndex ?? 0),
       raftAppliedIndex: Number(status.raftAppliedIndex ?? status.raftIndex ?? 0),
       dbSize: Number(status.dbSize ?? 0),
       dbSizeInUse: Number(status.dbSizeInUse ?? 0),
-      isLearner: status.isLearner ?? false,
-      errors: status.errors ?? [],
+      isLearner: status.isLearner === true,
+      errors: (status.errors ?? []).map(String),
     }
   })
 export type EndpointStatus = NonNullable<ReturnType<typeof readEndpointStatus>>
@@ -64,10 +65,10 @@ type MembersJson = {
 
 const listedMember = (member: MembersJson['members'][number]) => ({
   id: hexId(member.ID),
-  name: member.name ?? '',
-  peerUrls: member.peerURLs ?? [],
-  clientUrls: member.clientURLs ?? [],
-  isLearner: member.isLearner ?? false,
+  name: asWord(member.name ?? ''),
+  peerUrls: validUrls(member.peerURLs),
+  clientUrls: validUrls(member.clientURLs),
+  isLearner: member.isLearner === true,
 })
 /** A member that never started has an empty name. */
 export type ListedMember = ReturnType<typeof listedMember>

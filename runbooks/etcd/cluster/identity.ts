@@ -6,6 +6,7 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
+import { asWord } from './answers.ts'
 import { withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { hostIn, listEntry } from './member-list.ts'
@@ -17,7 +18,7 @@ import { type ClusterState, type Member, quorum } from './state.ts'
 export const renamedCluster = ({ members, name, etcd }: ClusterState): Problem | undefined => {
   for (const member of members) {
     const isManaged = Object.values(member.settingsTexts).some(text => text?.includes(MANAGED))
-    const token = withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token)
+    const token = asWord(withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token))
     if (!member.hasData || !isManaged || token === etcd.token) continue
     return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {
       host: `${member.name} (${member.address})`,
@@ -42,7 +43,7 @@ const lostPeerAddresses = async ({ members }: ClusterState): Promise<Problem | u
   if (moved.length < quorum(members.length)) return
   // The old prefix length is unknown. Routes to single addresses need none, and redirect no other traffic.
   const commands = await onAll(moved, async member => {
-    const device = (await interfaceWith(member, member.peerAddress)) ?? 'eth0'
+    const device = asWord((await interfaceWith(member, member.peerAddress)) ?? 'eth0')
     const old = configuredPeerAddress(member)
     const peers = moved.map(configuredPeerAddress).filter(peer => peer !== old && isIP(peer) === isIP(old))
     return [

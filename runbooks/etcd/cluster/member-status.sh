@@ -17,13 +17,20 @@ STATUS='
   s/^etcd_server_quota_backend_bytes /quota /p
   s/^etcd_network_active_peers{.*Remote="\([^"]*\)"} [1-9][0-9]*$/link \1/p'
 
+# While etcd is stopped, any local user can listen on its ports. ss prints no user for a socket of root.
+etcd_listens() { # PORT: like listening, for the sockets of root and of the etcd user
+  ss -Hltne "sport = :$1" | awk -v own=" uid:$(id -u etcd 2>/dev/null)" '
+    !match($0, / uid:[0-9]+/) || substr($0, RSTART, RLENGTH) == own { found = 1 }
+    END { exit !found }'
+}
+
 http_get() { # SECONDS ADDRESS PORT PATH READER...: bash is the only HTTP client on a minimal host
   # shellcheck disable=SC2016 # expands in bash
   timeout "$1" bash -c 'exec 3<>"/dev/tcp/$2/$3" && printf "GET %s HTTP/1.0\r\n\r\n" "$4" >&3 && shift 4 && exec "$@" <&3' - "$@"
 }
 
 metrics() { # PORT SED_SCRIPT
-  http_get 5 127.0.0.1 "$1" /metrics sed -n "$2"
+  etcd_listens "$1" && http_get 5 127.0.0.1 "$1" /metrics sed -n "$2"
 }
 
 # If the inventory has a new metrics port, etcd still listens on the port in its settings.
@@ -42,7 +49,7 @@ probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...
   shift 2
   # A leader election drops the request, so a healthy member may need a second try.
   for limit in 3s 2s; do
-    if listening "$client_port" && reply=$("$@" --command-timeout=$limit alarm list 2>&1); then
+    if etcd_listens "$client_port" && reply=$("$@" --command-timeout=$limit alarm list 2>&1); then
       printf '%s\n' "$reply"
       return
     fi

@@ -2,6 +2,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
+import { asWord } from './answers.ts'
 import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
@@ -29,7 +30,7 @@ export type MemberStatus = {
 export const statusFromMetrics = async (host: Host): Promise<MemberStatus | undefined> => {
   const { metricsPort } = host.cluster.etcd
   const page = await host.output(sh`member_status ${metricsPort} etcdctl member list -w json`)
-  const values = (key: string) => linesAfter(page, `${key} `)
+  const values = (key: string) => linesAfter(page, `${key} `).map(asWord)
   const number = (key: string) => Number(values(key)[0])
   if (number('hasLeader') !== 1) return
   return {

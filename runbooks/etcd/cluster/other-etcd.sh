@@ -41,3 +41,8 @@ describe_process() { # UNIT: fails unless the unit's main process is etcd
   tr '\0' '\n' <"$proc/cmdline" | sed 's/^/argument /'
   tr '\0' '\n' <"$proc/environ" | sed -n 's/^ETCD_/variable &/p'
 }
+
+# Any user can give a process any name.
+is_of_login() { # /proc/PID: whether a regular account runs it from a login or a scheduled job
+  grep -qsE '^Uid:.[0-9]{4}' "$1/status" && grep -qsE '/(user[.]slice|(sshd?|crond?|atd)(@.*)?[.]service)(/|$)' "$1/cgroup"
+}

@@ -7,6 +7,8 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
+import { asWord, validUrls } from './answers.ts'
+import { hostIn } from './member-list.ts'
 import type { Member } from './state.ts'
 import { runsWithoutData } from './state.ts'
 
@@ -20,8 +22,8 @@ export const parseOtherEtcd = (output = '') => {
   )
   return {
     directories: after('other '),
-    names: [...new Set(members.flatMap(({ name }) => name || []))].sort(),
-    clientUrls: members.flatMap(({ clientURLs = [] }) => clientURLs),
+    names: [...new Set(members.flatMap(({ name }) => (name ? asWord(name) : [])))].sort(),
+    clientUrls: members.flatMap(({ clientURLs }) => validUrls(clientURLs)),
     /** `3.5` */
     version: after('clusterVersion').at(-1),
     etcdctl: after('etcdctl ')[0] ?? 'etcdctl',
@@ -66,8 +68,9 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
   else if (start) advice.push('start it again:', onEach(start))
   else return ['if you need the data, start its etcd and run this again. Otherwise:', onEach(...rename)]
 
-  const url =
-    clientUrls.find(url => url.includes(`//${first.address}:`)) ?? clientUrls[0] ?? 'http://127.0.0.1:2379'
+  // A client can store a value that looks like a member's entry. So the address is never taken from the database.
+  const own = clientUrls.find(url => hostIn(url) === first.address)
+  const url = own ?? clientUrls[0]?.replace(/\/\/.*:/, '//127.0.0.1:') ?? 'http://127.0.0.1:2379'
   const connect = [
     'env',
     'ETCDCTL_API=3',
@@ -147,13 +150,18 @@ export const KUBERNETES_ETCD_PATHS: Record<string, string> = {
   '/var/lib/rancher/rke2/server/db/etcd': 'rke2 has an etcd of its own here',
 }
 
-/** Prints the host's network namespace, then `PID NAMESPACE PROGRAM CGROUP` for each etcd outside of etcd.service. */
+/**
+ * Prints the host's network namespace, then `PID NAMESPACE PROGRAM CGROUP` for each etcd outside of etcd.service.
+ * Next to a running member, a local user's program does not count. Otherwise its name alone would block all runs.
+ */
 const PROCESSES = `readlink /proc/self/ns/net
 for comm in /proc/[0-9]*/comm; do
   read -r name <"$comm" && [ "$name" = etcd ] || continue
   of=\${comm%/comm}
   cgroup=$(tail -n 1 "$of/cgroup")
-  case $cgroup in *:/system.slice/${UNIT}) ;; *) echo "\${of#/proc/} $(readlink "$of/ns/net") $(readlink "$of/exe") $cgroup" ;; esac
+  case $cgroup in *:/system.slice/${UNIT}) continue ;; esac
+  ! { is_of_login "$of" && systemctl -q is-active ${UNIT}; } || continue
+  printf '%s\\n' "\${of#/proc/} $(readlink "$of/ns/net") $(readlink "$of/exe" | tr -d '[:space:]') $cgroup"
 done`
 
 /** The etcd processes outside of etcd.service. `isHere` is false in another network namespace, such as a container's. */
@@ -165,7 +173,7 @@ export const otherProcesses = async (host: Host) => {
     // If the host is a container, the cgroup of etcd.service has a longer path.
     if (pid === MainPID) return []
     const what = [`pid ${pid}`, program, cgroup.split('/').at(-1)].filter(Boolean).join(', ')
-    return [{ pid, what, isHere: network === hostNetwork }]
+    return [{ pid: asWord(pid), what, isHere: network === hostNetwork }]
   })
 }
 

@@ -5,7 +5,7 @@ import type { ClusterState, Member } from './state.ts'
 /** The command that continues the work of a marker file. The file comes from a host, so it cannot name any other command. */
 export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): RunbookCommand => {
   const [, runbook = '09-restore', without] =
-    /^(09-restore|11-members|17-adopt|19-remove)\.ts(?: --without (\w\S*))?$/.exec(again) ?? []
+    /^(09-restore|11-members|17-adopt|19-remove)\.ts(?: --without ([a-z0-9][a-z0-9,-]*))?$/.exec(again) ?? []
   return zx(runbook, without && ['--without', without], option)
 }
 

@@ -15,8 +15,9 @@ export type DataFault =
   | 'a corrupt database'
   | 'data that was set back in time'
 
+/** Clients choose the keys and server names that etcd logs. A quote in them is escaped, so each pattern has a quote. */
 const LAST_START = `journalctl -u ${UNIT} -n 200 -o cat --no-pager |
-  grep -E '^panic: |"level":"(panic|fatal)"|cluster ID mismatch|ready to serve client requests' | tail -n 2`
+  grep -E '^panic: |"level":"(panic|fatal)"|"msg":"(request [a-z ]*cluster ID mismatch|ready to serve client requests)"' | tail -n 2`
 
 // Only errors about the content of a file. A full disk or a wrong owner is not a reason to replace data.
 const CORRUPT_WAL =

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 
 health_pages() { # ADDRESS CLIENT_PORT METRICS_PORT: prints /health from the ports that need no certificate
-  http_get 1 127.0.0.1 "$3" /health cat || :
-  http_get 1 "$1" "$2" /health cat || :
+  ! etcd_listens "$3" || http_get 1 127.0.0.1 "$3" /health cat || :
+  ! etcd_listens "$2" || http_get 1 "$1" "$2" /health cat || :
 }
 
 # Since 3.5.5, etcd hashes all keys while it compacts, and logs the result. An earlier process may have had other data.

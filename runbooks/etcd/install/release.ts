@@ -5,6 +5,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
+import { asWord } from '../cluster/answers.ts'
 import { inspectMember } from '../cluster/state.ts'
 import { commandOf } from '../config/formats.ts'
 import type { Architecture, ClusterSpec } from '../inventory/cluster.ts'
@@ -33,7 +34,7 @@ export const snapshotTool = (cluster: ClusterSpec): string =>
 export const archiveFor = async (host: Host) => {
   const { etcd, install } = host.cluster
   const machine = (await host.output('uname -m || read_failed uname')) ?? 'x86_64'
-  const architecture = ARCHITECTURES[machine] ?? (machine as Architecture)
+  const architecture = ARCHITECTURES[machine] ?? (asWord(machine) as Architecture)
   const sites = install.from === 'push' ? [] : [install.url, install.fallbackUrl]
   return {
     name: archiveName(etcd.version, architecture),
@@ -78,5 +79,5 @@ export const installedEtcd = async (host: Host) => {
     /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1] ??
     /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1] ??
     host.cluster.etcd.version
-  return { path, version, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
+  return { path, version: asWord(version), etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
 }

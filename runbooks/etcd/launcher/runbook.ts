@@ -3,7 +3,9 @@ import { fileURLToPath } from 'node:url'
 import { isMain, wordsAfter } from '../../../lib/cli/argv.ts'
 import type { Name, Options } from '../../../lib/cli/options.ts'
 import { stopIf } from '../../../lib/errors/problem.ts'
+import { reachable } from '../../../lib/steps/host.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
+import { plantedFiles } from '../cluster/directories.ts'
 import { inspect } from '../cluster/state.ts'
 import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
 
@@ -28,7 +30,8 @@ export const runbook = <Declared extends string = never, Variables = never>(
   const guarded: Runbook<Variables>['script'] = async (run, variables) => {
     const rule = definition.readOnly ? 'ignore' : definition.ifUnfinished?.(run.options)
     if (rule !== 'ignore') {
-      const [state] = await Promise.all([inspect(run.cluster), definition.prefetch?.(run)])
+      const planted = stopIf(reachable(run.cluster.members).map(plantedFiles))
+      const [state] = await Promise.all([inspect(run.cluster), planted, definition.prefetch?.(run)])
       await stopIf(unfinishedRestore(state, rule === 'refuse' ? undefined : run.name))
     }
     return script(run, variables)

@@ -60,8 +60,9 @@ wait_for_new_worker() { # UNIT CONFIG
   done
 }
 
-haproxy_workers() { # UNIT: the listening processes, except the master, which listens while it tests a configuration
-  ss -Hltnp | grep -o '"haproxy",pid=[0-9]*' | sort -u | grep -v "=$(systemctl show -p MainPID --value "$1")$" || :
+haproxy_workers() { # UNIT: the listening children of the master. Any user can give a process this name
+  ss -Hltnp | grep -o '"haproxy",pid=[0-9]*' | sort -u | sed 's,.*=,/proc/,; s,$,/status,' |
+    xargs -r grep -lsx "PPid:.$(systemctl show -p MainPID --value "$1")" || :
 }
 
 haproxy_failed() { # UNIT

@@ -25,7 +25,9 @@ const valuesIn = (der: Buffer): { type: number; body: Buffer }[] => {
   return found
 }
 
-const FIXED_DATE = value(TYPE.time, Buffer.from('260101000000Z'))
+/** A CRL cannot have a comment, so this date identifies a managed CRL. */
+export const CRL_DATE = '260101000000Z'
+const FIXED_DATE = value(TYPE.time, Buffer.from(CRL_DATE))
 const ECDSA_WITH_SHA256 = Buffer.from('300a06082a8648ce3d040302', 'hex')
 
 /** Encodes hexadecimal serial numbers as a version 2 CRL in DER, which every etcd reads (RFC 5280 section 5.1). */

@@ -6,6 +6,7 @@ import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
+import { Secret } from '../../../lib/util/secret.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { balancerSsl, configFile, ETCD_USER, environmentFile, pair, unitFile } from '../inventory/paths.ts'
 import { type CaKind, caExists, caPaths, loadCa } from './ca.ts'
@@ -153,7 +154,7 @@ export const keyPair =
       return made
     }
     const certificate = upload(async () => (await makeOnce()).certificate)
-    const key = upload(async () => revealKey((await makeOnce()).key))
+    const key = upload(async () => new Secret(revealKey((await makeOnce()).key)))
     const version = crypto.randomUUID().slice(0, 8)
     return {
       resource,

@@ -11,7 +11,7 @@ import { attempt, memoize } from '../../../lib/util/functions.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
 import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.ts'
-import { decodeCrl, encodeCrl } from './crl.ts'
+import { CRL_DATE, decodeCrl, encodeCrl } from './crl.ts'
 
 /** The subdirectory of the PKI directory for revoked certificates. */
 export const REVOKED = 'revoked'
@@ -84,7 +84,7 @@ export const revocationList = async (host: Host, revoked?: string[]): ReturnType
   const crls = await readCrls(host.cluster)
   const added = revoked ?? (crls.some(Boolean) ? [] : revokedLocally(host.cluster))
   const all = [...new Set([...added, ...crls.flatMap(serials => serials ?? [])])].sort()
-  return file(revokedFile, encodeCrl(all), { secret: true })(host)
+  return file(revokedFile, encodeCrl(all), { secret: true, marker: CRL_DATE })(host)
 }
 
 /** Written by `close_connections`. Contains `restart` if the kernel cannot close connections. */

@@ -3,6 +3,7 @@
 
 # Shown as: write the marker file $1
 mark_bootstrap() { # MARKER [TOKEN]
+  rm -f "$1.new"
   printf '%s' "${2-}" >"$1.new"
   switch_in "$1.new" "$1"
 }

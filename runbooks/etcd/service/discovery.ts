@@ -4,6 +4,7 @@ import { directory, file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
+import { Secret } from '../../../lib/util/secret.ts'
 import { bootstrapToken, isDiscoveryDone } from '../cluster/bootstrap-token.ts'
 import type { Member } from '../cluster/state.ts'
 import type { Settings } from '../config/etcd-yaml.ts'
@@ -14,7 +15,7 @@ import { supports } from '../inventory/releases.ts'
 // How the members of a new cluster find each other (etcd docs, "Clustering"). dns-srv.ts checks the DNS records.
 
 /** The keys of `etcd.discoveryTls`, with their options for etcdctl. */
-const TLS_FILES = [
+export const TLS_FILES = [
   { key: 'ca', path: `${discoverySsl}/ca.crt`, option: 'cacert' },
   { key: 'certificate', path: `${discoverySsl}/tls.crt`, option: 'cert' },
   { key: 'key', path: `${discoverySsl}/tls.key`, option: 'key' },
@@ -41,7 +42,7 @@ export const discoveryCertificates = ({ cluster }: Host): Resource[] => [
   directory(sslDirectory),
   directory(discoverySsl),
   ...readDiscoveryTls(cluster).map(({ key, path, text }) =>
-    file(path, text, {
+    file(path, key === 'key' ? new Secret(text) : text, {
       marker: '-----BEGIN',
       ...(key === 'key' && { owner: ETCD_USER, mode: '0600', secret: true }),
     }),

@@ -2,7 +2,7 @@ import type { Options } from '../../../lib/cli/options.ts'
 import { sha256 } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
-import { attempt } from '../../../lib/util/functions.ts'
+import { HEX_ID, hasForm, INTEGER, optional, parseRecord, SHA256 } from '../cluster/answers.ts'
 import type { Member } from '../cluster/state.ts'
 import { restoreMarker } from '../inventory/paths.ts'
 
@@ -37,22 +37,27 @@ export type Marker = {
   replacedClusterId?: string
 }
 
-/** Validates parsed JSON. */
-export const isNewCluster = (value: unknown): value is NewCluster => {
-  const { sha256, token, initialCluster, bump } = Object(value)
-  return /^[0-9a-f]{64}$/.test(sha256) && token && initialCluster && Number.isSafeInteger(bump)
+/** The form of `NewCluster`. Its values become paths, and flags of etcdutl. */
+export const NEW_CLUSTER = {
+  sha256: SHA256,
+  token: /^"[\w.-]+"$/,
+  initialCluster: /^"([a-z0-9-]+=https?:\/\/[\w.:[\]-]+(,|"$))+$/,
+  bump: INTEGER,
+}
+
+const MARKER = {
+  format: /^1$/,
+  stage: /^"(stopping|exchanged|giving-up)"$/,
+  timestamp: /^"\d{8}T\d{6}Z"$/,
+  again: /^"[\w ,.-]+"$/,
+  revision: optional(INTEGER),
+  replacedClusterId: optional(HEX_ID),
 }
 
 /** Undefined if the text is not a valid marker. */
-export const parseMarker = (json = ''): Marker | undefined => {
-  const found: Marker | undefined = attempt(() => JSON.parse(json))
-  const isValid =
-    found?.format === 1 &&
-    ['stopping', 'exchanged', 'giving-up'].includes(found.stage) &&
-    // It becomes part of a path.
-    /^\d{8}T\d{6}Z$/.test(found.timestamp) &&
-    (found.newCluster === undefined || isNewCluster(found.newCluster))
-  return isValid ? found : undefined
+export const parseMarker = (json?: string): Marker | undefined => {
+  const found = parseRecord<Marker>(json, MARKER)
+  return found?.newCluster === undefined || hasForm(found.newCluster, NEW_CLUSTER) ? found : undefined
 }
 
 /** Undefined unless the member's data is being replaced. */

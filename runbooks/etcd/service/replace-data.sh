@@ -11,7 +11,7 @@ wait_closed() { # DATA [PORT...]
   shift
   for port in "$@"; do
     awaiting "port $port is closed"
-    while listening "$port"; do pause 0.1; done
+    while etcd_listens "$port"; do pause 0.1; done
   done
   awaiting "no process uses $data"
   while data_in_use "$data"; do pause 0.1; done

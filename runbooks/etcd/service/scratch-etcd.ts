@@ -1,4 +1,5 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
+import { stopIf } from '../../../lib/errors/problem.ts'
 import type { Growth } from '../../../lib/ssh/growth.ts'
 import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -6,6 +7,7 @@ import { type Script, sh } from '../../../lib/steps/script.ts'
 import { LIST_BACKUPS, type Source } from '../backup/catalog.ts'
 import { fetchFromRepository } from '../backup/restic/copies.ts'
 import { uploadSnapshot } from '../backup/upload.ts'
+import { foreignDirectory } from '../cluster/directories.ts'
 import { tooLittleSpace } from '../cluster/disk-space.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
@@ -38,7 +40,7 @@ const createScratch = (directory: string) => sh`
     -p ${`ExecStopPost=/bin/sh -c "systemctl stop etcd-scratch; rm -rf ${directory}"`} \\
     tail -f -s 0.2 --pid="\${SESSION##*.}" /dev/null
   rm -rf ${directory}
-  install -d -m 710 -g etcd ${directory}`
+  install -d -m 700 -g etcd ${directory}`
 
 /** A script that returns when the binary `etcd` serves the data in `directory`. */
 export const startScratch = (directory: string, etcd: string): Script => sh`
@@ -61,6 +63,8 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice 
   const growth = { total: snapshot.size, files: { restore: `${directory}/data/member/snap/db` } }
   const ms = { restore: 0, start: 0 }
 
+  // A dry run also gets here, and must not change an owner.
+  await stopIf(foreignDirectory(host, [cluster.etcd.dataBase]))
   await check(
     'Check the disk space for a scratch etcd',
     tooLittleSpace(host, 2 * snapshot.size, 'a scratch etcd'),
@@ -75,7 +79,8 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice 
       const restore = sh`
         ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
         chown -R etcd:etcd ${directory}/data
-        rm -f ${directory}/*.db`
+        rm -f ${directory}/*.db
+        chmod 710 ${directory}`
       ms.restore = await timed(host, restore, next, growth)
       const start = sh`
         ${startScratch(directory, path)}

@@ -1,13 +1,18 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { NOT_SET_UP, refused } from '../../../lib/errors/problem.ts'
+import { NOT_SET_UP, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
+import { compare } from '../../../lib/steps/ensure.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
+import { credentialFiles } from '../../etcd/backup/restic/service.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
+import { foreignDirectories } from '../../etcd/cluster/directories.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
 import { inspect, membersOf } from '../../etcd/cluster/state.ts'
 export async function checkBackups({ cluster, members: hosts, check, report }: Run) {
   const members = membersOf(await inspect(cluster), hosts)
+  await stopIf(members.map(member => [foreignDirectories(member), loggedCredentials(member)]))
   await check('Check that etcd is installed', members.map(notInstalled))
   await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
   // Only warnings, because a full disk must not block new settings or the backups of other members.
@@ -25,4 +30,11 @@ function notInstalled({ name, cluster, isInstalled }: Member) {
       next: ['set up the cluster first:', zx('all')],
     })
   )
+}
+
+/** Credentials that are already there need no upload, so --now still works. */
+async function loggedCredentials(member: Member) {
+  const { elsewhere } = member.cluster.backup
+  if (!elsewhere || !member.sudoLogs?.input) return
+  return (await compare(member, credentialFiles(elsewhere))).length > 0 && secretWouldBeLogged(member)
 }

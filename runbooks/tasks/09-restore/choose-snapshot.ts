@@ -7,9 +7,11 @@ import {
   CHOOSE_BACKUP,
   currentContent,
   describeContent,
+  FORGED_COPY,
   highestFirst,
+  idOf,
+  isAmbiguous,
   LIST_BACKUPS,
-  localBackups,
   memberBackups,
   otherPlaces,
   pickLatest,
@@ -18,7 +20,12 @@ import {
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import { goodBackups, type Manifest } from '../../etcd/backup/manifest.ts'
-import { copiesElsewhere, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import {
+  allBackups,
+  copiesElsewhere,
+  fetchFromRepository,
+  unlistedCopies,
+} from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
@@ -70,23 +77,25 @@ export async function fetchPinned({ cluster, options, emit }: RestoreRun, member
   await fetchBackup(member, manifest, emit, snapshotCopy(member, manifest)).catch(checkCopy)
 }
 
-/** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem exit 1 for an unknown name */
+/** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem for an unknown or ambiguous name */
 export async function findSnapshot({ cluster, options }: RestoreRun): Promise<Source | undefined> {
   const name = snapshotName(options)
-  const { fetchTo } = cluster.backup
   if (name === undefined) return
   if (snapshotPath(options)) return snapshotAt(name)
 
-  const isNamed = ({ manifest }: Backup) => manifest.file === name
-  const backup = wantsLatest(options)
-    ? await latestBackup(cluster)
-    : (await memberBackups(cluster)).find(isNamed)
-  if (backup) return sourceOf(cluster, backup)
+  const latest = wantsLatest(options) ? await latestBackup(cluster) : undefined
+  const all = await allBackups(cluster, !latest?.member)
+  const hasId = (backup: Backup) => idOf(backup).startsWith(name)
+  const backup = latest ?? all.find(one => one.manifest.file === name || hasId(one))
+  if (backup && !hasId(backup) && isAmbiguous(backup, all))
+    throw refused(`Backups with different checksums have the name ${backup.manifest.file}`, {
+      because: 'a name is used only once, so at least one of them is forged',
+      next: [FORGED_COPY, LIST_BACKUPS],
+    })
+  if (backup?.member || backup?.resticId) return sourceOf(cluster, backup)
+  if (backup) return snapshotAt(join(cluster.backup.fetchTo, backup.manifest.file))
   if (wantsLatest(options)) return
-  if (localBackups(cluster).some(({ file }) => file === name)) return snapshotAt(join(fetchTo, name))
-  const { copies, problem } = await copiesElsewhere(cluster)
-  const copy = copies.find(isNamed)
-  if (copy) return sourceOf(cluster, copy)
+  const { problem } = await copiesElsewhere(cluster)
   if (problem) throw problem
   throw failed(`There is no backup ${name} on a reachable member or in ${otherPlaces(cluster)}`, {
     state: NO_CHANGE,
@@ -107,7 +116,9 @@ export async function latestBackup(cluster: Cluster): Promise<Backup | undefined
     inspect(cluster),
     lastRestoreOfLatest(cluster),
     memberBackups(cluster),
-    memberBackups(cluster, async host => goodBackups(await host.output(sh`chosen_backup ${staging(host)}`))),
+    memberBackups(cluster, async host =>
+      goodBackups(cluster, await host.output(sh`chosen_backup ${staging(host)}`)),
+    ),
   ])
   const counts = ({ manifest }: Backup) =>
     manifest.clusterId !== last?.replacedClusterId || manifest.sha256 === last.newCluster?.sha256
@@ -178,30 +189,21 @@ const doubtAboutLatest = async (run: RestoreRun, latest: Manifest) => {
         restoreCommand(run, ['--snapshot', other.file]),
       ],
     })
-  const local = localBackups(cluster)
-  const copies = (await copiesElsewhere(cluster)).copies.map(({ manifest }) => manifest)
-  const all = [
-    ...(await memberBackups(cluster)).map(({ manifest }) => manifest),
-    ...local,
-    ...copies,
-  ].toSorted(highestFirst)
+  const backups = (await allBackups(cluster)).toSorted((a, b) => highestFirst(a.manifest, b.manifest))
   const { keys = Number.POSITIVE_INFINITY, revision, clusterId } = latest
   // If the restore would change nothing, one missing key is suspicious. Otherwise half of the keys are.
   const changesNothing =
     serving(await inspect(cluster)).length > 0 && (await currentContent(cluster)).revision === revision
-  const fuller = all.find(
-    other =>
+  const fuller = backups.find(
+    ({ manifest: other }) =>
       (other.clusterId === clusterId ? other.revision < revision : keys === 0) &&
       (other.keys ?? 0) > (changesNothing ? keys : 2 * keys),
   )
-  if (fuller) return refuse('The latest backup was taken after keys were deleted', fuller)
-  const higher = all.find(
-    other =>
-      (local.includes(other) || copies.includes(other)) &&
-      other.clusterId === clusterId &&
-      other.revision > revision,
+  if (fuller) return refuse('The latest backup was taken after keys were deleted', fuller.manifest)
+  const higher = backups.find(
+    ({ member, manifest }) => !member && manifest.clusterId === clusterId && manifest.revision > revision,
   )
   if (!higher) return
-  const place = local.includes(higher) ? 'This machine' : 'The restic repository'
-  return refuse(`${place} has a backup with a higher revision than the members have`, higher)
+  const place = higher.resticId ? 'The restic repository' : 'This machine'
+  return refuse(`${place} has a backup with a higher revision than the members have`, higher.manifest)
 }

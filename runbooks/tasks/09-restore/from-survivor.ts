@@ -4,21 +4,20 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
-import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
   LIST_BACKUPS,
   localBackups,
-  memberBackups,
   pickLatest,
   type Source,
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import type { Manifest } from '../../etcd/backup/manifest.ts'
-import { copiesElsewhere, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import { allBackups, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import { snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { restoreDemotes } from '../../etcd/clients/patroni.ts'
+import { INTEGER, parseRecord, SHA256 } from '../../etcd/cluster/answers.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
 import { isAheadOfLeader, lastDataFault, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
@@ -111,11 +110,8 @@ async function newerBackup(
 ): Promise<Backup | undefined> {
   // A backup of an earlier cluster can also have a higher revision. A member that was started empty has a wrong ID.
   const clusterId = revision > 1 && (await host.output(LOGGED_CLUSTER_ID))
-  const all = [
-    ...localBackups(cluster).map(manifest => ({ manifest })),
-    ...(await memberBackups(cluster)),
-    ...(await copiesElsewhere(cluster)).copies,
-  ]
+  // A local backup needs no fetch, so it comes first.
+  const all = [...localBackups(cluster).map(manifest => ({ manifest })), ...(await allBackups(cluster))]
   await report(unlistedCopies(cluster))
   const latest = pickLatest(
     await inspect(cluster),
@@ -201,10 +197,14 @@ async function question({ cluster, options }: RestoreRun, survivors: Host[]): Pr
 /** Undefined if there is no copy, or if etcd has written to its database since. */
 async function savedDatabase(host: Host) {
   const json = await host.output(sh`saved_survivor ${dataDirectory(host.cluster, host)} ${staging(host)}`)
-  return attempt((): Pick<Manifest, 'sha256' | 'size' | 'revision' | 'hash'> => {
-    const { sha256, size, status } = JSON.parse(json ?? '')
-    return { sha256, size, revision: status.revision, hash: status.hash.toString(16) }
-  })
+  const form = { sha256: SHA256, size: INTEGER, status: { revision: INTEGER, hash: INTEGER } }
+  const saved = parseRecord<{ sha256: string; size: number; status: { revision: number; hash: number } }>(
+    json,
+    form,
+  )
+  if (!saved) return
+  const { sha256, size, status } = saved
+  return { sha256, size, revision: status.revision, hash: status.hash.toString(16) }
 }
 
 async function manifestFor(host: Host, version: string): Promise<Manifest> {

@@ -78,7 +78,8 @@ commit_batch() { # FILE TXN_COMMAND...
     FAILURE*) result=conflicts ;;
     *)
       # etcdctl repeats a line that it cannot parse.
-      grep -qE 'request is too large|larger than max' errors || die "$(tail -n 1 errors | sed 's/put -- .*//')"
+      sed -i 's/put -- .*//' errors
+      grep -qE 'request is too large|larger than max' errors || die "$(tail -n 1 errors)"
       result=oversized
       ;;
   esac

@@ -4,15 +4,9 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
 import { bytes, count, linesOf } from '../../../lib/util/text.ts'
-import {
-  LIST_BACKUPS,
-  localBackups,
-  memberBackups,
-  type Source,
-  utcMinute,
-} from '../../etcd/backup/catalog.ts'
+import { LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
-import { copiesElsewhere } from '../../etcd/backup/restic/copies.ts'
+import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { clientUrl } from '../../etcd/cluster/member-list.ts'
 import { currentQuota, fitsQuota, largestDatabase, raiseQuota } from '../../etcd/cluster/quota.ts'
@@ -186,9 +180,8 @@ async function listKeys({ host, directory }: ScratchEtcd, list: string, limit = 
 /** Advice that names the newest earlier backup with other content. */
 async function earlierBackup(run: RestoreRun, { member, manifest, modified }: Source) {
   // A silent repository must not delay a restore from a member.
-  const copies = member ? [] : (await copiesElsewhere(run.cluster)).copies
-  const remote = [...(await memberBackups(run.cluster)), ...copies].map(backup => backup.manifest)
-  const earlier = [...remote, ...localBackups(run.cluster)]
+  const earlier = (await allBackups(run.cluster, !member))
+    .map(backup => backup.manifest)
     .filter(({ keys }) => keys !== 0)
     .toSorted(newestFirst)
     .find(({ clusterId, revision, at }) =>

@@ -7,7 +7,7 @@ import { type NewCluster, timestampFor } from '../../etcd/service/marker.ts'
 import type { RestoreRun } from './options.ts'
 import { includedMembers, restoreCommand, wantsLatest } from './options.ts'
 import { lastRestore, membersIn, peersOf, type RestoreMarker } from './progress.ts'
-import { preparedOn, stagedPaths } from './staging.ts'
+import { preparedOn, stagedPaths, staging } from './staging.ts'
 import { canBumpRevision } from './version.ts'
 
 /** The value in the etcd docs, "Disaster recovery". */
@@ -51,7 +51,7 @@ export const restoreFlags = async (
     `--initial-cluster-token=${newCluster.token}`,
     `--initial-advertise-peer-urls=${peersOf(newCluster).get(member.name)}`,
     `--data-dir=${data}`,
-    ...(wal ? [`--wal-dir=${wal}`] : []),
+    ...(wal ? [`--wal-dir=${staging(member)}/wal`] : []),
     ...(bumps ? [`--bump-revision=${newCluster.bump}`, '--mark-compacted=true'] : []),
   ]
 }

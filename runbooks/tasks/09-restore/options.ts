@@ -39,7 +39,7 @@ export const wantsLatest = (options: Options<Own>): boolean => snapshotName(opti
 export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
   const value = own.get('snapshot')
   if (value === undefined || value === 'latest' || value === 'list') return
-  return isBackupName(value) && !existsSync(value) ? undefined : value
+  return (isBackupName(value) || /^[0-9a-f]{8,64}$/.test(value)) && !existsSync(value) ? undefined : value
 }
 
 /** 09-restore with these words. It adds --foreign if the snapshot needs it, and this run's --keys, --rehearse and --without. */

@@ -7,13 +7,14 @@ import {
   currentContent,
   describeContent,
   difference,
-  localBackups,
-  memberBackups,
+  FORGED_COPY,
+  idOf,
+  isAmbiguous,
   otherPlaces,
   utcMinute,
 } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
-import { copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import { allBackups, copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { restoreDemotes } from '../../etcd/clients/patroni.ts'
 import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
@@ -22,6 +23,7 @@ import { snapshotRevision } from './new-cluster.ts'
 import type { RestoreRun } from './options.ts'
 import { includedMembers } from './options.ts'
 import type { RestoreMarker } from './progress.ts'
+import { membersIn } from './progress.ts'
 import { canBumpRevision, oldestVersionOn } from './version.ts'
 
 // What the operator reads about a restore. Nothing here changes a host.
@@ -29,11 +31,7 @@ import { canBumpRevision, oldestVersionOn } from './version.ts'
 /** --snapshot list: shows all backups on the members, on this machine and in restic, the newest first. */
 export async function listBackups({ cluster, report, table, suggest }: RestoreRun, latest?: Backup) {
   suggest([])
-  const copies = [
-    ...(await memberBackups(cluster)).map(({ member, manifest }) => ({ place: member.name, manifest })),
-    ...localBackups(cluster).map(manifest => ({ place: 'local', manifest })),
-    ...(await copiesElsewhere(cluster)).copies.map(({ manifest }) => ({ place: 'restic', manifest })),
-  ]
+  const copies = await allBackups(cluster)
   const unreachable = cluster.members
     .filter(member => member.unreachable)
     .map(({ name }) => warning(`${name} is unreachable, so its backups are not listed`))
@@ -42,25 +40,24 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   if (!copies.length)
     return report(warning(`No backup was found on the members or in ${otherPlaces(cluster)}`), unreachable)
   const now = await currentContent(cluster)
-  const rows = [...new Map(copies.map(({ manifest }) => [manifest.file, manifest])).values()]
-    .toSorted(newestFirst)
-    .map(backup => [
-      backup.file,
-      utcMinute(backup.at),
-      String(backup.revision),
-      String(backup.keys ?? 'unknown'),
-      [
-        ...new Set(copies.flatMap(({ place, manifest }) => (manifest.file === backup.file ? place : []))),
-      ].join(', '),
-      backup.clusterId,
-      difference(backup, now),
-    ])
+  const rows = copies
+    .toSorted((a, b) => newestFirst(a.manifest, b.manifest))
+    .flatMap(backup => {
+      const { file, sha256, at, revision, keys = 'unknown', clusterId } = backup.manifest
+      const equal = copies.filter(({ manifest }) => manifest.file === file && manifest.sha256 === sha256)
+      const places = new Set(equal.map(one => one.member?.name ?? (one.resticId ? 'restic' : 'local')))
+      const name = isAmbiguous(backup, copies) ? `${file} ID ${idOf(backup).slice(0, 16)}` : file
+      const row = [name, utcMinute(at), revision, keys, [...places].join(', '), clusterId]
+      return backup === equal[0] ? [[...row.map(String), difference(backup.manifest, now)]] : []
+    })
   await report(
     notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
     latest && notice(`latest is ${latest.manifest.file}`),
   )
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
   table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
+  const hasForgery = copies.some(backup => isAmbiguous(backup, copies))
+  if (hasForgery) await report(warning('Different backups have the same name', { next: FORGED_COPY }))
   await report(unreachable, unlistedCopies(cluster))
   const isNew = reachable((await inspect(cluster)).members).some(member => !member.hasManagedUnit)
   const restore = (...words: string[]) => zx('09-restore', '--snapshot', 'NAME', words)
@@ -124,6 +121,11 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
   ]
   return lines.filter(Boolean).join('\n')
 }
+
+/** The question before a restore resumes that only a minority of the members has recorded. */
+export const resumeQuestion = (run: RestoreRun, { newCluster, timestamp }: RestoreMarker): string =>
+  `Only a minority of the members has recorded the restore of ${timestamp}. Continue only if you or a colleague started it.
+${names(membersIn(run, newCluster))} will be stopped, and lose all writes since the snapshot with the checksum ${newCluster.sha256}.`
 
 /** Shows the new names of the old data. An empty member has none. */
 export async function showOldData(

@@ -28,7 +28,15 @@ chosen_backup() { # STAGING: the manifest that an interrupted run has chosen. Th
 # Shown as: remove the remains of an earlier try from $1
 clear_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]: etcdutl refuses the remains of an earlier try
   rm -f "$1/prepared"
-  rm -rf "$2" "$2.tmp" ${3:+"$3" "$3.tmp"}
+  rm -rf "$2" "$2.tmp" "$1/wal" "$1/wal.tmp" ${3:+"$3"}
+}
+
+# etcd controls the directory of its write-ahead log, so root must not write there.
+# Shown as: move the write-ahead log $1 to $2, as the etcd user
+move_as_etcd() { # DIRECTORY NEW_DIRECTORY
+  tar -C "$1" -c . | setpriv --reuid=etcd --regid=etcd --clear-groups tar -C "${2%/*}" -x --transform="s,^[.],${2##*/},"
+  [ "$(wal_hash "$1")" = "$(wal_hash "$2")" ] || die "$2 is not a complete copy"
+  rm -r "$1"
 }
 
 # Records two facts for --give-up: an inode identifies a directory after a rename, and the hash shows if etcd has written.
@@ -36,7 +44,7 @@ clear_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]: etcdutl refuses the re
 seal_staged_data() { # STAGING STAGED_DATA [STAGED_WAL]
   staging=$1
   shift
-  find "$@" -type d -exec chmod 700 {} +
+  find "$1" -type d -exec chmod 700 {} +
   for staged in "$@"; do stat -c %i "$staged" >"$staging/${staged##*/}.inode"; done
   wal_hash "${2:-$1/member/wal}" >"$staging/wal.sha256"
   sync -f "$@"
@@ -135,7 +143,7 @@ save_survivor() { # DATA STAGING ETCDUTL: a snapshot is the database file follow
   copy=$2/survivor.db
   (umask 077 && mkdir -p "$2")
   rm -f "$2/survivor" "$copy"
-  cp "$1/member/snap/db" "$copy"
+  dd if="$1/member/snap/db" iflag=nofollow of="$copy" bs=1M status=none
   checksum=$(sha256_of "$copy" | sed 's/../\\x&/g')
   env printf "$checksum" >>"$copy" # the shell's own printf may not know \x
   content=$("$3" snapshot status "$copy" -w json) || die 'the database cannot be read'

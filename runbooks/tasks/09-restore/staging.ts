@@ -1,9 +1,9 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
-import { attempt } from '../../../lib/util/functions.ts'
+import { INTEGER, parseRecord } from '../../etcd/cluster/answers.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'
-import { isNewCluster } from '../../etcd/service/marker.ts'
+import { NEW_CLUSTER, type NewCluster } from '../../etcd/service/marker.ts'
 import { dataPaths } from '../../etcd/service/replace-data.ts'
 
 /** Options for the steps of a restore. Each step depends on the step before, so --confirm cannot skip any. */
@@ -30,11 +30,16 @@ export const stagedPaths = (host: Host): string[] =>
 
 /** What was last restored in the staging directory: for which cluster, and the snapshot's revision. */
 export const preparedOn = async (host: Host) => {
-  const texts = await Promise.all(['prepared', 'status'].map(name => host.text(`${staging(host)}/${name}`)))
-  const [newCluster, status] = texts.map(text => attempt(() => JSON.parse(text ?? '')))
-  return isNewCluster(newCluster)
-    ? { newCluster, revision: status?.revision as number | undefined }
-    : undefined
+  const [prepared, status] = await Promise.all(
+    ['prepared', 'status'].map(name => host.text(`${staging(host)}/${name}`)),
+  )
+  const newCluster = parseRecord<NewCluster>(prepared, NEW_CLUSTER)
+  return (
+    newCluster && {
+      newCluster,
+      revision: parseRecord<{ revision: number }>(status, { revision: INTEGER })?.revision,
+    }
+  )
 }
 
 /**

@@ -1,10 +1,11 @@
 import { notice, stopIf } from '../../../lib/errors/problem.ts'
-import { scriptOf } from '../../../lib/steps/ensure.ts'
+import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { noCopyService } from '../../etcd/backup/restic/service.ts'
+import { noMetrics } from '../../etcd/backup/service.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataDirectory } from '../../etcd/inventory/paths.ts'
@@ -28,15 +29,12 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
     return (host.isActive || host.hasData) && !(await isReused(host))
   })
   const timestamp = timestampFor(options)
-  // This file would raise alerts about the certificates of the host.
-  const metrics = `${cluster.monitoring.textfiles}/etcd.prom`
 
   await change('Stop etcd and rename the data of removed members', removed, async host => {
     if (await isEnabled(host, 'etcd-backup.timer')) await host.change`systemctl disable etcd-backup.timer`
     await host.change`${PAUSE_BACKUPS}`
-    if (await host.file(metrics)) await host.change`remove_file ${metrics}`
-    const copyService = await noCopyService(host)
-    if (copyService) await host.change`${scriptOf([copyService])}`
+    // The metrics would raise alerts about the certificates of the host.
+    await host.change`${scriptOf(await compare(host, [noCopyService, noMetrics('etcd.prom')]))}`
     await host.change`
       systemctl disable etcd.service
       flush_links

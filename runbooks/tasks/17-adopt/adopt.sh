@@ -15,13 +15,12 @@ prepare_move() { # MARKER OWNER FROM TO [FROM TO]: the marker file records the p
       [ -e "$to" ] || die "$from is a symbolic link, so its data cannot be renamed"
       continue
     fi
+    ls "$from/snap" >/dev/null 2>&1 || ls "$from"/*.wal >/dev/null || die "$from does not hold the data of an etcd"
     [ ! -e "$to" ] || die "both $from and $to exist"
     [ "$(stat -c %d "$from")" = "$(stat -c %d "$place")" ] || die "$from cannot be renamed to $to, which is on another file system"
   done <"$SESSION/pairs"
-  {
-    echo '{"again":"17-adopt.ts"}'
-    cat "$SESSION/pairs"
-  } >"$marker.new"
+  rm -f "$marker.new"
+  echo '{"again":"17-adopt.ts"}' | cat - "$SESSION/pairs" | dd of="$marker.new" conv=excl status=none
   switch_in "$marker.new" "$marker"
 }
 

@@ -16,6 +16,14 @@ needs_reboot() { # prints yes or no, or the error of dnf
   fi
 }
 
+runs_service() { # PATTERN: whether an argument of a process matches. The programs of local users do not count
+  # shellcheck disable=SC2013 # these paths have no spaces
+  for found in $(grep -lsz "$1" /proc/[0-9]*/cmdline); do
+    is_of_login "${found%/*}" || return 0
+  done
+  return 1
+}
+
 runs_patroni_primary() { # a PostgreSQL replica has no WAL writer
-  grep -qszx '.*/bin/patroni' /proc/[0-9]*/cmdline && grep -qsz '^postgres: .*walwriter' /proc/[0-9]*/cmdline
+  runs_service '/bin/patron[i]$' && runs_service '^postgres: .*walwriter'
 }

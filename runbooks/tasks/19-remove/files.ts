@@ -5,11 +5,13 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { noCopyService } from '../../etcd/backup/restic/service.ts'
+import { noMetrics } from '../../etcd/backup/service.ts'
 import { template } from '../../etcd/config/template.ts'
 import { BINARIES } from '../../etcd/install/manifest.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { noHostsEntries } from '../../etcd/network/hostnames.ts'
 import { noSystemTrust } from '../../etcd/pki/trusted-cas.ts'
+import { TLS_FILES } from '../../etcd/service/discovery.ts'
 
 // The files of docs/hosts.md. Each machine is searched for all of them, because the inventory may have changed.
 
@@ -61,7 +63,7 @@ const certificates = async (host: Host): Promise<Resource[]> => {
     pairs.flat().some(pair => dirname(pair) === dirname(path)),
   )
   return [
-    ...[...caFiles, paths.discoverySsl].map(path => deleted(path)),
+    ...[...caFiles, ...TLS_FILES.map(({ path }) => path)].map(path => deleted(path, sh`remove_file ${path}`)),
     ...PAIRS.map(link => linkAsBefore(link, target => target.startsWith(`.${basename(link)}-`))),
     ...pairs.flat().map(pair => deleted(pair)),
   ]
@@ -91,9 +93,6 @@ const blockedOldUnit: Resource = async host => {
   return file(paths.removalGuardFile, template('etcd.service.d/removed-cluster.conf', values))(host)
 }
 
-const hasBackupMetrics = async (host: Host, path: string) =>
-  (await host.text(path))?.startsWith('etcd_backup_last_success') === true
-
 /** A machine without managed files, except those of the firewall. The services must be stopped first. */
 export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
   const { cluster } = host
@@ -118,7 +117,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     noCopyService,
     blockedOldUnit,
     ...withHeader.map(path => asBefore(path)),
-    asBefore(`${cluster.monitoring.textfiles}/etcd.prom`, hasBackupMetrics),
+    noMetrics('etcd.prom'),
     ...(await certificates(host)),
     ...(await binaries(host)),
     deleted(paths.bootstrapMarker(cluster, host)),
@@ -139,6 +138,7 @@ export const ownDirectories = (host: Host): string[] => {
     ...[paths.guardFile, paths.haproxyDropIn, paths.keepalivedDropIn, paths.keepalivedCheckScript].map(
       dirname,
     ),
+    paths.discoverySsl,
     sslDirectory,
     paths.etcdDirectory,
     paths.firewallDirectory,

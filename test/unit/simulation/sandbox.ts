@@ -4,6 +4,7 @@ import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { render, type Script, sh, upload } from '../../../lib/steps/script.ts'
+import { bytesOf } from '../../../lib/util/secret.ts'
 import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
 
 const me = userInfo().username
@@ -50,7 +51,7 @@ export const sandbox = (t: TestContext, moved: Record<string, string> = {}) => {
 
   const run = async (calls: Script[], env: Record<string, string> = {}, path = 'stubs'): Promise<Ran> => {
     const { text, uploads } = render(sh`. "$SESSION/functions"\nCLIENT_PORT=2379\nset -eu\n${calls}`)
-    for (const [name, { read }] of uploads) writeFileSync(join(at('session'), name), await read())
+    for (const [name, { read }] of uploads) writeFileSync(join(at('session'), name), bytesOf(await read()))
     const places = Object.entries({ '/run/etcd-runbooks': 'run', ...moved })
     const inside = (script: string) =>
       places.reduce((text, [place, name]) => text.replaceAll(place, at(name)), script)

@@ -118,6 +118,8 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     if (kind === 'unit') return unitOn(m, about)
     const [, path] = /^base64 -w 0 (\S+)$/.exec(about) ?? []
     if (path) return m.files.has(path) ? btoa(m.files.get(path)!.text!) : undefined
+    const [, searched, part] = /^test -f (\S+) && grep -qaF -e '?(.*?)'? \1$/.exec(about) ?? []
+    if (searched) return m.files.get(searched)?.text?.includes(part!) ? '' : undefined
     const own = more.output?.(m, about, self!)
     if (own !== undefined) return own
     if (about.startsWith('free_space'))

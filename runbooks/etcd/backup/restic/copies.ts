@@ -3,7 +3,7 @@ import type { FactCache } from '../../../../lib/steps/facts.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
-import { CHOOSE_BACKUP, LIST_BACKUPS } from '../catalog.ts'
+import { type Backup, CHOOSE_BACKUP, LIST_BACKUPS, localBackups, memberBackups } from '../catalog.ts'
 import { receiveBackup } from '../fetch.ts'
 import { goodBackups, type Manifest } from '../manifest.ts'
 import { restic, resticSnapshots } from './repository.ts'
@@ -13,16 +13,16 @@ type Copy = { resticId: string; manifest: Manifest }
 type Listing = { copies: Copy[]; problem?: Problem }
 
 /** The manifest is in a tag, as base64, so one request lists all copies. */
-const copiesIn = ({ id, tags }: { id: string; tags: string[] }): Copy[] =>
+const copiesIn = (cluster: Cluster, { id, tags }: { id: string; tags: string[] }): Copy[] =>
   tags
-    .flatMap(tag => goodBackups(String(Buffer.from(tag.replace('manifest=', ''), 'base64'))))
+    .flatMap(tag => goodBackups(cluster, String(Buffer.from(tag.replace('manifest=', ''), 'base64'))))
     .map(manifest => ({ resticId: id, manifest }))
 
 const list = async (cluster: Cluster): Promise<Listing> => {
   const { elsewhere } = cluster.backup
   try {
     const found = elsewhere ? await resticSnapshots(cluster, elsewhere, 'verified') : []
-    return { copies: found.flatMap(copiesIn) }
+    return { copies: found.flatMap(one => copiesIn(cluster, one)) }
   } catch (error) {
     return { copies: [], problem: toProblem(error) }
   }
@@ -35,6 +35,13 @@ export const copiesElsewhere = (cluster: Cluster): Promise<Listing> => {
   if (!listings.has(cluster.facts)) listings.set(cluster.facts, list(cluster))
   return listings.get(cluster.facts)!
 }
+
+/** The backups on the members, then those on this machine, then the copies in restic, which can take 30 s. */
+export const allBackups = async (cluster: Cluster, withCopies = true): Promise<Backup[]> => [
+  ...(await memberBackups(cluster)),
+  ...localBackups(cluster).map(manifest => ({ manifest })),
+  ...(withCopies ? (await copiesElsewhere(cluster)).copies : []),
+]
 
 /** A warning if the repository cannot be read. */
 export const unlistedCopies = async (cluster: Cluster): Promise<Problem | undefined> => {

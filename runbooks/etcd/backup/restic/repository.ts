@@ -37,7 +37,7 @@ const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile
     }
   if (DAMAGED.test(errors))
     return {
-      because: 'stored data is damaged or unreadable',
+      because: 'stored data is damaged or unreadable. A damaged index affects all copies',
       next: 'see docs/restic.md, “Repair a repository”',
     }
   // restic 0.14 can exit before it prints the error of ssh.

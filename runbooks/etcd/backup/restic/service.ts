@@ -1,4 +1,4 @@
-import { directory, file } from '../../../../lib/resources/files.ts'
+import { contains, directory, file, MANAGED, sha256, unmanagedFile } from '../../../../lib/resources/files.ts'
 import { osPackage } from '../../../../lib/resources/packages.ts'
 import { unit } from '../../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
@@ -11,16 +11,15 @@ import type { ClusterSpec, HostSpec } from '../../inventory/cluster.ts'
 import * as paths from '../../inventory/paths.ts'
 import type { Elsewhere } from '../../inventory/schema/elsewhere.ts'
 import { type Manifest, parseManifest } from '../manifest.ts'
-import { backupTimeout } from '../service.ts'
+import { backupTimeout, noMetrics } from '../service.ts'
 import { environmentOf, flagsOf, sshKeysOf } from './credentials.ts'
 import { OPEN_TIMEOUT } from './repository.ts'
 
-const { copyScript, copyService, copyState, resticDirectory } = paths
+const { copyScript, copyService, copyState, resticDirectory, resticEnvironment } = paths
 
 const UNIT_FILE = `/etc/systemd/system/${copyService}`
 const SSH = { identityFile: `${resticDirectory}/ssh-key`, knownHostsFile: `${resticDirectory}/known-hosts` }
 const RECORD = `${copyState}/copied`
-const metricsFile = ({ monitoring }: ClusterSpec) => `${monitoring.textfiles}/etcd-backup-copy.prom`
 
 /** The last backup that this member has copied and read back with its current credentials. */
 export const lastCopyOf = async (host: Host): Promise<Manifest | undefined> =>
@@ -31,7 +30,6 @@ export const copyProgramValues = (cluster: ClusterSpec, member: HostSpec, elsewh
   cluster: cluster.name,
   member: member.name,
   directory: paths.backupDirectory(cluster),
-  metricsFile: metricsFile(cluster),
   keepHourly: cluster.backup.keepHourly,
   keepDaily: elsewhere.keepDaily,
   prune: elsewhere.prune,
@@ -41,21 +39,15 @@ export const copyProgramValues = (cluster: ClusterSpec, member: HostSpec, elsewh
 
 /** The values of etcd-backup-copy.service. */
 export const copyServiceValues = (cluster: ClusterSpec, { repository }: Elsewhere) => {
-  const { textfiles } = cluster.monitoring
   const localRepository = repository.startsWith('/') ? repository : ''
   return {
     cluster: cluster.name,
     program: copyScript(cluster),
     timeout: backupTimeout(cluster),
-    textfiles,
+    backupProgram: paths.backupScript(cluster),
     localRepository,
     dataBase: cluster.etcd.dataBase,
-    ...homeAndTmpValues([
-      paths.backupDirectory(cluster),
-      cluster.install.directory,
-      textfiles,
-      localRepository,
-    ]),
+    ...homeAndTmpValues([paths.backupDirectory(cluster), cluster.install.directory, localRepository]),
   }
 }
 
@@ -65,18 +57,29 @@ const RESET = sh`
   systemctl reset-failed ${copyService} 2>/dev/null || :
   rm -f ${RECORD}`
 
+/** `environment` has the header, and names the two files for ssh. So it is written first and removed last. */
+const isOwn = async (host: Host, path: string): Promise<boolean> => {
+  if (!Object.values(SSH).includes(path)) return contains(host, path)
+  const proofs = [MANAGED, path]
+  return (await Promise.all(proofs.map(text => contains(host, resticEnvironment, text)))).every(Boolean)
+}
+
 /** A credentials file, or none. No output has its checksum, because a checksum lets an attacker test guesses. */
 const secretFile =
   (path: string, secret?: Secret): Resource =>
   async host => {
     const resource = `file ${path}`
+    const [found, isManaged] = await Promise.all([host.file(path), isOwn(host, path)])
     if (!secret)
-      return (await host.file(path)) && { resource, how: 'remove', script: sh`remove_file ${path}` }
-    const change = await file(path, secret.reveal(), { mode: '0600', secret: true })(host)
+      return found && isManaged ? { resource, how: 'remove', script: sh`remove_file ${path}` } : undefined
+    if (found?.sha256 === sha256(secret.reveal()) && found.mode === '0600' && found.owner === 'root') return
+    const unmanaged =
+      found && !isManaged ? unmanagedFile(host, `${path} was not written by these runbooks`) : undefined
     const script = sh`
       ${RESET}
-      put_secret ${path} ${upload(secret.reveal())}`
-    return change && { resource, how: change.how, script }
+      ${unmanaged ? sh`keep_before ${path}` : []}
+      put_secret ${path} ${upload(secret)}`
+    return { resource, how: found ? 'update' : 'create', unmanaged, script }
   }
 
 /** The files with which a member opens the repository. @throws Problem exit 2 */
@@ -86,11 +89,12 @@ export const credentialFiles = (elsewhere: Elsewhere): Resource[] => {
     flags: flagsOf({ ...elsewhere, ...SSH }),
   })
   const keys = sshKeysOf(elsewhere)
-  return [
+  const files = [
+    secretFile(resticEnvironment, new Secret(environment)),
     secretFile(SSH.identityFile, keys?.identity),
     secretFile(SSH.knownHostsFile, keys?.knownHosts),
-    secretFile(paths.resticEnvironment, new Secret(environment)),
   ]
+  return keys ? files : files.reverse()
 }
 
 /** A binary from restic's releases replaces the package. */
@@ -116,14 +120,18 @@ export const copyServiceResources = (member: Host, elsewhere: Elsewhere): Resour
   unit(copyService),
 ]
 
-/** Removes the service and its credentials. The package and the repository stay. */
-export const noCopyService: Resource = async ({ cluster, file }) =>
-  // This directory is created first and removed last.
-  (await file(resticDirectory)) && {
-    resource: `unit ${copyService}`,
-    how: 'remove, with its credentials',
-    script: sh`
-      ${RESET}
-      rm -rf ${UNIT_FILE} ${copyScript(cluster)} ${metricsFile(cluster)} ${copyState} ${resticDirectory}`,
-    daemonReload: true,
-  }
+/** Removes the service and its credentials. The package, the repository and unmanaged files stay. */
+export const noCopyService: Resource = async host => {
+  const all = [UNIT_FILE, copyScript(host.cluster), ...Object.values(SSH), resticEnvironment]
+  const proofs = await Promise.all(all.map(path => isOwn(host, path)))
+  const own = all.filter((_, at) => proofs[at])
+  if (!own.length) return
+  const metrics = await noMetrics('etcd-backup-copy.prom')(host)
+  const script = sh`
+    ${RESET}
+    ${metrics?.script ?? []}
+    rm -rf ${copyState}
+    rm -f ${own}
+    rmdir ${resticDirectory} 2>/dev/null || :`
+  return { resource: `unit ${copyService}`, how: 'remove, with its credentials', script, daemonReload: true }
+}

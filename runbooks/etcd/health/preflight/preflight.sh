@@ -7,7 +7,9 @@ test_fsync() ( # DIRECTORY WRITES: prints dd's report and "synced", or an error
   probe=$existing/.etcd-runbooks-probe.$$
   trap 'rm -f "$probe"' EXIT
   exec 2>&1
+  set -C # the directory may belong to etcd, so the file must be new
   exec 3>"$probe"
+  [ -f /proc/self/fd/3 ] || die "$probe is not a file"
   rm -f "$probe"
   dd if=/dev/zero of=/proc/self/fd/3 bs=4096 count="$2" oflag=dsync conv=notrunc && echo synced
 )

@@ -1,3 +1,4 @@
+import { allProblems } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
@@ -7,6 +8,7 @@ import { isPkiCopyOutdated } from '../../backup/restic/pki.ts'
 import { lastCopyOf } from '../../backup/restic/service.ts'
 import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
+import { foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
@@ -41,7 +43,7 @@ const readDiskPercent = async (host: Host): Promise<number | undefined> => {
 }
 
 /** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
-const SLOW_FSYNCS = `journalctl -u ${paths.UNIT} --since -15min -n 5000 -o cat | grep -c 'slow fdatasync'`
+const SLOW_FSYNCS = `journalctl -u ${paths.UNIT} --since -15min -n 5000 -o cat | grep -c '"msg":"slow fdatasync"'`
 
 /** systemd's result, if the last run of a service failed. */
 const readFailure = async (host: Host, service: string): Promise<string | undefined> => {
@@ -65,6 +67,7 @@ const readUpkeep = (host: Member, now: Date) =>
   gather({
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
+    unsafePaths: allProblems([plantedFiles(host), foreignDirectories(host, [])]),
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),

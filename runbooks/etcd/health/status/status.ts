@@ -21,6 +21,7 @@ import {
   missingCopy,
   raftLag,
   slowDisk,
+  unsafePaths,
 } from './storage.ts'
 import { summarize } from './summary.ts'
 import type { Finding, Status } from './table.ts'
@@ -46,6 +47,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each([...members, ...loadBalancers], expiringCertificates),
     ...each([...members, ...loadBalancers], insecureFiles),
     ...each(members, insecurePorts),
+    ...each(members, unsafePaths),
     ...databaseSize(cluster),
     ...each(members, raftLag),
     ...each(members, slowDisk),

@@ -115,6 +115,10 @@ export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings
   yield (diskUsed < 97 ? warn : fail)('disk', message, onHost(host, `df -h ${host.cluster.etcd.dataBase}`))
 }
 
+/** Paths with which another user could make root write any file. */
+export const unsafePaths = (member: MemberReading): Findings =>
+  member.unsafePaths.map(({ message, details }) => warn('unsafe-path', message, details.next))
+
 /** A disk is too small for the retention. It is urgent if the next backup does not fit. */
 export function* backupSpace({ members, retentionProblem }: ClusterReading): Findings {
   for (const { name, noRoomForBackup: problem } of members)

@@ -138,11 +138,9 @@ const clients: Check = ({ access = {} }, { keyError, warn }) => {
 
 const repositories: Check = ({ backup: { elsewhere } }, { error }) => {
   if (!elsewhere) return
-  const { repository, pki, identityFile, knownHostsFile } = elsewhere
-  if (
-    [repository, pki?.repository].some(one => one?.startsWith('sftp:')) &&
-    !(identityFile && knownHostsFile)
-  )
+  const { repository, pki } = elsewhere
+  const both = [elsewhere, { ...elsewhere, ...pki }]
+  if (both.some(one => one.repository?.startsWith('sftp:') && !(one.identityFile && one.knownHostsFile)))
     error('backup.elsewhere uses SFTP. Add both `identityFile` and `knownHostsFile`', 'backup.elsewhere')
   if (pki?.repository === repository)
     error(

@@ -50,6 +50,9 @@ export const elsewhere = section({
     type: section({
       repository: { about: 'restic repository for pki.directory.', type: repository, required: true },
       passwordFile: { about: 'Local file of mode 600 with its password.', type: localPath, required: true },
+      environmentFile: { about: 'Replaces the members’ environmentFile. No host gets it.', type: localPath },
+      identityFile: { about: 'Replaces the members’ identityFile. No host gets it.', type: localPath },
+      knownHostsFile: { about: 'Replaces the members’ knownHostsFile.', type: localPath },
     }),
   },
 })

@@ -35,9 +35,9 @@ test('an invalid manifest is ignored', () => {
 })
 
 test('good backups are the test-restored ones, the newest first', () => {
-  assert.deepEqual(goodBackups(''), [])
+  assert.deepEqual(goodBackups({ name: 'demo' }, ''), [])
   const lines = [manifest(EARLY), '{"format":1,"cut', manifest(LATE), manifest(LATE, { restored: false }), '']
-  assert.deepEqual(goodBackups(lines.join('\n')), [manifestAt(LATE), manifestAt(EARLY)])
+  assert.deepEqual(goodBackups({ name: 'demo' }, lines.join('\n')), [manifestAt(LATE), manifestAt(EARLY)])
 })
 
 test('a manifest is listed only if its snapshot exists', () => {

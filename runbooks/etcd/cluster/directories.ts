@@ -1,0 +1,92 @@
+import { posix } from 'node:path'
+import { refused, stopIf, zx } from '../../../lib/errors/problem.ts'
+import { directory } from '../../../lib/resources/files.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import type { File } from '../../../lib/ssh/batch.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { backupDirectory, dataDirectory, ETCD_USER } from '../inventory/paths.ts'
+import { asWord } from './answers.ts'
+
+// A user who controls a directory can replace any path below it with a link. So root writes only below root's directories.
+
+/** etcd.dataBase and etcd.walBase. */
+export const basesOf = ({ cluster: { etcd } }: Host) => [
+  ...new Set([etcd.dataBase, etcd.walBase ?? []].flat()),
+]
+
+/** Root keeps its marker files and restored data here, so etcd may only pass through. A shared directory of root stays. */
+export const baseDirectory = (path: string) => async (host: Host) => {
+  const found = await host.file(path)
+  const others = sh`ls -A ${path} | grep -v -e ${`^${host.name}[.]`} -e ^lost+found`
+  if (found?.owner === 'root' && found.mode === '0755' && (await host.output(others))) return
+  return directory(path, { group: ETCD_USER, mode: '0710' })(host)
+}
+
+/** The sticky bit protects root's entries, as in /tmp. Debian's group staff has the rights of root. */
+const isRootOnly = ({ type, owner, group, mode }: File): boolean => {
+  const bits = type === 'directory' ? Number.parseInt(mode, 8) : 0
+  const writers = bits & (['root', 'staff'].includes(group) ? 0o002 : 0o022)
+  return owner === 'root' && (!writers || Boolean(bits & 0o1000))
+}
+
+/** The first part of a path that another user controls. It follows eight links. The `exempt` paths may belong to etcd. */
+async function foreignPart(
+  host: Host,
+  path: string,
+  exempt: string[],
+  links = 8,
+): Promise<string | undefined> {
+  const parts = [...path.matchAll(/\/[^/]+/g)].map(part => path.slice(0, part.index + part[0].length))
+  for (const [at, found] of (await Promise.all(parts.map(host.file))).entries()) {
+    const part = parts[at]!
+    if (!found || (exempt.includes(part) && found.owner === ETCD_USER)) continue
+    if (!isRootOnly(found) || !links) return asWord(part)
+    const resolved = found.target && posix.resolve(part, '..', found.target) + path.slice(part.length)
+    if (resolved) return foreignPart(host, resolved, exempt, links - 1)
+  }
+}
+
+/** Another user controls one of these directories, or a directory above it. The `exempt` paths may belong to etcd. */
+export const foreignDirectory = async (host: Host, paths: string[], exempt: string[] = []) => {
+  const parts = await Promise.all(paths.map(path => foreignPart(host, path, exempt)))
+  const part = parts.find(Boolean)
+  if (!part) return
+  const isOldBase = basesOf(host).includes(part) && (await host.file(part))?.owner === ETCD_USER
+  const choose = 'choose another directory in the inventory, or give this one to root. To see the owners:'
+  return refused(`Another user than root can change ${part} on ${host.name}`, {
+    because: `root writes to ${paths[parts.indexOf(part)]}, and that user could redirect the writes with a link`,
+    next: isOldBase ? zx('03-datadir') : [choose, onHost(host, `namei -l ${part}`)],
+  })
+}
+
+/** `foreignDirectory` for all directories of the inventory. By default the bases may still belong to etcd. */
+export const foreignDirectories = (host: Host, exempt = basesOf(host)) => {
+  const { directory, bin } = host.cluster.install
+  return foreignDirectory(host, [directory, bin, backupDirectory(host.cluster), ...basesOf(host)], exempt)
+}
+
+/** Root did not create a marker file or the staging directory. The etcd user could do that while it owned etcd.dataBase. */
+export const plantedFiles = (host: Host) =>
+  ['bootstrapping', 'restoring', 'restored', 'restore'].map(async suffix => {
+    const path = `${dataDirectory(host.cluster, host)}.${suffix}`
+    const found = await host.file(path)
+    if (!found || found.owner === 'root') return
+    return refused(`${path} on ${host.name} belongs to ${asWord(found.owner)}, not to root`, {
+      because: 'these runbooks did not create it. It could control a restore',
+      next: [
+        'find out where it came from, and move it away:',
+        onHost(host, `mv -bT ${path} ${path}.untrusted`),
+      ],
+    })
+  })
+
+/** The step before root writes next to the data. It takes the bases from the etcd user, and restarts nothing. */
+export const claimBases = async ({ ensure }: Run, members: Host[]): Promise<void> => {
+  await stopIf(members.map(host => foreignDirectory(host, basesOf(host), basesOf(host))))
+  const ofEtcd = await hostsWhere(members, host => foreignDirectory(host, basesOf(host)))
+  const bases = (host: Host) => basesOf(host).map(baseDirectory)
+  await ensure('Give the parent of the data to root', ofEtcd, bases, { required: true })
+  await stopIf(members.map(plantedFiles))
+}
