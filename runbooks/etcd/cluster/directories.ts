@@ -55,7 +55,7 @@ export const foreignDirectory = async (host: Host, paths: string[], exempt: stri
   if (!part) return
   const isOldBase = basesOf(host).includes(part) && (await host.file(part))?.owner === ETCD_USER
   const choose = 'choose another directory in the inventory, or give this one to root. To see the owners:'
-  return refused(`Another user than root can change ${part} on ${host.name}`, {
+  return refused(`A user other than root can change ${part} on ${host.name}`, {
     because: `root writes to ${paths[parts.indexOf(part)]}, and that user could redirect the writes with a link`,
     next: isOldBase ? zx('03-datadir') : [choose, onHost(host, `namei -l ${part}`)],
   })

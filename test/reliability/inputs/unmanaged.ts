@@ -157,14 +157,14 @@ export const unmanaged: Entry[] = [
   machine(
     '75h',
     'A directory for data that others own and read',
-    'inform',
+    'refuse',
     {
       ...by('install -d -o daemon -m 755 /var/lib/etcd', 'rmdir /var/lib/etcd'),
       book: '03-datadir',
       flags: ['--dry-run', '--verbose'],
-      exit: 10,
+      exit: 5,
     },
-    'mode 0755 -> 0700, owner daemon -> etcd',
+    'A user other than root can change /var/lib/etcd',
   ),
   machine(
     '76h',

@@ -25,7 +25,7 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
     output: (_, script, { name }) => {
       if (script === listManifests(demo)) return backups[name]?.map(one => JSON.stringify(one)).join('\n')
       if (script.endsWith('echo missing')) return String(execSync(script))
-      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
+      if (/^head -c \d+ \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
     },
   })
   for (const { name } of demo.members) w.write(name, binary(demo, 'etcd'), '', '0755')
@@ -106,4 +106,12 @@ test('older manual backups count as room, but the newest does not', async () => 
     await w.run(backup, ['--now'])
     assert.equal(w.saves()[0]!.split(':')[0], name)
   }
+})
+
+test('08 keeps unmanaged files in the directory of the restic credentials', async () => {
+  const w = running()
+  for (const name of ['', '/password', '/environment', '/ssh-key'])
+    w.write('etcd1', `/etc/etcd/restic${name}`, 'mine')
+  await w.run(backup)
+  assert.doesNotMatch(w.log.join('\n'), /restic/)
 })

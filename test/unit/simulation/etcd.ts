@@ -77,7 +77,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
         ID: idOf(host),
         name: host.name,
         peerURLs: [`http://${host.peerAddress}:2380`],
-        clientURLs: ['here'],
+        clientURLs: [`http://${host.address}:2379`],
       })),
     })
     return [

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
 import { fetchBackup } from '../../../../runbooks/etcd/backup/fetch.ts'
 import { type Manifest, parseManifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
@@ -66,4 +67,19 @@ test('a snapshot that does not fit is refused before anything is sent', async ()
   const sent: string[] = []
   await assert.rejects(fetch(join(root, 'full'), big, bytes, sent), /has no room/)
   assert.deepEqual(sent, [])
+})
+
+test('a local backup is never replaced by another file with its name', async () => {
+  const directory = temporaryFolder()
+  const path = await fetch(directory, manifest, bytes)
+  const forged = withChecksum(randomBytes(4096))
+  await assert.rejects(fetch(directory, manifestAt('06:25', {}, forged), forged), { exit: 5 })
+  assert.ok(readFileSync(path).equals(bytes))
+  assert.equal(await fetch(directory, manifest, bytes), path)
+})
+
+test('a fetch stops at the size in the manifest', async () => {
+  await assert.rejects(fetch(temporaryFolder(), manifest, Buffer.alloc(1e6)), ({ details }: Problem) =>
+    /larger than the 4128 bytes/.test(details.because!),
+  )
 })

@@ -1,11 +1,12 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { sha256 } from '../../../../lib/resources/files.ts'
+import { MANAGED, sha256 } from '../../../../lib/resources/files.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { copyState } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
@@ -101,16 +102,21 @@ export const host = (
   const script = join(place, 'etcd-backup')
   const etc = join(place, 'etc')
   const ssl = join(etc, 'ssl')
-  executable(
-    script,
-    template('etcd-backup.sh', backupProgramValues(of, of.members[0]!)).replaceAll('/etc/etcd', etc),
-  )
+  const program = template('etcd-backup.sh', backupProgramValues(of, of.members[0]!))
+  executable(script, program.replaceAll('/etc/etcd', etc).replace(copyState, place))
+  const listenOn = (url: string) =>
+    executable(
+      join(etc, 'etcd.yaml'),
+      `# ${MANAGED}\n# listen-client-urls: http://old\nlisten-client-urls: ${url}\n`,
+    )
+  listenOn('http://127.0.0.1:2379')
   return {
     place,
     directory,
     bin,
     ssl,
     script,
+    listenOn,
     /** Puts a program in front of the host's own. */
     tool: (name: string, text: string) => executable(join(tools, name), `#!/bin/sh\n${text}\n`),
     /** Switches on a behaviour of the fake etcdctl, such as `down`. */

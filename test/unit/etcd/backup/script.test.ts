@@ -8,6 +8,7 @@ import {
   readdirSync,
   readFileSync,
   statSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs'
@@ -97,6 +98,7 @@ test('even a failed backup exports the backup age and certificate expiry for nod
     of.monitoring.textfiles = textfiles
   })
   assert.equal(run().status, 0)
+  assert.equal(run(['metrics']).status, 0)
   assert.equal(existsSync(textfiles), false)
 
   mkdirSync(textfiles)
@@ -116,6 +118,7 @@ test('even a failed backup exports the backup age and certificate expiry for nod
   utimesSync(manifest, 1_800_000_000, 1_800_000_000)
   behave('down')
   assert.equal(run().status, 3)
+  assert.equal(run(['metrics']).status, 0)
   assert.deepEqual(readdirSync(textfiles), ['etcd.prom'])
   assert.equal(mode(join(textfiles, 'etcd.prom')), '644')
   assert.equal(
@@ -125,6 +128,32 @@ etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certi
 etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certificate="client-ca.crt"} ${ends[1]}
 `,
   )
+})
+
+test('the owner of the textfile directory cannot redirect the metrics with a link', () => {
+  const place = temporaryFolder()
+  const [textfiles, canary] = [join(place, 'textfiles'), join(place, 'canary')]
+  writeFileSync(canary, 'secret', { mode: 0o600 })
+  mkdirSync(textfiles)
+  symlinkSync(textfiles, join(place, 'link'))
+  const exportTo = (path: string) => {
+    const { run } = host({}, of => Object.assign(of.monitoring, { textfiles: path }))
+    run()
+    return run(['metrics']).stderr
+  }
+  assert.match(exportTo(join(place, 'link')), /Set monitoring.textfiles to a path without links/)
+  assert.deepEqual(readdirSync(textfiles), [])
+
+  for (const name of ['etcd.prom', 'etcd.prom.part']) symlinkSync(canary, join(textfiles, name))
+  exportTo(textfiles)
+  assert.deepEqual([readFileSync(canary, 'utf8'), mode(canary)], ['secret', '600'])
+  assert.match(readFileSync(join(textfiles, 'etcd.prom'), 'utf8'), /^etcd_backup_last_success/)
+})
+
+test('a member with TLS takes no backup from a program that answers over http', () => {
+  const { run, files, listenOn } = host()
+  listenOn('https://127.0.0.1:2379')
+  assert.deepEqual([run().status, files()], [3, []])
 })
 
 test('two backups never run at the same time', async () => {

@@ -22,13 +22,14 @@ const service = (copy?: string, of = cluster()) => {
 }
 const lines = (text: string) => text.split('\n')
 
-test('the service can write only snapshots and metrics, and connect only to its member', () => {
+test('the service can write only snapshots, and connect only to its member', () => {
   const text = lines(service())
   for (const line of [
     'ExecStart=/opt/etcd/libexec/etcd-backup',
+    'ExecStopPost=-+/opt/etcd/libexec/etcd-backup metrics',
     'ProtectSystem=strict',
-    'ReadWritePaths=+/var/backups/etcd/demo -+/var/lib/prometheus/node-exporter',
-    'BindPaths=/var/backups/etcd/demo -/var/lib/prometheus/node-exporter',
+    'ReadWritePaths=+/var/backups/etcd/demo',
+    'BindPaths=/var/backups/etcd/demo',
     'IPAddressAllow=localhost',
     'SuccessExitStatus=75',
     'IOSchedulingClass=idle',
@@ -39,7 +40,12 @@ test('the service can write only snapshots and metrics, and connect only to its 
 
 test('of the machine it sees programs, certificates and the snapshots', () => {
   const [, binds] = /^BindReadOnlyPaths=(.*)$/m.exec(service())!
-  assert.deepEqual(binds!.split(' ').slice(-2), ['/opt/etcd', '-/etc/etcd'])
+  assert.deepEqual(binds!.split(' ').slice(-4), [
+    '/opt/etcd',
+    '-/etc/etcd',
+    '-/etc/default/etcd',
+    '-/etc/systemd/system/etcd.service',
+  ])
 })
 
 test('a copy command may reach mounts, homes and the network', () => {
@@ -69,7 +75,7 @@ test('the timer follows the schedule, staggers the members, and catches up on mi
 
 test('systemd accepts both units and rates the service well', { skip }, () => {
   const write = (name: string, text: string) =>
-    writeFileSync(join(directory, name), text.replace('/opt/etcd/libexec/etcd-backup', '/bin/true'))
+    writeFileSync(join(directory, name), text.replaceAll('/opt/etcd/libexec/etcd-backup', '/bin/true'))
   write('etcd-backup.timer', template('etcd-backup.timer', backupTimerValues(cluster())))
   for (const [copy, limit] of [
     [undefined, 12],

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import type { Change } from '../../../../lib/steps/ensure.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { render, sh } from '../../../../lib/steps/script.ts'
+import { bytesOf } from '../../../../lib/util/secret.ts'
 import type { ClusterSpec, HostSpec, KeyAlgorithm } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import type { CertificateSpec } from '../../../../runbooks/etcd/pki/certificate.ts'
@@ -57,7 +58,11 @@ export const authority = (
 
 /** The texts that a change would upload. */
 export const uploadsOf = (change: Change | undefined) =>
-  Promise.all([...render(change?.script ?? sh``).uploads.values()].map(({ read }) => read()))
+  Promise.all(
+    [...render(change?.script ?? sh``).uploads.values()].map(async ({ read }) =>
+      bytesOf(await read()).toString(),
+    ),
+  )
 
 /** The first member of a cluster. It answers queries such as `text /etc/hosts`, found by their prefix. */
 export const memberWith = async (spec: ClusterSpec, answers: Record<string, unknown> = {}): Promise<Host> => {

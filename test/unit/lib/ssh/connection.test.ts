@@ -8,6 +8,7 @@ import { commandLog } from '../../../../lib/steps/command-log.ts'
 import { connectCluster } from '../../../../lib/steps/connect.ts'
 import { factCache } from '../../../../lib/steps/facts.ts'
 import { sh, upload, withCleanup } from '../../../../lib/steps/script.ts'
+import { Secret } from '../../../../lib/util/secret.ts'
 import { sudoLogProblem } from '../../../../runbooks/etcd/health/preflight/sudo-log.ts'
 import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
@@ -131,15 +132,16 @@ for (const [logs, sudo, level, exit] of [
   ['output', '"$@" | cat', 'warn', 0],
   ['input', 'cat | "$@"', 'fail', 5],
 ] as const)
-  test(`if sudo logs ${logs}, the upload of a private key exits with code ${exit}`, { skip }, async t => {
+  test(`if sudo logs ${logs}, the upload of a secret exits with code ${exit}`, { skip }, async t => {
     localSsh(t, { sudo: `shift; ${sudo}` }, { user: 'nobody' })
     const { cluster, connections } = await connectCluster(demo, ssh, factCache())
     const host = cluster.members[0]!
     t.after(connections.get(host.machine)!.close)
     assert.equal(sudoLogProblem(host)?.level, level)
     const key = Buffer.from('-----BEGIN PRIVATE KEY-----')
-    const append = { path: '/run/etcd-runbooks/key', chunks: [key] }
-    for (const send of [() => host.$`: ${upload(key)}`, () => host.$({ append })`:`]) {
+    const append = { path: '/run/etcd-runbooks/key', chunks: [Buffer.from('a snapshot')] }
+    const uploads = [key, new Secret('hunter2')].map(content => () => host.$`: ${upload(content)}`)
+    for (const send of [...uploads, () => host.$({ append })`:`]) {
       const result = await send().catch(error => error)
       assert.equal(result.exit ?? result.exitCode, exit)
     }

@@ -127,3 +127,15 @@ test('a long answer in small pieces is not copied for each of them', () => {
   // That would be a hundred gigabytes.
   assert.ok(performance.now() - began < 5000)
 })
+
+test('an answer of 40 MB fails, and the next answer is read', () => {
+  const next = { code: 0, stdout: 'next', stderr: '' }
+  for (const unit of ['x', `${'x'.repeat(999)}\n`]) {
+    const stream = Buffer.from(wire({ ...next, stdout: unit.repeat(40e6 / unit.length) }) + wire(next))
+    const cuts = Array.from({ length: 600 }, (_, at) => at * 65_536)
+    assert.deepEqual(feed(stream, cuts), [
+      { code: 1, stdout: '', stderr: 'the answer is larger than 32 MB' },
+      { ...next, remoteMs: 0 },
+    ])
+  }
+})

@@ -100,3 +100,16 @@ test('an unknown backup name restores nothing', async () => {
   await assert.rejects(w.restore(['--snapshot', 'demo-etcd1-20200101T000000Z.db']), /There is no backup/)
   assert.deepEqual(w.log, [])
 })
+
+test('a name with two checksums is refused, and the ID from the list selects a backup', async () => {
+  const w = restorable()
+  const good = backup(w, 'etcd2', 20, {})
+  backup(w, 'etcd1', 21, { file: good.file })
+  for (const name of [good.file, 'latest'])
+    assert.deepEqual(await advice(w, ['--snapshot', name]), ['--snapshot', 'list'])
+  await w.restore(['--snapshot', 'list'])
+  const rows = w.events.flatMap(event => (event.event === 'table' ? event.rows : []))
+  assert.equal(rows.length, 2)
+  await w.restore(['--snapshot', rows.find(row => row.includes('etcd2'))![0]!.split(' ID ')[1]!])
+  assert.ok(w.holds(good))
+})

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { resumeCommand } from '../../../../runbooks/etcd/cluster/unfinished-restore.ts'
 import { type Marker, parseMarker, timestampOf } from '../../../../runbooks/etcd/service/marker.ts'
 import { sameHashes } from '../../../../runbooks/tasks/09-restore/checks.ts'
+import { adviceText } from '../../simulation/advice.ts'
 
 const marker: Marker = {
   format: 1,
@@ -26,6 +28,9 @@ test('a truncated or invalid marker is rejected', () => {
     { timestamp: '/../x' },
     { stage: 'begun' },
     { newCluster: { sha256: 'x' } },
+    { again: '09-restore.ts; id' },
+    { newCluster: { ...marker.newCluster, token: '../x' } },
+    { newCluster: { ...marker.newCluster, initialCluster: 'etcd1=$(id)' } },
   ])
     assert.equal(parseMarker(JSON.stringify({ ...marker, ...change })), undefined)
 })
@@ -41,4 +46,10 @@ test('members whose hashes, compaction or clusters differ do not hold the same k
   for (const other of [answer(8, 5), answer(7, 6), answer(7, 5, 2), ''])
     assert.ok(!sameHashes([answer(7, 5), other]), other)
   assert.ok(!sameHashes(['null', 'null']))
+})
+
+test('a marker file cannot choose the advised command', () => {
+  for (const again of ['09-restore.ts --snapshot list; id', '09-restore.ts --without a;id', '../x.ts'])
+    assert.deepEqual(resumeCommand({ again }), resumeCommand({ again: '09-restore.ts' }), again)
+  assert.match(adviceText(resumeCommand({ again: '09-restore.ts --without a,b-2' })), /--without a,b-2$/)
 })

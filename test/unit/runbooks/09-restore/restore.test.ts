@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { dataDirectory, restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { killed, moments } from '../../simulation/kill.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
@@ -319,3 +319,25 @@ for (const step of ['Stop the survivors', 'Copy the snapshot', 'Disable etcd'])
     await w.restore(['--from-survivor'])
     assert.match(w.log.join(), /etcd2: save_survivor/)
   })
+
+test('a restore that only one member has recorded resumes only after a question', async () => {
+  for (const [marked, questions] of [
+    [1, 1],
+    [2, 0],
+  ]) {
+    const w = restorable()
+    const initialCluster = w.cluster.members.map(host => `${host.name}=https://${host.address}:2380`).join()
+    const newCluster = { sha256: manifest.sha256, token: 'demo-1', initialCluster, bump: 1e9 }
+    const marker = {
+      format: 1,
+      again: '09-restore.ts',
+      stage: 'stopping',
+      timestamp: '20261121T090000Z',
+      newCluster,
+    }
+    for (const host of w.cluster.members.slice(0, marked))
+      w.write(host.name, restoreMarker(w.cluster, host), JSON.stringify(marker))
+    await w.restore(RESTORE)
+    assert.equal(w.asked.length, questions)
+  }
+})

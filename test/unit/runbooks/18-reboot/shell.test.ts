@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
@@ -37,3 +38,20 @@ for (const [name, dnf, code, printed] of [
     box.stub('dnf', dnf)
     assert.deepEqual([(await box.run([WITHOUT_APT, sh`${name}`])).code, box.read('printed')], [code, printed])
   })
+
+test('a local user cannot imitate a Patroni primary', async t => {
+  const box = sandbox(t, { '/proc': 'work' })
+  for (const [cgroup, code] of [
+    ['system.slice/patroni.service', 0],
+    ['user.slice/session-1.scope', 1],
+    ['system.slice/cron.service', 1],
+  ] as const) {
+    for (const [pid, words] of ['python3\0/usr/bin/patroni\0', 'postgres: main: walwriter\0'].entries()) {
+      mkdirSync(box.at(`work/${pid}`), { recursive: true })
+      box.write(`work/${pid}/cmdline`, words)
+      box.write(`work/${pid}/status`, 'Uid:\t1000\t1000\n')
+      box.write(`work/${pid}/cgroup`, `0::/${cgroup}\n`)
+    }
+    assert.equal((await box.run([sh`runs_patroni_primary`])).code, code, cgroup)
+  }
+})

@@ -12,10 +12,12 @@ const daysAgo = (path: string, days: number) => utimesSync(path, 0, Date.now() /
 
 /** Runs the copy program. The first call of the restic command `fails[0]` prints `fails[1]`. */
 const copy = ({ fails = ['none', ''], days = 0, prune = true }) => {
-  const { place, directory, script, tool, run } = host()
+  const { place, directory, script, tool, run } = host({}, of => {
+    of.monitoring.textfiles = join(of.install.directory, '..')
+  })
+  const backupProgram = readFileSync(script)
   const demo = cluster()
   demo.backup.directory = join(place, 'backups')
-  demo.monitoring.textfiles = place
   const values = copyProgramValues(demo, demo.members[0]!, {
     repository: '',
     passwordFile: '',
@@ -38,6 +40,9 @@ if [ $1 = ${fails[0]} ] && mkdir ${place}/failed; then echo '${fails[1]}' >&2; e
 case $1 in backup) echo '{"snapshot_id":"ab"}' ;; dump) cat ".$3" ;; esac`,
   )
   const { status } = run()
+  // The service's ExecStopPost.
+  writeFileSync(script, backupProgram)
+  run(['metrics'])
   const read = (name: string) => readFileSync(join(place, name), 'utf8').trim()
   return { status, calls: read('calls'), metric: Number(read('etcd-backup-copy.prom').split(' ')[1]) }
 }

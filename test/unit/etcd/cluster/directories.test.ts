@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { File } from '../../../../lib/ssh/batch.ts'
+import datadir from '../../../../runbooks/03-datadir.ts'
+import { restorable } from '../../runbooks/09-restore/restorable.ts'
+import { FILE } from '../../simulation/fake-hosts.ts'
+import { snapshotOf } from '../backup/fixture.ts'
+
+const BASE = '/var/lib/etcd'
+const OF_ETCD = { owner: 'etcd', group: 'etcd', mode: '0700' }
+const RESTORE = ['--snapshot', snapshotOf(0).path]
+
+/** A serving cluster with these directories on etcd1. */
+const having = (directories: Record<string, Partial<File>>) => {
+  const w = restorable()
+  const { files } = w.machines.get('etcd1')!
+  for (const [path, more] of Object.entries(directories))
+    files.set(path, { ...FILE, type: 'directory', mode: '0755', ...more })
+  return Object.assign(w, { files })
+}
+
+test('03 takes the parent of the data from the etcd user, without a restart', async () => {
+  const w = having({ [BASE]: OF_ETCD })
+  await w.run(datadir)
+  const { owner, group, mode } = w.files.get(BASE)!
+  assert.deepEqual([owner, group, mode], ['root', 'etcd', '0710'])
+  assert.doesNotMatch(w.log.join(), /systemctl/)
+})
+
+test('a restore takes the parent of the data before it writes there', async () => {
+  const w = having({ [BASE]: OF_ETCD })
+  await w.restore(RESTORE)
+  assert.match(w.log[0]!, /^etcd1: \w+ \/var\/lib\/etcd 0710 root etcd$/)
+})
+
+test('a restore refuses files that the etcd user has put next to the data', async () => {
+  for (const suffix of ['restore', 'restoring', 'restored', 'bootstrapping']) {
+    const w = having({ [`${BASE}/etcd1.etcd.${suffix}`]: OF_ETCD })
+    await assert.rejects(w.restore(RESTORE), { exit: 5, message: /belongs to etcd, not to root/ })
+    assert.deepEqual(w.log, [])
+  }
+})
+
+test('a directory that another user controls is refused, also behind a link', async () => {
+  for (const directories of [
+    { '/var/lib': { owner: 'alice' } },
+    { '/var/lib': { mode: '0777' } },
+    { '/var/lib': { mode: '0775', group: 'users' } },
+    { '/var/lib': { type: 'link', target: '../home/alice/lib' }, '/home/alice': { owner: 'alice' } },
+  ] as Record<string, Partial<File>>[]) {
+    const w = having(directories)
+    await assert.rejects(w.run(datadir), { exit: 5, message: /^A user other than root can change/ })
+    assert.deepEqual(w.log, [])
+  }
+  await having({ '/var/lib': { mode: '1777' } }).run(datadir)
+})
