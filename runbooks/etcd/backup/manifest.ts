@@ -43,8 +43,7 @@ export const isBackupName = (name: string): boolean => hasForm(name, FIELDS.file
 /** Undefined if the text is truncated or has another format. */
 export const parseManifest = (json: string): Manifest | undefined => {
   const found = parseRecord<Manifest>(json, FIELDS)
-  // Clusters can share backup.fetchTo, so a backup cannot take the name of another cluster.
-  return found?.file.startsWith(`${found.cluster}-`) && Date.parse(found.at) ? found : undefined
+  return found && Date.parse(found.at) ? found : undefined
 }
 
 /** Sorts manifests by the time of their snapshots. */
@@ -55,7 +54,8 @@ export const goodBackups = ({ name }: { name: string }, lines = ''): Manifest[] 
   lines
     .split('\n')
     .flatMap(line => parseManifest(line) ?? [])
-    .filter(({ restored, cluster }) => restored && cluster === name)
+    // Clusters can share backup.fetchTo, so a backup cannot take the name of another cluster.
+    .filter(({ restored, cluster, file }) => restored && cluster === name && file.startsWith(`${name}-`))
     .sort(newestFirst)
 
 /** A script that prints each manifest whose snapshot exists. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sh } from '../../../../lib/steps/script.ts'
-import { parseManifest } from '../../../../runbooks/etcd/backup/manifest.ts'
+import { goodBackups } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { readMemberList } from '../../../../runbooks/etcd/cluster/etcdctl-json.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 import { manifestAt } from '../backup/fixture.ts'
@@ -20,7 +20,7 @@ test('a manifest cannot have free text, or the name of a backup of another clust
     { file: 'prod-etcd1-20261121T063000Z.db' },
     { at: '2026-99-99T00:00:00Z' },
   ])
-    assert.equal(parseManifest(JSON.stringify(manifestAt('06:30', change))), undefined)
+    assert.deepEqual(goodBackups({ name: 'demo' }, JSON.stringify(manifestAt('06:30', change))), [])
 })
 
 test('a port counts as etcd only if root or the etcd user listens', async t => {

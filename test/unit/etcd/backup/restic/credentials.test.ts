@@ -37,7 +37,7 @@ test('only the managed credentials are removed', async () => {
   for (const name of ['', '/password', '/ssh-key']) w.write('etcd1', `/etc/etcd/restic${name}`, 'mine')
   await w.run(async ({ members }) => {
     const [change] = await compare(members[0]!, [noCopyService])
-    const removals = render(change!.script!).text.match(/^rm .*restic.*/gm)
+    const removals = render(change!.script!).text.match(/\brm .*restic.*/g)
     assert.deepEqual(removals, [`rm -f ${resticEnvironment}`])
   })
 })
