@@ -1,18 +1,7 @@
+import { stopIf } from '../lib/errors/problem.ts'
 import { foreignDirectories } from './etcd/cluster/directories.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
-import {
-  directory,
-  file,
-  type Host,
-  inspect,
-  link,
-  paths,
-  runbook,
-  sh,
-  stopIf,
-  template,
-  zx,
-} from './etcd/index.ts'
+import { directory, file, type Host, inspect, link, paths, runbook, sh, template, zx } from './etcd/index.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { matchesManifest } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'

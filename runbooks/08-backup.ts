@@ -50,18 +50,14 @@ export default runbook(
     await checkBackups(run)
 
     await ensure('Install the backup program', members, async member => {
-      const program = template(
-        'etcd-backup.sh',
-        backupProgramValues(cluster, member, await backupRoom(member)),
-      )
+      const values = backupProgramValues(cluster, member, await backupRoom(member))
+      const text = template('etcd-backup.sh', values)
       return [
         directory(paths.backupDirectory(cluster), { mode: '0700' }),
         directory(cluster.install.directory),
         directory(dirname(paths.backupScript(cluster))),
         // Only root may read the program, because backup.copy can hold a password.
-        file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(program) : program, {
-          mode: '0700',
-        }),
+        file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(text) : text, { mode: '0700' }),
       ]
     })
     await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [

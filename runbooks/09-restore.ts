@@ -4,8 +4,7 @@ import { showLog } from '../lib/ssh/arguments.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
 import { recheck } from '../lib/steps/wait.ts'
-import type { Source } from './etcd/backup/catalog.ts'
-import { CHOOSE_BACKUP } from './etcd/backup/catalog.ts'
+import { CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { staleTokens } from './etcd/clients/patroni.ts'
@@ -31,23 +30,11 @@ import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/c
 import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
 import { cancelGiveUp, giveUp } from './tasks/09-restore/give-up.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
-import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
+import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import type { RestoreRun } from './tasks/09-restore/options.ts'
 import { includedMembers, usesScratchEtcd, validateOptions } from './tasks/09-restore/options.ts'
-import {
-  listBackups,
-  restoreQuestion,
-  resumeQuestion,
-  showComparison,
-  showOldData,
-} from './tasks/09-restore/preview.ts'
-import {
-  interruptedRestore,
-  membersIn,
-  notYet,
-  type RestoreMarker,
-  wasConfirmed,
-} from './tasks/09-restore/progress.ts'
+import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
+import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
 import { prepareSetUp, setUpNewMachines, writeMissingSettings } from './tasks/09-restore/set-up.ts'
 import {
@@ -153,7 +140,7 @@ async function restore(run: RestoreRun) {
 async function resume(run: RestoreRun, marker: RestoreMarker) {
   const snapshot = await findSnapshot(run)
   await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
-  if (!(await wasConfirmed(run, marker))) await run.agreeByName(resumeQuestion(run, marker))
+  await confirmResume(run, marker)
   const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
   if (snapshot) await checkCapacity(run, snapshot, unprepared)
   await prepareData(run, marker.newCluster, snapshot)

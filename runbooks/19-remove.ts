@@ -87,10 +87,8 @@ export default runbook(
       await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
     }
 
-    await claimBases(
-      run,
-      members.filter(member => member.hasManagedUnit),
-    )
+    const managed = members.filter(member => member.hasManagedUnit)
+    await claimBases(run, managed)
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
     await change('Write the marker files', machines, mark, REQUIRED)
@@ -226,11 +224,8 @@ async function renameData({ members, change }: RemoveRun, timestamp: string) {
 }
 
 /** A previous unit may use etcd.dataBase itself as its data directory. */
-async function hasPreviousUnit(host: Host) {
-  return (
-    (await host.file(paths.removalGuardFile)) &&
-    (await host.file(host.cluster.etcd.dataBase))?.group === 'etcd'
-  )
+async function hasPreviousUnit({ cluster, file }: Host) {
+  return (await file(paths.removalGuardFile)) && (await file(cluster.etcd.dataBase))?.group === 'etcd'
 }
 
 /** The next system user can get the same ID, and must not be able to read the data. So root takes over the files first. */

@@ -87,10 +87,8 @@ export const receiveBackup = async (
   }
   try {
     await send(write)
-    if (hash.digest() !== sha256)
-      throw damaged(
-        received === size ? 'its checksum does not match' : `${received} of ${size} bytes arrived`,
-      )
+    if (received < size) throw damaged(`${received} of ${size} bytes arrived`)
+    if (hash.digest() !== sha256) throw damaged('its checksum does not match')
     fsyncSync(handle)
     renameSync(part, path)
   } finally {

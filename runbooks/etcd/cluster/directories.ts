@@ -13,7 +13,7 @@ import { asWord } from './answers.ts'
 
 /** etcd.dataBase and etcd.walBase. */
 export const basesOf = ({ cluster: { etcd } }: Host) => [
-  ...new Set([etcd.dataBase, etcd.walBase ?? []].flat()),
+  ...new Set([etcd.dataBase, etcd.walBase ?? etcd.dataBase]),
 ]
 
 /** Root keeps its marker files and restored data here, so etcd may only pass through. A shared directory of root stays. */
@@ -31,13 +31,8 @@ const isRootOnly = ({ type, owner, group, mode }: File): boolean => {
   return owner === 'root' && (!writers || Boolean(bits & 0o1000))
 }
 
-/** The first part of a path that another user controls. It follows eight links. The `exempt` paths may belong to etcd. */
-async function foreignPart(
-  host: Host,
-  path: string,
-  exempt: string[],
-  links = 8,
-): Promise<string | undefined> {
+/** The first part of a path that another user controls, or ''. It follows eight links. The `exempt` paths may belong to etcd. */
+const foreignPart = async (host: Host, path: string, exempt: string[], links = 8): Promise<string> => {
   const parts = [...path.matchAll(/\/[^/]+/g)].map(part => path.slice(0, part.index + part[0].length))
   for (const [at, found] of (await Promise.all(parts.map(host.file))).entries()) {
     const part = parts[at]!
@@ -46,6 +41,7 @@ async function foreignPart(
     const resolved = found.target && posix.resolve(part, '..', found.target) + path.slice(part.length)
     if (resolved) return foreignPart(host, resolved, exempt, links - 1)
   }
+  return ''
 }
 
 /** Another user controls one of these directories, or a directory above it. The `exempt` paths may belong to etcd. */
@@ -75,10 +71,7 @@ export const plantedFiles = (host: Host) =>
     if (!found || found.owner === 'root') return
     return refused(`${path} on ${host.name} belongs to ${asWord(found.owner)}, not to root`, {
       because: 'these runbooks did not create it. It could control a restore',
-      next: [
-        'find out where it came from, and move it away:',
-        onHost(host, `mv -bT ${path} ${path}.untrusted`),
-      ],
+      next: ['find out who created it, and move it away:', onHost(host, `mv -bT ${path} ${path}.untrusted`)],
     })
   })
 

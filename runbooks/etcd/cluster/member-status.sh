@@ -18,10 +18,12 @@ STATUS='
   s/^etcd_network_active_peers{.*Remote="\([^"]*\)"} [1-9][0-9]*$/link \1/p'
 
 # While etcd is stopped, any local user can listen on its ports. ss prints no user for a socket of root.
-etcd_listens() { # PORT: like listening, for the sockets of root and of the etcd user
-  ss -Hltne "sport = :$1" | awk -v own=" uid:$(id -u etcd 2>/dev/null)" '
-    !match($0, / uid:[0-9]+/) || substr($0, RSTART, RLENGTH) == own { found = 1 }
-    END { exit !found }'
+etcd_listens() { # PORT: like listening, for root, the etcd user, and the user of an unmanaged etcd.service
+  for listener in $(ss -Hltne "sport = :$1" | sed 's/.* uid:\([0-9]*\).*/\1/; t; s/.*/0/'); do
+    case $listener in 0 | "$(id -u etcd 2>/dev/null)") return ;; esac
+    ! grep -qs "^Uid:.$listener\b" "/proc/$(systemctl show -p MainPID --value etcd.service)/status" || return 0
+  done
+  return 1
 }
 
 http_get() { # SECONDS ADDRESS PORT PATH READER...: bash is the only HTTP client on a minimal host

@@ -9,8 +9,7 @@ import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import { asWord, validUrls } from './answers.ts'
 import { hostIn } from './member-list.ts'
-import type { Member } from './state.ts'
-import { runsWithoutData } from './state.ts'
+import { type Member, runsWithoutData } from './state.ts'
 
 // Checks for the data and processes of an etcd that these runbooks did not set up.
 

@@ -1,5 +1,4 @@
-import type { Advice } from '../../../lib/errors/problem.ts'
-import { stopIf } from '../../../lib/errors/problem.ts'
+import { type Advice, stopIf } from '../../../lib/errors/problem.ts'
 import type { Growth } from '../../../lib/ssh/growth.ts'
 import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'

@@ -8,8 +8,7 @@ import { credentialFiles } from '../../etcd/backup/restic/service.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
 import { foreignDirectories } from '../../etcd/cluster/directories.ts'
-import type { Member } from '../../etcd/cluster/state.ts'
-import { inspect, membersOf } from '../../etcd/cluster/state.ts'
+import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 export async function checkBackups({ cluster, members: hosts, check, report }: Run) {
   const members = membersOf(await inspect(cluster), hosts)
   await stopIf(members.map(member => [foreignDirectories(member), loggedCredentials(member)]))

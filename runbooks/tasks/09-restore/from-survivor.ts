@@ -198,10 +198,8 @@ async function question({ cluster, options }: RestoreRun, survivors: Host[]): Pr
 async function savedDatabase(host: Host) {
   const json = await host.output(sh`saved_survivor ${dataDirectory(host.cluster, host)} ${staging(host)}`)
   const form = { sha256: SHA256, size: INTEGER, status: { revision: INTEGER, hash: INTEGER } }
-  const saved = parseRecord<{ sha256: string; size: number; status: { revision: number; hash: number } }>(
-    json,
-    form,
-  )
+  type Saved = { sha256: string; size: number; status: { revision: number; hash: number } }
+  const saved = parseRecord<Saved>(json, form)
   if (!saved) return
   const { sha256, size, status } = saved
   return { sha256, size, revision: status.revision, hash: status.hash.toString(16) }

@@ -19,8 +19,7 @@ import {
   startScratchEtcd,
 } from '../../etcd/service/scratch-etcd.ts'
 import { findSnapshot, noSnapshot } from './choose-snapshot.ts'
-import type { RestoreRun } from './options.ts'
-import { restoreCommand, snapshotPath } from './options.ts'
+import { type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
 import { slow } from './staging.ts'
 
 /** etcd's defaults for max-txn-ops and max-request-bytes. */

@@ -20,10 +20,8 @@ import { restoreDemotes } from '../../etcd/clients/patroni.ts'
 import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
 import { snapshotRevision } from './new-cluster.ts'
-import type { RestoreRun } from './options.ts'
-import { includedMembers } from './options.ts'
+import { includedMembers, type RestoreRun } from './options.ts'
 import type { RestoreMarker } from './progress.ts'
-import { membersIn } from './progress.ts'
 import { canBumpRevision, oldestVersionOn } from './version.ts'
 
 // What the operator reads about a restore. Nothing here changes a host.
@@ -121,11 +119,6 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
   ]
   return lines.filter(Boolean).join('\n')
 }
-
-/** The question before a restore resumes that only a minority of the members has recorded. */
-export const resumeQuestion = (run: RestoreRun, { newCluster, timestamp }: RestoreMarker): string =>
-  `Only a minority of the members has recorded the restore of ${timestamp}. Continue only if you or a colleague started it.
-${names(membersIn(run, newCluster))} will be stopped, and lose all writes since the snapshot with the checksum ${newCluster.sha256}.`
 
 /** Shows the new names of the old data. An empty member has none. */
 export async function showOldData(

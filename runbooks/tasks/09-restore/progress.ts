@@ -4,11 +4,10 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
-import { inspect, inspectMember, inspectMembers, quorum } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import { restoredMarker } from '../../etcd/inventory/paths.ts'
 import { type Marker, markerOf, type NewCluster, parseMarker } from '../../etcd/service/marker.ts'
-import type { RestoreRun } from './options.ts'
-import { includedMembers } from './options.ts'
+import { includedMembers, type RestoreRun } from './options.ts'
 import { preparedOn, snapshotCopy, staging } from './staging.ts'
 
 // The members record how far a restore is, so any operator can resume it.
@@ -64,14 +63,3 @@ export const notYet = (milestone: Milestone, members: Host[], newCluster: NewClu
     members,
     async host => MILESTONES.indexOf(await milestoneOf(host, newCluster)) < MILESTONES.indexOf(milestone),
   )
-
-/** The marker files are written after the operator's confirmation. One member could forge its own, but not a majority. */
-export const wasConfirmed = async (run: RestoreRun, { newCluster }: RestoreMarker): Promise<boolean> => {
-  const members = await inspectMembers(membersIn(run, newCluster))
-  const unmarked = await notYet(
-    'finished',
-    members.filter(member => !markerOf(member)),
-    newCluster,
-  )
-  return members.length - unmarked.length >= quorum(members.length)
-}

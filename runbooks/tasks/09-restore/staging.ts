@@ -34,12 +34,8 @@ export const preparedOn = async (host: Host) => {
     ['prepared', 'status'].map(name => host.text(`${staging(host)}/${name}`)),
   )
   const newCluster = parseRecord<NewCluster>(prepared, NEW_CLUSTER)
-  return (
-    newCluster && {
-      newCluster,
-      revision: parseRecord<{ revision: number }>(status, { revision: INTEGER })?.revision,
-    }
-  )
+  const revision = parseRecord<{ revision: number }>(status, { revision: INTEGER })?.revision
+  return newCluster && { newCluster, revision }
 }
 
 /**

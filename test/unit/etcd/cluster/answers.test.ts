@@ -23,12 +23,16 @@ test('a manifest cannot have free text, or the name of a backup of another clust
     assert.deepEqual(goodBackups({ name: 'demo' }, JSON.stringify(manifestAt('06:30', change))), [])
 })
 
-test('a port counts as etcd only if root or the etcd user listens', async t => {
-  const { stub, run } = sandbox(t)
+test('a port counts as etcd only if root, the etcd user or the user of etcd.service listens', async t => {
+  const { stub, run, write } = sandbox(t, { '/proc': 'work' })
+  stub('systemctl', 'echo .')
+  write('work/status', 'Uid:\t1001\t1001\n')
   stub('id', 'echo 999')
   for (const [socket, code] of [
     ['ino:1', 0],
     ['uid:999 ino:1', 0],
+    ['uid:1001 ino:1', 0],
+    ['uid:100 ino:1', 1],
     ['uid:9990 ino:1', 1],
     ['uid:65534 ino:1', 1],
   ] as const) {

@@ -16,6 +16,7 @@ const starting = (t: TestContext, metrics: string, seconds: number, end = 'Activ
   host.stub('systemctl', `echo NRestarts=0; if ${isOver}; then echo ${end}; else echo SubState=start; fi`)
   host.stub('timeout', `if ${isOver}; then echo 7 7; else ${metrics}; fi`)
   host.stub('journalctl', ':')
+  host.stub('ss', 'echo LISTEN')
   return host
 }
 
