@@ -22,6 +22,7 @@ const COMMANDS = [
     'retry',
     'rm',
     'install',
+    'chmod',
     'systemd-run',
     'isolation_check',
     'half_of_free_memory',

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dataDirectory, restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { killed, moments } from '../../simulation/kill.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
@@ -144,7 +144,7 @@ test('a dry run shows all steps and changes nothing', async () => {
 
 test('an interrupted restore resumes without a question or a file, and refuses another snapshot', async () => {
   const w = restorable()
-  w.onAsked(() => w.killAfter(1))
+  w.onAsked(() => w.killAfter(3))
   await assert.rejects(w.restore(RESTORE), Killed)
   assert.equal(w.asked.length, 1)
   w.asked.length = 0
@@ -181,7 +181,8 @@ test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate
   await w.restore(['--snapshot', old])
   const [command = ''] = w.log.filter(line => /^etcd1: .* snapshot restore/.test(line))
   assert.match(command, /\/opt\/etcd\/3\.4\.23\/etcdctl snapshot restore/)
-  assert.match(command, / --wal-dir=\/wal\/etcd1\.wal\/wal\.restore/)
+  assert.match(command, / --wal-dir=\S+\.restore\/wal/)
+  assert.match(w.log.join('\n'), /etcd1: move_as_etcd \S+\.restore\/wal \/wal\/etcd1\.wal\/wal\.restore/)
   assert.match(command, / --initial-advertise-peer-urls=https:\/\/10\.0\.0\.11:2380/)
   assert.doesNotMatch(command, /bump/)
   assert.match(JSON.stringify(w.events), /restart kube-apiserver first/)
@@ -321,23 +322,11 @@ for (const step of ['Stop the survivors', 'Copy the snapshot', 'Disable etcd'])
   })
 
 test('a restore that only one member has recorded resumes only after a question', async () => {
-  for (const [marked, questions] of [
-    [1, 1],
-    [2, 0],
-  ]) {
-    const w = restorable()
-    const initialCluster = w.cluster.members.map(host => `${host.name}=https://${host.address}:2380`).join()
-    const newCluster = { sha256: manifest.sha256, token: 'demo-1', initialCluster, bump: 1e9 }
-    const marker = {
-      format: 1,
-      again: '09-restore.ts',
-      stage: 'stopping',
-      timestamp: '20261121T090000Z',
-      newCluster,
-    }
-    for (const host of w.cluster.members.slice(0, marked))
-      w.write(host.name, restoreMarker(w.cluster, host), JSON.stringify(marker))
-    await w.restore(RESTORE)
-    assert.equal(w.asked.length, questions)
-  }
+  const w = restorable()
+  w.onAsked(() => w.killAfter(1))
+  await assert.rejects(w.restore(RESTORE), Killed)
+  w.onAsked(() => {})
+  w.killAfter(Number.POSITIVE_INFINITY)
+  await w.restore([])
+  assert.match(w.asked[1]!, /^Only a minority of the members has recorded the restore/)
 })
