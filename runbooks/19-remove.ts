@@ -87,7 +87,7 @@ export default runbook(
       await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
     }
 
-    const managed = members.filter(member => member.hasManagedUnit)
+    const managed = (await inspectMembers(members)).filter(member => member.hasManagedUnit)
     await claimBases(run, managed)
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`

@@ -8,7 +8,7 @@ CA=/etc/etcd/ssl/client-ca.crt
 CERTIFICATE=/etc/etcd/ssl/client/tls.crt
 KEY=/etc/etcd/ssl/client/tls.key
 SETTINGS='/etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service'
-COPIED=/var/lib/etcd-backup-copy/copied
+COPY_STATE=/var/lib/etcd-backup-copy
 ETCDCTL={{etcdctl}}
 RESTORER={{restorer}}
 KEEP_HOURLY={{keepHourly}}
@@ -246,8 +246,8 @@ write_metrics() {
       echo "etcd_certificate_not_after_timestamp_seconds{$labels,certificate=\"$file\"} $expiry"
     done
   } | publish etcd.prom
-  [ -e "$COPIED" ] || return 0
-  at=$(field at "$(cat "$COPIED")")
+  [ -e "$COPY_STATE/copied" ] || return 0
+  at=$(field at "$(cat "$COPY_STATE/copied")")
   echo "etcd_backup_last_copy_timestamp_seconds{$labels} $(date -d "${at:-@0}" +%s)" | publish etcd-backup-copy.prom
 }
 

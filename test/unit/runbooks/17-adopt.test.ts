@@ -101,6 +101,7 @@ const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}) => {
         if (words.includes('save'))
           m.files.set(words.at(-1)!, { ...m.files.get(CA)!, modified: Date.now() / 1000 })
       },
+      mkdir: () => {},
       require_snapshot_space: () => {},
       require_ids: () => {},
     },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
-import { HEADER } from '../../../lib/resources/files.ts'
+import { HEADER, MANAGED } from '../../../lib/resources/files.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import install from '../../../runbooks/01-install.ts'
 import remove from '../../../runbooks/19-remove.ts'
@@ -176,9 +176,12 @@ test('19 refuses a cluster with the same name and another CA', async () => {
 
 test('19 copies the last backup to restic before it removes the credentials', async () => {
   const w = await running()
-  for (const path of [paths.copyScript(demo), paths.resticDirectory]) w.write('etcd1', path, '')
+  for (const path of [paths.copyScript(demo), paths.resticEnvironment]) w.write('etcd1', path, MANAGED)
   await w.run(remove)
-  assert.match(w.log.join(), /systemctl start etcd-backup-copy.service.*rm -rf .*\/etc\/etcd\/restic/)
+  assert.match(
+    w.log.join(),
+    /systemctl start etcd-backup-copy.service.*rm -f .*\/etc\/etcd\/restic\/environment/,
+  )
 })
 
 test('19 removes only the users and packages that the runbooks added, and that have no other use', async () => {

@@ -221,7 +221,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       if (script === listManifests(demo))
         return (backups.get(host.name) ?? []).map(one => JSON.stringify(one)).join('\n')
       if (script.startsWith('chosen_backup')) return staged('chosen')
-      if (script.includes('--consistency=s')) return JSON.stringify({ header: {}, count: play.keys || undefined })
+      if (script.includes('--consistency=s'))
+        return JSON.stringify({ header: {}, count: play.keys || undefined })
       if (script.startsWith('restored_wal') && keysOf(host)?.startsWith('restored'))
         return m.files.has(`${dataOf(host)}/member/written`) ? 'written' : 'untouched'
       if (script === '/usr/bin/etcd --version') return m.files.get('/usr/bin/etcd')?.text

@@ -60,6 +60,7 @@ if [ -e ${at('added')} ]; then echo 'Error: etcdserver: Peer URLs already exists
 test('a peer that etcd counts twice is connected, and a peer that it counts zero times is not', async t => {
   const { run, stub, at } = sandbox(t)
   const page = [0, 1, 2].map(count => `etcd_network_active_peers{Local="f",Remote="a${count}"} ${count}`)
+  stub('ss', 'echo LISTEN')
   // Replaces the HTTP client; the remaining arguments are the reader of the page.
   stub('bash', `shift 7; echo '${page.join('\n')}' | "$@" >${at('read')}`)
   await run([call(['member_status', '2381', 'true'])])
