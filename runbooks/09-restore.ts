@@ -4,12 +4,12 @@ import { showLog } from '../lib/ssh/arguments.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
 import { recheck } from '../lib/steps/wait.ts'
-import type { Source } from './etcd/backup/catalog.ts'
-import { CHOOSE_BACKUP } from './etcd/backup/catalog.ts'
+import { CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { staleTokens } from './etcd/clients/patroni.ts'
 import { missingAuth } from './etcd/clients/users.ts'
+import { claimBases } from './etcd/cluster/directories.ts'
 import { inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand } from './etcd/cluster/unfinished-restore.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
@@ -31,7 +31,7 @@ import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/c
 import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
 import { cancelGiveUp, giveUp } from './tasks/09-restore/give-up.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
-import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
+import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import type { RestoreRun } from './tasks/09-restore/options.ts'
 import { includedMembers, usesScratchEtcd, validateOptions } from './tasks/09-restore/options.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
@@ -100,6 +100,7 @@ export default runbook(
       const interrupted = await interruptedRestore(cluster)
       if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
       await check('Check that the members can be restored', cannotRestore(run))
+      if (!options.own.has('rehearse')) await claimBases(run, includedMembers(run))
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
       if (options.own.has('rehearse')) return
@@ -136,10 +137,11 @@ async function restore(run: RestoreRun) {
   await switchData(run, marker, notReady)
 }
 
-/** The operator has already confirmed this restore. The snapshot file is needed only if a member lost its copy. */
+/** The snapshot file is needed only if a member lost its copy. */
 async function resume(run: RestoreRun, marker: RestoreMarker) {
   const snapshot = await findSnapshot(run)
   await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
+  await confirmResume(run, marker)
   const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
   if (snapshot) await checkCapacity(run, snapshot, unprepared)
   await prepareData(run, marker.newCluster, snapshot)
@@ -171,6 +173,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
       const { etcdutl } = await installedEtcd(member)
       const flags = await restoreFlags(run, member, newCluster)
       const copy = snapshotCopy(member, newCluster)
+      const [, wal] = stagedPaths(member)
       const status = `${staging(member)}/status`
       // `snapshot status` reads the whole file again.
       const recordRevision =
@@ -187,7 +190,8 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
         unset ETCDCTL_API
         ${etcdutl} snapshot restore ${copy} ${flags}
         ${recordRevision}
-        chown -R etcd:etcd ${stagedPaths(member)}
+        chown -R etcd:etcd ${staging(member)}/data
+        ${wal ? sh`move_as_etcd ${staging(member)}/wal ${wal}` : []}
         seal_staged_data ${staging(member)} ${stagedPaths(member)}
         ${writeJson(`${staging(member)}/prepared`, newCluster)}`.catch(checkCopy)
     },

@@ -1,4 +1,4 @@
-import { firstFailure, stopIf, zx } from '../lib/errors/problem.ts'
+import { firstFailure, notice, stopIf, zx } from '../lib/errors/problem.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { type Host, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -19,7 +19,7 @@ import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
-import { unlistedMembers } from './etcd/cluster/member-list.ts'
+import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
@@ -99,6 +99,8 @@ export default runbook(
     state = await inspect(cluster)
     const stillMembers = leaving.filter(host => !isRemoved(state, host))
     await showRetirement(run, leaving)
+    const losesMachine =
+      leaving.length > 0 || state.members.some(member => !member.hasData && listEntry(member))
     await checkClients(run, leaving)
 
     // Prepare the new machines.
@@ -131,6 +133,12 @@ export default runbook(
     await include(backup)
     await handOutFolders(run)
     await copyPki(run)
+    if (cluster.backup.elsewhere && losesMachine)
+      await run.report(
+        notice('A lost or stolen machine can still read all copies in restic', {
+          next: 'see “Change the password” in docs/restic.md',
+        }),
+      )
   },
 )
 

@@ -20,6 +20,7 @@ import type { Manifest } from './etcd/backup/manifest.ts'
 import { backUpAndFetch } from './etcd/backup/save.ts'
 import { backupTimeout, runService } from './etcd/backup/service.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
+import { claimBases } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { differentMembers, ofAnotherCluster } from './etcd/cluster/identity.ts'
 import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
@@ -86,6 +87,8 @@ export default runbook(
       await backUpAndFetch(run, [(await newestMember(cluster)) ?? members[0]!])
     }
 
+    const managed = (await inspectMembers(members)).filter(member => member.hasManagedUnit)
+    await claimBases(run, managed)
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
     await change('Write the marker files', machines, mark, REQUIRED)
@@ -101,10 +104,11 @@ export default runbook(
     await ensure('Remove packages and package holds', machines, () => noManagedPackages, REQUIRED)
     await removeUser(run, machines)
 
-    const finish = (host: Host) => host.change`
+    const finish = async (host: Host) => host.change`
       systemctl daemon-reload
       rm -rf ${paths.stateDirectory}/kept /var/lib/systemd/timers/stamp-${paths.backupTimer}
       remove_if_empty ${ownDirectories(host)}
+      ${(await hasPreviousUnit(host)) ? sh`make_directory ${cluster.etcd.dataBase} 0700 etcd etcd` : []}
       remove_file ${markerFile(host)}
       remove_if_empty ${paths.installedPackages} ${paths.stateDirectory}`
     await change('Remove empty directories and the marker files', machines, finish, REQUIRED)
@@ -217,6 +221,11 @@ async function renameData({ members, change }: RemoveRun, timestamp: string) {
     dataPaths(host).map(path => ({ host: host.name, what: `data ${path}`, how: `-> ${renamed(path)}` })),
   )
   await change('Rename the data directories', withData, rename, { ...REQUIRED, notes })
+}
+
+/** A previous unit may use etcd.dataBase itself as its data directory. */
+async function hasPreviousUnit({ cluster, file }: Host) {
+  return (await file(paths.removalGuardFile)) && (await file(cluster.etcd.dataBase))?.group === 'etcd'
 }
 
 /** The next system user can get the same ID, and must not be able to read the data. So root takes over the files first. */

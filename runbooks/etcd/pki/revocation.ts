@@ -7,7 +7,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
 import { inspectCertificate } from './certificate.ts'
-import { decodeCrl, encodeCrl } from './crl.ts'
+import { CRL_DATE, decodeCrl, encodeCrl } from './crl.ts'
 import { clientCertificates, REVOKED, revokedLocally } from './local-record.ts'
 
 /** The operator has revoked a certificate that this host still uses. */
@@ -60,7 +60,7 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
     serial => !crls.length || crls.some(crl => crl.includes(serial)),
   )
   const all = [...new Set([...own, ...agreed, ...begun, ...revoked])].sort()
-  return file(revokedFile, encodeCrl(all), { secret: true })(host)
+  return file(revokedFile, encodeCrl(all), { secret: true, marker: CRL_DATE })(host)
 }
 
 /** Written by `close_connections`. Contains `restart` if the kernel cannot close connections. */

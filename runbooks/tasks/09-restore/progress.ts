@@ -7,8 +7,7 @@ import { names } from '../../../lib/util/text.ts'
 import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
 import { restoredMarker } from '../../etcd/inventory/paths.ts'
 import { type Marker, markerOf, type NewCluster, parseMarker } from '../../etcd/service/marker.ts'
-import type { RestoreRun } from './options.ts'
-import { includedMembers } from './options.ts'
+import { includedMembers, type RestoreRun } from './options.ts'
 import { preparedOn, snapshotCopy, staging } from './staging.ts'
 
 // The members record how far a restore is, so any operator can resume it.

@@ -1,11 +1,12 @@
 import { join, relative } from 'node:path'
-import { failed } from '../../../lib/errors/problem.ts'
+import { failed, refused } from '../../../lib/errors/problem.ts'
 import { unifiedDiff } from '../../../lib/output/diff.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
 import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
 
-/** A step that writes local files, given by name, if they differ. A dry run shows the diff. */
+/** A step that writes local files, given by name, if they differ. The folder is managed if one of them has the header. */
 export const ensureLocalFiles = async (
   run: Run,
   title: string,
@@ -15,6 +16,9 @@ export const ensureLocalFiles = async (
   const shown = relative(run.cluster.inventory.directory, folder)
   const before = (name: string) => textOf(join(folder, name))
   const changed = Object.entries(texts).filter(([name, text]) => before(name) !== text)
+  const existing = Object.keys(texts).flatMap(name => before(name) ?? [])
+  if (changed.some(([name]) => before(name)) && !existing.some(text => text.includes(MANAGED)))
+    throw refused(`${shown} has files that these runbooks did not write`, { next: 'move them away' })
   const notes = changed.map(([name, text]) => {
     const old = before(name)
     const change = old === undefined ? { how: 'create' } : { how: 'update', diff: unifiedDiff(old, text) }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
-import { HEADER } from '../../../lib/resources/files.ts'
+import { HEADER, MANAGED } from '../../../lib/resources/files.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import install from '../../../runbooks/01-install.ts'
 import remove from '../../../runbooks/19-remove.ts'
@@ -46,7 +46,7 @@ const running = async (backupError?: string) => {
     output: (m, script) => {
       if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script)?.text
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
-      if (/^cat \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
+      if (/^head -c \d+ \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
       if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
       const removed = [...m.files.keys()].find(path => path.includes('.removed-'))
       if (script.endsWith("-name 'etcd3.etcd.*'")) return `etcd3.etcd.before-1\n${removed ?? ''}`
@@ -176,9 +176,12 @@ test('19 refuses a cluster with the same name and another CA', async () => {
 
 test('19 copies the last backup to restic before it removes the credentials', async () => {
   const w = await running()
-  for (const path of [paths.copyScript(demo), paths.resticDirectory]) w.write('etcd1', path, '')
+  for (const path of [paths.copyScript(demo), paths.resticEnvironment]) w.write('etcd1', path, MANAGED)
   await w.run(remove)
-  assert.match(w.log.join(), /systemctl start etcd-backup-copy.service.*rm -rf .*\/etc\/etcd\/restic/)
+  assert.match(
+    w.log.join(),
+    /systemctl start etcd-backup-copy.service.*rm -f .*\/etc\/etcd\/restic\/environment/,
+  )
 })
 
 test('19 removes only the users and packages that the runbooks added, and that have no other use', async () => {

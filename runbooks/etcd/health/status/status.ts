@@ -21,6 +21,7 @@ import {
   missingCopy,
   raftLag,
   slowDisk,
+  unsafePaths,
 } from './storage.ts'
 import { summarize } from './summary.ts'
 import type { Finding, Status } from './table.ts'
@@ -47,6 +48,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each([...members, ...loadBalancers], insecureFiles),
     ...each(members, insecurePorts),
     ...authentication(cluster),
+    ...each(members, unsafePaths),
     ...databaseSize(cluster),
     ...each(members, raftLag),
     ...each(members, slowDisk),

@@ -144,7 +144,7 @@ test('a dry run shows all steps and changes nothing', async () => {
 
 test('an interrupted restore resumes without a question or a file, and refuses another snapshot', async () => {
   const w = restorable()
-  w.onAsked(() => w.killAfter(1))
+  w.onAsked(() => w.killAfter(3))
   await assert.rejects(w.restore(RESTORE), Killed)
   assert.equal(w.asked.length, 1)
   w.asked.length = 0
@@ -181,7 +181,8 @@ test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate
   await w.restore(['--snapshot', old])
   const [command = ''] = w.log.filter(line => /^etcd1: .* snapshot restore/.test(line))
   assert.match(command, /\/opt\/etcd\/3\.4\.23\/etcdctl snapshot restore/)
-  assert.match(command, / --wal-dir=\/wal\/etcd1\.wal\/wal\.restore/)
+  assert.match(command, / --wal-dir=\S+\.restore\/wal/)
+  assert.match(w.log.join('\n'), /etcd1: move_as_etcd \S+\.restore\/wal \/wal\/etcd1\.wal\/wal\.restore/)
   assert.match(command, / --initial-advertise-peer-urls=https:\/\/10\.0\.0\.11:2380/)
   assert.doesNotMatch(command, /bump/)
   assert.match(JSON.stringify(w.events), /restart kube-apiserver first/)
@@ -319,3 +320,13 @@ for (const step of ['Stop the survivors', 'Copy the snapshot', 'Disable etcd'])
     await w.restore(['--from-survivor'])
     assert.match(w.log.join(), /etcd2: save_survivor/)
   })
+
+test('a restore that only one member has recorded resumes only after a question', async () => {
+  const w = restorable()
+  w.onAsked(() => w.killAfter(1))
+  await assert.rejects(w.restore(RESTORE), Killed)
+  w.onAsked(() => {})
+  w.killAfter(Number.POSITIVE_INFINITY)
+  await w.restore([])
+  assert.match(w.asked[1]!, /^Only a minority of the members has recorded the restore/)
+})
