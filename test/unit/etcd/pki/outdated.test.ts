@@ -3,6 +3,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
+import { HEADER } from '../../../../lib/resources/files.ts'
 import type { Runbook } from '../../../../lib/steps/run.ts'
 import install from '../../../../runbooks/01-install.ts'
 import settings from '../../../../runbooks/04-cluster.ts'
@@ -157,13 +158,13 @@ test('a forged record on one member revokes no client, and reaches no other memb
   await w.run(access)
   const serial = serialOf(fileOf('team-a', 'team-a.crt'))
   for (const owner of ['client:team-a', 'client:ghost', 'load-balancer:ghost']) {
-    w.write('etcd3', certificateRecord.member, `${owner} ${serial} retired\n`)
+    w.write('etcd3', certificateRecord.member, `${HEADER}\n${owner} ${serial} retired\n`)
     await isRefused(w, demo, /recorded on etcd3$/, access)
   }
   w.write(
     'etcd3',
     certificateRecord.member,
-    `ca:client ${serial} retired\netcd3 10.0.0.13 ${serial} retired\n`,
+    `${HEADER}\nca:client ${serial} retired\netcd3 10.0.0.13 ${serial} retired\n`,
   )
   await w.run(access)
   await w.run(access)

@@ -40,7 +40,7 @@ test('each member’s CRL gets the local revocations, and those of a majority, b
   )
   for (const host of members)
     assert.deepEqual(await uploadsOf(await revocationList(host, revokedLocally(demo))), [
-      encodeCrl([serial, '4711', ...(host.name === 'etcd1' ? ['0666'] : [])].sort()),
+      encodeCrl([serial, '4711', ...(host.name === 'etcd1' ? ['0666'] : [])].sort()).toString(),
     ])
 
   for (const name of ['client', 'peer'] as const) {

@@ -60,9 +60,9 @@ test('dry runs and real runs do not displace each other', () => {
   for (const name of ['2026-11-01T00-00-00-all', '2026-11-02T00-00-00-all-dry-run'])
     mkdirSync(join(directory, '.runs', name), { recursive: true })
   recorded([made], 'all-dry-run', 1)
-  assert.deepEqual(runs(), ['2026-11-01T00-00-00-all', '2026-11-21T06-25-29-all-dry-run'])
+  assert.deepEqual(runs(), ['.gitignore', '2026-11-01T00-00-00-all', '2026-11-21T06-25-29-all-dry-run'])
   recorded([made], 'all', 1)
-  assert.deepEqual(runs(), ['2026-11-21T06-25-29-all', '2026-11-21T06-25-29-all-dry-run'])
+  assert.deepEqual(runs(), ['.gitignore', '2026-11-21T06-25-29-all', '2026-11-21T06-25-29-all-dry-run'])
 })
 
 test('if the folder cannot be created, the run reports it and continues', () => {

@@ -8,6 +8,10 @@ import type { Session } from '../../../../lib/ssh/session.ts'
 import { commandLine } from '../../../../lib/util/quote.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
+/** bash reads its rc files if its input is a socket, unless it is a nested shell. */
+const start = (shell: string, text: string) =>
+  spawn(shell, ['-euc', text], { env: { ...process.env, SHLVL: '2' } })
+
 const SPLITS: [what: string, ...commands: string[]][] = [
   ['lines', 'a 1', 'b; c && d', 'for_each x', 'until_ok if done'],
   ['quoted newlines and keywords', "a 'one\n if (two'", 'b "it\'s \\"\n{"', 'c \\( \\\n  d', 'e'],
@@ -53,7 +57,7 @@ test('the words of a simple command lose their quotes, and other commands have n
 const sessionIn =
   (shell: string, isLate = false): Session['run'] =>
   async ({ text, onOutput }) => {
-    const child = spawn(shell, ['-euc', text])
+    const child = start(shell, text)
     const printed = { stdout: '', stderr: '' }
     let shown = 0
     child.stderr.on('data', chunk => (printed.stderr += chunk))
@@ -107,7 +111,7 @@ for (const shell of ['dash', 'bash']) {
   test(`${shell}: a lost connection does not end the script between two commands`, async () => {
     const started = `${temporaryFolder()}/started`
     const withoutReader: Session['run'] = async ({ text }) => {
-      const child = spawn(shell, ['-euc', text])
+      const child = start(shell, text)
       child.stdout.destroy()
       child.stdin.end('closed\n')
       return { code: (await once(child, 'exit'))[0], stdout: '', stderr: '' }
