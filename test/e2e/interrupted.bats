@@ -82,6 +82,7 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   done
 }
 
+# bats test_tags=thorough
 @test 'a bootstrap with a bad setting shows etcd’s error, and resumes after the correction' {
   empty_again
   setting 'config: { cipher-suites: [TLS_OF_TOMORROW] }'

@@ -163,6 +163,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   unchanged all
 }
 
+# bats test_tags=thorough
 @test 'G10: a member that still loads at the timeout is not rolled back, and not restarted again' {
   on etcd2 sh -ec 'mkdir -p /run/systemd/system/etcd.service.d
     cat >/run/systemd/system/etcd.service.d/loading.conf
@@ -206,6 +207,7 @@ end_alone() { on "$1" systemctl stop alone; }
   end_alone etcd2
 }
 
+# bats test_tags=thorough
 @test "G10: on a small disk, a new backup replaces the oldest backup, and 08 and status warn in advance" {
   on etcd1 sh -c 'yes | head -c 1000000 | /opt/etcd/bin/etcdctls put /large'
   # The database keeps its size after a defragmentation.
@@ -230,6 +232,7 @@ end_alone() { on "$1" systemctl stop alone; }
   on etcd3 sh -c 'cat /var/backups/etcd/*/*20200104*.db && umount /var/backups/etcd' >"$BATS_FILE_TMPDIR/large.db"
 }
 
+# bats test_tags=thorough
 @test "G10: a snapshot over the quota is refused, and the advice works while the cluster is down" {
   each sh -c 'systemctl kill -s KILL etcd; systemctl stop etcd
     sed -i "s/^quota-backend-bytes: .*/quota-backend-bytes: 1000000/" /etc/etcd/etcd.yaml'
