@@ -78,6 +78,11 @@ export function* authentication({ missingAuth, hasAuth }: ClusterReading): Findi
   if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
 }
 
+/** Runs that use this copy of the PKI directory would refuse. */
+export function* oldPki({ outdatedPki: problem }: ClusterReading): Findings {
+  if (problem) yield warn('old-pki', `${problem.message}: ${problem.details.because}`, problem.details.next)
+}
+
 const usesPlaintext = ({ scheme, host }: MemberReading): boolean =>
   scheme === 'http' || /(^|,)http:/.test(host.settings?.['listen-client-urls'] ?? '')
 

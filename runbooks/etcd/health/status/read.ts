@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs'
 import { allProblems } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
@@ -15,6 +16,7 @@ import { inspect, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
+import { outdatedPki } from '../../pki/outdated.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
 import { readCertificates } from './certificates.ts'
@@ -106,7 +108,10 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
       all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
     ),
     retentionProblem: retentionTooLong(state.members),
-    // The user who runs status may have no access to the keys.
+    // The user who runs status may have no pki/, or no access to the keys.
+    outdatedPki:
+      attempt(() => readdirSync(cluster.pki.directory).length > 0) &&
+      outdatedPki(cluster).catch(() => undefined),
     isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
     hasAuth: clusterHasAuth(cluster),
     missingAuth: missingAuth(cluster),

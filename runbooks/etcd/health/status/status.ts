@@ -4,7 +4,7 @@ import { type Findings, onEach, unreachableHost } from '../finding.ts'
 import { memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
-import { authentication, membership, unfinishedSetup, versions } from './drift.ts'
+import { authentication, membership, oldPki, unfinishedSetup, versions } from './drift.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
 import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
@@ -53,6 +53,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each(members, raftLag),
     ...each(members, slowDisk),
     ...each(members, fullDisk),
+    ...oldPki(cluster),
     ...unfinishedRotation(members),
     ...versions(cluster),
     ...unfinishedSetup(cluster),

@@ -18,6 +18,7 @@ import access from '../../../../runbooks/13-client-access.ts'
 import monitoring from '../../../../runbooks/15-monitoring.ts'
 import all from '../../../../runbooks/all.ts'
 import { copyPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
+import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { balancerSsl, certificateRecord, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { caPaths } from '../../../../runbooks/etcd/pki/ca.ts'
@@ -74,6 +75,24 @@ test('a copy from any earlier stage of a rotation is refused', async () => {
   await isRefused(w, signing, /lacks the removal of the old client CA/)
   await assert.rejects(w.run(pki, ['--accept-record'], signing), { exit: 5 })
   assert.equal(await w.run(pki, [], clone(demo)), 0)
+})
+
+test('status warns about an old copy, but not about a current or a missing one', async () => {
+  const { w, demo } = await runningCluster(CONNECTED)
+  const warningOf = async (copy: ClusterSpec) => {
+    let message: string | undefined
+    const read: Runbook['script'] = async ({ cluster }) => {
+      message = (await readStatus(cluster)).findings.find(({ kind }) => kind === 'old-pki')?.message
+    }
+    await w.run(read, [], copy)
+    return message
+  }
+  const before = clone(demo)
+  await w.run(rotate, ['--ca', 'client'])
+  assert.match((await warningOf(before))!, /^pki.demo is older than the cluster: .* unknown CA/)
+  assert.equal(await warningOf(demo), undefined)
+  rmSync(before.pki.directory, { recursive: true })
+  assert.equal(await warningOf(before), undefined)
 })
 
 test('an old CA file in a current directory does not retire the new CA', async () => {
