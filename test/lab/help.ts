@@ -9,9 +9,10 @@ export const HELP = `Creates test hosts: Debian containers with systemd and sshd
   npm run lab -- kill etcd2                     cut its power; start boots it again
   npm run lab -- down                           remove the lab
 
-up        [--members N] [--lbs N] [--image bookworm|trixie|testing] [--etcd VERSION]
+up        [--members N] [--lbs N] [--image bullseye|bookworm|trixie|testing] [--etcd VERSION]
           [--user NAME [--sudo-password SECRET]] [--port N] [--hostnames same|other] [--second-nic]
           [--disks shared|file]   file: give each host its own file system
+          Debian 11 (bullseye) needs --etcd 3.4.16, or an official archive
 status                         show the state of the hosts
 ssh       HOST [-- COMMAND…]   log in, or run a command
 enter     HOST [-- COMMAND…]   the same as root, without ssh or the network

@@ -35,6 +35,9 @@ const OFFERED = [
   'ufw',
 ]
 
+/** Debian 11 has etcd 3.3, which the runbooks refuse, and no discovery service. */
+const offeredBy = (suite: Image) => OFFERED.filter(name => suite !== 'bullseye' || !name.startsWith('etcd-'))
+
 /** In a container, these units would fail, use the network or hold dpkg's lock. */
 const MASKED = [
   'apt-daily.timer',
@@ -111,7 +114,7 @@ const collect = async (suite: Image, root: string, directory: string): Promise<v
     ...(await privateApt(suite, scratch)),
     ...['-o', `Dir::State::status=${root}/var/lib/dpkg/status`, '-o', `Dir::Cache::archives=${apt}`],
   ]
-  await $`apt-get ${options} -qq -y --no-install-recommends --download-only install ${OFFERED}`
+  await $`apt-get ${options} -qq -y --no-install-recommends --download-only install ${offeredBy(suite)}`
   await $({ cwd: apt })`rm -rf partial lock && apt-ftparchive packages . > Packages`
   await rm(scratch, { recursive: true })
 }

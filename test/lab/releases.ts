@@ -1,16 +1,19 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { $ } from 'zx'
+import { $, which } from 'zx'
 import { usage } from '../../lib/errors/problem.ts'
 import { compareVersions } from '../../runbooks/etcd/inventory/releases.ts'
 import { privateApt } from './archive.ts'
 import { cached } from './cache.ts'
 import { CACHE, OFFICIAL } from './paths.ts'
+import type { Image } from './settings.ts'
 
 /** The Debian suites that have etcd, with the version if it is fixed. */
 const SUITES: Record<string, string> = { '3.4.23': 'bookworm', '3.5.16': 'trixie' }
 const NEWEST = 'sid'
+/** Debian's builds need glibc 2.34, which Debian 11 lacks. This is conda-forge's newest build, and it runs there. */
+const PORTABLE = '3.4.16'
 
 /** One archive in the shape of an official release. */
 export type Release = { version: string; architecture: string; file: string; sha256: string }
@@ -19,13 +22,15 @@ export type Release = { version: string; architecture: string; file: string; sha
 const architecture = async (): Promise<string> => (await $`dpkg --print-architecture`).stdout.trim()
 
 /**
- * The archive of an etcd version, from test/lab/mirror or Debian's packages. The default is Debian's newest. @throws
- * Problem exit 2
+ * The archive of an etcd version, from test/lab/mirror, Debian or conda-forge. The default is Debian's newest.
+ * @throws Problem exit 2
  */
 export const release = async (version?: string): Promise<Release> => {
   const arch = await architecture()
   const official = version && `${OFFICIAL}/${archiveName(version, arch)}`
   if (official && existsSync(official)) return describe(version, arch, official)
+  if (version === PORTABLE)
+    return describe(version, arch, `${await fromCondaForge(arch)}/${archiveName(version, arch)}`)
   const suite = version === undefined ? NEWEST : (SUITES[version] ?? NEWEST)
   const directory = await fromDebian(suite, arch)
   const made = (await readFile(`${directory}/version`, 'utf8')).trim()
@@ -47,12 +52,13 @@ export const releasesAtHand = async (): Promise<Release[]> => {
   return Promise.all(files.flatMap(({ version, file }) => (version ? [describe(version, arch, file)] : [])))
 }
 
-/** All versions that a lab can use, oldest first. */
-export const versionsAtHand = async (): Promise<string[]> => {
+/** The versions that run on an image, oldest first. */
+export const versionsAtHand = async (image: Image): Promise<string[]> => {
   const arch = await architecture()
   const official = names(OFFICIAL).flatMap(name => versionIn(name, arch) ?? [])
-  const all = new Set([...Object.keys(SUITES), (await release()).version, ...official])
-  return [...all].sort(compareVersions)
+  const portable = (await which('micromamba', { nothrow: true })) ? [PORTABLE] : []
+  const built = image === 'bullseye' ? portable : [...Object.keys(SUITES), (await release()).version]
+  return [...new Set([...built, ...official])].sort(compareVersions)
 }
 
 const versionIn = (name: string, arch: string): string | undefined => {
@@ -80,7 +86,7 @@ const names = (directory: string): string[] => {
   }
 }
 
-/** Packs Debian's binaries like an etcd release. The archive is reproducible. */
+/** Packs Debian's binaries like an etcd release. */
 const fromDebian = (suite: string, arch: string): Promise<string> =>
   cached(`etcd/${suite}-${arch}`, `Make an etcd release of Debian ${suite}’s packages`, async directory => {
     const work = `${directory}/work`
@@ -92,11 +98,28 @@ const fromDebian = (suite: string, arch: string): Promise<string> =>
     const server = debs.find(name => name.startsWith('etcd-server'))!
     const full = (await $({ cwd: work })`dpkg-deb -f ${server} Version`).stdout.trim()
     const version = full.replace(/^\d+:/, '').replace(/[-+~].*$/, '')
-    const top = archiveName(version, arch).replace('.tar.gz', '')
-    await $({ cwd: work })`mkdir ${top} && cp unpacked/usr/bin/etcd* ${top} && chmod 755 ${top} ${top}/*`
-    const same = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--mtime=@0', '--format=ustar']
-    await $({ cwd: work })`tar ${same} -cf archive.tar ${top} && gzip -n archive.tar`
-    await rename(`${work}/archive.tar.gz`, `${directory}/${top}.tar.gz`)
-    await writeFile(`${directory}/version`, `${version}\n`)
-    await rm(work, { recursive: true })
+    await pack(directory, 'unpacked/usr/bin', version, arch)
   })
+
+const fromCondaForge = (arch: string): Promise<string> =>
+  cached(`etcd/${PORTABLE}-${arch}`, 'Make an etcd release of conda-forge’s package', async directory => {
+    if (!(await which('micromamba', { nothrow: true })))
+      throw usage(`The lab needs micromamba to get etcd ${PORTABLE}.`, {
+        next: 'install micromamba, or put an official archive into test/lab/mirror and name it with --etcd',
+      })
+    const channel = ['--override-channels', '--channel', 'conda-forge']
+    await $`micromamba create --quiet --yes --no-deps ${channel} --prefix ${directory}/work etcd=${PORTABLE}`
+    await pack(directory, 'bin', PORTABLE, arch)
+  })
+
+/** Replaces `directory`/work with a reproducible archive of the programs in its folder `bin`. */
+const pack = async (directory: string, bin: string, version: string, arch: string): Promise<void> => {
+  const work = `${directory}/work`
+  const top = archiveName(version, arch).replace('.tar.gz', '')
+  await $({ cwd: work })`mkdir ${top} && cp ${bin}/etcd* ${top} && chmod 755 ${top} ${top}/*`
+  const same = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--mtime=@0', '--format=ustar']
+  await $({ cwd: work })`tar ${same} -cf archive.tar ${top} && gzip -n archive.tar`
+  await rename(`${work}/archive.tar.gz`, `${directory}/${top}.tar.gz`)
+  await writeFile(`${directory}/version`, `${version}\n`)
+  await rm(work, { recursive: true })
+}

@@ -1,7 +1,7 @@
 import { usage } from '../../lib/errors/problem.ts'
 
 /** Debian releases that hosts can run, with a cached image for each. */
-export const IMAGES = ['bookworm', 'trixie', 'testing'] as const
+export const IMAGES = ['bullseye', 'bookworm', 'trixie', 'testing'] as const
 export type Image = (typeof IMAGES)[number]
 
 /** A lab's settings. They are saved, so a later `up` needs no flags. */

@@ -18,12 +18,13 @@ const HELP = `Tests each available etcd version on each Debian release, and upda
   npm run matrix -- --what restore      run one file of test/matrix
   KEEP_LAB=1 npm run matrix -- …        keep the labs for debugging
 
-Versions: Debian's own (3.4.23, 3.5.16, the newest 3.5), and every official archive in test/lab/mirror.`
+Versions: Debian's own (3.4.23, 3.5.16, the newest 3.5), and every official archive in test/lab/mirror.
+Debian 11 cannot run Debian's builds. With micromamba installed, it gets conda-forge's 3.4.16.`
 
 const root = new URL('../..', import.meta.url).pathname
 const page = `${root}docs/matrix.md`
 const results = `${root}test/results/matrix`
-const DEBIAN: Record<Image, string> = { bookworm: '12', trixie: '13', testing: 'testing' }
+const DEBIAN: Record<Image, string> = { bullseye: '11', bookworm: '12', trixie: '13', testing: 'testing' }
 const FILES = ['fresh', 'migration', 'restore', 'one-ca'] as const
 const started = performance.now()
 
@@ -55,12 +56,13 @@ const cell = async (version: string, image: Image, file: string) => {
 const options = { only: LIST, image: LIST, what: LIST }
 const given = asked(HELP, () => parseOptions('matrix', wordsAfter(import.meta.url), options))
 const { only, image: images, what } = given
-const versions = chosen(await versionsAtHand(), only).filter(version => {
+const wanted = chosen(IMAGES, images)
+const runnable = await Promise.all(wanted.map(versionsAtHand))
+const versions = chosen([...new Set(runnable.flat())], only).filter(version => {
   const { refuse } = checkVersion(version)
   if (refuse) console.log(`${version} is left out: ${refuse}`)
   return !refuse
 })
-const wanted = chosen(IMAGES, images)
 const files = chosen(FILES, what)
 rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })
@@ -70,16 +72,18 @@ const turn = limiter(Math.max(1, Math.floor(availableParallelism() / 2) + 1))
 const on = new Date().toISOString().slice(0, 10)
 const tried = await Promise.all(
   versions.flatMap(version =>
-    wanted.map(async image => {
-      const cells = await Promise.all(files.map(file => turn(() => cell(version, image, file))))
-      const row: Row = {
-        version,
-        debian: DEBIAN[image],
-        on,
-        cells: Object.assign({}, ...cells.map(({ cells }) => cells)),
-      }
-      return { row, results: cells }
-    }),
+    wanted
+      .filter((_, at) => runnable[at]!.includes(version))
+      .map(async image => {
+        const cells = await Promise.all(files.map(file => turn(() => cell(version, image, file))))
+        const row: Row = {
+          version,
+          debian: DEBIAN[image],
+          on,
+          cells: Object.assign({}, ...cells.map(({ cells }) => cells)),
+        }
+        return { row, results: cells }
+      }),
   ),
 )
 const rows = tried.map(({ row }) => row)

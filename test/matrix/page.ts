@@ -52,7 +52,8 @@ export const matrixPage = (rows: Row[]): string => {
 <!-- Made from the results of the tests and test/matrix/source-builds.md by \`npm run matrix\`. -->
 
 Each row tests one etcd version on one Debian release, with three members and a load balancer. The columns are the tests in
-[test/matrix](../test/matrix). The 3.4 and 3.5 binaries are Debian's builds. To test another version, put its release archive
+[test/matrix](../test/matrix). The 3.4 and 3.5 binaries are Debian's builds, but 3.4.16 is from conda-forge.
+To test another version, put its release archive
 into \`test/lab/mirror\`. All databases were almost empty.
 
 Debian testing has Rust's coreutils and sudo-rs, like Ubuntu since 25.10. There the runbooks log in as a user with sudo.
@@ -62,13 +63,8 @@ ${markdownTable([...FIXED, ...columns], lines)}
 ## Distributions
 All test hosts are amd64 containers with a real systemd and sshd, not VMs or physical machines.
 
-| distribution | tests |
-|---|---|
-| Debian 12 | all runbooks |
-| Debian 13 | setup, settings, TLS migration, backup and restore, with the etcd versions above |
-| Debian testing with Rust's coreutils and sudo-rs | the same, with etcd 3.6.14 |
-| Ubuntu | **never run**, not even 24.04. Since 25.10 it has Rust's coreutils and sudo-rs, but not the tested versions |
-| RHEL family | **never run**. The package commands ran once with dnf 4.14 on Debian. SELinux and firewalld are only simulated |
+[The requirements](hosts.md#requirements) list each distribution. **Ubuntu and the RHEL family were never run.**
+The package commands ran once with dnf 4.14 on Debian. HAProxy ran once in a Debian VM with the SELinux policy of CentOS Stream 9.
 
 On RHEL, expect to install tar, open ports in firewalld, and allow HAProxy's ports in SELinux. Preflight prints the commands.
 RHEL 9 has no etcd package, so \`install.from: package\` needs another repository.
