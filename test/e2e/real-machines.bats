@@ -75,3 +75,19 @@ teardown_file() { lab_down; }
   each grep -q 'ready to serve' /var/log/etcd/etcd.log
   unchanged all
 }
+
+@test "etcd starts when its data disk arrives after a failed mount" {
+  on etcd3 sh -ec '
+    systemctl stop etcd
+    mv /var/lib/etcd /srv/disk
+    cd /etc/systemd/system
+    printf "%s\n" [Service] Type=oneshot RemainAfterExit=yes "ExecStart=/usr/bin/test -e /run/attached" >disk.service
+    printf "%s\n" [Unit] DefaultDependencies=no Requires=disk.service After=disk.service \
+      [Mount] What=/srv/disk Where=/var/lib/etcd Options=bind >var-lib-etcd.mount
+    systemctl daemon-reload
+    systemctl start --no-block etcd'
+  eventually 20 on etcd3 systemctl is-failed disk
+  run -3 on etcd3 systemctl is-active etcd
+  on etcd3 touch /run/attached
+  eventually 30 all_serve
+}

@@ -120,7 +120,7 @@ only_file() { each sh -c 'test -e /etc/etcd/etcd.yaml && ! test -e /etc/default/
   running etcd1 | grep -x -- '--peer-client-cert-auth=true'
   [ -z "$(variables etcd1)" ]
   run -0 on etcd1 systemctl show etcd -p User -p WorkingDirectory -p LimitNOFILE -p Restart
-  [ "$(sort <<<"$output" | tr '\n' ' ')" = 'LimitNOFILE=65536 Restart=on-failure User=etcd WorkingDirectory=/var/lib/etcd/etcd1.etcd ' ]
+  [ "$(sort <<<"$output" | tr '\n' ' ')" = 'LimitNOFILE=65536 Restart=on-failure User=etcd WorkingDirectory=!/var/lib/etcd/etcd1.etcd ' ]
   # shellcheck disable=SC2016 # expands over there
   run -0 on etcd1 sh -c 'pid=$(systemctl show -p MainPID --value etcd)
     stat -c %U "/proc/$pid" && readlink "/proc/$pid/cwd"'

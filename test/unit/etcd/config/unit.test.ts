@@ -98,3 +98,15 @@ test('only a log file gets a log directory', () => {
     /^LogsDirectory=etcd$/m,
   )
 })
+
+test('etcd wants the mounts of its directories and requires none, because a failed dependency is not retried', () => {
+  const text = unit(cluster({ walBase: '/mnt/fast-1@a' }))
+  const listed = (key: string) =>
+    text
+      .match(new RegExp(`(?<=^${key}=).*`, 'gm'))!
+      .join(' ')
+      .split(' ')
+  for (const mount of ['var.mount', 'var-lib-etcd.mount', 'opt.mount', 'mnt-fast\\x2d1\\x40a.mount'])
+    assert.ok(listed('Wants').includes(mount) && listed('After').includes(mount), mount)
+  assert.doesNotMatch(text, /^(Requires|BindsTo|WorkingDirectory=\/)/m)
+})
