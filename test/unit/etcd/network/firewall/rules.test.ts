@@ -151,8 +151,8 @@ test('nftables: IPv6 sources and VRRP', () => {
   assert.deepEqual(rules(template('firewall.nft', ruleValues([], openings))).slice(-4), [
     'ip6 saddr 2001:db8::/32 tcp dport 2379 accept comment "clients: listed"',
     'tcp dport 2379 counter drop',
-    'ip saddr 10.0.0.22 meta l4proto vrrp accept comment "VRRP: lb2"',
-    'meta l4proto vrrp counter drop',
+    'ip saddr 10.0.0.22 meta l4proto 112 accept comment "VRRP: lb2"',
+    'meta l4proto 112 counter drop',
   ])
 })
 
