@@ -159,6 +159,17 @@ test('a change that the service refuses is rolled back on the one host that trie
   assert.equal(w.state(), before)
 })
 
+test('a rollback that fails without an error message is not called unhealthy', async () => {
+  const w = simulate(demo, {
+    functions: { healthy: () => ({ stdout: 'etcd3 is healthy' }), slow: () => 124 },
+  })
+  await w.run(deploy('one'))
+  await assert.rejects(w.run(deploy('two', { restart: () => sh`healthy\nslow` })), ({ details }: Problem) => {
+    assert.match(details.state!, /^the rollback of etcd3 is not verified: it did not finish within \d+ s;/)
+    return true
+  })
+})
+
 test('a host that goes down while the question is open blocks the restart', async () => {
   const w = await deployed()
   w.onAsked(() => w.crash('etcd1'))
