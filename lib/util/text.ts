@@ -18,10 +18,13 @@ export const linesOf = (text = ''): string[] => text.split('\n').filter(line => 
 export const linesAfter = (text: string | undefined, prefix: string): string[] =>
   linesOf(text).flatMap(line => (line.startsWith(prefix) ? line.slice(prefix.length) : []))
 
-/** Capitalizes the first letter, and adds a missing full stop. */
-export const sentence = (text: string): string => {
-  const trimmed = text.trim()
-  const started = trimmed.charAt(0).toUpperCase() + trimmed.slice(1)
+/** Capitalizes a plain first word that is not in `names`, and adds a missing full stop. */
+export const sentence = (text: string, names: string[]): string => {
+  const started = text
+    .trim()
+    .replace(/^[a-z]+(?=[,:'’]|\s|$)/, word =>
+      names.includes(word) ? word : word[0]!.toUpperCase() + word.slice(1),
+    )
   return /[.!?:)]$/.test(started) ? started : `${started}.`
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import type { Stamped } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { fixture, recorded } from './recorded.ts'
 
@@ -60,4 +61,24 @@ test('no line of running text is wider than the window', () => {
   for (const columns of [60, 80])
     for (const line of shown('fresh', { columns }).split('\n'))
       assert.ok(/^(Report|Next): /.test(line) || line.length <= columns, line)
+})
+
+test('a name at the start of a sentence keeps its spelling', () => {
+  const [start] = recorded('refused')
+  for (const [because, expected] of [
+    ['alpha: its clock differs', 'alpha: its'],
+    ['alpha and etcd2 are down', 'alpha and'],
+    ['haproxy.service is masked', 'haproxy.service is'],
+    ['alphabets differ', 'Alphabets differ'],
+  ] as const) {
+    let text = ''
+    const sink = terminal({
+      stream: { write: (part: string) => (text += part) },
+      color: false,
+      rewrites: false,
+    })
+    sink({ ...start!, members: ['alpha'] } as Stamped)
+    sink({ event: 'error', exit: 5, message: 'Refused', details: { because }, at: '' })
+    assert.ok(text.includes(`\n${expected}`), text)
+  }
 })
