@@ -28,6 +28,7 @@ flush_name() { # PATH: syncs its parent directory
 switch_in() { # STAGED PATH: an atomic rename that survives a power cut
   sync "$1"
   mv -fT "$1" "$2"
+  restorecon "$2" 2>/dev/null || : # SELinux chose the label for the staged name
   flush_name "$2"
 }
 

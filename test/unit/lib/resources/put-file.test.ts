@@ -114,3 +114,10 @@ test('a block appears once in an unmanaged file, and the rest is unchanged', asy
     assert.equal(await change('new'), undefined)
   }
 })
+
+test('a file gets the SELinux label of its own name, not that of the staged copy', async t => {
+  const { run, at, read, stub } = sandbox(t)
+  stub('restorecon', `cat "$1" >${at('labelled')}; exit 1`)
+  assert.equal((await run([put(at('work/hosts'), 'new\n')])).code, 0)
+  assert.equal(read('labelled'), 'new\n')
+})
