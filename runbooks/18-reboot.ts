@@ -18,7 +18,14 @@ import { endDrains, undrain } from './etcd/network/drain.ts'
 import { holdsVirtualIp, notOneHolder } from './etcd/network/virtual-ip.ts'
 import { etcdService, untilHealthy } from './etcd/service/restart.ts'
 import { notConnected } from './etcd/service/restart-checks.ts'
-import { cannotReboot, clientOutage, hostDown, standbysOf } from './tasks/18-reboot/checks.ts'
+import {
+  cannotReboot,
+  clientOutage,
+  hostDown,
+  keptBack,
+  standbysOf,
+  unfinishedUpgrade,
+} from './tasks/18-reboot/checks.ts'
 import {
   hostsOn,
   machinesInOrder,
@@ -91,7 +98,7 @@ export default runbook(
       machines,
       async machine => (await isDue(machine)) || outdated.includes(machine),
     )
-    if (planned.length) await checkAndAsk(run, planned)
+    if (planned.length) await checkAndAsk(run, planned, outdated)
     else await report(notice('No machine needs a reboot'))
 
     for (const machine of planned) {
@@ -124,10 +131,11 @@ async function findUpgrades({ options, change, report }: Run, machines: Host[]) 
       async machine => machine.change({ timeout })`${REFRESH[await packageManager(machine)]}`,
       { timeout, notes: [] },
     )
+  await report(machines.map(keptBack))
   return hostsWhere(machines, async machine => (await pendingUpgrades(machine)).length)
 }
 
-async function checkAndAsk(run: Run<'upgrade'>, machines: Host[]) {
+async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host[]) {
   const { options, check, report, agree } = run
   const etcd = etcdService(run)
   const members = machines.filter(({ role }) => role === 'member')
@@ -135,7 +143,11 @@ async function checkAndAsk(run: Run<'upgrade'>, machines: Host[]) {
   await check(
     'Check that each machine can reboot',
     // Members come first, because a loss of quorum is the most important reason.
-    firstFailure([...new Set([...members, ...machines])].map(machine => cannotReboot(run, machine))),
+    firstFailure(
+      [...new Set([...members, ...machines])].map(machine => cannotReboot(run, machine)),
+      // An upgrade can finish a failed upgrade.
+      machines.filter(machine => !outdated.includes(machine)).map(unfinishedUpgrade),
+    ),
   )
   if (members.length) await etcd.diagnose?.()
 
@@ -178,6 +190,7 @@ async function upgrade(run: Run<'upgrade'>, machine: Host) {
 async function reboot(run: Run<'upgrade' | 'boot-timeout'>, machine: Host) {
   const timeout = bootTimeout(run.options)
   const work = async () => {
+    await stopIf(waitFor(run.cluster, () => unfinishedUpgrade(machine)))
     const oldBoot = await machine.text(BOOT_ID)
     // The shutdown can end the session before the command returns.
     await machine.change`

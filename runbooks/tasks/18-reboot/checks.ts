@@ -9,13 +9,14 @@ import {
   warning,
 } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
+import { packageManager } from '../../../lib/resources/packages.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { BOOT_ID } from '../../../lib/steps/boot.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { command } from '../../../lib/util/quote.ts'
-import { listed, names } from '../../../lib/util/text.ts'
+import { command, quote } from '../../../lib/util/quote.ts'
+import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
 import {
   canDemote,
@@ -50,6 +51,39 @@ export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<
     member && [cannotRestart(member, allowDowntime), own.has('upgrade') && etcdNotHeld(member)],
     !allowDowntime && [hasPatroniPrimary(run, machine), loadBalancer && cutsOffClients(loadBalancer)],
   )
+}
+
+/** A machine may not boot with a half-installed kernel or boot loader. */
+export const unfinishedUpgrade = async (machine: Host): Promise<Problem | undefined> => {
+  const [manager, packages] = await Promise.all([
+    machine.output('running_package_manager'),
+    machine.output('unfinished_packages'),
+  ])
+  if (manager)
+    return notRebooting(machine, `${manager} is changing packages`, {
+      next: 'wait until it has finished, then run the same command again',
+    })
+  if (!packages) return
+  const isApt = (await packageManager(machine)) === 'apt'
+  return notRebooting(machine, `these packages are not fully installed: ${listed(linesOf(packages))}`, {
+    because: 'the machine may not boot after a failed upgrade',
+    next: [
+      'finish the upgrade, then run the same command again:',
+      onHost(machine, isApt ? 'dpkg --force-confold --configure -a' : 'dnf -y remove --duplicates'),
+    ],
+  })
+}
+
+/** A warning that an upgrade leaves out some updates. */
+export const keptBack = async (machine: Host): Promise<Problem | undefined> => {
+  const packages = linesOf(await machine.output('kept_back_packages'))
+  if (!packages.length) return
+  return warning(`apt does not upgrade ${listed(packages)} on ${machine.name}`, {
+    next: [
+      'to see what their upgrade needs:',
+      onHost(machine, `apt-get --simulate install ${packages.map(quote).join(' ')}`),
+    ],
+  })
 }
 
 /** A member or a load balancer does not serve clients. */

@@ -16,6 +16,27 @@ needs_reboot() { # prints yes or no, or the error of dnf
   fi
 }
 
+unfinished_packages() { # prints the packages of a failed or interrupted upgrade
+  if command -v apt-get >/dev/null; then
+    # The second letter is i for installed, n for not installed, and c if only configuration files are left.
+    dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n' | awk '$1 !~ /^.[inc]$/ { print $2 }'
+  else
+    dnf -C --disablerepo='*' check --duplicates | sed -n 's/ is a duplicate with .*//p'
+  fi
+}
+
+running_package_manager() { # prints the program that has the lock of dpkg or rpm open for writing
+  lock=$(find /proc/[0-9]*/fd -perm -200 \( -lname '/var/lib/dpkg/lock*' -o -lname '/usr/*/.rpm.lock' \
+    -o -lname /var/lib/rpm/.rpm.lock \) | head -n 1)
+  [ -z "$lock" ] || cat "${lock%/fd/*}/comm"
+}
+
+# apt-get's own list "kept back" leaves out an update whose dependency is missing.
+kept_back_packages() { # prints the packages whose update an upgrade leaves out, unless they are held
+  command -v apt-get >/dev/null || return 0
+  apt list --upgradable | sed -n 's,/.*,,p' | grep -vxF -e "$({ pending_upgrades && apt-mark showhold; } | cut -d : -f 1)"
+}
+
 runs_service() { # PATTERN: whether an argument of a process matches. The programs of local users do not count
   # shellcheck disable=SC2013 # these paths have no spaces
   for found in $(grep -lsz "$1" /proc/[0-9]*/cmdline); do

@@ -10,10 +10,10 @@ const PROGRAMS: [program: RegExp, reads?: RegExp][] = [
   [/systemctl/, /^(-\S+ )*(show|cat|status|is-[\w-]+|list-[\w-]+)( |$)/],
   [/systemd-run|service|reboot|shutdown|poweroff|hostnamectl/],
   [/(user|group)(add|mod|del)|(add|del)(user|group)|gpasswd|chpasswd/],
-  [/apt(-get)?/, /(^| )(-s|--simulate) /],
+  [/apt(-get)?/, /(^| )(-s|--simulate) |^list /],
   [/apt-mark/, /^show/],
   [/dpkg/, /^(-[lLsS]|--(compare-versions|print-architecture|verify))( |$)/],
-  [/dnf|yum/, /^(-\S+ )*(check-update|list|needs-restarting|versionlock list)( |$)/],
+  [/dnf|yum/, /^(-\S+ )*(check|check-update|list|needs-restarting|versionlock list)( |$)/],
   [/rpm/, /^-[qV]/],
 ]
 /** So do the wrappers of etcdctl, and `"$@" WORDS`. */

@@ -24,7 +24,7 @@ const READERS = [
   /journalctl(?!.* --(vacuum|rotate|flush))/,
   /systemctl (-q )?(show|is-active|is-enabled)|systemd-analyze calendar|systemd-sysctl --cat-config/,
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|nft list|ufw show/,
-  /apt-cache|apt-get --simulate|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check-update|list|needs-restarting)/,
+  /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /curl (--version|-sSI -m \d+ -o \/dev\/null)|unshare --\w+ true$/,
   // The paths of etcd and of the firewall program.
   /\$VALUE (--version|check)$/,

@@ -57,7 +57,7 @@ const site = async (changed: Answers = {}, spec = TWO) => {
     },
   })
   Object.assign(answers, changed)
-  return { ...w, boots, drained }
+  return { ...w, boots, drained, answers }
 }
 
 test('clients, leadership and the virtual IP move before a reboot', async () => {
@@ -117,6 +117,8 @@ for (const [message, answers, words = []] of [
   [/haproxy.service is not verified/, { 'lb1 file /var/lib/etcd-runbooks/kept/haproxy': {} }],
   [/is not in .etc.fstab/, { 'etcd1 output manual_mounts': '/var/lib/etcd' }],
   [/disabled at the next boot/, { 'etcd1 output disabled_namespaces': 'user boot' }],
+  [/lb1: these packages are not fully installed: grub-pc/, { 'lb1 output unfinished_packages': 'grub-pc' }],
+  [/etcd1: apt-get is changing packages/, { 'etcd1 output running_package_manager': 'apt-get' }],
   [/runs the PostgreSQL primary/, { 'etcd1 output runs_patroni_primary': '' }],
 ] as [RegExp, Answers, string[]?][])
   test(`refused before any change: ${message.source}`, async () => {
@@ -124,6 +126,30 @@ for (const [message, answers, words = []] of [
     await assert.rejects(w.run(reboot, words), { exit: 5, message })
     assert.deepEqual(w.log, [])
   })
+
+test('--upgrade may finish a failed upgrade, and reboots only if it did', async t => {
+  const w = await site({
+    'lb2 output unfinished_packages': 'grub-pc',
+    'lb2 output pending_upgrades': 'grub-pc',
+  })
+  const words = ['--upgrade', '--limit=lb2']
+  await w.run(reboot, [...words, '--dry-run'])
+  let now = Date.now()
+  const clock = t.mock.method(Date, 'now', () => (now += 10_000))
+  await assert.rejects(w.run(reboot, words), { exit: 5, message: /not fully installed/ })
+  clock.mock.restore()
+  assert.match(w.log.join(), /apt-get upgrade|dnf .*upgrade/)
+  assert.deepEqual(w.boots, [])
+  w.answers['lb2 output unfinished_packages'] = ''
+  await w.run(reboot, words)
+  assert.deepEqual(w.boots, ['lb2'])
+})
+
+test('--upgrade names the packages that apt keeps back', async () => {
+  const w = await site({ 'etcd2 output kept_back_packages': 'linux-image-amd64' })
+  await w.run(reboot, ['--upgrade', '--if-needed'])
+  assert.match(JSON.stringify(w.events), /"warning".*apt does not upgrade linux-image-amd64 on etcd2/)
+})
 
 test('--upgrade is refused if the etcd packages are not held', async () => {
   const w = await site({

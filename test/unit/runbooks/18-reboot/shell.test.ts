@@ -55,3 +55,29 @@ test('a local user cannot imitate a Patroni primary', async t => {
     assert.equal((await box.run([sh`runs_patroni_primary`])).code, code, cgroup)
   }
 })
+
+test('unfinished and kept-back packages are listed, but not held or removed packages', async t => {
+  const box = sandbox(t)
+  const printed = async (name: string) => {
+    await box.run([sh`${name}`])
+    return box.read('printed')
+  }
+  box.stub('apt-mark', 'echo etcd-server')
+  box.stub('dpkg-query', 'printf "ii  a\nhi  b\nrc  c\nun  d\niF  e\niU  f\niHR g\nit  h\n"')
+  box.stub('apt', 'echo Listing...; printf "%s/stable 2 all\n" curl etcd-server linux grub')
+  box.stub('apt-get', 'echo Inst curl:amd64 [1]')
+  assert.equal(await printed('unfinished_packages'), 'e\nf\ng\nh\n')
+  assert.equal(await printed('kept_back_packages'), 'linux\ngrub\n')
+})
+
+test('a process that has the lock of dpkg open for writing is a running package manager', async t => {
+  const box = sandbox(t, { '/var/lib/dpkg': 'work' })
+  box.write('work/lock-frontend', '')
+  for (const [open, printed] of [
+    [sh`exec 7<>/var/lib/dpkg/lock-frontend`, /^\w+\n$/],
+    [sh`exec 7</var/lib/dpkg/lock-frontend`, /^$/],
+  ] as const) {
+    await box.run([open, sh`running_package_manager`])
+    assert.match(box.read('printed')!, printed)
+  }
+})
