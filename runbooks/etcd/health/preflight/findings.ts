@@ -8,6 +8,7 @@ import { diskProblems, fsyncProblem } from './disks.ts'
 import { existingEtcdProblems } from './existing-etcd.ts'
 import { downloadProblem, networkProblems } from './network.ts'
 import { systemProblems } from './operating-system.ts'
+import { oldPackages } from './packages.ts'
 import { serviceProblems } from './services.ts'
 import { sudoLogProblem } from './sudo-log.ts'
 
@@ -19,6 +20,7 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
   const findings = await onAll(hosts, async host => {
     const problems = await allProblems([
       systemProblems(host),
+      oldPackages(host),
       serviceProblems(host),
       clockSkew(host),
       sudoLogProblem(host),

@@ -11,7 +11,9 @@ import { haproxyUnit, UNIT } from '../../inventory/paths.ts'
 
 /** Checks the distribution, its tools and its limits. */
 export const systemProblems = (host: Host): Problems => [
-  [missingTools, untestedDistribution, unsupportedInit, pendingReboot].map(check => check(host)),
+  [missingTools, untestedDistribution, unsupportedInit, pendingReboot, cloudInitHosts].map(check =>
+    check(host),
+  ),
   isMember(host) && [lowMemory, enforcingSelinux, noReleaseArchive, lowFileLimit].map(check => check(host)),
   !isMember(host) && confinedHaproxy(host),
 ]
@@ -108,6 +110,15 @@ const pendingReboot = async (host: Host) =>
   notice('a reboot is pending', {
     because: 'an update created /run/reboot-required',
     next: ['after the cluster is set up, run:', zx('18-reboot', '--if-needed')],
+  })
+
+/** The header of cloud-init's templates for /etc/hosts names this setting. */
+const cloudInitHosts = async ({ cluster, text }: Host) =>
+  cluster.hostsFile &&
+  /^#.*'manage_etc_hosts' as True/m.test((await text('/etc/hosts')) ?? '') &&
+  warning('cloud-init rewrites /etc/hosts at each boot', {
+    because: "that removes the cluster's names, and each later run finds a change",
+    next: 'set hostsFile: false in the inventory',
   })
 
 const MIN_MEMORY = 500_000_000

@@ -42,3 +42,13 @@ unreachable_sites() { # URL...: prints curl's error if none of them answers
   done
   printf '%s\n' "$error" | head -n 1
 }
+
+package_version() { # NAME: prints the installed version, or else the candidate in the cached package lists
+  if command -v apt-get >/dev/null; then
+    dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" | sed -n 's/^installed //p' | grep . ||
+      apt-cache policy "$1" | sed -n 's/^ *Candidate: //p'
+  else
+    rpm -q --qf '%{VERSION}\n' "$1" | grep '^[0-9]' ||
+      dnf -C -q list "$1" | awk '$2 ~ /^[0-9]/ { print $2 }' | tail -n 1
+  fi
+}
