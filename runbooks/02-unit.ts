@@ -12,6 +12,7 @@ import {
   MANAGED,
   type Member,
   membersOf,
+  noAutomaticRestart,
   noFile,
   notice,
   paths,
@@ -82,6 +83,7 @@ export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
       ? settingsFiles(member, phase)
       : [serviceFile('/etc/systemd/system/etcd.service', text, { effective: effectiveUnit })]),
     noFile(paths.removalGuardFile),
+    noAutomaticRestart('etcd'),
     unit('etcd.service', startsAtBoot ? sh`systemctl enable etcd.service --no-reload` : undefined),
   ]
 }

@@ -4,6 +4,7 @@ import {
   file,
   type Host,
   handOutFolders,
+  noAutomaticRestart,
   notice,
   osPackage,
   paths,
@@ -21,7 +22,7 @@ import {
 } from './etcd/index.ts'
 import { endDrains } from './etcd/network/drain.ts'
 import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
-import { haproxyValues } from './etcd/network/haproxy-config.ts'
+import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { keepalivedValues } from './etcd/network/keepalived-config.ts'
 import { holdersLast, notOneHolder, runsKeepalived } from './etcd/network/virtual-ip.ts'
 import { readProvided } from './etcd/pki/provided.ts'
@@ -89,12 +90,14 @@ export default runbook(
 /** HAProxy's files. They include keepalived's check, because a check of an old port would move the virtual IP. */
 export async function haproxySettings(host: Host) {
   const { virtualAddress, haproxy } = host.cluster
+  const [dropIn, config] = await Promise.all([dropInValues(host), haproxyValues(host)])
   return [
-    file(paths.haproxyDropIn, template('haproxy.service.d/etcd-runbooks.conf')),
+    file(paths.haproxyDropIn, template('haproxy.service.d/etcd-runbooks.conf', dropIn)),
+    noAutomaticRestart('haproxy'),
     ...(virtualAddress
       ? [file(paths.keepalivedCheckScript, template('etcd-balancer.sh', haproxy), { mode: '0755' })]
       : []),
-    file('/etc/haproxy/haproxy.cfg', template('haproxy.cfg', await haproxyValues(host)), {
+    file('/etc/haproxy/haproxy.cfg', template('haproxy.cfg', config), {
       effective: whole,
       checkedBy: 'haproxy -c -f',
       from: 'haproxy',
@@ -121,6 +124,7 @@ async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
   const { cluster, check, ensure, rolling } = run
   const settings = async (host: Host) => [
     file(paths.keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
+    noAutomaticRestart('keepalived'),
     file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
       effective: whole,
       checkedBy: 'keepalived_accepts',

@@ -1,6 +1,7 @@
 import { basename, dirname, relative } from 'node:path'
 import { firstFailure, listOption, notice, refused, warning, zx } from '../lib/errors/problem.ts'
 import { MANAGED } from '../lib/resources/files.ts'
+import { onHost } from '../lib/ssh/arguments.ts'
 import { compare } from '../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere, lastLines, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -229,7 +230,7 @@ async function hasPreviousUnit({ cluster, file }: Host) {
 }
 
 /** The next system user can get the same ID, and must not be able to read the data. So root takes over the files first. */
-async function removeUser({ cluster, change }: RemoveRun, machines: Host[]) {
+async function removeUser({ cluster, change, report }: RemoveRun, machines: Host[]) {
   const otherUnits = [paths.removalGuardFile, `${paths.unitFile}.before`, `/lib/systemd/system/${paths.UNIT}`]
   const hasUnusedUser = async (host: Host) =>
     (await host.output('getent passwd etcd'))?.includes(MANAGED) &&
@@ -242,7 +243,11 @@ async function removeUser({ cluster, change }: RemoveRun, machines: Host[]) {
           chown -R --from=etcd root ${path}/
           chown -R --from=:etcd :root ${path}/
           sync -f ${path}`
-    await host.change`userdel etcd`
+    const output = await host.change({ nothrow: true })`userdel etcd`
+    const next = ['when no process runs as this user:', onHost(host, 'userdel etcd')]
+    await report(
+      !output.ok && warning(`The user etcd stays on ${host.name}: ${lastLines(output, 1)}`, { next }),
+    )
   }
   await change('Remove the etcd system user', await hostsWhere(machines, hasUnusedUser), remove)
 }

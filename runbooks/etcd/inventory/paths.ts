@@ -61,6 +61,7 @@ export const keepalivedDropIn = `/etc/systemd/system/${keepalivedUnit}.d/etcd-ru
 export const keepalivedConfig = '/etc/keepalived/keepalived.conf'
 /** SELinux lets keepalived run scripts only from this directory (keepalived_selinux(8)). */
 export const keepalivedCheckScript = '/usr/libexec/keepalived/etcd-balancer'
+export const needrestartFile = (service: string) => `/etc/needrestart/conf.d/etcd-runbooks-${service}.conf`
 
 export const releaseDirectory = (cluster: ClusterSpec, version = cluster.etcd.version) =>
   `${cluster.install.directory}/${version}`

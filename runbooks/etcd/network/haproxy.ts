@@ -4,6 +4,7 @@ import { showLog } from '../../../lib/ssh/arguments.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
 import { haproxyConfig, haproxySocket, haproxyUnit } from '../inventory/paths.ts'
 
 /** Whether the host has a managed haproxy.cfg. */
@@ -43,7 +44,10 @@ export const backendsDown = async (host: Host) => {
       state: 'HAProxy continues to check the members',
       next: [zx('status'), showLog(host, 'haproxy')],
     })
-  if (ActiveState !== 'active') return notServing(`${haproxyUnit} does not stay up (${ActiveState})`)
+  if (ActiveState !== 'active') {
+    const errors = linesOf(await host.output(sh`last_errors ${haproxyUnit}`))
+    return notServing([...errors, `${haproxyUnit} does not stay up (${ActiveState})`].join('\n'))
+  }
   const down = [...states].filter(([, state]) => state !== 'UP')
   if (states.size && states.size - down.length <= host.cluster.members.length / 2)
     return notServing(down.map(([member, state]) => `${member}: ${state}`).join('\n'))

@@ -1,5 +1,13 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { failed, NO_CHANGE, NOT_SET_UP, type Problems, refused, stopIf } from '../../../lib/errors/problem.ts'
+import {
+  allProblems,
+  failed,
+  NO_CHANGE,
+  NOT_SET_UP,
+  type Problems,
+  refused,
+  stopIf,
+} from '../../../lib/errors/problem.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -7,6 +15,8 @@ import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
+import { refusal } from '../../etcd/health/preflight/findings.ts'
+import { oldPackages } from '../../etcd/health/preflight/packages.ts'
 import { bracket, url } from '../../etcd/inventory/formats.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import { configuredPort } from '../../etcd/network/haproxy.ts'
@@ -80,6 +90,10 @@ async function notInCertificates({ members }: Cluster, virtualIp: string) {
 
 export async function checkLoadBalancers({ cluster, check }: Run, hosts: Host[]) {
   const state = await inspect(cluster)
+  const old = await onAll(hosts, async host =>
+    (await allProblems(oldPackages(host))).map(problem => ({ host: host.name, problem })),
+  )
+  await check('Check the versions of the packages', refusal(old.flat()))
   const virtualIp = cluster.virtualAddress?.address
   if (virtualIp) {
     await check(

@@ -112,6 +112,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     paths.haproxyConfig,
     paths.keepalivedConfig,
     paths.keepalivedCheckScript,
+    ...['etcd', 'haproxy', 'keepalived'].map(paths.needrestartFile),
   ]
   return [
     noCopyService,

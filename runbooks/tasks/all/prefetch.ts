@@ -11,10 +11,12 @@ import { missingAuth } from '../../etcd/clients/users.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
+import { noAutomaticRestart } from '../../etcd/config/needrestart.ts'
 import { findingsOn } from '../../etcd/health/preflight/findings.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { readDrains } from '../../etcd/network/drain.ts'
+import { dropInValues } from '../../etcd/network/haproxy-config.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { serialsOf } from '../../etcd/pki/serial-record.ts'
 import { systemTrust } from '../../etcd/pki/trusted-cas.ts'
@@ -28,7 +30,8 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
   await Promise.allSettled([
     ...hostsOf(cluster).flatMap(host => [readFiles(host), systemTrust(host), serialsOf(host)]),
     ...members.flatMap(host => [etcdUser(host), backupsOn(host), compare(host, revokeSerials([]))]),
-    ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host)]),
+    ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
+    ...hostsOf(cluster).map(host => noAutomaticRestart(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
     ...members.map(readCopyService),
     missingCopyProgram(members),
     missingAuth(cluster),

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import haproxy from '../../../runbooks/07-haproxy.ts'
-import { keepalivedConfig, sslDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
+import { haproxyDropIn, keepalivedConfig, sslDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { issue } from '../../../runbooks/etcd/pki/issue.ts'
 import {
   type Answers,
@@ -128,4 +128,40 @@ for (const moved of ['virtualAddress: 10.0.0.30', 'virtualAddress: 10.0.0.20\n  
     assert.equal(w.asked.length, 0)
     await w.run(haproxy, [], inventory(moved))
     assert.match(w.asked.join(), /^Clients at 10\.0\.0\.20:2379 will get no answer/)
+  })
+
+const textOn = (w: ReturnType<typeof hosts>, at: number, path: string) =>
+  w.machines.get(VIRTUAL.loadBalancers[at]!.machine)!.files.get(path)?.text
+
+test('HAProxy may enter its SELinux domain, and keeps NoNewPrivileges on other hosts', async () => {
+  const w = hosts({ 'lb1 output test -e /etc/selinux/config': '' })
+  await w.run(haproxy)
+  const setting = (at: number) =>
+    textOn(w, at, haproxyDropIn)!
+      .match(/(?<=^NoNewPrivileges=).*/gm)!
+      .at(-1)
+  assert.deepEqual([setting(0), setting(1)], ['no', 'yes'])
+})
+
+test('an installed needrestart leaves HAProxy and keepalived alone', async () => {
+  const w = hosts({ 'lb1 file /etc/needrestart/needrestart.conf': { type: 'file' } })
+  await w.run(haproxy)
+  for (const name of ['haproxy', 'keepalived']) {
+    const path = `/etc/needrestart/conf.d/etcd-runbooks-${name}.conf`
+    assert.ok(textOn(w, 0, path)?.includes(`{qr(^${name}\\.service$)} = 0;`))
+    assert.equal(textOn(w, 1, path), undefined)
+  }
+})
+
+for (const [name, version] of [
+  ['haproxy', '2.0.33-0ubuntu0.1'],
+  ['keepalived', '1:2.0.19-2'],
+])
+  test(`${name} ${version} is refused before any change`, async () => {
+    const w = hosts({ [`lb2 output package_version ${name}`]: version })
+    await assert.rejects(w.run(haproxy), ({ exit, details }: Problem) => {
+      assert.match(details.because!, new RegExp(`^lb2: ${name} 2\\.0\\.\\d+ is too old`))
+      return exit === 5
+    })
+    assert.deepEqual(w.log, [])
   })

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { HEADER, MANAGED } from '../../../lib/resources/files.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import install from '../../../runbooks/01-install.ts'
+import cluster from '../../../runbooks/04-cluster.ts'
 import remove from '../../../runbooks/19-remove.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
 import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
@@ -41,7 +42,7 @@ const running = async (backupError?: string) => {
       is_needed_by_none: () => {},
       'apt-get purge': () => {},
       chown: () => {},
-      userdel: m => move(m, ['getent passwd etcd']),
+      userdel: m => m.files.get('process of etcd')?.text ?? move(m, ['getent passwd etcd']),
     },
     output: (m, script) => {
       if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script)?.text
@@ -200,6 +201,27 @@ test('19 removes only the users and packages that the runbooks added, and that h
       .map(line => line.replace(/purge .* /, 'purge ')),
     ['etcd1: apt-get purge restic', 'etcd1: chown -R --from=etcd root /var/lib/etcd/', 'etcd1: userdel etcd'],
   )
+})
+
+test('19 keeps a user that is in use, warns, and still prints where the data is', async () => {
+  const w = await running()
+  w.write('etcd3', 'getent passwd etcd', HEADER)
+  w.write('etcd3', 'process of etcd', 'user etcd is currently used by process 7')
+  await w.run(remove)
+  assert.match(
+    JSON.stringify(w.events),
+    /user etcd stays on etcd3.*process 7.*userdel etcd.*"table".*\.removed-/,
+  )
+})
+
+test('19 lets needrestart restart the services again', async () => {
+  const w = await running()
+  w.write('etcd3', '/etc/needrestart/needrestart.conf', '')
+  await w.run(cluster)
+  const path = '/etc/needrestart/conf.d/etcd-runbooks-etcd.conf'
+  assert.ok(filesOn(w).has(path))
+  await w.run(remove)
+  assert.ok(!filesOn(w).has(path))
 })
 
 test('managed rules and units do not count as another use of a package', async t => {

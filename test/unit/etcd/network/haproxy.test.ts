@@ -120,3 +120,15 @@ for (const [ActiveState, states, expected] of [
     const problems = await allProblems(backendsDown(host))
     assert.equal(problems.map(({ level, message }) => `${level}: ${message}`).join(), expected)
   })
+
+test('an HAProxy that does not stay up is reported with its last errors', async () => {
+  const host = await lb1({
+    'lb1 unit': { ActiveState: 'activating' },
+    'lb1 text': MANAGED,
+    'lb1 output last_errors haproxy.service': '[ALERT] cannot bind socket',
+  })
+  assert.match(
+    (await allProblems(backendsDown(host)))[0]!.details.output!,
+    /cannot bind socket\n.*not stay up/,
+  )
+})
