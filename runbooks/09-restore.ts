@@ -104,7 +104,8 @@ export default runbook(
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
       if (options.own.has('rehearse')) return
-      return handOutFolders(run)
+      // This may be a drill, so a restore never writes to a restic repository.
+      return handOutFolders(run, { copiesPki: false })
     }
     await giveUp(run)
   },

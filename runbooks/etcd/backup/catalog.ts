@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { zx } from '../../../lib/errors/problem.ts'
+import { type Advice, refused, zx } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -92,6 +92,48 @@ export const pickLatest = <One extends Pick<Backup, 'manifest'>>(
     .filter(({ manifest }) => manifest.clusterId === id)
     .toSorted((a, b) => highestFirst(a.manifest, b.manifest))[0]
 }
+
+/**
+ * `pickLatest` assumes that cluster IDs follow each other. A drill, a staging copy or a cancelled move breaks that.
+ * If `latest` may be from such a copy, returns the best backup of each ID in question, the last one to save first.
+ */
+export const rivalBackups = (latest: Backup | undefined, all: Backup[]): Manifest[] => {
+  if (!latest) return []
+  const manifests = all.map(({ manifest }) => manifest).sort(newestFirst)
+  const withId = (id: string) => manifests.filter(({ clusterId }) => clusterId === id)
+  const own = latest.manifest.clusterId
+  const start = withId(own).at(-1) ?? latest.manifest
+  const isRival = (id: string) => {
+    const earlier = withId(id).filter(manifest => newestFirst(manifest, start) >= 0)
+    const later = withId(id).filter(manifest => !earlier.includes(manifest))
+    // The members' own cluster is the older one, so the other cluster is the copy.
+    if (latest.member && !earlier.length) return false
+    // A member that a restore left out keeps saving, but it accepts no writes.
+    const isLeftOut = all.some(({ member, manifest }) => member && manifest.clusterId === id)
+    return later.some(({ revision }) => !isLeftOut || earlier.every(old => old.revision < revision))
+  }
+  const ids = [...new Set(manifests.map(({ clusterId }) => clusterId))].filter(
+    id => id === own || isRival(id),
+  )
+  return ids.length > 1 ? ids.map(id => withId(id).sort(highestFirst)[0]!) : []
+}
+
+/** A command for each result of `rivalBackups`. */
+export const chooseRival = (rivals: Manifest[], restore: (file: string) => Advice): Advice => [
+  'Several cluster IDs have backups. Restore only one. The ID with the newest backup is first.',
+  rivals.map(one => [
+    `ID ${one.clusterId}, saved ${utcMinute(one.at)} on ${one.member}, ${describeContent(one)}:`,
+    restore(one.file),
+  ]),
+]
+
+/** Refuses to choose between the results of `rivalBackups`, if there are any. */
+export const unclearLatest = (rivals: Manifest[], restore: (file: string) => Advice) =>
+  rivals.length > 0 &&
+  refused(`The latest backup is unclear: ${rivals.length} cluster IDs saved backups at the same time`, {
+    because: 'a restore drill, a staging copy or a cancelled move uses the name of this cluster',
+    next: chooseRival(rivals, restore),
+  })
 
 /** `2026-11-21 10:00 UTC` */
 export const utcMinute = (time: Date | string): string =>

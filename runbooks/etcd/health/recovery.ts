@@ -9,7 +9,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
-import { localBackups, pickLatest } from '../backup/catalog.ts'
+import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { listEntry } from '../cluster/member-list.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
@@ -95,14 +95,19 @@ const preparation = async (state: ClusterState): Promise<RunbookCommand[]> => {
   return Object.entries(neededOn).flatMap(([name, hosts]) => (hosts.length ? zx(name, limit) : []))
 }
 
-/** The value for --snapshot. `latest` does not find the backups on this machine. */
-const bestBackup = async (state: ClusterState): Promise<string> => {
-  if ((await hostsWhere(reachable(state.members), hasBackups)).length) return 'latest'
+/** Calls `restore` with the value for --snapshot. `latest` does not find the backups on this machine. */
+const withBestBackup = async (
+  state: ClusterState,
+  restore: (snapshot: string) => Advice,
+): Promise<Advice> => {
+  if ((await hostsWhere(reachable(state.members), hasBackups)).length) return restore('latest')
   const local = localBackups(state).map(manifest => ({ manifest }))
   const { copies, problem } = await copiesElsewhere(state)
   const best = pickLatest(state, [...local, ...copies])
-  if (best && local.includes(best)) return best.manifest.file
-  return best || problem ? 'latest' : 'FILE'
+  const rivals = rivalBackups(best, [...local, ...copies])
+  if (rivals.length) return chooseRival(rivals, restore)
+  if (best && local.includes(best)) return restore(best.manifest.file)
+  return restore(best || problem ? 'latest' : 'FILE')
 }
 
 /** The commands that recover the most data, except for the runbook that is `done`. */
@@ -121,14 +126,15 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
 
   const away = members.filter(member => member.unreachable)
   const hasSurvivor = (await survivorsOf(state)).length > 0
-  const source = hasSurvivor ? '--from-survivor' : ['--snapshot', await bestBackup(state)]
-  const words = [source, listOption('--without', away)]
   // A single runbook, such as 03 for a new disk, may work without the CA keys.
   const before = await preparation(state)
-  const restore =
-    before.length > 1
-      ? zx('09-restore', words, '--set-up')
-      : [before.filter(({ runbook }) => runbook !== done), zx('09-restore', words)]
+  const setsUp = before.length > 1
+  const from = (...source: string[]) =>
+    zx('09-restore', source, listOption('--without', away), setsUp && '--set-up')
+  const restore = [
+    !setsUp && before.filter(({ runbook }) => runbook !== done),
+    hasSurvivor ? from('--from-survivor') : await withBestBackup(state, name => from('--snapshot', name)),
+  ]
   if (!away.length) return restore
   return [
     `first bring back ${names(away)}, which may have the newest data, and run:`,

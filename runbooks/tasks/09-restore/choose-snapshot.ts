@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { failed, NO_CHANGE, notice, refused, usage } from '../../../lib/errors/problem.ts'
+import { failed, NO_CHANGE, notice, refused, stopIf, usage } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import {
@@ -15,8 +15,10 @@ import {
   memberBackups,
   otherPlaces,
   pickLatest,
+  rivalBackups,
   type Source,
   sourceOf,
+  unclearLatest,
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import { goodBackups, type Manifest } from '../../etcd/backup/manifest.ts'
@@ -33,7 +35,14 @@ import { backupDirectory } from '../../etcd/inventory/paths.ts'
 import { writeJson } from '../../etcd/service/marker.ts'
 import { checkCapacity } from './capacity.ts'
 import type { RestoreRun } from './options.ts'
-import { includedMembers, restoreCommand, snapshotName, snapshotPath, wantsLatest } from './options.ts'
+import {
+  includedMembers,
+  restoreCommand,
+  snapshotName,
+  snapshotPath,
+  usesScratchEtcd,
+  wantsLatest,
+} from './options.ts'
 import { endsAuth, restoreQuestion } from './preview.ts'
 import { lastRestore } from './progress.ts'
 import { slow, snapshotCopy, staging, suspectCopy } from './staging.ts'
@@ -79,13 +88,15 @@ export async function fetchPinned({ cluster, options, emit }: RestoreRun, member
 }
 
 /** Undefined without --snapshot, or if `latest` finds no backup. @throws Problem for an unknown or ambiguous name */
-export async function findSnapshot({ cluster, options }: RestoreRun): Promise<Source | undefined> {
+export async function findSnapshot(run: RestoreRun): Promise<Source | undefined> {
+  const { cluster, options } = run
   const name = snapshotName(options)
   if (name === undefined) return
   if (snapshotPath(options)) return snapshotAt(name)
 
   const latest = wantsLatest(options) ? await latestBackup(cluster) : undefined
-  const all = await allBackups(cluster, !latest?.member)
+  const all = await allBackups(cluster, !latest?.member || !usesScratchEtcd(options))
+  await stopIf(unclearLatest(rivalBackups(latest, all), file => restoreCommand(run, ['--snapshot', file])))
   const hasId = (backup: Backup) => idOf(backup).startsWith(name)
   const backup = latest ?? all.find(one => one.manifest.file === name || hasId(one))
   if (backup && !hasId(backup) && isAmbiguous(backup, all))

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { failed, listOption, NO_CHANGE, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { failed, listOption, NO_CHANGE, refused, stopIf, warning, zx } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -10,7 +10,9 @@ import {
   LIST_BACKUPS,
   localBackups,
   pickLatest,
+  rivalBackups,
   type Source,
+  unclearLatest,
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import type { Manifest } from '../../etcd/backup/manifest.ts'
@@ -27,7 +29,7 @@ import { timestampOf } from '../../etcd/service/marker.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { fetchPinned } from './choose-snapshot.ts'
-import type { RestoreRun } from './options.ts'
+import { type RestoreRun, restoreCommand } from './options.ts'
 import { slow, staging } from './staging.ts'
 import { oldestVersionOn } from './version.ts'
 
@@ -103,21 +105,20 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
 const LOGGED_CLUSTER_ID = `journalctl -u ${UNIT} -n 5000 -o cat | grep -o '"cluster-id":"[0-9a-f]*' | tail -n 1 | cut -d '"' -f 4`
 
 /** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
-async function newerBackup(
-  { cluster, report }: RestoreRun,
-  host: Host,
-  revision: number,
-): Promise<Backup | undefined> {
+async function newerBackup(run: RestoreRun, host: Host, revision: number): Promise<Backup | undefined> {
+  const { cluster, report } = run
   // A backup of an earlier cluster can also have a higher revision. A member that was started empty has a wrong ID.
   const clusterId = revision > 1 && (await host.output(LOGGED_CLUSTER_ID))
   // A local backup needs no fetch, so it comes first.
   const all = [...localBackups(cluster).map(manifest => ({ manifest })), ...(await allBackups(cluster))]
   await report(unlistedCopies(cluster))
-  const latest = pickLatest(
-    await inspect(cluster),
-    all.filter(({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId)),
+  const own = all.filter(
+    ({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId),
   )
-  return latest && latest.manifest.revision > revision ? latest : undefined
+  const latest = pickLatest(await inspect(cluster), own)
+  if (!latest || latest.manifest.revision <= revision) return
+  await stopIf(unclearLatest(rivalBackups(latest, own), file => restoreCommand(run, ['--snapshot', file])))
+  return latest
 }
 
 /** The result has no `member`, so the operator confirms this backup before it replaces any data. */

@@ -42,7 +42,7 @@ export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
   return (isBackupName(value) || /^[0-9a-f]{8,64}$/.test(value)) && !existsSync(value) ? undefined : value
 }
 
-/** 09-restore with these words. It adds --foreign if the snapshot needs it, and this run's --keys, --rehearse and --without. */
+/** 09-restore with these words, --foreign if the snapshot needs it, and this run's --keys, --rehearse, --set-up and --without. */
 export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[] = [], snapshot?: Snapshot) =>
   zx(
     '09-restore',
@@ -50,6 +50,7 @@ export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[]
     options.own.has('rehearse') && '--rehearse',
     words,
     snapshot && snapshot.manifest?.cluster !== cluster.name && '--foreign',
+    options.own.has('set-up') && '--set-up',
     listOption('--without', options.own.list('without')),
   )
 

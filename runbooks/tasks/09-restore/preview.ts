@@ -11,6 +11,7 @@ import {
   idOf,
   isAmbiguous,
   otherPlaces,
+  rivalBackups,
   utcMinute,
 } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
@@ -51,7 +52,9 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
     })
   await report(
     notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
-    latest && notice(`latest is ${latest.manifest.file}`),
+    rivalBackups(latest, copies).length
+      ? warning('Several cluster IDs saved backups at the same time, so choose a backup by its name')
+      : latest && notice(`latest is ${latest.manifest.file}`),
   )
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
   table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })

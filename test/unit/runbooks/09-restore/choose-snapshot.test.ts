@@ -113,3 +113,12 @@ test('a name with two checksums is refused, and the ID from the list selects a b
   await w.restore(['--snapshot', rows.find(row => row.includes('etcd2'))![0]!.split(' ID ')[1]!])
   assert.ok(w.holds(good))
 })
+
+test('latest is refused if a former cluster on a member has accepted writes since the restore', async () => {
+  const w = restorable()
+  backup(w, 'etcd3', 20, { clusterId: 'f', revision: 900 })
+  const restored = backup(w, 'etcd1', 21, {})
+  backup(w, 'etcd3', 22, { clusterId: 'f', revision: 901 })
+  stopAll(w)
+  assert.deepEqual(await advice(w, LATEST), ['--snapshot', restored.file])
+})

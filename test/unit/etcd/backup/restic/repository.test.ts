@@ -159,6 +159,50 @@ test('a restore changes nothing after a wrong password, a damaged copy, or a cop
   }
 })
 
+/** Production has the ID f. It keeps saving after a drill has started with the ID d. */
+const production = snapshotOf(53, { clusterId: 'f', revision: 50, keys: 45 })
+const drill = snapshotOf(52, { clusterId: 'd', revision: 900, keys: 30 })
+const withDrill = holding(snapshotOf(51, { clusterId: 'f', keys: 30 }), drill, production)
+const offers =
+  (options = '') =>
+  ({ exit, details }: Problem) => {
+    const commands = adviceText(details.next).match(/(?<=09-restore.ts --snapshot )demo.*/g)
+    assert.deepEqual(
+      [exit, commands],
+      [5, [production, drill].map(({ manifest }) => manifest.file + options)],
+    )
+    return true
+  }
+
+test('latest is refused if two cluster IDs were in use at the same time', async () => {
+  const w = restoring(withDrill)
+  await assert.rejects(w.restore(LATEST), offers())
+  await assert.rejects(w.restore([...LATEST, '--set-up']), offers(' --set-up'))
+  await w.restore(['--snapshot', 'list'])
+  assert.doesNotMatch(JSON.stringify(w.events), /latest is demo/)
+  assert.deepEqual(w.log, [])
+  await w.restore(['--snapshot', production.manifest.file])
+  assert.ok(w.holds(production.manifest))
+})
+
+test("latest is refused if a member has the drill's backups", async () => {
+  const w = restoring(withDrill)
+  w.addBackup('etcd1', drill)
+  await assert.rejects(w.restore(LATEST), offers())
+})
+
+test("a drill does not block the latest backup on production's members", async () => {
+  const w = restoring(withDrill)
+  w.addBackup('etcd1', production)
+  await w.restore(LATEST)
+  assert.ok(w.holds(production.manifest))
+})
+
+test('the advice for empty members names a backup of each cluster ID', async () => {
+  const w = simulate(withRepository(withDrill))
+  await assert.rejects(w.run(CHAIN, PLAINTEXT), offers())
+})
+
 test("a broken repository does not block a member's backup, but a newer copy does", async () => {
   const [broken, ahead] = [restoring(WRONG_PASSWORD), restoring(holding(snapshotOf(45, { revision: 6 })))]
   for (const w of [broken, ahead]) w.addBackup('etcd1', snapshotOf(44))
