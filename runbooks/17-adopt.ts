@@ -114,10 +114,9 @@ async function saveSnapshot({ cluster, change }: Run) {
   const { members } = await inspect(cluster)
   const { directory } = cluster.backup
   const path = `${directory}/${cluster.name}-before-17-adopt.db`
-  const yesterday = Date.now() / 1000 - 86_400
   const saved = await hostsWhere(
     members,
-    async member => ((await member.file(path))?.modified ?? 0) > yesterday,
+    async member => Math.abs(Date.now() / 1000 - ((await member.file(path))?.modified ?? 0)) < 86_400,
   )
   if (saved.length || members.some(isAdopted)) return
 

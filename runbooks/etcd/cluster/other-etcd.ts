@@ -49,6 +49,18 @@ const startCommand = async (member: Member): Promise<string | undefined> => {
   return member.service.LoadState === 'loaded' ? start : undefined
 }
 
+/** Replaces the advice to rename data, if an etcd outside of etcd.service may use that data. Kubernetes restarts its etcd. */
+const adviceIfInUse = async (members: Member[]): Promise<Advice> => {
+  const isInUse = async (member: Member) =>
+    (await otherProcesses(member)).length > 0 ||
+    (await Promise.all(Object.keys(KUBERNETES_ETCD_PATHS).map(member.file))).some(Boolean)
+  const hosts = await hostsWhere(members, isInUse)
+  return (
+    hosts.length > 0 &&
+    `Another tool runs an etcd on ${names(hosts)}, so leave the data there. To move its keys to other machines, see docs/coming-from.md`
+  )
+}
+
 /** Advice that keeps the keys of the other etcd. The safest choice is first. */
 const migrationAdvice = async (members: Member[], { directories, clientUrls, etcdctl, tls }: OtherEtcd) => {
   const first = members[0]!
@@ -116,11 +128,11 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
   const owners = other.names.length ? ` of ${other.names.join(', ')}` : ''
   return refusedOn(affected, what, {
     because: `a new member must not start next to the data${owners}${version ? `, version ${version}` : ''}`,
-    next: await migrationAdvice(affected, other),
+    next: (await adviceIfInUse(affected)) || (await migrationAdvice(affected, other)),
   })
 }
 
-const dataWithoutSettings = (member: Member): Problem | undefined => {
+const dataWithoutSettings = async (member: Member): Promise<Problem | undefined> => {
   const { name, settings } = member
   const directory = dataDirectory(member.cluster, member)
   if (!member.hasData || member.isBootstrapping) return
@@ -131,9 +143,12 @@ const dataWithoutSettings = (member: Member): Problem | undefined => {
       ? `the settings have name ${settings.name}, data-dir ${settings['data-dir']}`
       : 'the host has no settings for this data',
     state: 'it was neither changed nor started',
-    next: [
+    next: (await adviceIfInUse([member])) || [
       'if you need the data, start its etcd and run etcdctl snapshot save. Otherwise:',
-      onHost(member, commandLine(['mv', directory, `${directory}.old`])),
+      onHost(
+        member,
+        `${member.isActive ? `systemctl stop ${UNIT} && ` : ''}${commandLine(['mv', directory, `${directory}.old`])}`,
+      ),
     ],
   })
 }

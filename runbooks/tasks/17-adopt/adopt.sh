@@ -1,6 +1,15 @@
 # shellcheck shell=sh
-# shellcheck disable=SC2154 # $place comes from split
+# shellcheck disable=SC2154 # $place comes from split, and $etcdctl from find_etcdctl
 # Reads an unmanaged etcd, and moves its data.
+
+v2_keys() { # FLAGS...: prints the first key of the v2 API, or `none`, or an error. Empty directories do not count
+  find_etcdctl
+  if paths=$(NO_PROXY='*' ETCDCTL_API=2 "$etcdctl" --no-sync "$@" ls -r -p 2>&1); then
+    printf '%s\n' "$paths" | grep -m 1 '^/.*[^/]$' || echo none
+  else
+    printf '%s\n' "$paths" | head -n 1
+  fi
+}
 
 # Shown as: check that $3 can be renamed to $4, and write the marker file $1
 prepare_move() { # MARKER OWNER FROM TO [FROM TO]: the marker file records the paths for a resumed run

@@ -5,6 +5,7 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { commandLine } from '../../../lib/util/quote.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { severalClusters } from '../../etcd/cluster/identity.ts'
 import { hostIn, unlistedMembers } from '../../etcd/cluster/member-list.ts'
@@ -58,7 +59,8 @@ export const notAdoptable = (member: Member): Problems => {
   const { settings, user, source } = unmanaged
   const unsupported = status && checkVersion(status.version).refuse
   return [
-    !status && noAnswer(member),
+    cannotAsk(member),
+    status && usesV2(member, unmanaged),
     status?.isLearner && refused(`${name} is a learner`, { next: 'promote it or remove it' }),
     unsupported !== undefined &&
       refused(`${name} runs etcd ${status?.version}`, {
@@ -75,7 +77,7 @@ export const notAdoptable = (member: Member): Problems => {
         because: `after a rollback, ${user} could not read the data`,
         next: `run it as ${ETCD_USER} or root`,
       }),
-    /^(1|t|true)$/i.test(settings['force-new-cluster'] ?? '') &&
+    isOn(settings['force-new-cluster']) &&
       refused(`${name} runs with force-new-cluster`, {
         because: 'a restart with that setting removes all other members',
         next: `remove it from the settings (${source}), then restart the member`,
@@ -83,16 +85,56 @@ export const notAdoptable = (member: Member): Problems => {
   ]
 }
 
-const noAnswer = async (member: Member): Promise<Problem> => {
-  const { name, etcdctl, output } = member
-  const error = await output(sh`${etcdctl} endpoint health 2>&1 | tail -n 2`)
-  if (error?.includes('no etcdctl'))
+/** With authentication on, only root may list the roles. `endpoint status` needs no login in older versions. */
+const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
+  const { name, etcdctl, output, status } = member
+  const errors = (await output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)) ?? ''
+  if (errors.includes('no etcdctl'))
     return refused(`${name} has no etcdctl`, {
       next: ['install it. On Debian:', onHost(member, 'apt-get install -y etcd-client')],
     })
+  if (/etcdserver: (user name|permission denied)/.test(errors)) {
+    const disable = ['etcdctl', ...etcdctl.slice(1), '--user=root', 'auth', 'disable']
+    return refused(`${name} has authentication on, and the runbooks cannot log in`, {
+      because: 'they use the certificate of the member, never a password',
+      next: [
+        'Read “Authentication” in docs/coming-from.md. This command gives every client full access, and keeps the users:',
+        onHost(member, commandLine(disable), { tty: true }),
+      ],
+    })
+  }
+  if (status) return
+  const [tlsError] = /(tls|x509): [^"\\\n]+/.exec(errors) ?? []
+  if (tlsError)
+    return refused(`Cannot ask ${name} with its own certificate`, {
+      because: tlsError,
+      next: 'give it a certificate that is valid for its address and for client authentication',
+    })
   return refused(`${name} is not serving`, {
-    because: error || 'it has no leader',
+    because: linesOf(errors).at(-1) ?? 'it has no leader',
     next: 'repair it first: all members must be healthy',
+  })
+}
+
+/** As Go's strconv.ParseBool reads it. */
+const isOn = (value = '') => /^(1|t|true)$/i.test(value)
+
+const V2_FLAGS: Record<string, string> = { cacert: 'ca-file', cert: 'cert-file', key: 'key-file' }
+
+/** A managed member has no v2 API, and a snapshot has no v2 keys. */
+const usesV2 = async ({ name, etcdctl, output }: Member, { settings, source }: UnmanagedProcess) => {
+  if (!isOn(settings['enable-v2'])) return
+  const flags = etcdctl.slice(1).map(flag => flag.replace(/\w+/, word => V2_FLAGS[word] ?? word))
+  const answer = await output(sh`v2_keys ${flags}`)
+  if (answer === 'none') return
+  const hasKeys = answer?.startsWith('/')
+  return refused(hasKeys ? `${name} has keys in the v2 API` : `Cannot read the v2 API of ${name}`, {
+    because: `the adoption turns that API off, and backups do not contain its keys. etcdctl printed: ${answer ?? 'nothing'}`,
+    next: [
+      'Move all clients to the v3 API. For Patroni: pause it, change etcd: to etcd3: in its settings, restart it, and resume it.',
+      `Then remove enable-v2 from the settings (${source}), and restart one member at a time.`,
+      'See “The v2 API” in docs/coming-from.md.',
+    ],
   })
 }
 
@@ -153,7 +195,7 @@ const warningsFor = async (member: Member): Promise<string[]> => {
       .filter(url => !kept.includes(hostIn(url)))
       .join(', ')
   return [
-    unmanaged.settings['enable-v2'] === 'true' && 'the v2 API will be turned off',
+    isOn(unmanaged.settings['enable-v2']) && 'the v2 API will be turned off',
     dropped && `etcd will listen on its inventory address instead of ${dropped}`,
     tlsUsage(unmanaged) === 'tls' &&
       urls?.includes('http:') &&

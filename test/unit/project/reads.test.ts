@@ -45,6 +45,7 @@ const HARMLESS_TARGET = /^(\/dev\/null$|\/dev\/tcp\/|\$SESSION\/)/
 const EXCEPTIONS = [
   /^test_fsync /, // unlinks its file before the first write
   /^look_up_srv /, // starts an etcd that exits before it opens its data
+  /^\$etcdctl --no-sync \$@ ls /, // lists the keys of the v2 API
   /^haproxy_command \S+ show /,
 ]
 

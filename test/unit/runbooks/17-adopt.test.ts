@@ -75,6 +75,7 @@ const outputsOf = (setup: Setup, n: number, version = '3.5.33'): Record<string, 
   const Status = { header, version, leader: 1, dbSize: 20480, raftIndex: 7 }
   const environment = Object.entries(variables).map(([name, value]) => `variable ETCD_${name}=${value}`)
   return {
+    v2_keys: 'none',
     describe_process: [`user ${user}`, `binary ${binary}`, 'cwd /', ...environment].join('\n'),
     'endpoint status': `${JSON.stringify([{ Status }])}\n${JSON.stringify({ header, members })}`,
   }
@@ -264,6 +265,24 @@ const refusals: [Answers, RegExp][] = [
   [running(withVariables(KUBESPRAY, { TRUSTED_CA_FILE: '' })), /TLS only partly/],
   [running(KUBESPRAY, {}, '3.5.1'), /runs etcd 3.5.1/],
   [running(KUBESPRAY, { 'endpoint status': '' }), /is not serving/],
+  [
+    running(DEBIAN, { v2_keys: '/service/main/leader' }),
+    /keys in the v2 API.*main.leader.*etcd3:.*enable-v2/s,
+  ],
+  [running(withVariables(DEBIAN, { ENABLE_V2: 'True' }), { v2_keys: '/a' }), /has keys in the v2 API/],
+  [running(DEBIAN, { v2_keys: 'Error: 110: denied' }), /Cannot read the v2 API.*110: denied/s],
+  [
+    running(DEBIAN, { 'role list': 'Error: etcdserver: user name is empty', 'endpoint status': '' }),
+    /^etcd1 has authentication on.*ssh -t.*--user=root auth disable/s,
+  ],
+  [running(KUBESPRAY, { 'role list': 'Error: etcdserver: permission denied' }), /has authentication on/],
+  [
+    running(KUBESPRAY, {
+      'role list': '{"error":"remote error: tls: bad certificate"}\nError',
+      'endpoint status': '',
+    }),
+    /^Cannot ask etcd1.*tls: bad certificate/s,
+  ],
   [WITH_DATA, /runs no etcd.*systemctl start etcd.service/s],
   [{ texts: { '/etc/kubernetes/manifests/etcd.yaml': '' } }, /kubeadm.*restore.md/s],
 ]

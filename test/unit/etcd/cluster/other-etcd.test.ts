@@ -169,3 +169,17 @@ test('data without matching settings is unmanaged', async () => {
     assert.equal(error.details.state, 'it was neither changed nor started')
   }
 })
+
+test('no advice renames the data of an etcd that runs outside of the unit', async () => {
+  const process = { '/proc/self/ns/net': 'net:[1]\n7 net:[2] /usr/local/bin/etcd 0::/kubepods.slice' }
+  const stopped = otherEtcd('inactive')
+  for (const answers of [
+    { ...stopped, outputs: { ...stopped.outputs, ...process } },
+    { ...stopped, texts: { '/etc/kubernetes/manifests/etcd.yaml': '' } },
+    { files: withData(three, 0), outputs: process },
+  ]) {
+    const advice = adviceText((await refusal(answers)).details.next)
+    assert.match(advice, /docs\/coming-from.md/)
+    assert.doesNotMatch(advice, /mv |start/)
+  }
+})
