@@ -71,7 +71,10 @@ groups:
             zx runbooks/12-rotate-certificates.ts{{ if match "-ca" $labels.certificate }} --ca{{ end }} {{ clusterOptions }}
 
       - alert: EtcdNoBackup
-        expr: time() - max by (cluster) (etcd_backup_last_success_timestamp_seconds{cluster="{{ cluster }}"}) > 2 * {{ backupSeconds }}
+        # A time in the future counts as no backup. The clocks may differ by 5 minutes.
+        expr: >-
+          time() - max by (cluster) (etcd_backup_last_success_timestamp_seconds{cluster="{{ cluster }}"} < time() + 300
+          or etcd_backup_last_success_timestamp_seconds{cluster="{{ cluster }}"} * 0) > 2 * {{ backupSeconds }}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -82,7 +85,9 @@ groups:
 
       - alert: EtcdNoBackupCopy
         # Members report this metric only with backup.elsewhere.
-        expr: time() - max by (cluster) (etcd_backup_last_copy_timestamp_seconds{cluster="{{ cluster }}"}) > 2 * {{ backupSeconds }}
+        expr: >-
+          time() - max by (cluster) (etcd_backup_last_copy_timestamp_seconds{cluster="{{ cluster }}"} < time() + 300
+          or etcd_backup_last_copy_timestamp_seconds{cluster="{{ cluster }}"} * 0) > 2 * {{ backupSeconds }}
         for: 5m
         labels: { severity: warning }
         annotations:

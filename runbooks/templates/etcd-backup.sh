@@ -98,9 +98,10 @@ detect_scheme() {
   die 3 "the member on this host does not answer at $ENDPOINT, so nothing was saved. Check: systemctl status etcd"
 }
 
-# Writes lines of TIME NAME to $WORK/all, the newest first. Files with other names are ignored.
+# Writes lines of IS_FUTURE TIME NAME to $WORK/all, the newest first. Files with other names are ignored.
+# Backups from the future are counted separately, because the clock may have been wrong then, or may be wrong now.
 list_backups() {
-  d='[0-9]'
+  d='[0-9]' now=$(date -u +%Y%m%d%H%M%S)
   timestamp="$d$d$d$d$d$d$d${d}T$d$d$d$d$d${d}Z"
   # A kill can leave a snapshot without a manifest, or the reverse. Remove only this member's leftovers.
   # shellcheck disable=SC2231 # a pattern
@@ -112,14 +113,17 @@ list_backups() {
   for file in "$CLUSTER"-*-$timestamp.json; do
     [ -e "${file%.json}.db" ] || continue
     base=${file%.json}
-    printf '%s %s\n' "${base##*-}" "$base"
+    stamp=${base##*-} seconds=${base##*T}
+    printf '%s %s %s\n' "$((${stamp%T*}${seconds%Z} > now))" "$stamp" "$base"
   done | sort -r >"$WORK/all"
 }
 
 older_backups() { # MANUAL: 1 or 0. Prints all backups of that kind but the newest, the oldest first
-  while read -r _ base; do
-    [ "$(grep -c '"manual":true' "$base.json")" != "$1" ] || echo "$base"
-  done <"$WORK/all" | sed 1d | tac
+  group=''
+  while read -r is_future _ base; do
+    [ "$(grep -c '"manual":true' "$base.json")" = "$1" ] || continue
+    if [ "$is_future" = "$group" ]; then echo "$base"; else group=$is_future; fi
+  done <"$WORK/all" | tac
 }
 
 # Removes older backups until there is room for a new backup, and for etcd if it uses the same disk.
@@ -196,8 +200,9 @@ manifest() { # FILE
 KEEP_MANUAL=10
 prune() {
   list_backups
-  kept=0 manual=0 hours=0 days=0 last_hour='' last_day=''
-  while read -r stamp base; do
+  kept=0 group=''
+  while read -r is_future stamp base; do
+    [ "$is_future" = "$group" ] || group=$is_future earlier=$kept manual=0 hours=0 days=0 last_hour='' last_day=''
     hour=${stamp%?????} day=${stamp%T*}
     if [ "$manual" -lt "$KEEP_MANUAL" ] && grep -q '"manual":true' "$base.json"; then
       manual=$((manual + 1))
@@ -205,7 +210,7 @@ prune() {
       hours=$((hours + 1)) last_hour=$hour
     elif [ "$hour" != "$last_hour" ] && [ "$day" != "$last_day" ] && [ "$days" -lt "$KEEP_DAILY" ]; then
       days=$((days + 1)) last_day=$day
-    elif [ "$base" != "$name" ] && [ $((kept - manual)) -ge "$KEEP_HOURLY" ]; then
+    elif [ "$base" != "$name" ] && [ $((kept - earlier - manual)) -ge "$KEEP_HOURLY" ]; then
       # The new backup always stays, even if a wrong clock makes it look old.
       rm -f "$base.json"
       rm -f "$base.db"
@@ -238,7 +243,7 @@ write_metrics() {
   labels="cluster=\"$CLUSTER\",member=\"$MEMBER\""
   saved=0
   for file in "$DIRECTORY/$CLUSTER-$MEMBER"-*.json; do
-    if [ -e "$file" ]; then saved=$(date -r "$file" +%s); fi
+    if [ -e "$file" ] && [ "$(date -r "$file" +%s)" -le "$(date +%s)" ]; then saved=$(date -r "$file" +%s); fi
   done
   {
     echo "etcd_backup_last_success_timestamp_seconds{$labels} $saved"

@@ -140,6 +140,19 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ],
   ['the last backup was three hours ago', { [BACKUP]: '-10800x60' }, 6, ['EtcdNoBackup']],
   [
+    'a backup from the future hides an old backup, and is the only copy',
+    {
+      [BACKUP]: '-10800x130',
+      [BACKUP.replace('etcd1', 'etcd2')]: '172800x130',
+      [BACKUP.replace('success', 'copy')]: '172800x130',
+      ...Object.fromEntries(
+        Object.entries(WELL).map(([name, values]) => [name, values.replace('x60', 'x130')]),
+      ),
+    },
+    127,
+    ['EtcdNoBackup', 'EtcdNoBackupCopy'],
+  ],
+  [
     'the last copy was three hours ago',
     { [BACKUP.replace('success', 'copy')]: '-10800x60' },
     6,

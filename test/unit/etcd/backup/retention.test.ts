@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { linkSync, writeFileSync } from 'node:fs'
+import { linkSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { host, SHELLS } from './fixture.ts'
@@ -59,6 +59,33 @@ test('the snapshot just proven stays, even when a wrong clock has left newer nam
   runAt(START)
   assert.ok(stamps().includes(stampOf(START)))
   assert.ok(stamps().includes('20991231T230000Z'))
+})
+
+test('backups from the future do not take the places of other backups', () => {
+  const { seed, runAt, stamps } = clocked(2, 1)
+  const times = [-2, -1, 0, 48, 49, 50].map(hour => START + hour * HOUR)
+  for (const time of times) if (time !== START) seed(stampOf(time))
+  runAt(START)
+  assert.deepEqual(stamps(), times.map(stampOf))
+})
+
+test('a backup from the future does not count as the last good backup when space is short', () => {
+  const { seed, tool, run, files } = host()
+  for (const stamp of ['20200101T000000Z', '29990101T000000Z']) seed(stamp)
+  tool('df', `echo ${4 * 24_576 + 256e6 - 1}`)
+  assert.deepEqual([run().status, files().length], [4, 4])
+})
+
+test('the metric ignores a backup from the future', () => {
+  const { seed, run, directory, place } = host({}, of => {
+    of.monitoring.textfiles = join(of.install.directory, '..')
+  })
+  for (const year of [2020, 2099]) {
+    seed(`${year}0101T000000Z`)
+    utimesSync(join(directory, `demo-etcd1-${year}0101T000000Z.json`), 0, Date.UTC(year, 0) / 1000)
+  }
+  run(['metrics'])
+  assert.match(readFileSync(join(place, 'etcd.prom'), 'utf8'), /last_success.* 1577836800\n/)
 })
 
 test('a name that is taken is never written over', () => {

@@ -115,7 +115,7 @@ test('even a failed backup exports the backup age and certificate expiry for nod
   })
   writeFileSync(join(ssl, 'peer-ca.crt'), 'nonsense')
   const manifest = join(directory, files().find(name => name.endsWith('.json'))!)
-  utimesSync(manifest, 1_800_000_000, 1_800_000_000)
+  utimesSync(manifest, 1_700_000_000, 1_700_000_000)
   behave('down')
   assert.equal(run().status, 3)
   assert.equal(run(['metrics']).status, 0)
@@ -123,7 +123,7 @@ test('even a failed backup exports the backup age and certificate expiry for nod
   assert.equal(mode(join(textfiles, 'etcd.prom')), '644')
   assert.equal(
     readFileSync(join(textfiles, 'etcd.prom'), 'utf8'),
-    `etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd1"} 1800000000
+    `etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd1"} 1700000000
 etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certificate="server/tls.crt"} ${ends[0]}
 etcd_certificate_not_after_timestamp_seconds{cluster="demo",member="etcd1",certificate="client-ca.crt"} ${ends[1]}
 `,
