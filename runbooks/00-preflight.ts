@@ -1,4 +1,4 @@
-import { allProblems, firstFailure, zx } from '../lib/errors/problem.ts'
+import { allProblems, firstFailure, stopIf, zx } from '../lib/errors/problem.ts'
 import { file } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
 import { running } from '../lib/resources/systemd.ts'
@@ -10,6 +10,7 @@ import { sh } from '../lib/steps/script.ts'
 import { bytes } from '../lib/util/text.ts'
 import { haproxySettings } from './07-haproxy.ts'
 import { missingCopyProgram } from './etcd/backup/copy.ts'
+import { oldLocalRestic, oldResticOn } from './etcd/backup/restic/version.ts'
 import { invalidSchedule } from './etcd/backup/schedule.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
 import { volumesOf } from './etcd/cluster/disk-space.ts'
@@ -72,6 +73,7 @@ export default runbook(
       ),
     )
     await check('Check that the database fits the quota', quotaTooSmall(state))
+    await stopIf(oldLocalRestic(cluster), reachable(run.members).map(oldResticOn))
     await run.report(missingCopyProgram(run.members))
 
     // /etc/hosts comes first, so a machine can always resolve its own name.

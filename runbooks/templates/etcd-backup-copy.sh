@@ -22,8 +22,8 @@ export LC_ALL=C
 # shellcheck disable=SC1090 # exports the credentials, and defines with_flags
 . "$ENVIRONMENT"
 
-die() {
-  tail -n 3 "$ERRORS" >&2
+die() { # also prints the last errors of restic, without a Go stack
+  grep -Ev '^([[:space:]]+[^ ]+:[0-9]+$|(github\.com/|golang\.org/|main\.|runtime\.)[^ ]*$)' "$ERRORS" | tail -n 3 >&2
   printf 'etcd-backup-copy: %s\n' "$*" >&2
   exit 1
 }
@@ -35,7 +35,10 @@ field() { # NAME: prints the text with this name from the JSON on stdin
 run_restic() { # SECONDS WORDS...
   limit=$1
   shift
-  with_flags timeout --foreground -s INT -k 10 "$limit" restic "$@" 2>"$ERRORS" && return
+  with_flags timeout --foreground -s INT -k 10 "$limit" restic "$@" 2>"$ERRORS" && {
+    grep 'error while unlocking' "$ERRORS" >>"$TMPDIR/locks" || :
+    return
+  }
   case $? in 124 | 137) echo "restic $1 did not finish within $limit s" >>"$ERRORS" ;; esac
   return 1
 }
@@ -68,20 +71,29 @@ find_newest() {
 }
 
 upload() { # TAGS FLAG
-  when_unlocked backup --json --host="$MEMBER" --tag="$tags,$1" "$2" "$name.db" "$name.json" >"$TMPDIR/summary" ||
-    die "cannot upload $name.db"
+  when_unlocked backup --json --host="$MEMBER" --tag="$tags,$1" "$2" "$name.db" "$name.json" >"$TMPDIR/summary"
+}
+
+# A full repository accepts no copy, so its old copies must go first.
+upload_or_prune() { # TAGS FLAG
+  upload "$@" && return
+  if [ "$PRUNE" = true ] && ! grep -q 'already locked' "$ERRORS"; then
+    echo 'the upload failed. Removing old copies, in case the repository is full' >&2
+    remove_old_copies --max-repack-size=0 && upload "$@" && return
+  fi
+  die "cannot upload $name.db. The repository may be full: see \"Free a full repository\" in docs/restic.md"
 }
 
 copy() {
   run_restic "$OPEN_TIMEOUT" cat config --no-lock >/dev/null || die 'cannot open the repository'
-  upload unverified --force
+  upload_or_prune unverified --force
   id=$(field snapshot_id <"$TMPDIR/summary")
   # The last 32 bytes of a snapshot are the checksum itself.
   sum=$(when_unlocked dump "$id" "/$name.db" | head -c -32 | sha256sum)
   [ "${sum%% *}" = "$(echo "$manifest" | field sha256)" ] ||
     die "$name.db could not be read back, so it does not count as copied"
   # This sends no data again. `restic tag` would need an exclusive lock, and the permission to delete.
-  upload "verified,manifest=$(echo "$manifest" | base64 -w 0)" --parent="$id"
+  upload_or_prune "verified,manifest=$(echo "$manifest" | base64 -w 0)" --parent="$id"
   echo "$manifest" >"$TMPDIR/copied"
   mv "$TMPDIR/copied" "$STATE/copied"
   echo "copied $name.db, and read it back"
@@ -94,13 +106,22 @@ forget() { # TAG FLAGS...
   run_restic "$STEP_TIMEOUT" forget --quiet --host="$MEMBER" --tag="$tags,$tag" --group-by=host "$@"
 }
 
+# restic keeps the copies with the latest times. So each copy from the future needs an extra place.
+remove_old_copies() { # FLAGS...: for restic prune
+  forget unverified --keep-last=1 &&
+    run_restic "$STEP_TIMEOUT" snapshots --json --no-lock --host="$MEMBER" --tag="$tags,verified" >"$TMPDIR/copies" || return
+  extra=0 now=$(date +%s)
+  for time in $(tr , '\n' <"$TMPDIR/copies" | field time | date -f - +%s); do extra=$((extra + (time > now))); done
+  hourly=$((KEEP_HOURLY + extra))
+  forget verified --keep-last="$hourly" --keep-hourly="$hourly" --keep-daily="$((KEEP_DAILY + extra))" &&
+    run_restic "$STEP_TIMEOUT" prune --quiet "$@"
+}
+
 prune() {
   [ -e "$STATE/pruned" ] || touch "$STATE/pruned"
   days=$((($(date +%s) - $(date -r "$STATE/pruned" +%s)) / 86400))
   [ "$days" != 0 ] || return 0
-  if forget unverified --keep-last=1 &&
-    forget verified --keep-last="$KEEP_HOURLY" --keep-hourly="$KEEP_HOURLY" --keep-daily="$KEEP_DAILY" &&
-    run_restic "$STEP_TIMEOUT" prune --quiet; then
+  if remove_old_copies; then
     touch "$STATE/pruned"
   elif handle_lock && [ "$days" -lt 7 ]; then
     echo 'the repository is in use. Old copies are removed after a later backup'
@@ -126,6 +147,8 @@ cd "$DIRECTORY"
 find_newest
 until [ "$manifest" = "$(cat "$STATE/copied")" ]; do
   copy
+  [ ! -s "$TMPDIR/locks" ] || ERRORS=$TMPDIR/locks \
+    die 'the copy is good, but restic cannot remove its locks. The server must allow deletions in the directory locks/'
   [ "$PRUNE" = false ] || prune
   find_newest
 done

@@ -5,15 +5,18 @@ import { compare } from '../../../lib/steps/ensure.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { credentialFiles } from '../../etcd/backup/restic/service.ts'
+import { oldLocalRestic, oldResticOn } from '../../etcd/backup/restic/version.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
 import { foreignDirectories } from '../../etcd/cluster/directories.ts'
 import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
-export async function checkBackups({ cluster, members: hosts, check, report }: Run) {
+export async function checkBackups({ cluster, members: hosts, options, check, report }: Run<'now'>) {
   const members = membersOf(await inspect(cluster), hosts)
   await stopIf(members.map(member => [foreignDirectories(member), loggedCredentials(member)]))
   await check('Check that etcd is installed', members.map(notInstalled))
   await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
+  // An old restic must not prevent a local backup in an emergency. Its copy is refused later.
+  if (!options.own.has('now')) await stopIf(oldLocalRestic(cluster), members.map(oldResticOn))
   // Only warnings, because a full disk must not block new settings or the backups of other members.
   await report(
     members.map(member => noRoomForBackup(member)),

@@ -1,11 +1,12 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { warning } from '../../../lib/errors/problem.ts'
+import { stopIf, warning } from '../../../lib/errors/problem.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
 import { createRepository, repositoryExists } from '../../etcd/backup/restic/repository.ts'
 import { copyServiceResources, credentialFiles, lastCopyOf } from '../../etcd/backup/restic/service.ts'
+import { oldLocalRestic, oldResticOn } from '../../etcd/backup/restic/version.ts'
 import { backupTimeout, runService } from '../../etcd/backup/service.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { copyService } from '../../etcd/inventory/paths.ts'
@@ -23,6 +24,7 @@ export async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Ho
 
   // This check keeps wrong credentials from replacing the credentials that work.
   if (savedOn || !verified.length) {
+    await stopIf(oldLocalRestic(cluster))
     const exists = repositoryExists(elsewhere)
     await check(
       'Check the restic repository',
@@ -37,6 +39,8 @@ export async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Ho
   }
   const resources = (member: Host) => copyServiceResources(member, elsewhere)
   await ensure('Install restic and the copy service', members, resources, { required: true })
+  // A new machine has no package lists, so its version is known only now.
+  await stopIf(members.map(oldResticOn))
 
   const untested = verified.length ? [] : await hostsWhere(members, member => newestBackupOf([member]))
   const options = {

@@ -25,6 +25,7 @@ const READERS = [
   /systemctl (-q )?(show|is-active|is-enabled)|systemd-analyze calendar|systemd-sysctl --cat-config/,
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
+  /restic version$/,
   /curl (--version|-sSI -m \d+ -o \/dev\/null)|unshare --\w+ true$/,
   // The paths of etcd and of the firewall program.
   /\$VALUE (--version|check)$/,

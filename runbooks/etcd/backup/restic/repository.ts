@@ -14,6 +14,11 @@ import { environmentOf, flagsOf } from './credentials.ts'
 /** Seconds for a first answer. restic itself retries for up to 15 minutes. */
 export const OPEN_TIMEOUT = 30
 
+/** The first release with repository format 2, which compresses. */
+export const OLDEST_RESTIC = '0.14.0'
+export const INSTALL_RESTIC =
+  'install a current binary as /usr/local/bin/restic on that machine. See “Install a newer restic” in docs/restic.md'
+
 const AGAIN = 'then run the same command again'
 const CHECK_ACCESS = `check backup.elsewhere and this machine's connection to the server, ${AGAIN}`
 /** restic before 0.17 exits with 1 after every error. Each backend has its own text. */
@@ -25,6 +30,8 @@ const DAMAGED = /ciphertext verification failed|invalid data returned|not found 
 const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile }: Elsewhere) => {
   if (/wrong password/.test(errors))
     return { because: 'the password is wrong', next: `correct ${passwordFile}, ${AGAIN}` }
+  if (/unsupported repository version/.test(errors))
+    return { because: 'restic on this machine is too old for the repository', next: INSTALL_RESTIC }
   if (DENIED.test(errors))
     return {
       because: 'the server refuses the credentials',
@@ -67,7 +74,7 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
   await once(child, 'spawn').catch(({ code }) => {
     const fault = code === 'ENOENT' ? 'is not installed' : `cannot start (${code})`
     throw failed(`restic ${fault} on this machine`, {
-      because: 'backup.elsewhere needs restic 0.14 or newer',
+      because: `backup.elsewhere needs restic ${OLDEST_RESTIC} or newer`,
       next: [`install restic, ${AGAIN}. On Debian:`, command('sudo apt-get install restic')],
     })
   })

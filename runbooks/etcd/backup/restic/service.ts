@@ -106,16 +106,25 @@ const resticProgram: Resource = async host => {
   return own ? undefined : change
 }
 
+/** A failure of the previous program, such as a refused prune, does not apply to new settings. */
+const copyProgram =
+  (elsewhere: Elsewhere): Resource =>
+  async member => {
+    const text = template('etcd-backup-copy.sh', copyProgramValues(member.cluster, member, elsewhere))
+    const change = await file(copyScript(member.cluster), text, { mode: '0700' })(member)
+    if (!change) return
+    const script = sh`
+      systemctl reset-failed ${copyService} 2>/dev/null || :
+      ${change.script ?? []}`
+    return { ...change, script }
+  }
+
 /** Everything that a member needs for `backup.elsewhere`. */
 export const copyServiceResources = (member: Host, elsewhere: Elsewhere): Resource[] => [
   resticProgram,
   directory(resticDirectory, { mode: '0700' }),
   ...credentialFiles(elsewhere),
-  file(
-    copyScript(member.cluster),
-    template('etcd-backup-copy.sh', copyProgramValues(member.cluster, member, elsewhere)),
-    { mode: '0700' },
-  ),
+  copyProgram(elsewhere),
   file(UNIT_FILE, template('etcd-backup-copy.service', copyServiceValues(member.cluster, elsewhere))),
   unit(copyService),
 ]

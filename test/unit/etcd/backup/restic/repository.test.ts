@@ -3,6 +3,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../../lib/errors/problem.ts'
+import { compare } from '../../../../../lib/steps/ensure.ts'
+import backUp from '../../../../../runbooks/08-backup.ts'
 import { listManifests } from '../../../../../runbooks/etcd/backup/manifest.ts'
 import {
   environmentOf,
@@ -14,10 +16,12 @@ import {
   repositoryExists,
   restic,
 } from '../../../../../runbooks/etcd/backup/restic/repository.ts'
-import { copyService, copyState } from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { copyServiceResources } from '../../../../../runbooks/etcd/backup/restic/service.ts'
+import { binary, copyService, copyState } from '../../../../../runbooks/etcd/inventory/paths.ts'
 import type { Elsewhere } from '../../../../../runbooks/etcd/inventory/schema/elsewhere.ts'
 import { restorable } from '../../../runbooks/09-restore/restorable.ts'
 import { adviceText } from '../../../simulation/advice.ts'
+import { asked } from '../../../simulation/fake-members.ts'
 import { simulate } from '../../../simulation/simulation.ts'
 import { CHAIN, PLAINTEXT, withConfig } from '../../../simulation/started.ts'
 import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
@@ -41,8 +45,11 @@ const settings = (more: Partial<Elsewhere> = {}): Elsewhere => ({
 })
 
 /** Settings whose PATH starts with this script as restic. */
-const fake = (script: string) => {
-  const directory = join(put('restic', `#!/bin/sh\n${script}`, 0o700), '..')
+const fake = (script: string, version = '0.14.0') => {
+  const directory = join(
+    put('restic', `#!/bin/sh\n[ $1 != version ] || exec echo restic ${version}\n${script}`, 0o700),
+    '..',
+  )
   return settings({ environmentFile: put('env', `PATH=${directory}:/usr/bin:/bin`) })
 }
 const WRONG_PASSWORD = 'echo "Fatal: wrong password or no key found" >&2; exit 1'
@@ -97,13 +104,13 @@ test('a missing restic and a silent server are explained', async () => {
     /not installed/,
   )
   await assert.rejects(
-    restic(fake('sleep 99'), [], options),
+    restic(fake('sleep 99'), ['cat'], options),
     ({ details }: Problem) => adviceText(details.next) === 'wait',
   )
 })
 
 test('restic runs with little memory', async () => {
-  assert.equal(await restic(fake('echo $GOGC'), [], { timeout: 60, onTimeout: '' }), '20\n')
+  assert.equal(await restic(fake('echo $GOGC'), ['cat'], { timeout: 60, onTimeout: '' }), '20\n')
 })
 
 test('a missing bucket is a missing repository, although restic retries', async () => {
@@ -132,6 +139,44 @@ test('no empty cluster starts while the repository has copies or cannot be read'
     assert.doesNotMatch(w.log.join('\n'), /: (start|mark)_/)
   }
   await simulate(withRepository(MISSING)).run(CHAIN, PLAINTEXT)
+})
+
+test('an old restic is refused before any change', async () => {
+  const PACKAGE = {
+    'command -v apt-get': '/usr/bin/apt-get',
+    available_versions: 'available restic 0.12.1-2',
+  }
+  for (const [local, outputs, message] of [
+    ['0.9.6', {}, /^restic 0.9.6 on this machine is too old/],
+    [
+      '0.18.1',
+      { 'restic version': 'restic 0.11.0 compiled with go1.15.9' },
+      /^restic 0.11.0 on etcd1 is too old/,
+    ],
+    ['0.18.1', PACKAGE, /^restic 0.12.1 in the packages of etcd1 is too old/],
+  ] as const) {
+    const spec = withConfig()
+    const w = simulate(
+      { ...spec, backup: { ...spec.backup, elsewhere: fake('', local) } },
+      { output: (_, script) => Object.entries<string>(outputs).find(([part]) => script.includes(part))?.[1] },
+    )
+    for (const { name } of spec.members) w.write(name, binary(spec, 'etcd'), '', '0755')
+    await assert.rejects(w.run(backUp), { exit: 5, message })
+    assert.deepEqual(w.log, [])
+  }
+  await assert.rejects(
+    repositoryExists(fake('echo config cannot be loaded: unsupported repository version >&2; exit 1')),
+    ({ details }: Problem) => /usr.local.bin.restic/.test(adviceText(details.next)),
+  )
+})
+
+test('new settings for the copy program clear its last failure', async () => {
+  const spec = withRepository('')
+  const scripts = await asked(spec, [], async ({ members: [member] }) => {
+    const changes = await compare(member!, copyServiceResources(member!, spec.backup.elsewhere).slice(-3, -2))
+    return JSON.stringify(changes.map(({ resource, script }) => [resource, script]))
+  })
+  assert.match(scripts, /libexec.etcd-backup-copy.*reset-failed/)
 })
 
 test('a copy is restored by its name, or as latest', async () => {

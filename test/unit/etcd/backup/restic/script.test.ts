@@ -10,8 +10,8 @@ import { host, snapshotOf } from '../fixture.ts'
 
 const daysAgo = (path: string, days: number) => utimesSync(path, 0, Date.now() / 1000 - days * 86_400)
 
-/** Runs the copy program. The first call of the restic command `fails[0]` prints `fails[1]`. */
-const copy = ({ fails = ['none', ''], days = 0, prune = true }) => {
+/** Runs the copy program. The first call of the restic command `fails[0]` prints `fails[1]`, and exits with `code`. */
+const copy = ({ fails = ['none', ''], code = 1, days = 0, prune = true, times = [] as string[] }) => {
   const { place, directory, script, tool, run } = host({}, of => {
     of.monitoring.textfiles = join(of.install.directory, '..')
   })
@@ -36,19 +36,22 @@ const copy = ({ fails = ['none', ''], days = 0, prune = true }) => {
   tool(
     'restic',
     `echo "$*" >>${place}/calls
-if [ $1 = ${fails[0]} ] && mkdir ${place}/failed; then echo '${fails[1]}' >&2; exit 1; fi
+if [ $1 = ${fails[0]} ] && mkdir ${place}/failed; then echo '${fails[1]}' >&2; [ ${code} = 0 ] || exit 1; fi
+[ $1 != snapshots ] || echo '${JSON.stringify(times.map(time => ({ time })))}'
 case $1 in backup) echo '{"snapshot_id":"ab"}' ;; dump) cat ".$3" ;; esac`,
   )
-  const { status } = run()
+  const { status, stderr } = run()
   // The service's ExecStopPost.
   writeFileSync(script, backupProgram)
   run(['metrics'])
   const read = (name: string) => readFileSync(join(place, name), 'utf8').trim()
-  return { status, calls: read('calls'), metric: Number(read('etcd-backup-copy.prom').split(' ')[1]) }
+  return { status, stderr, calls: read('calls'), metric: Number(read('etcd-backup-copy.prom').split(' ')[1]) }
 }
 
 const locked = (age: string) => `repository is already locked\nlock was created at 10:00 (${age} ago)`
 const COPY = 'cat backup dump backup'
+const PRUNE = 'forget snapshots forget prune'
+const FULL = ['backup', 'sftp: "Failure" (SSH_FX_FAILURE)']
 
 for (const [title, situation, exit, commands] of [
   ['copies the newest backup that is not from the future', {}, 0, COPY],
@@ -63,6 +66,9 @@ for (const [title, situation, exit, commands] of [
     `${COPY} forget`,
   ],
   ['fails after a week without pruning', { fails: ['forget', locked('4m1s')], days: 8 }, 1, `${COPY} forget`],
+  ['prunes a full repository, and tries again', { fails: FULL }, 0, `cat backup ${PRUNE} backup dump backup`],
+  ['does not prune a full append-only repository', { fails: FULL, prune: false }, 1, 'cat backup'],
+  ['prunes if the last time is in the future', { days: -2 }, 0, `${COPY} ${PRUNE}`],
   ['does not prune an append-only repository', { prune: false, days: 2 }, 0, COPY],
 ] satisfies [string, Parameters<typeof copy>[0], number, string][])
   test(`the copy program ${title}`, () => {
@@ -72,5 +78,26 @@ for (const [title, situation, exit, commands] of [
   })
 
 test('only copies of this member and this cluster ID expire', () => {
-  assert.match(copy({ days: 2 }).calls, /(\nforget .*--host=etcd1 --tag=cluster=demo,id=1a,.*){2}\nprune/)
+  assert.match(
+    copy({ days: 2 }).calls,
+    /(\n(forget|snapshots) .*--host=etcd1 --tag=cluster=demo,id=1a,.*){3}\nprune/,
+  )
+})
+
+test('copies from the future do not take the places of other copies', () => {
+  const times = ['2020-01-01T10:00:00.5+01:00', '2999-01-01T10:00:00.123456789Z', '2999-01-02T10:00:00-05:00']
+  assert.match(copy({ days: 2, times }).calls, /--keep-last=26 --keep-hourly=26 --keep-daily=32/)
+})
+
+test('a failed upload names a full repository, and shows the error without the stack', () => {
+  const stack =
+    'main.main\n\t/src/main.go:98\nruntime.main\n\truntime/proc.go:250\nruntime.goexit\n\truntime/asm_amd64.s:1594'
+  const { stderr } = copy({ fails: ['backup', `${FULL[1]}\n${stack}`], prune: false })
+  assert.match(stderr, /^sftp: "Failure".*\netcd-backup-copy: cannot upload .* may be full.*\n$/)
+})
+
+test('a lock that cannot be removed is reported, and the copy counts', () => {
+  const { status, stderr, metric } = copy({ fails: ['dump', 'error while unlocking: denied'], code: 0 })
+  assert.deepEqual([status, metric > 0], [1, true])
+  assert.match(stderr, /the copy is good, but restic cannot remove its locks/)
 })
