@@ -106,7 +106,7 @@ const resticProgram: Resource = async host => {
   return own ? undefined : change
 }
 
-/** A failure of the previous program, such as a refused prune, does not apply to new settings. */
+/** New settings clear the last failure, such as a refused prune. They also apply to a copy that is running. */
 const copyProgram =
   (elsewhere: Elsewhere): Resource =>
   async member => {
@@ -115,7 +115,8 @@ const copyProgram =
     if (!change) return
     const script = sh`
       systemctl reset-failed ${copyService} 2>/dev/null || :
-      ${change.script ?? []}`
+      ${change.script ?? []}
+      systemctl try-restart ${copyService} --no-block 2>/dev/null || :`
     return { ...change, script }
   }
 

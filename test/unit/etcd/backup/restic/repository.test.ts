@@ -170,13 +170,13 @@ test('an old restic is refused before any change', async () => {
   )
 })
 
-test('new settings for the copy program clear its last failure', async () => {
+test('new settings for the copy program clear its last failure, and restart a running copy', async () => {
   const spec = withRepository('')
   const scripts = await asked(spec, [], async ({ members: [member] }) => {
     const changes = await compare(member!, copyServiceResources(member!, spec.backup.elsewhere).slice(-3, -2))
     return JSON.stringify(changes.map(({ resource, script }) => [resource, script]))
   })
-  assert.match(scripts, /libexec.etcd-backup-copy.*reset-failed/)
+  assert.match(scripts, /libexec.etcd-backup-copy.*reset-failed.*put_file.*try-restart/)
 })
 
 test('a copy is restored by its name, or as latest', async () => {
