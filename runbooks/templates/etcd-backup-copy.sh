@@ -36,7 +36,7 @@ run_restic() { # SECONDS WORDS...
   limit=$1
   shift
   with_flags timeout --foreground -s INT -k 10 "$limit" restic "$@" 2>"$ERRORS" && {
-    grep 'error while unlocking' "$ERRORS" >>"$TMPDIR/locks" || :
+    grep -E 'error (while unlocking|in cleanup handler)' "$ERRORS" >>"$TMPDIR/locks" || :
     return
   }
   case $? in 124 | 137) echo "restic $1 did not finish within $limit s" >>"$ERRORS" ;; esac

@@ -97,7 +97,10 @@ test('a failed upload names a full repository, and shows the error without the s
 })
 
 test('a lock that cannot be removed is reported, and the copy counts', () => {
-  const { status, stderr, metric } = copy({ fails: ['dump', 'error while unlocking: denied'], code: 0 })
+  const { status, stderr, metric } = copy({
+    fails: ['dump', 'error in cleanup handler: remove locks/05fb: operation not permitted'],
+    code: 0,
+  })
   assert.deepEqual([status, metric > 0], [1, true])
   assert.match(stderr, /the copy is good, but restic cannot remove its locks/)
 })
