@@ -9,7 +9,7 @@ import { clientsOf } from './etcd/clients/endpoints.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
-import { inspect, inspectMember, type Member } from './etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
 import { corruptAlarm, isFull, notServing } from './etcd/cluster/writes.ts'
 import { comparableHashes } from './etcd/health/hashes.ts'
 import { installedEtcd } from './etcd/install/release.ts'
@@ -32,7 +32,11 @@ export default runbook(
     title: 'Maintenance',
     summary: 'Defragment; recover from a NOSPACE alarm',
     wholeCluster: true,
-    options: { compare: 'compare the data of the members, one member at a time' },
+    options: {
+      compare: 'compare the data of the members, one member at a time',
+      'without NAME': 'leave out a host that is off; only during a NOSPACE alarm',
+    },
+    needs: ({ hosts, options }) => hosts.filter(({ name }) => !options.own.list('without').includes(name)),
     takes: ['allow-downtime'],
     examples: [
       'zx runbooks/14-maintenance.ts --dry-run  # show the order of the members',
@@ -41,30 +45,32 @@ export default runbook(
     next: zx('status'),
   },
   async run => {
-    const { cluster, members, options, check, change, agree, report } = run
-    const oneMember = members.slice(0, 1)
+    const { cluster, options, check, change, agree, report } = run
 
     const state = await inspect(cluster)
     await check('Check that there is no CORRUPT alarm', corruptAlarm(state, 'Not starting maintenance'))
-    await check('Check that every member serves', state.members.map(notServing))
+    // A full cluster already refuses writes, so it does not wait for members that are down.
+    const isOverQuota = await isFull(state)
+    const absent = isOverQuota ? await hostsWhere(state.members, notServing) : []
+    const members = state.members.filter(member => !absent.includes(member))
+    await check('Check that every member serves', (members.length ? members : absent).map(notServing))
+    const oneMember = members.slice(0, 1)
 
     // Clients may still need old revisions, so they are compacted only in an emergency.
-    const isOverQuota = await isFull(state)
-    const { revision, compacted } = state.members[0]!.status!
+    const { revision, compacted } = members[0]!.status!
     const mustCompact = isOverQuota && compacted < revision
 
-    const fragmented = leaderLast(
-      mustCompact ? state.members : await hostsWhere(state.members, isWorthDefragmenting),
-    )
+    const fragmented = leaderLast(mustCompact ? members : await hostsWhere(members, isWorthDefragmenting))
     await check('Check the disk space for a copy of each database', fragmented.map(noSpaceForCopy))
-    const outage = fragmented[0] && neededForQuorum(run, fragmented[0])
+    const outage = fragmented[0] && !absent.length && neededForQuorum(run, fragmented[0])
     if (options.dryRun) await report(outage)
     else await check('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
     const offline = isOverQuota ? [] : await hostsWhere(fragmented, member => shouldGoOffline(run, member))
     const restarts = offline.length ? `${names(offline)} will restart. ` : ''
     const effect = mustCompact ? 'All old revisions are discarded. ' : restarts
-    if (fragmented.length) await agree(`${effect}Defragment ${names(fragmented)}, one at a time?`)
+    const pause = absent.length ? `Without ${names(absent)}, reads may pause too. ` : ''
+    if (fragmented.length) await agree(`${effect}${pause}Defragment ${names(fragmented)}, one at a time?`)
 
     // An interrupted run may have left a member drained.
     await endDrains(run)
@@ -82,19 +88,25 @@ export default runbook(
 
     for (const member of fragmented) {
       const isOffline = offline.includes(member)
-      const work = () => defragment(run, member, isOffline)
+      const work = () => defragment(run, member, isOffline, absent)
       if (isOffline)
         await change(`Stop, defragment and start ${member.name}`, [member], work, dataTimeout(cluster))
       else await change(`Defragment ${member.name}`, [member], work, dataTimeout(cluster))
     }
 
     if (isOverQuota) {
-      await check('Check that the database fits the quota again', stillFull(run))
+      await check('Check that the database fits the quota again', stillFull(run, absent))
       await change('Disarm the NOSPACE alarm', oneMember, async member => {
         // This command would also disarm a CORRUPT alarm.
         await recheck(cluster, async () => corruptAlarm(await inspect(cluster), 'Not disarming the alarm'))
         await member.change`etcdctl alarm disarm`
       })
+      if (absent.length)
+        await report(
+          warning(`The database on ${names(absent)} is still full, and can raise the alarm again`, {
+            next: ['as soon as it serves again, run:', zx('14-maintenance')],
+          }),
+        )
     }
 
     if (options.own.has('compare')) await compareData(run)
@@ -104,9 +116,9 @@ export default runbook(
 )
 
 /** Defragments one member while the other members serve its clients. */
-async function defragment(run: Run, host: Host, isOffline: boolean) {
+async function defragment(run: Run, host: Host, isOffline: boolean, absent: Host[]) {
   const { cluster } = run
-  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host), isOffline)))
+  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host), isOffline, absent)))
   const member = await inspectMember(host)
   const { size, used, compacted } = member.status!
   const data = dataDirectory(cluster, host)
@@ -194,7 +206,7 @@ function differentHashes(members: Host[], replies: string[]) {
 async function lastDefragmentation(host: Host) {
   const [text = '', file] = await Promise.all([host.text(RECORD), host.file(RECORD)])
   const result = attempt((): { freedBytes: number; busyMs: number; compacted: number } => JSON.parse(text))
-  return result && file && { ...result, age: Math.max(0, Date.now() / 1000 - file.modified) }
+  return result && file && { ...result, age: Date.now() / 1000 - file.modified }
 }
 
 async function isWorthDefragmenting(member: Member) {
@@ -221,12 +233,12 @@ async function shouldGoOffline(run: Run, member: Member) {
 }
 
 /** The first checks again, because a question or the previous member can take minutes. */
-function cannotPause(run: Run, member: Member, isOffline: boolean) {
+function cannotPause(run: Run, member: Member, isOffline: boolean, absent: Host[]) {
   return [
     corruptAlarm(member.cluster, `Not defragmenting ${member.name}`),
-    member.cluster.members.map(notServing),
+    member.cluster.members.map(one => !absent.some(({ name }) => name === one.name) && notServing(one)),
     noSpaceForCopy(member),
-    neededForQuorum(run, member),
+    !absent.length && neededForQuorum(run, member),
     isOffline && cannotRestart(member),
   ]
 }
@@ -240,8 +252,9 @@ function noSpaceForCopy(member: Member) {
   return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation')
 }
 
-async function stillFull({ cluster }: Run) {
-  const full = fullDatabase(await inspect(cluster))
+async function stillFull({ cluster }: Run, absent: Host[]) {
+  const members = cluster.members.filter(member => !absent.some(({ name }) => name === member.name))
+  const full = fullDatabase({ members: await inspectMembers(members) })
   if (full)
     return failed('The database is still full', {
       because: `it takes ${bytes(full.size)}, which is more than 90 % of its quota of ${bytes(full.quota)}`,
@@ -249,6 +262,7 @@ async function stillFull({ cluster }: Run) {
       next: [
         `delete keys, then run the same command again. Or first ${raiseQuota(full.size)}, and apply it:`,
         zx('04-cluster'),
+        absent[0] && `That restarts members, so first repair or replace ${names(absent)}.`,
       ],
     })
 }
@@ -263,7 +277,7 @@ async function showSizes({ cluster, table }: Run) {
 }
 
 async function lastResult(member: Member) {
-  const last = await lastDefragmentation(member)
+  const last = !member.unreachable && (await lastDefragmentation(member))
   if (!last) return '–'
   const freed = last.freedBytes > 0 ? bytes(last.freedBytes) : 'nothing'
   return `${ago(last.age)}: ${freed} freed, busy for ${(last.busyMs / 1000).toFixed(1)} s`

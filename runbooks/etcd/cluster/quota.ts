@@ -54,7 +54,7 @@ export const largestDatabase = async (state: ClusterState): Promise<number> => {
 }
 
 /** The status of a running member whose quota leaves no room for writes. */
-export const fullDatabase = ({ members }: ClusterState): Member['status'] =>
+export const fullDatabase = ({ members }: Pick<ClusterState, 'members'>): Member['status'] =>
   members.find(({ status }) => status && !fitsQuota(status.size, status.quota))?.status
 
 /** The inventory lowers the quota too far. Keeping or raising it is always allowed, also on a full cluster. */

@@ -1,7 +1,8 @@
-import { type Advice, failed, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, failed, listOption, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
+import { hostsOf } from '../inventory/cluster.ts'
 import { readAlarms } from './etcdctl-json.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 
@@ -53,6 +54,12 @@ export const raisedAlarms = async (state: ClusterState): Promise<string[]> => {
 export const isFull = async (state: ClusterState): Promise<boolean> =>
   (await raisedAlarms(state)).some(alarm => alarm.includes('NOSPACE'))
 
+/** The command that ends a NOSPACE alarm, also while hosts are off. */
+export const freeSpace = (state: ClusterState): Advice => {
+  const off = hostsOf(state).filter(host => host.unreachable)
+  return zx('14-maintenance', listOption('--without', off))
+}
+
 /** A member compares its data with its peers when it starts. Next to a corrupt peer, a good member stays down. */
 export const corruptAlarm = async (state: ClusterState, doing: string): Promise<Problem | undefined> => {
   const probes = await onAll(serving(state), probeCommit)
@@ -65,7 +72,8 @@ export const corruptAlarm = async (state: ClusterState, doing: string): Promise<
 }
 
 /** No member commits, or an alarm is raised. One member that commits proves quorum, and knows every alarm. */
-export const refusesWrites = async ({ name, members }: ClusterState): Promise<Problem | undefined> => {
+export const refusesWrites = async (cluster: ClusterState): Promise<Problem | undefined> => {
+  const { name, members } = cluster
   // A dry run for a cluster that is not started yet.
   if (!members.some(member => member.isActive)) return
   const state = 'all earlier steps are done'
@@ -76,7 +84,7 @@ export const refusesWrites = async ({ name, members }: ClusterState): Promise<Pr
     return failed(`Cluster ${name} refuses writes`, {
       because: `etcd raised the alarm ${alarms.join(' and ')}`,
       state,
-      next: alarms.join() === 'NOSPACE' ? zx('14-maintenance') : STATUS,
+      next: alarms.join() === 'NOSPACE' ? freeSpace(cluster) : STATUS,
     })
   }
   return failed(`Cannot write to cluster ${name}`, {

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Problem } from '../../../lib/errors/problem.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import maintenance from '../../../runbooks/14-maintenance.ts'
 import { binary } from '../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
 import { runningEtcd } from '../simulation/etcd.ts'
 import { killed } from '../simulation/kill.ts'
@@ -66,10 +68,26 @@ test('a full cluster is compacted, defragmented with its leader last, and takes 
 
 test('nothing begins while a member is down', async () => {
   const w = await serving()
-  w.fill()
+  for (const machine of w.machines.values()) machine.size = 1e9
   w.crash('etcd2')
   await assert.rejects(w.run(maintenance), /etcd2 does not serve; this needs every member/)
+  w.switchOff(cluster().members[1]!.machine)
+  await assert.rejects(w.run(maintenance, ['--without', 'etcd2']), /etcd2 does not serve; this needs every/)
   assert.deepEqual(w.log, [])
+})
+
+test('a full cluster takes writes again although a machine is off', async () => {
+  const w = await serving()
+  w.fill()
+  w.crash('etcd3')
+  w.switchOff(cluster().members[2]!.machine)
+  await assert.rejects(w.run(maintenance), (error: Problem) =>
+    /--without etcd3/.test(adviceText(error.details.next)),
+  )
+  await w.run(maintenance, ['--without', 'etcd3'])
+  assert.equal(w.database.alarm, false)
+  assert.match(w.asked[0]!, /Without etcd3, reads may pause too. Defragment etcd2, etcd1,/)
+  assert.match(JSON.stringify(w.events), /etcd3 is still full, and can raise the alarm again/)
 })
 
 test('no member pauses if another member goes down while the question is open', async t => {
