@@ -1,6 +1,6 @@
 import { firstFailure, notice, stopIf, zx } from '../lib/errors/problem.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
-import { type Host, onAll, reachable } from '../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
 import preflight from './00-preflight.ts'
@@ -18,10 +18,10 @@ import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
-import { renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
+import { newAddress, renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from './etcd/cluster/quota.ts'
-import { inspect, inspectMember, leader, type Member, serving } from './etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { MIN_FREE } from './etcd/health/preflight/disks.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
@@ -117,6 +117,7 @@ export default runbook(
     const notVoting = entries.filter(entry => !votes(state, entry))
     const voting = entries.filter(entry => votes(state, entry))
     await removeMembers(run, notVoting, leaving)
+    await startVoters(run)
     await addMembers(run)
     await removeMembers(run, voting, leaving)
     await retireHosts(run, leaving)
@@ -169,6 +170,16 @@ async function checkClients({ cluster, options, check }: Run<'clients-updated'>,
   const state = await inspect(cluster)
   if (unlistedMembers(state).some(entry => votes(state, entry)))
     await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
+}
+
+/** etcd adds no member while a voting member is down. A member with a new address needs new settings to start. */
+async function startVoters({ members, include }: Run) {
+  const joining = (await joiningMembers(members)).map(({ name }) => name)
+  const down = await hostsWhere(
+    (await inspectMembers(members)).filter(member => !member.status && !joining.includes(member.name)),
+    member => !member.hasProcess || newAddress(member),
+  )
+  if (joining.length && down.length) await include(settings, undefined, down)
 }
 
 /** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */

@@ -41,7 +41,7 @@ export const notable = (ms: number): string => (ms >= 95 ? duration(ms) : '')
 
 /** `just now`, `5 min ago`, `3 h ago`, `2 days ago` */
 export const ago = (seconds: number): string => {
-  if (seconds < 60) return 'just now'
+  if (seconds < 60) return seconds < -60 ? 'in the future' : 'just now'
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min ago`
   if (seconds < 86_400) return `${Math.floor(seconds / 3600)} h ago`
   return `${days(Math.floor(seconds / 86_400))} ago`

@@ -1,11 +1,12 @@
 import { type Advice, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
 import { hostIn } from '../cluster/member-list.ts'
 import { type ClusterState, inspectMember, type Member, serving } from '../cluster/state.ts'
+import { isStalled } from '../cluster/writes.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { isAtLeast, supports } from '../inventory/releases.ts'
 import { isAuthEnabled } from './users.ts'
@@ -181,4 +182,28 @@ export const staleTokens = async (member: Host): Promise<Problem | undefined> =>
     because: 'etcd does not answer requests with a token from before the restore',
     next: ['on each PostgreSQL node, the last primary first:', command('systemctl restart patroni')],
   })
+}
+
+/** Warnings for status: a paused Patroni has no failover, and an outdated Patroni can demote PostgreSQL. */
+export const patroniWarnings = async (state: ClusterState): Promise<Problem[]> => {
+  const [member] = await hostsWhere(serving(state), async one => !(await isStalled(one)))
+  // status reports a failed read.
+  const clusters = (member && (await patroniInKnownNamespaces(member).catch(() => []))) ?? []
+  return clusters.flatMap(patroni =>
+    [
+      patroni.isPaused &&
+        warning(`Patroni (${patroni.prefix}) is paused, so PostgreSQL has no automatic failover`, {
+          kind: 'patroni-paused',
+          next: [
+            'when the maintenance has ended, run on one of its nodes:',
+            command('patronictl resume --wait'),
+          ],
+        }),
+      outdatedNodes(patroni).length > 0 &&
+        warning(`${describeOutdated(patroni)} can demote PostgreSQL when a member stops`, {
+          kind: 'patroni-outdated',
+          next: UPGRADE_OR_PAUSE,
+        }),
+    ].filter(problem => problem !== false),
+  )
 }

@@ -1,17 +1,21 @@
 import { isIP } from 'node:net'
-import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
+import { normalizeAddress } from '../inventory/formats.ts'
 import * as paths from '../inventory/paths.ts'
+import { isProvided } from '../pki/ca.ts'
+import { covers, readableCertificates, san } from '../pki/certificate.ts'
+import { advertisedAddresses } from '../pki/host-names.ts'
 import { readCaFiles } from '../pki/trusted-cas.ts'
 import { asWord } from './answers.ts'
 import { withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
-import { hostIn, listEntry } from './member-list.ts'
+import { hasNewPeerAddress, hostIn, listEntry } from './member-list.ts'
 import { type ClusterState, type Member, quorum } from './state.ts'
 
 // Checks that the cluster on the hosts is the cluster in the inventory.
@@ -35,8 +39,32 @@ const configuredPeerAddress = ({ settings }: Member): string => {
   return attempt(() => hostIn(url)) ?? ''
 }
 
+/** An address of the member in the inventory that its settings or the member list do not have yet. */
+export const newAddress = async (member: Member): Promise<string | undefined> => {
+  if (member.unreachable || member.isBootstrapping) return
+  if (member.hasWal && hasNewPeerAddress(member)) return member.peerAddress
+  const known = await advertisedAddresses(member)
+  return [member.peerAddress, member.address].find(
+    one => known.length && !known.includes(normalizeAddress(one)),
+  )
+}
+
+/** Peers or clients would reject a member at its new address. `next` is the command that reissues its certificates. */
+export const uncoveredAddress = async (member: Member, next: Advice): Promise<Problem | undefined> => {
+  const address = member.tlsPhase !== 'plain' && (await newAddress(member))
+  if (!address) return
+  const use = address === member.peerAddress ? 'peer' : 'server'
+  const [leaf] = readableCertificates((await member.text(paths.pair(use).certificate)) ?? '')
+  // A provided server certificate may have only DNS names.
+  if (!leaf || covers(leaf, san(address)) || (use === 'server' && isProvided(member.cluster, 'client')))
+    return
+  return refused(`The ${use} certificate of ${member.name} does not cover its new address ${address}`, {
+    next,
+  })
+}
+
 /** A majority no longer has the addresses in the member list. Only a cluster with quorum can change that list. */
-const lostPeerAddresses = async ({ members }: ClusterState): Promise<Problem | undefined> => {
+export const lostPeerAddresses = async ({ members }: ClusterState): Promise<Problem | undefined> => {
   const moved = await hostsWhere(members, async member => {
     const old = configuredPeerAddress(member)
     if (!member.hasData || member.status || !isIP(old) || old === member.peerAddress) return false

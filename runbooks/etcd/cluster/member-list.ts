@@ -55,3 +55,9 @@ export const isConnected = (state: ClusterState, { id }: ListedMember): boolean 
 /** The option that makes `etcdctl` on any member ask this member. */
 export const endpointOption = ({ address, cluster }: Host): string =>
   `--endpoints=${bracket(address)}:${cluster.etcd.clientPort}`
+
+/** The member list has another peer address for this member than the inventory. */
+export const hasNewPeerAddress = (member: Member): boolean => {
+  const entry = listEntry(member)
+  return entry !== undefined && !hasPeerEndpoint(peerEndpoint(member), entry)
+}

@@ -3,6 +3,7 @@ import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host
 import { sh } from '../../../lib/steps/script.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
 import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
+import { lostPeerAddresses, newAddress } from '../cluster/identity.ts'
 import { clientUrl, listEntry } from '../cluster/member-list.ts'
 import { readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, startupTask } from '../cluster/state.ts'
@@ -46,6 +47,7 @@ const diagnoseMember = async (host: Member) => {
     // A member that keeps crashing also loads for a moment.
     task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
     lostWal: mustBeReplaced(host),
+    newAddress: newAddress(host),
   })
   const { status, scheme, error } = endpoint
   const healthy = scheme ? endpoint.healthy : await readHealthPage(host)
@@ -87,6 +89,7 @@ export const diagnose = (state: ClusterState) =>
     members: onAll(reachable(state.members), diagnoseMember),
     quorum: readQuorum(state),
     removed: removedCluster(state),
+    lostAddresses: lostPeerAddresses(state),
     survivors: survivorsOf(state),
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
     /** The commands to run if lost disks have cost the cluster its quorum. */

@@ -2,6 +2,7 @@ import { type Advice, listOption, warning, zx } from '../../../lib/errors/proble
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
+import { hasNewPeerAddress } from '../cluster/member-list.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { inspect, type Member } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
@@ -14,7 +15,7 @@ const STATUS = zx('status')
 
 /** What keeps members from serving. Causes come before their effects. */
 export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
-  const { state, members, quorum, removed } = diagnosis
+  const { state, members, quorum, removed, lostAddresses } = diagnosis
   if (removed) return [fail('member-down', removed.message, removed.details.next)]
   const cuts = ({ name }: MemberDiagnosis) => cutOffFrom(name, quorum).length
   const mostIsolatedFirst = members.toSorted((a, b) => cuts(b) - cuts(a))
@@ -25,6 +26,7 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
   return [
     ...onEach(members, unfinishedRun),
     ...onEach(state.members, member => unreachableMember(member, diagnosis)),
+    ...(lostAddresses ? [fail('lost-addresses', lostAddresses.message, lostAddresses.details.next)] : []),
     ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
     ...onEach(causesFirst, member => memberHealth(member, diagnosis)),
   ]
@@ -78,8 +80,10 @@ function* unreachableMember(
   yield { ...finding, next: [finding.next, ifGone] }
 }
 
-function* cutLinks({ name }: MemberDiagnosis, { state, quorum }: Diagnosis): Findings {
-  const peers = cutOffFrom(name, quorum)
+function* cutLinks({ name }: MemberDiagnosis, { state, quorum, members }: Diagnosis): Findings {
+  // Two members with new addresses cannot find each other until they have moved.
+  const moving = members.flatMap(one => (one.newAddress || hasNewPeerAddress(one.host) ? one.name : []))
+  const peers = cutOffFrom(name, quorum).filter(peer => !moving.includes(name) || !moving.includes(peer))
   if (!peers.length) return
   yield fail('peer-disconnected', `${name} is not connected to ${listed(peers)}`, [
     `check the network and firewalls for port ${state.etcd.peerPort}, proxy variables and peer certificates. Then run:`,
@@ -108,6 +112,11 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     )
   // An unfinished runbook has stopped the member on purpose, and has its own finding.
   if (unfinishedRunbook(host) && host.service.ActiveState === 'inactive') return
+  if (member.newAddress) {
+    const message = `${name} has the new address ${member.newAddress} in the inventory, and has not moved there yet`
+    if (isServing(member)) yield warn('new-address', message, zx('11-members'))
+    else return yield fail('new-address', message, recovery ?? zx('11-members'))
+  }
   if (role === 'down') yield whyDown(member, recovery)
 
   const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)
@@ -116,7 +125,10 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     yield fail(
       'no-leader',
       `${name} has no leader. It serves no writes and no linearizable reads`,
-      recovery ?? showLog(host, 'etcd'),
+      recovery ?? [
+        'first fix the other findings. If there are none, read its log, and the log of a peer:',
+        showLog(host, 'etcd'),
+      ],
     )
   else if (role === 'learner')
     yield warn('learner', `${name} is a learner (non-voting member)`, zx('11-members'))

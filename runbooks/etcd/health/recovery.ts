@@ -11,6 +11,7 @@ import { names } from '../../../lib/util/text.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
 import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
+import { unmountedData } from '../cluster/disk-space.ts'
 import { listEntry } from '../cluster/member-list.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
@@ -113,6 +114,8 @@ const withBestBackup = async (
 /** The commands that recover the most data, except for the runbook that is `done`. */
 const recovery = async (state: ClusterState, done?: string): Promise<Advice> => {
   const { members } = state
+  const unmounted = await unmountedData(members)
+  if (unmounted) return unmounted.details.next
   const intact = await hostsWhere(members, async member => member.hasWal && !(await dataFault(member)))
   const stopped = intact.filter(member => !member.hasProcess)
   const start = zx('04-cluster', listOption('--limit', intact))
@@ -208,7 +211,8 @@ export const lostData = async (
       because: traces.join('; ') || 'starting an empty member could lose acknowledged writes',
       state: 'no empty member was started',
       next: [
-        'if the data was only moved or its disk is not mounted, put it back. Otherwise:',
+        !(await unmountedData(state.members)) &&
+          'if the data was only moved or its disk is not mounted, put it back. Otherwise:',
         await recovery(state, done),
       ],
     },

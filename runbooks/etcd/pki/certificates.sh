@@ -97,3 +97,8 @@ close_connections() { # MARKER PORT: tries twice, then writes `restart` to the m
   mkdir -p "${1%/*}"
   printf '%s\n' "$result" >"$1"
 }
+
+start_time() { # UNIT: prints when its process started, in seconds since 1970. The kernel follows each step of the clock
+  awk -v ticks="$(getconf CLK_TCK)" '$1 == "btime" { boot = $2 } FNR < NR { printf "%.0f\n", boot + $22 / ticks }' \
+    /proc/stat "/proc/$(systemctl show -p MainPID --value "$1")/stat"
+}

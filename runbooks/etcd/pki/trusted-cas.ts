@@ -66,9 +66,12 @@ export const hasNewerCas = async (host: Host): Promise<boolean> => {
     .flatMap((path, at) => (settings.join().includes(path) && files[at]) || [])
     .filter(({ modified }) => started && modified > started.modified)
   if (!newer.length) return false
-  // A time in the future means that the clock was set back. No restart would fix that.
-  const now = (Date.now() + (await host.clock()).offsetMs) / 1000
-  return newer.some(({ modified }) => modified <= now)
+  // The clock may have been corrected since the start. A file is newer only if it is so by the old or the new clock.
+  const [clock, start] = await Promise.all([host.clock(), host.output(sh`start_time ${paths.UNIT}`)])
+  const now = (Date.now() + clock.offsetMs) / 1000
+  const step = start ? Number(start) - started!.modified : 0
+  const isAfterStart = (time: number) => time <= now - step || time >= Number(start) - 2
+  return newer.some(({ modified }) => modified <= now && isAfterStart(modified))
 }
 
 /** A running member has loaded its CA files. etcd reads them only at startup. */

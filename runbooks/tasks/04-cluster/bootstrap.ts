@@ -17,6 +17,7 @@ import {
   tokenOn,
   withTimestamp,
 } from '../../etcd/cluster/bootstrap-token.ts'
+import { hasNewPeerAddress } from '../../etcd/cluster/member-list.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
 import {
   inspect,
@@ -30,7 +31,7 @@ import { lostData, recordBootstrap } from '../../etcd/health/recovery.ts'
 import { bootstrapMarker, unitFile, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { requestToken } from '../../etcd/service/discovery.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
-import { hasNewPeerAddress, updatePeerUrl } from '../../etcd/service/restart.ts'
+import { updatePeerUrl } from '../../etcd/service/restart.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
 import { checkMembers, checkSettings } from './checks.ts'
 // The first start of a cluster. Marker files let an interrupted bootstrap resume.

@@ -4,7 +4,8 @@ import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
-import { differentMembers } from '../../etcd/cluster/identity.ts'
+import { unmountedData } from '../../etcd/cluster/disk-space.ts'
+import { differentMembers, uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import { unmanagedData } from '../../etcd/cluster/other-etcd.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
@@ -27,6 +28,7 @@ export async function checkMembers(run: Run<'new-cluster'>) {
     'Check the members and their data',
     firstFailure(
       unmanagedData(members),
+      unmountedData(members),
       members.map(mustBeReplaced),
       differentMembers(state),
       emptyMembers(state, members, options.own.has('new-cluster')),
@@ -46,7 +48,12 @@ export async function checkSettings(run: Run<'plaintext'>) {
 
   await check(
     'Check the certificates and DNS records',
-    firstFailure(missingCertificates(members, plaintext), wrongDnsRecords(members, plaintext)),
+    firstFailure(
+      missingCertificates(members, plaintext),
+      // A chain has reissued the certificates before.
+      !run.isIncluded && members.map(member => uncoveredAddress(member, zx('11-members'))),
+      wrongDnsRecords(members, plaintext),
+    ),
   )
   await check('Check that the database fits the quota', quotaTooSmall(state))
   await check('Check that a firewall guards the metrics port', unguardedMetricsPort(members))

@@ -3,7 +3,8 @@ import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.t
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
+import { dataIsMountPoint, unmountedData } from '../../etcd/cluster/disk-space.ts'
+import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import { otherEtcdData } from '../../etcd/cluster/other-etcd.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { resumeCommand } from '../../etcd/cluster/unfinished-restore.ts'
@@ -29,9 +30,13 @@ export const cannotRestore = async (run: RestoreRun) => {
   const members = await inspectMembers(includedMembers(run))
   return firstFailure(
     otherEtcdData(members.filter(member => !markerOf(member))),
+    unmountedData(members),
     members.map(cannotStart),
     members.map(dataIsMountPoint),
     missingCertificates(members),
+    members.map(member =>
+      uncoveredAddress(member, ['reissue it, then run the same command again:', zx('05-pki')]),
+    ),
   )
 }
 

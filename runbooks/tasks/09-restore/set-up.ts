@@ -1,12 +1,13 @@
 import { directory } from '../../../lib/resources/files.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Definition } from '../../../lib/steps/run.ts'
 import install from '../../01-install.ts'
 import unit from '../../02-unit.ts'
 import datadir, { dataDirectories } from '../../03-datadir.ts'
 import pki from '../../05-pki.ts'
 import { checkPki } from '../../etcd/backup/restic/pki.ts'
-import { inspect, inspectMember, inspectMembers, tlsPhaseFor } from '../../etcd/cluster/state.ts'
+import { newAddress } from '../../etcd/cluster/identity.ts'
+import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
 import { etcdDirectory } from '../../etcd/inventory/paths.ts'
@@ -31,18 +32,22 @@ export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   if (usesTls) await include(pki, {}, empty)
 }
 
-/** A new machine has no settings, because 04-cluster has not run there. This step does not need --set-up. */
+/** A new machine has no settings, because 04-cluster has not run there. A new address also needs new settings. */
 export async function writeMissingSettings({ ensure }: RestoreRun, members: Host[]): Promise<void> {
+  const hasSettings = async (member: Member) => member.tlsPhase && !(await newAddress(member))
   const missingSettings = async (host: Host) => {
     const member = await inspectMember(host)
-    if (member.tlsPhase) return []
+    if (await hasSettings(member)) return []
     return [
       directory(etcdDirectory),
       ...dataDirectories(member),
       ...settingsFiles(member, tlsPhaseFor(member)),
     ]
   }
-  const withoutSettings = (await inspectMembers(members)).filter(member => !member.tlsPhase)
+  const withoutSettings = await hostsWhere(
+    await inspectMembers(members),
+    async one => !(await hasSettings(one)),
+  )
   await ensure('Write the settings on new machines', withoutSettings, missingSettings, { required: true })
 }
 

@@ -8,11 +8,11 @@ import { hostsOf } from '../../inventory/cluster.ts'
 /** etcd warns if two members differ by more than 1 s (rafthttp's prober). */
 const WARN_MS = 500
 /** Half of the 5 minutes by which new certificates are backdated. */
-const REFUSE_MS = 150_000
+export const REFUSE_MS = 150_000
 const SET_CLOCK = 'timedatectl set-ntp true'
-const UNITS = { h: 3_600_000, min: 60_000, s: 1000 }
+const UNITS = { days: 86_400_000, h: 3_600_000, min: 60_000, s: 1000 }
 
-/** `+12 ms`, `-3.0 s`, `+20 h` */
+/** `+12 ms`, `-3.0 s`, `+20 h`, `-242 days` */
 export const formatOffset = (ms: number): string => {
   const [unit, size] = Object.entries(UNITS).find(([, size]) => Math.abs(ms) >= size) ?? ['ms', 1]
   const value = Math.abs(ms) / size
@@ -33,10 +33,12 @@ export const clockSkew = async (host: Host): Promise<Problem | undefined> => {
   const problem = (isLocal ? clocks : [own]).some(clock => skewOf(clock) > REFUSE_MS) ? refused : warning
   if (isLocal)
     return problem(`this machine's clock differs by ${formatOffset(-offsets[0]!)} from all hosts`, {
+      kind: 'local-clock',
       because: 'new certificates get their dates from this machine',
       next: ['install chrony on this machine, or run:', command(SET_CLOCK)],
     })
   return problem(`its clock differs by ${formatOffset(own.offsetMs)} from this machine`, {
+    kind: 'clock',
     because: 'members should agree within a second, and they reject certificates that are not valid yet',
     next: ['install chrony, or run:', onHost(host, SET_CLOCK)],
   })

@@ -10,12 +10,13 @@ import {
   directoriesOf,
   isData,
   type Mount,
+  missingMount,
   readMounts,
   type Volume,
   volumesOf,
 } from '../../cluster/disk-space.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
-import { dataDirectory, isInDirectory } from '../../inventory/paths.ts'
+import { dataDirectory } from '../../inventory/paths.ts'
 
 const MB = 1_000_000
 const MIN_INODES = 1000
@@ -43,15 +44,9 @@ export const diskProblems = (host: Host): Problems => [
 ]
 
 const volumeProblems = async (host: Host) => {
-  const [volumes, fstab, mounts] = await Promise.all([
-    volumesOf(host),
-    readMounts(host, '/etc/fstab'),
-    readMounts(host, '/proc/mounts'),
-  ])
-  const mounted = ['/', ...mounts.map(({ mountPoint }) => mountPoint)]
-  const unmounted = fstab.map(({ mountPoint }) => mountPoint).filter(path => !mounted.includes(path))
-  return volumes.map(volume => {
-    const problem = wrongMountOptions(host, volume) ?? unsafeForData(host, volume, unmounted)
+  const [volumes, fstab] = await Promise.all([volumesOf(host), readMounts(host, '/etc/fstab')])
+  return volumes.map(async volume => {
+    const problem = wrongMountOptions(host, volume) ?? (await unsafeForData(host, volume))
     return problem?.level === 'fail'
       ? problem
       : [problem, wrongBootOptions(volume, fstab), lowSpace(host, volume)]
@@ -92,17 +87,17 @@ const manualMounts = async (member: Member) =>
     }),
   )
 
-const unsafeForData = (host: Host, volume: Volume, unmounted: string[]) => {
+const unsafeForData = async (host: Host, volume: Volume) => {
   if (!isMember(host) || !isData(volume)) return
   const { path, content, mountPoint, type } = volume
   // A refusal would keep the operator from repairing an existing member.
   const problem = host.hasData ? warning : refused
-  const missing = unmounted.find(parent => isInDirectory(path, parent))
+  const missing = await missingMount(host, path)
   if (missing)
     return problem(`nothing is mounted on ${missing}`, {
       kind: NEXT_BOOT,
       because: `/etc/fstab lists a disk there, and mounting it later would hide etcd's ${content}`,
-      next: ['remove its line from /etc/fstab, or mount it:', onHost(host, `mount ${quote(missing)}`)],
+      next: ['mount it, or else remove its line from /etc/fstab:', onHost(host, `mount ${quote(missing)}`)],
     })
   if (IN_MEMORY.includes(type))
     return problem(`etcd's ${content} would be in memory (${type} at ${mountPoint})`, {

@@ -36,7 +36,7 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
 const hostsIn = (findings: Finding[]) => listed([...new Set(findings.map(({ host }) => host))])
 
 /** One sentence and one piece of advice for each finding, with all hosts that have it. */
-export const merged = (findings: Finding[]): { sentence: string; next: Advice }[] => {
+export const merged = (findings: Finding[]): { sentence: string; next: Advice; equal: Finding[] }[] => {
   const textOf = ({ problem }: Finding) =>
     [problem.message, problem.details.because].filter(Boolean).join(': ')
   return [...new Set(findings.map(textOf))].map(text => {
@@ -44,7 +44,7 @@ export const merged = (findings: Finding[]): { sentence: string; next: Advice }[
     // A sentence stands once, and its command once for each host.
     const all = equal.map(({ problem }) => adviceLines(problem.details.next))
     const next = all.flat().flatMap((_, at) => distinct(all.flatMap(lines => lines[at] ?? [])))
-    return { sentence: `${hostsIn(equal)}: ${text}`, next }
+    return { sentence: `${hostsIn(equal)}: ${text}`, next, equal }
   })
 }
 

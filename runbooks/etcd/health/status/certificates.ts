@@ -9,7 +9,7 @@ import { caFilesOn } from '../../pki/trusted-cas.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 
 /** `name` is, for example, `server` or `peer CA`. `days` until it expires are undefined if the file is damaged. */
-type Certificate = { name: string; pem: string; days?: number }
+type Certificate = { name: string; pem: string; days?: number; isEarly?: boolean }
 export type HostCertificates<One = Host> = { host: One; certificates: Certificate[] }
 
 const ROTATE = '12-rotate-certificates'
@@ -26,7 +26,12 @@ export const readCertificates = async (host: Host, now: Date): Promise<Certifica
   return Object.entries({ ...leaves, ...cas }).flatMap(([name, pem]) => {
     if (pem === undefined) return []
     const certificate = inspectCertificate(pem)
-    return { name, pem, days: certificate && daysLeft(certificate, now) }
+    return {
+      name,
+      pem,
+      days: certificate && daysLeft(certificate, now),
+      isEarly: certificate && certificate.notBefore > now,
+    }
   })
 }
 
@@ -44,12 +49,13 @@ const howToRenew = ({ cluster }: Host, name: string): Advice => {
 /** Certificates with less than 30 days left. Less than 7 days are urgent. An expired CA hides its certificates. */
 export function* expiringCertificates({ host, certificates }: HostCertificates): Findings {
   const expired = certificates.filter(({ days = 0 }) => days < 0).map(({ name }) => name)
-  for (const { name, days } of certificates) {
+  for (const { name, days, isEarly } of certificates) {
     if (!isCa(name) && expired.includes(`${kindOf(name)} CA`)) continue
     const subject = `The ${name}${isCa(name) ? '' : ' certificate'} on ${host.name}`
     const finding = (level: typeof fail, what: string) =>
       level('certificate', `${subject} ${what}`, howToRenew(host, name))
     if (days === undefined) yield finding(fail, 'cannot be read')
+    else if (isEarly) yield finding(fail, 'is not valid yet. It was issued with a wrong clock')
     else if (days < 0) yield finding(fail, 'has expired')
     else if (days < 30) yield finding(days < 7 ? fail : warn, `expires in ${count(days, 'day')}`)
   }

@@ -1,9 +1,11 @@
 import { zx } from '../../../../lib/errors/problem.ts'
 import { showLog } from '../../../../lib/ssh/arguments.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import type { ClusterReading, LoadBalancerReading, MemberReading } from './read.ts'
 
 const SET_UP = zx('07-haproxy')
+const restart = (host: Host, unit: string) => [showLog(host, unit), 'Fix the cause, then start it:', SET_UP]
 
 /** HAProxy must run, and keepalived must be ready to take over the virtual IP. */
 export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
@@ -13,7 +15,7 @@ export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
     return
   }
   if (!balancer.runsHaproxy)
-    yield fail('balancer-down', `HAProxy on ${name} is not running`, showLog(host, 'haproxy'))
+    yield fail('balancer-down', `HAProxy on ${name} is not running`, restart(host, 'haproxy'))
 
   const wanted = host.cluster.virtualAddress?.address
   if (virtualIp && !wanted)
@@ -27,7 +29,7 @@ export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
     yield fail(
       'keepalived-down',
       `keepalived on ${name} is not running, so it cannot take over ${wanted}`,
-      showLog(host, 'keepalived'),
+      restart(host, 'keepalived'),
     )
 }
 
@@ -37,7 +39,11 @@ export function* backendDown({ name, isVoting }: MemberReading, { loadBalancers 
     const state = isVoting && isConfigured && runsHaproxy && backends.get(name)
     const message = `${name} serves, but gets no clients from ${host.name}`
     if (state === 'DOWN')
-      yield fail('backend-down', `${message}: the health check fails`, showLog(host, 'haproxy'))
+      yield fail('backend-down', `${message}: the health check fails`, [
+        showLog(host, 'haproxy'),
+        'If a certificate or an address is outdated, update it:',
+        zx('all'),
+      ])
     if (state === 'DRAIN') yield warn('backend-drained', `${message}: it is drained`, SET_UP)
   }
 }

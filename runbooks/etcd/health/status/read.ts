@@ -9,6 +9,7 @@ import { isPkiCopyOutdated } from '../../backup/restic/pki.ts'
 import { lastCopyOf } from '../../backup/restic/service.ts'
 import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
+import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
@@ -19,8 +20,10 @@ import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network
 import { outdatedPki } from '../../pki/outdated.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
+import { REFUSE_MS } from '../preflight/clock.ts'
 import { readCertificates } from './certificates.ts'
 import { readProtectedFiles } from './cis-benchmark.ts'
+import { machineFindings } from './machines.ts'
 
 // Adds certificates, backups and load balancers to the diagnosis. All findings are plain functions of these readings.
 
@@ -28,15 +31,18 @@ export type MemberReading = ClusterReading['members'][number]
 export type LoadBalancerReading = Awaited<ReturnType<typeof readLoadBalancer>>
 export type ClusterReading = Awaited<ReturnType<typeof readCluster>>
 
-const ageOf = ({ at }: Manifest, now: Date): number =>
-  Math.max(0, Math.round((now.getTime() - Date.parse(at)) / 1000))
+/** Seconds. Undefined if only a wrong clock can explain the time of the backup. */
+const ageOf = ({ at }: Manifest, now: Date): number | undefined => {
+  const ms = now.getTime() - Date.parse(at)
+  return ms < -REFUSE_MS ? undefined : Math.max(0, Math.round(ms / 1000))
+}
 
-/** The newest good backup on a member. */
+/** The newest good backup on a member, except those with a time in the future. */
 export const readBackup = async (host: Host, now: Date) => {
-  const [newest] = await backupsOn(host)
-  if (!newest) return
-  const { file, restored } = newest
-  return { file, ageSeconds: ageOf(newest, now), restored }
+  for (const manifest of await backupsOn(host)) {
+    const ageSeconds = ageOf(manifest, now)
+    if (ageSeconds !== undefined) return { file: manifest.file, ageSeconds, restored: manifest.restored }
+  }
 }
 
 const readDiskPercent = async (host: Host): Promise<number | undefined> => {
@@ -74,6 +80,7 @@ const readUpkeep = (host: Member, now: Date) =>
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),
+    futureBackup: backupsOn(host).then(all => all.find(manifest => ageOf(manifest, now) === undefined)),
     // `readBackup` skips a directory that it cannot enter. This read reports it.
     backupDirectory: host.file(`${paths.backupDirectory(host.cluster)}/`),
     noRoomForBackup: noRoomForBackup(host),
@@ -107,6 +114,8 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     earlierBackups: onAll(reachable(state.members), backupsOn).then(all =>
       all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
     ),
+    machines: machineFindings(state),
+    patroni: patroniWarnings(state),
     retentionProblem: retentionTooLong(state.members),
     // The user who runs status may have no pki/, or no access to the keys.
     outdatedPki:

@@ -1,6 +1,6 @@
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
-import { type Findings, onEach, unreachableHost } from '../finding.ts'
+import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
 import { memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
@@ -12,11 +12,13 @@ import { loadBalancerRow, memberRow } from './rows.ts'
 import {
   alarms,
   backupSpace,
+  canFreeSpace,
   clusterSetBack,
   databaseSize,
   differentData,
   failedBackup,
   fullDisk,
+  futureBackup,
   missingBackup,
   missingCopy,
   raftLag,
@@ -33,10 +35,15 @@ const findingsIn = (cluster: Reading): Finding[] => {
     hosts: One[],
     find: (host: One, cluster: ClusterReading) => Findings,
   ) => onEach(hosts, host => find(host, cluster))
+  // A full database stops all writes, so it comes before single members.
+  const isFirst = ({ kind }: Finding) => kind === 'alarm-nospace' && canFreeSpace(cluster)
+  const raised = [...alarms(cluster)]
   const all = [
     ...failedReads(cluster),
+    ...raised.filter(isFirst),
+    ...cluster.machines,
     ...memberFindings(cluster),
-    ...alarms(cluster),
+    ...raised.filter(finding => !isFirst(finding)),
     ...differentData(cluster),
     ...membership(cluster),
     ...clusterSetBack(cluster),
@@ -49,6 +56,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each(members, insecurePorts),
     ...authentication(cluster),
     ...each(members, unsafePaths),
+    ...cluster.patroni.map(({ kind, message, details }) => warn(kind!, message, details.next)),
     ...databaseSize(cluster),
     ...each(members, raftLag),
     ...each(members, slowDisk),
@@ -59,6 +67,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...unfinishedSetup(cluster),
     ...backupSpace(cluster),
     ...each(members, failedBackup),
+    ...each(members, futureBackup),
     ...missingBackup(cluster),
     ...missingCopy(cluster),
   ].filter(finding => isVerified(finding, cluster))

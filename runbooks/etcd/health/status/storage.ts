@@ -2,8 +2,11 @@ import { type Advice, zx } from '../../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
+import { utcMinute } from '../../backup/catalog.ts'
 import { listEntry } from '../../cluster/member-list.ts'
 import { isFragmented, quotaOf, raiseQuota } from '../../cluster/quota.ts'
+import { unfinishedRunbook } from '../../cluster/unfinished-restore.ts'
+import { freeSpace } from '../../cluster/writes.ts'
 import { etcdctlOn } from '../../install/etcdctl-wrapper.ts'
 import { setDataAside } from '../data.ts'
 import { type Findings, fail, warn } from '../finding.ts'
@@ -18,6 +21,11 @@ const MAX_LAG = 1000
 /** At this gap etcd answers "too many requests" (etcd server, maxGapBetweenApplyAndCommitIndex). */
 const MAX_UNAPPLIED = 5000
 
+const backUpAgain = (host: Host, unit: string) => [
+  showLog(host, unit),
+  'Fix the cause, then run:',
+  zx('08-backup', '--now', '--limit', host.name),
+]
 const addAgain = ({ name }: Host) => [`then add ${name} again:`, zx('11-members')]
 
 /** Repairs a corrupt member. `other` is a member that answers. */
@@ -61,11 +69,21 @@ export function* alarms(cluster: ClusterReading): Findings {
       )
 
     if (type === 'NOSPACE')
-      yield alarm('the database is over its space quota. etcd accepts only reads and deletes', MAINTENANCE)
+      yield alarm(
+        'the database is over its space quota. etcd accepts only reads and deletes',
+        freeSpace(cluster.state),
+      )
     else if (type === 'CORRUPT')
       yield alarm('its data differs from the other members. etcd refuses writes', repair(other, suspect))
     else yield alarm('etcd has raised an alarm', etcdctlOn(other, 'alarm', 'list'))
   }
+}
+
+/** Whether 14-maintenance can end a NOSPACE alarm now. A running member that it cannot defragment would raise it again. */
+export const canFreeSpace = ({ state, members, quorum, servingWithoutSsh }: ClusterReading): boolean => {
+  const up = members.filter(isServing).map(({ name }) => name)
+  const isCut = quorum.cutLinks.some(link => link.every(name => up.includes(name)))
+  return up.length > 0 && !isCut && !servingWithoutSsh.length && !state.members.some(unfinishedRunbook)
 }
 
 /** Fragmentation, and the fullest database. It is urgent above 95 % of the quota, as in etcd's own alerts. */
@@ -130,7 +148,21 @@ export function* backupSpace({ members, retentionProblem }: ClusterReading): Fin
 /** The last run of a member's backup service failed. */
 export function* failedBackup({ host, name, backupFailed: result }: MemberReading): Findings {
   if (result)
-    yield warn('backup-failed', `The last backup on ${name} failed (${result})`, showLog(host, 'etcd-backup'))
+    yield warn(
+      'backup-failed',
+      `The last backup on ${name} failed (${result})`,
+      backUpAgain(host, 'etcd-backup'),
+    )
+}
+
+/** The clock was ahead during a backup. That backup does not count as recent. */
+export function* futureBackup({ name, futureBackup: backup }: MemberReading): Findings {
+  if (!backup) return
+  const message = `A backup on ${name} has a time in the future, ${utcMinute(backup.at)}. It does not count as recent`
+  yield warn('future-backup', message, [
+    'correct the clock, and take a new backup:',
+    zx('08-backup', '--now'),
+  ])
 }
 
 /** Revisions only grow within one cluster ID. So a backup with a higher revision proves that writes are lost. */
@@ -175,7 +207,7 @@ export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }
   for (const { host, name, copyFailed } of members)
     if (copyFailed) {
       const message = `The last copy to restic failed on ${name}`
-      yield { ...warn('copy-failed', message, showLog(host, 'etcd-backup-copy')), host: name }
+      yield { ...warn('copy-failed', message, backUpAgain(host, 'etcd-backup-copy')), host: name }
     }
   const [age] = members.flatMap(member => member.copyAgeSeconds ?? []).sort((a, b) => a - b)
   const next = zx('08-backup', '--now')

@@ -27,6 +27,8 @@ export type Overrides = {
   texts?: Record<string, string>
   files?: Record<string, Partial<File>>
   units?: Record<string, Unit>
+  /** Milliseconds by which the clock is ahead. */
+  skew?: number
   /** By a part of the script. */
   outputs?: Record<string, string>
 }
@@ -38,7 +40,7 @@ export const onAllMembers = (each: Hosts[string]): Hosts => ({ etcd1: each, etcd
 export const entry = (ID: number) => ({
   ID,
   name: `etcd${ID}`,
-  peerURLs: [`https://etcd${ID}:2380`],
+  peerURLs: [`https://10.0.0.1${ID}:2380`],
   isLearner: false,
 })
 
@@ -101,6 +103,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
     ...own.outputs,
   }
   return (query: string) => {
+    if (query === 'clock') return { offsetMs: own.skew ?? 0, uncertaintyMs: 0 }
     const [, kind, about = ''] = /^(\w+) (.*)$/s.exec(query) ?? []
     if (kind === 'text') return texts[about]
     if (kind === 'unit') return own.units?.[about] ?? ACTIVE

@@ -1,0 +1,29 @@
+import { allProblems } from '../../../../lib/errors/problem.ts'
+import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { type ClusterState, isMember } from '../../cluster/state.ts'
+import { hostsOf } from '../../inventory/cluster.ts'
+import { fail, warn } from '../finding.ts'
+import { clockSkew } from '../preflight/clock.ts'
+import { diskProblems } from '../preflight/disks.ts'
+import { merged } from '../preflight/findings.ts'
+import type { Finding } from './table.ts'
+
+const problemsOn = async (host: Host) =>
+  (await allProblems([clockSkew(host), diskProblems(host)])).flatMap(problem =>
+    problem.level === 'info' ? [] : { host: host.name, problem },
+  )
+
+/** What preflight knows about clocks and disks. A disk problem is urgent only on a member that is down. */
+export const machineFindings = async (state: ClusterState): Promise<Finding[]> => {
+  const hosts = reachable(hostsOf(state))
+  const down = hosts.filter(host => isMember(host) && !host.status).map(({ name }) => name)
+  return merged((await onAll(hosts, problemsOn)).flat()).map(({ sentence, next, equal }) => {
+    const { kind, message } = equal[0]!.problem
+    if (kind === 'local-clock') return warn(kind, message.replace('this', 'This'), next)
+    const isUrgent = equal.some(
+      ({ host, problem }) => problem.level === 'fail' && (kind === 'clock' || down.includes(host)),
+    )
+    const finding = (isUrgent ? fail : warn)(kind === 'clock' ? kind : 'mount', sentence, next)
+    return equal[1] ? finding : { ...finding, host: equal[0]!.host }
+  })
+}

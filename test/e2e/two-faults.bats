@@ -1,0 +1,58 @@
+#!/usr/bin/env bats
+# A second circumstance changes the advice. Each test follows the printed commands.
+
+# bats file_tags=thorough
+bats_require_minimum_version 1.5.0
+load cluster/lab.bash
+load cluster/checks.bash
+
+setup_file() {
+  lab_up e2e-two-faults --lbs 0
+  setting 'config: { quota-backend-bytes: 20000000 }'
+  runbook all --yes
+  ctl etcd1 put /kept yes
+}
+
+teardown_file() {
+  lab_down
+}
+
+@test 'G1: the database fills while a machine is off, and one command ends the outage' {
+  fault kill etcd3
+  on etcd1 sh -c "head -c 900000 /dev/zero | tr '\\0' x >/tmp/value"
+  eventually 20 ctl etcd1 put /ready yes
+  run -1 on etcd1 sh -c 'for n in $(seq 40); do /opt/etcd/bin/etcdctl --cacert /etc/etcd/ssl/client-ca.crt \
+    --cert /etc/etcd/ssl/client/tls.crt --key /etc/etcd/ssl/client/tls.key put /junk </tmp/value || exit; done'
+  run -1 runbook status
+  [[ $(grep -m 1 -A 3 '✗' <<<"$output") == *NOSPACE*14-maintenance.ts*'--without etcd3'* ]]
+  run -0 runbook 14-maintenance --without etcd3 --yes
+  [ "$(ctl etcd1 put /again yes)" = OK ]
+
+  # etcd3 replays the writes that filled the database.
+  fault start etcd3
+  eventually 60 ctl etcd3 get /again
+  runbook 14-maintenance --yes
+  [ "$(ctl etcd3 put /again yes)" = OK ]
+  run -0 runbook status
+}
+
+@test 'G1: two disks are not mounted, and no runbook restores over them' {
+  for host in etcd2 etcd3; do
+    on "$host" sh -c 'systemctl stop etcd && mkdir -m 710 /srv/disk && chgrp etcd /srv/disk && mv /var/lib/etcd/* /srv/disk &&
+      echo "/srv/disk /var/lib/etcd none bind,noauto 0 0" >>/etc/fstab'
+  done
+  run -5 runbook 09-restore --from-survivor --confirm-cluster "$LAB"
+  [[ $output == *'is not mounted on etcd2'*etcd3* ]]
+  run -5 runbook 04-cluster --yes
+  run runbook status
+  [[ $output == *'nothing is mounted on /var/lib/etcd'* && $output != *09-restore* && $output != *11-members* ]]
+  follow 'ssh .* mount '
+  runbook 04-cluster --yes
+  [ "$(ctl etcd3 get /kept --print-value-only)" = yes ]
+}
+
+@test 'the start time of etcd agrees with the time that systemd has recorded' {
+  measured=$(on etcd1 sh -c "$(cat "$ROOT/runbooks/etcd/pki/certificates.sh"); start_time etcd.service")
+  recorded=$(on etcd1 stat -c %Y /run/systemd/units/invocation:etcd.service)
+  ((measured >= recorded - 2 && measured <= recorded + 5))
+}

@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { HEADER } from '../../../../../lib/resources/files.ts'
+import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { manifestAt } from '../../backup/fixture.ts'
+import { config, DOWN, type Hosts, NO_SSH, NOW, type Overrides, onAllMembers, statusWith } from './fixture.ts'
+
+const DAY = 86_400_000
+
+/** All findings but the missing backup, as `level kind: message → next`. */
+const findings = async (hosts: Hosts) =>
+  (await statusWith(hosts)).findings
+    .filter(({ kind }) => kind !== 'no-backup')
+    .map(({ level, kind, message, next }) => `${level} ${kind}: ${message} → ${adviceText(next)}`)
+
+test('a wrong clock comes before the missing leader that it causes', async () => {
+  const [clock, effect] = await findings({ etcd3: { skew: -242 * DAY, status: { leaderId: '0' } } })
+  assert.match(clock!, /^fail clock: etcd3: its clock differs by -242 days.*timedatectl set-ntp true/s)
+  assert.match(effect!, /^fail no-leader: etcd3/)
+})
+
+test('a small offset, and a wrong clock on this machine, are one warning each', async () => {
+  assert.match(String(await findings({ lb1: { skew: 2000 } })), /^warn clock: lb1: .* \+2.0 s/)
+  const local = await findings({ ...onAllMembers({ skew: DAY }), lb1: { skew: DAY } })
+  assert.equal(local.length, 1)
+  assert.match(local[0]!, /^warn local-clock: This machine's clock differs by -1.0 days/)
+})
+
+test('a disk that would be missing after a reboot is a warning', async () => {
+  const found = await findings({ etcd2: { outputs: { manual_mounts: '/var/lib/etcd' } } })
+  assert.match(String(found), /^warn mount: etcd2: \/var\/lib\/etcd is mounted, but is not in \/etc\/fstab/)
+})
+
+test('a backup with a time in the future is a finding, and hides no missed backups', async () => {
+  const manifests = [2 * DAY, -3 * DAY].map(ms =>
+    manifestAt('10:00', { at: new Date(NOW.getTime() + ms).toISOString() }),
+  )
+  const outputs = { '.json': manifests.map(manifest => JSON.stringify(manifest)).join('\n') }
+  const status = await statusWith({ etcd3: { outputs } })
+  assert.equal(status.members[2]!.backup?.ageSeconds, 3 * 86_400)
+  assert.deepEqual(
+    status.findings.map(({ kind }) => kind),
+    ['future-backup', 'old-backup'],
+  )
+})
+
+test('a member with another address in its settings is sent to 11-members', async () => {
+  const settings = `${HEADER}\n${config()}advertise-client-urls: https://10.0.9.9:2379\n`
+  const texts = { [paths.configFile]: settings }
+  assert.match(
+    String(await findings({ etcd2: { texts } })),
+    /^warn new-address: etcd2 .*10.0.0.12.*11-members.ts$/,
+  )
+  assert.match(String(await findings({ etcd2: { ...DOWN, texts } })), /^fail new-address: .*11-members.ts$/)
+})
+
+test('a full database comes before a host that is off, and its command leaves that host out', async () => {
+  const full = { status: { errors: ['memberID:2 alarm:NOSPACE '] } }
+  const [first] = await findings({ etcd1: full, etcd2: full, etcd3: NO_SSH })
+  assert.match(first!, /^fail alarm-nospace.*14-maintenance.ts --without etcd3$/)
+})
+
+const patroni = (values: Record<string, object>): Overrides => {
+  const keys = { initialize: {}, config: {}, ...values }
+  const kvs = Object.entries(keys).map(([key, value]) => ({
+    key: btoa(`/service/main/${key}`),
+    value: btoa(JSON.stringify(value)),
+  }))
+  return {
+    outputs: {
+      'get --keys-only --prefix /service/': kvs.map(({ key }) => atob(key)).join('\n'),
+      'get --prefix /service/main/': JSON.stringify({ kvs }),
+    },
+  }
+}
+
+test('a paused and an outdated Patroni are warnings', async () => {
+  assert.deepEqual(await findings({ etcd1: patroni({ 'members/pg1': { version: '4.1.1' } }) }), [])
+  const found = await findings({
+    etcd1: patroni({ config: { pause: true }, 'members/pg1': { version: '3.0.2' } }),
+  })
+  assert.match(found[0]!, /^warn patroni-paused: .*no automatic failover.*patronictl resume --wait$/s)
+  assert.match(found[1]!, /^warn patroni-outdated: Patroni 3.0.2 \(\/service\/main\/\)/)
+})
+
+test('a service that a runbook can start again has that runbook in its advice', async () => {
+  const failed = { LoadState: 'loaded', Result: 'exit-code' }
+  const found = await findings({
+    lb1: { units: { 'haproxy.service': {} } },
+    etcd2: { units: { [paths.backupService]: failed } },
+  })
+  assert.match(found[0]!, /^fail balancer-down.*07-haproxy.ts$/s)
+  assert.match(found[1]!, /^warn backup-failed.*08-backup.ts --now --limit etcd2$/s)
+})
+
+test('CA files count as loaded after the clock was corrected, unless they changed after the start', async () => {
+  const now = Date.now() / 1000
+  const startedWithOldClock = 1000
+  const needsRestart = async (modified: number) => {
+    const { members } = await statusWith({
+      etcd2: {
+        texts: { [paths.configFile]: config(`trusted-ca-file: ${paths.clientCaFile}`) },
+        files: { [paths.startedLink]: { modified: startedWithOldClock }, [paths.clientCaFile]: { modified } },
+        outputs: { start_time: String(now - 600) },
+      },
+    })
+    return members[1]!.pendingRestart
+  }
+  assert.equal(await needsRestart(now - 86_400), false)
+  assert.equal(await needsRestart(now - 60), true)
+  assert.equal(await needsRestart(startedWithOldClock + 60), true)
+})
