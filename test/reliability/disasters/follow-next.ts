@@ -36,10 +36,12 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     transcript.push(`✗ ${message}`, adviceText(next).replace(/^/gm, '    '))
   const giveUp = (why: string) => new Error([why, ...transcript].join('\n'))
 
-  let advised: string[] | undefined
+  let error: Fault | undefined
   for (;;) {
-    let repaired: string | undefined
-    if (!advised) {
+    let advised = error && firstRunbook(error)
+    let repaired =
+      error && !advised ? await site.repair({ level: 'fail', kind: 'error', next: [], ...error }) : undefined
+    if (!advised && !repaired) {
       const finding = (await site.status()).find(({ level }) => level === 'fail')
       if (!finding) return commands
       record(finding)
@@ -52,8 +54,7 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     commands.push(command)
     transcript.push(`$ ${command}`)
 
-    const error: Fault | undefined = advised && (await site.run(advised[0]!, advised.slice(1)))
+    error = advised && (await site.run(advised[0]!, advised.slice(1)))
     if (error) record(error)
-    advised = error && firstRunbook(error)
   }
 }

@@ -16,7 +16,7 @@ const functions = functionsOf(
 const READERS = [
   /:|\[|break|cd|command -v|continue|echo|exit|false|printf|read|return|set|shift|test|true|unset|wait/,
   /base64|cat|cut|df|du|grep|head|ls|md5sum|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
-  /findmnt|getenforce|getent|getsebool|mountpoint|id -u|ss -H[elntp]+|sshd -T|systemd-detect-virt/,
+  /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -u|ss -H[elntp]+|sshd -T|systemd-detect-virt/,
   /awk(?!.*(system\(|print[^}\n]*[>|]))/,
   /find(?!.* -(delete|exec|fprint|ok))/,
   /sed(?!.* (-\w*i|--in-place))/,

@@ -12,7 +12,7 @@ const alter = (node: Node, hosts: Hosts, data: Partial<Data>) => {
   node.isReady = false
 }
 
-/** Accidents that runbooks repair. They hit any number of members. */
+/** Accidents that hit any number of members. */
 export const DATA_ACCIDENTS = {
   stopped: node => {
     node.disk.runs = false
@@ -27,7 +27,27 @@ export const DATA_ACCIDENTS = {
     if (node.disk.files.has(walFilesDirectory(hosts.spec, node))) alter(node, hosts, { corrupt: 'database' })
   },
   'set back': (node, hosts) => alter(node, hosts, { writes: 10 }),
+  'unmounted disk': (node, { spec }) => {
+    if (node.away === 'gone') return
+    node.unmounted ??= new Map(
+      [...node.disk.files].filter(([path]) => isInDirectory(path, dataDirectory(spec, node))),
+    )
+    remove(node, dataDirectory(spec, node))
+  },
 } satisfies Record<string, (node: Node, hosts: Hosts) => void>
+
+const YEAR = 365 * 86_400_000
+/** Each clock is wrong by another amount. Otherwise the operator's clock would look wrong. */
+const skew =
+  (sign: number) =>
+  (node: Node, { nodes }: Hosts) => {
+    node.skew = sign * YEAR * (1 + nodes.indexOf(node))
+  }
+
+export const mount = (node: Node) => {
+  for (const [path, file] of node.unmounted ?? []) node.disk.files.set(path, file)
+  node.unmounted = undefined
+}
 
 export const ACCIDENTS = {
   ...DATA_ACCIDENTS,
@@ -39,7 +59,7 @@ export const ACCIDENTS = {
     node.away = 'gone'
     node.disk.runs = false
     node.disk.files.clear()
-    node.journal = undefined
+    node.journal = node.unmounted = node.skew = undefined
     backups.delete(node)
   },
   'no ssh': node => {
@@ -52,14 +72,50 @@ export const ACCIDENTS = {
   'hung disk': (node, { commits }) => {
     node.isHung ||= commits(node)
   },
+  'full database': (node, { commits, peersOf, store }) => {
+    for (const peer of commits(node) ? peersOf(node).filter(commits) : []) store(peer, { garbage: 'kept' })
+  },
+  // The machine reboots with another address, and the operator writes it into the inventory.
+  'new address': (node, { spec, nodes }) => {
+    node.former = { addresses: [node.address, ...(node.former?.addresses ?? [])], areBack: false }
+    const address = `10.0.${node.former.addresses.length}.${11 + nodes.indexOf(node)}`
+    for (const host of [node, spec.members[nodes.indexOf(node)]!])
+      Object.assign(host, { address, peerAddress: address })
+  },
+  // A copy restored from the first backup saves into the same place, and the real cluster goes on.
+  drill: (node, { spec, fetched, saveSnapshot }) => {
+    if (!node.isReady) return
+    saveSnapshot(node, spec.backup.fetchTo, { cluster: 98 + fetched.length, id: 1, writes: 10, bump: 1e9 })
+    fetched.push(saveSnapshot(node, spec.backup.fetchTo))
+  },
+  'clock behind': skew(-1),
+  'clock ahead': skew(1),
 } satisfies Record<string, (node: Node, hosts: Hosts) => void>
 
 /** Repairs only what the finding names. One edit of the inventory replaces all lost machines, but only on advice. */
-export const repair = ({ nodes }: Hosts, { kind, host, next }: Finding): string | undefined => {
+export const repair = ({ nodes, spec }: Hosts, { kind, host, next }: Finding): string | undefined => {
   const node = nodes.find(({ name }) => name === host)
+  const advice = adviceText(next)
+  if (advice.includes('ip address add')) {
+    const named = nodes.filter(
+      ({ former }) => !former?.areBack && former?.addresses.some(old => advice.includes(`${old}/32`)),
+    )
+    for (const { former } of named) former!.areBack = true
+    return named.length ? 'add the old addresses' : undefined
+  }
+  const unmounted = nodes.filter(
+    one => one.unmounted && advice.includes(`${one.machine.split(':')[0]} mount `),
+  )
+  unmounted.forEach(mount)
+  if (unmounted.length) return 'mount the disks'
+  const corrupt = nodes.find(one => advice.includes(`${dataDirectory(spec, one)}/member.corrupt`))
+  if (corrupt) {
+    remove(corrupt, `${dataDirectory(spec, corrupt)}/member`)
+    return `leave out the database of ${corrupt.name}`
+  }
   if (!node) return
   if (kind === 'host-unreachable' && node.away === 'gone') {
-    if (!adviceText(next).includes('new machine')) return
+    if (!advice.includes('new machine')) return
     for (const other of nodes) if (other.away === 'gone') other.away = undefined
     return 'put new machines in the inventory'
   }
@@ -72,6 +128,10 @@ export const repair = ({ nodes }: Hosts, { kind, host, next }: Finding): string 
     node.blocks.clear()
     for (const peer of nodes) peer.blocks.delete(node)
     return `reconnect ${host}`
+  }
+  if (kind === 'clock') {
+    node.skew = 0
+    return `set the clock of ${host}`
   }
   if (kind === 'stalled' && node.isHung) {
     node.isHung = false

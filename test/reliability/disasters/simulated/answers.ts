@@ -1,5 +1,6 @@
 import type { Unit } from '../../../../lib/ssh/batch.ts'
-import { canConnect, type Node, type Raft } from './raft.ts'
+import { QUOTA } from '../../../unit/simulation/etcd.ts'
+import { addressesOf, canConnect, isFull, type Node, type Raft } from './raft.ts'
 
 // What systemd and etcd report about a simulated member.
 
@@ -12,16 +13,18 @@ export const unitOf = (raft: Raft, node: Node): Unit => {
 
 /** The output of a script that queries a running etcd. */
 export const etcdOutput = (raft: Raft, node: Node, script: string, version: string): string | undefined => {
-  const { cluster, id, writes, bump } = raft.dataOf(node)!
+  const { cluster, id, writes, bump, garbage } = raft.dataOf(node)!
+  const size = isFull(raft.dataOf(node)) ? QUOTA : 20480
+  const alarm = raft.clusterOf(node)!.hasAlarm ? `memberID:${id} alarm:NOSPACE` : ''
   const commits = raft.commits(node)
   // A member with a hung disk keeps reporting a leader.
   const leader = raft.leaderOf(node) ?? (node.isHung ? raft.nodes.find(peer => peer !== node) : undefined)
   const { isLearner = false } = raft.entryOf(node)!
   const header = { cluster_id: cluster, member_id: id, revision: writes + bump, raft_term: 2 }
-  const members = raft.clusterOf(node)!.entries.map(({ id, node, hasStarted, isLearner }) => ({
+  const members = raft.clusterOf(node)!.entries.map(({ id, node, address, hasStarted, isLearner }) => ({
     ID: id,
     name: hasStarted ? node.name : '',
-    peerURLs: [`http://${node.peerAddress}:2380`],
+    peerURLs: [`http://${address}:2380`],
     clientURLs: hasStarted ? [`http://${node.address}:2379`] : [],
     isLearner,
   }))
@@ -36,7 +39,10 @@ export const etcdOutput = (raft: Raft, node: Node, script: string, version: stri
       `isLearner ${Number(isLearner)}`,
       `revision ${header.revision}`,
       `applied ${writes}`,
-      'size 20480',
+      `size ${size}`,
+      `used ${garbage === 'kept' ? size : 20480}`,
+      `quota ${QUOTA}`,
+      `compacted ${garbage === 'compacted' || garbage === 'removed' ? header.revision : 0}`,
       ...raft
         .peersOf(node)
         .flatMap(peer => (peer === node ? [] : `link ${raft.dataOf(peer)!.id.toString(16)}`)),
@@ -44,10 +50,12 @@ export const etcdOutput = (raft: Raft, node: Node, script: string, version: stri
     ].join('\n')
   if (script.startsWith('query_endpoint')) {
     if (!node.isReady) return 'none\ncontext deadline exceeded'
-    const Status = { header, version, isLearner, leader: leader ? (raft.dataOf(leader)?.id ?? 1) : 0 }
+    const errors = alarm ? [alarm] : []
+    const Status = { header, version, isLearner, errors, leader: leader ? (raft.dataOf(leader)?.id ?? 1) : 0 }
     return ['http', JSON.stringify([{ Status }]), list].join('\n')
   }
-  if (script.startsWith('probe_commit')) return commits ? '' : node.isReady ? 'stalled' : 'unknown'
+  if (script.startsWith('probe_commit')) return commits ? alarm : node.isReady ? 'stalled' : 'unknown'
+  if (script.startsWith('etcdctl alarm list')) return alarm
   if (script.startsWith('health_pages')) return `{"health":"${commits}"}`
   if (script.startsWith('etcdctl member list')) return list
   if (script.includes('current_revision')) return String(header.revision)
@@ -62,8 +70,10 @@ export const etcdOutput = (raft: Raft, node: Node, script: string, version: stri
 /** The output of `probe_ports` for all peer ports. */
 export const peerPorts = (raft: Raft, node: Node): string =>
   raft.nodes
-    .map(
-      peer =>
-        `${peer.peerAddress}/2380 ${!canConnect(node, peer) ? 'filtered' : raft.runs(peer) ? 'open' : 'refused'}`,
+    .flatMap(peer =>
+      [peer.address, ...(peer.former?.addresses ?? [])].map(address => {
+        if (!canConnect(node, peer) || !addressesOf(peer).includes(address)) return `${address}/2380 filtered`
+        return `${address}/2380 ${raft.runs(peer) ? 'open' : 'refused'}`
+      }),
     )
     .join('\n')

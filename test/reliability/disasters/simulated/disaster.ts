@@ -4,7 +4,7 @@ import type { Runbook } from '../../../../lib/steps/run.ts'
 import { walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { randomFrom, sample } from '../../random.ts'
 import { followNext, type Site } from '../follow-next.ts'
-import { ACCIDENTS, DATA_ACCIDENTS, repair } from './accidents.ts'
+import { ACCIDENTS, DATA_ACCIDENTS, mount, repair } from './accidents.ts'
 import { type Hosts, simulateHosts } from './hosts.ts'
 
 /** An accident or a backup, and the numbers of its members: `['torn log', 1, 3]`. Clients write before each event. */
@@ -45,8 +45,8 @@ const siteOf = (hosts: Hosts): Site => {
     const script: Runbook['script'] = run =>
       runbook.script({
         ...run,
-        include: async (included, variables) => {
-          if (!NOT_SIMULATED.includes(included.name.slice(0, 2))) await run.include(included, variables)
+        include: async (included, ...more) => {
+          if (!NOT_SIMULATED.includes(included.name.slice(0, 2))) await run.include(included, ...more)
         },
       })
     try {
@@ -69,13 +69,12 @@ const siteOf = (hosts: Hosts): Site => {
 
 /** Lets the events happen, and returns the most writes that a readable database or a backup still has. */
 const strike = (hosts: Hosts, events: Event[]): number => {
-  const { nodes, backups, writesOf } = hosts
-  const fetched = hosts.saveSnapshot(nodes[0]!, hosts.spec.backup.fetchTo)
-  let written = fetched.revision
+  const { nodes, backups, fetched, writesOf } = hosts
+  let written = fetched[0]!.revision
   for (const [name, ...numbers] of events) {
     // Writes to a cluster that was set back would fork the history, and then no copy has the most data.
     const leader = nodes.find(node => hosts.leaderOf(node) === node && writesOf(node) === written)
-    if (leader) hosts.store(leader, { writes: ++written })
+    if (leader && !hosts.clusterOf(leader)!.hasAlarm) hosts.store(leader, { writes: ++written })
     hosts.settle()
     for (const node of numbers.map(number => nodes[number - 1]!)) {
       if (name !== 'backup') ACCIDENTS[name](node, hosts)
@@ -85,7 +84,9 @@ const strike = (hosts: Hosts, events: Event[]): number => {
     for (const node of nodes) node.isHung &&= node.isReady && hosts.runs(node)
     hosts.settle()
   }
-  const readable = nodes.filter(node => hosts.dataOf(node)?.corrupt !== 'database')
+  const mounted = nodes.map(node => ({ ...node, disk: structuredClone(node.disk) }))
+  mounted.forEach(mount)
+  const readable = mounted.filter(node => hosts.dataOf(node)?.corrupt !== 'database')
   const intact = readable.filter(
     node => !hosts.dataOf(node)?.corrupt && node.disk.files.has(walFilesDirectory(hosts.spec, node)),
   )
@@ -93,7 +94,7 @@ const strike = (hosts: Hosts, events: Event[]): number => {
   const sources = 2 * intact.length > nodes.length ? intact : readable
   return Math.max(
     ...sources.map(writesOf),
-    ...[fetched, ...[...backups.values()].flat()].map(({ revision }) => revision),
+    ...[...fetched, ...[...backups.values()].flat()].map(({ revision }) => revision),
   )
 }
 
@@ -112,6 +113,7 @@ export const recover = async (disaster: Disaster): Promise<string[]> => {
       votes && hosts.peersOf(node).length === disaster.size,
       `Status misses a fault of ${node.name} ${after}`,
     )
+    assert.ok(!hosts.clusterOf(node)!.hasAlarm, `The cluster refuses writes ${after}`)
     assert.ok(
       hosts.writesOf(node) === most,
       `${node.name} has ${hosts.writesOf(node)} of ${most} writes ${after}`,

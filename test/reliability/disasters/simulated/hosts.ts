@@ -10,9 +10,12 @@ import { simulate } from '../../../unit/simulation/simulation.ts'
 import { started } from '../../../unit/simulation/started.ts'
 import { temporaryFolder } from '../../../unit/simulation/temporary-folder.ts'
 import { etcdOutput, peerPorts, unitOf } from './answers.ts'
-import { type Data, type Node, simulateRaft } from './raft.ts'
+import { addressesOf, type Data, type Node, simulateRaft } from './raft.ts'
 
 export type Hosts = Awaited<ReturnType<typeof simulateHosts>>
+
+/** The time of the first backup. */
+const START = Date.now() - 2 * 86_400_000
 
 /** Clusters that 01 to 04 have set up, by size. Each disaster gets a copy of their files. */
 const templates = new Map<number, ReturnType<typeof started>>()
@@ -35,9 +38,8 @@ export const simulateHosts = async (size: number) => {
   const restores: string[] = []
   let nextMemberId = 1000
 
-  const saveSnapshot = (node: Node, directory?: string): Manifest => {
-    const data = raft.dataOf(node)!
-    const at = new Date(Date.UTC(2020, 0, 1, snapshots.size)).toISOString()
+  const saveSnapshot = (node: Node, directory?: string, data = raft.dataOf(node)!): Manifest => {
+    const at = new Date(START + 3_600_000 * snapshots.size + (node.skew ?? 0)).toISOString()
     const about = { revision: data.writes + data.bump, clusterId: String(data.cluster), member: node.name }
     const { bytes, manifest } = snapshotOf(
       snapshots.size,
@@ -66,7 +68,13 @@ export const simulateHosts = async (size: number) => {
   const etcdctl = (node: Node, words: string[]) => {
     if (!raft.commits(node)) return 'context deadline exceeded'
     const cluster = raft.clusterOf(node)!
-    const target = cluster.entries.find(({ id }) => id.toString(16) === words.at(-1))
+    const target = cluster.entries.find(({ id }) => words.includes(id.toString(16)))
+    if (words.includes('put') && cluster.hasAlarm) return 'mvcc: database space exceeded'
+    if (words.includes('compact')) cluster.isCompacted = true
+    if (words.includes('defrag') && raft.dataOf(node)!.garbage === 'compacted')
+      raft.store(node, { garbage: 'removed' })
+    if (words.includes('disarm')) cluster.hasAlarm = false
+    if (words.includes('update')) (target ?? raft.entryOf(node)!).address = node.address
     if (words.includes('remove')) cluster.entries = cluster.entries.filter(entry => entry !== target)
     if (words.includes('promote')) target!.isLearner = false
     if (words.includes('move-leader')) cluster.leader = target!.node
@@ -74,7 +82,13 @@ export const simulateHosts = async (size: number) => {
     if (cluster.entries.some(entry => entry.isLearner)) return 'too many learner members in cluster'
     if (cluster.entries.some(entry => !raft.peersOf(node).includes(entry.node))) return 'unhealthy cluster'
     const added = nodeOf({ name: words[words.indexOf('add') + 1]! })
-    cluster.entries.push({ id: nextMemberId++, node: added, hasStarted: false, isLearner: true })
+    cluster.entries.push({
+      id: nextMemberId++,
+      node: added,
+      address: added.address,
+      hasStarted: false,
+      isLearner: true,
+    })
   }
 
   const etcdutl = (node: Node, [, verb, copy = '', ...words]: string[]) => {
@@ -134,6 +148,11 @@ export const simulateHosts = async (size: number) => {
     const own = backups.get(node) ?? []
     if (script.includes('"cluster-id"')) return raft.dataOf(node)?.cluster.toString()
     if (/^(journalctl|last_etcd_errors)/.test(script)) return node.journal
+    if (script.startsWith('ip -o addr'))
+      return addressesOf(node)
+        .map(one => `2: eth0 inet ${one}/24`)
+        .join('\n')
+    if (script.startsWith('ip -o route')) return `dev eth0 src ${node.address} uid 0`
     if (script.startsWith('probe_ports')) return peerPorts(raft, node)
     if (script.startsWith('saved_survivor')) return survivor
     if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)
@@ -150,6 +169,9 @@ export const simulateHosts = async (size: number) => {
     functions,
     output: (_, script, host) => output(nodeOf(host), script),
     query: (host, query) => {
+      const { skew = 0, unmounted } = nodeOf(host)
+      if (query === 'clock') return { offsetMs: skew, uncertaintyMs: 0 }
+      if (query === 'text /etc/fstab' && unmounted) return `LABEL=data ${spec.etcd.dataBase} ext4 nofail 0 2`
       if (query !== `unit ${paths.UNIT}`) return
       const isEnabled = nodeOf(host).disk.files.has(`enabled ${paths.UNIT}`)
       return { ...unitOf(raft, nodeOf(host)), UnitFileState: isEnabled ? 'enabled' : '' }
@@ -167,5 +189,7 @@ export const simulateHosts = async (size: number) => {
   for (const node of nodes)
     raft.store(node, { cluster: 1, id: raft.form(1, nodes, node), writes: 10, bump: 0 })
   raft.settle()
-  return { ...raft, spec, simulation, backups, saveSnapshot }
+  /** The backups of this cluster on the operator's machine. */
+  const fetched = [saveSnapshot(nodes[0]!, spec.backup.fetchTo)]
+  return { ...raft, spec, simulation, backups, fetched, saveSnapshot }
 }

@@ -1,14 +1,29 @@
 import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { dataDirectory, walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { configFile, dataDirectory, walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { type Machine, put } from '../../../unit/simulation/machine.ts'
 
 // A model of elections and replication. It shares no logic with the diagnosis that it tests.
 
 /** The content of a data directory. `writes` counts the client writes in it. Its revision is `writes + bump`. */
-export type Data = { cluster: number; id: number; writes: number; bump: number; corrupt?: 'wal' | 'database' }
+export type Data = {
+  cluster: number
+  id: number
+  writes: number
+  bump: number
+  corrupt?: 'wal' | 'database'
+  /** Old revisions fill the database up to its quota. A compaction lets a defragmentation remove them. */
+  garbage?: 'kept' | 'compacted' | 'removed'
+}
 
 /** An entry of the member list. `matched`: the writes that the member has acknowledged to the current leader. */
-type Entry = { id: number; node: Node; hasStarted: boolean; isLearner?: boolean; matched?: number }
+type Entry = {
+  id: number
+  node: Node
+  address: string
+  hasStarted: boolean
+  isLearner?: boolean
+  matched?: number
+}
 
 /** A member's machine. `disk.runs` means that the unit is started, even if etcd keeps crashing. */
 export type Node = HostSpec & {
@@ -17,6 +32,12 @@ export type Node = HostSpec & {
   blocks: Set<Node>
   away?: 'off' | 'gone' | 'no ssh'
   isHung?: boolean
+  /** Milliseconds by which its clock is wrong. With a clock that is behind, it rejects its peers' certificates. */
+  skew?: number
+  /** The addresses that its machine had before, and whether the operator has added them again. */
+  former?: { addresses: string[]; areBack: boolean }
+  /** The files on a data disk that is not mounted. */
+  unmounted?: Machine['files']
   /** etcd has had a leader since its start. */
   isReady?: boolean
   /** The last fatal error in the journal. */
@@ -27,18 +48,28 @@ export type Node = HostSpec & {
 const FATAL = {
   wal: '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}',
   database: '{"level":"panic","msg":"failed to open database","error":"invalid database"}',
+  bind: '{"level":"fatal","msg":"discovery failed","error":"bind: cannot assign requested address"}',
   setBack: 'panic: tocommit(37) is out of range [lastIndex(17)]',
 }
 
 export const isOn = ({ away }: Node) => away !== 'off' && away !== 'gone'
 export const canConnect = (a: Node, b: Node) => isOn(a) && isOn(b) && !a.blocks.has(b) && !b.blocks.has(a)
 
+export const addressesOf = ({ address, former }: Node) => [
+  address,
+  ...(former?.areBack ? former.addresses : []),
+]
+export const isFull = (data?: Data) => data?.garbage === 'kept' || data?.garbage === 'compacted'
+
 export type Raft = ReturnType<typeof simulateRaft>
 
 /** Call `settle` after each change to a node. */
 export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
   /** By cluster ID. Each restore adds a cluster. */
-  const clusters = new Map<number, { entries: Entry[]; leader?: Node }>()
+  const clusters = new Map<
+    number,
+    { entries: Entry[]; leader?: Node; hasAlarm?: boolean; isCompacted?: boolean }
+  >()
 
   const dataOf = (node: Node): Data | undefined => {
     const text = node.disk.files.get(`${dataDirectory(spec, node)}/member`)?.text
@@ -52,18 +83,28 @@ export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
   const clusterOf = (node: Node) => clusters.get(dataOf(node)?.cluster ?? 0)
   const entryOf = (node: Node) => clusterOf(node)?.entries.find(({ id }) => id === dataOf(node)?.id)
 
+  const listensOn = (node: Node) =>
+    addressesOf(node).find(address => node.disk.files.get(configFile)?.text?.includes(`//${address}:2380`))
+  /** One direction is enough, so one of two members must be at its address in the member list. */
+  const canTalk = (a: Node, b: Node) =>
+    a === b ||
+    (canConnect(a, b) &&
+      [a, b].every(({ skew = 0 }) => skew >= 0) &&
+      [a, b].some(node => entryOf(node)?.address === listensOn(node)))
+
   const crashOf = (node: Node): string | undefined => {
     if (!node.disk.files.has(walFilesDirectory(spec, node))) return 'the unit does not start an empty member'
     const [{ corrupt }, { leader }, entry] = [dataOf(node)!, clusterOf(node)!, entryOf(node)]
+    if (!listensOn(node)) return FATAL.bind
     if (corrupt) return FATAL[corrupt]
     if (!entry) return 'the member has been permanently removed from the cluster'
-    if (leader && canConnect(node, leader) && writesOf(node) < (entry.matched ?? 0)) return FATAL.setBack
+    if (leader && canTalk(node, leader) && writesOf(node) < (entry.matched ?? 0)) return FATAL.setBack
   }
   const runs = (node: Node) => node.disk.runs && !crashOf(node)
   /** The running members that a node is connected to, including itself. */
   const peersOf = (node: Node) =>
     runs(node)
-      ? nodes.filter(peer => runs(peer) && clusterOf(peer) === clusterOf(node) && canConnect(node, peer))
+      ? nodes.filter(peer => runs(peer) && clusterOf(peer) === clusterOf(node) && canTalk(node, peer))
       : []
   /** A member neither votes for nor follows a member with a shorter log (Raft paper, section 5.4.1). */
   const followersOf = (node: Node) =>
@@ -90,6 +131,9 @@ export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
       const writes = writesOf(cluster.leader)
       for (const node of followersOf(cluster.leader)) {
         store(node, { writes })
+        // A compaction is a raft entry, but each member defragments its own file.
+        if (dataOf(node)!.garbage === 'kept' && cluster.isCompacted) store(node, { garbage: 'compacted' })
+        cluster.hasAlarm ||= isFull(dataOf(node))
         Object.assign(entryOf(node)!, { matched: writes, hasStarted: true })
         Object.assign(node, { isReady: true, journal: undefined })
       }
@@ -103,7 +147,9 @@ export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
   /** Registers a cluster with these members, and returns the member ID of `self`. */
   const form = (cluster: number, members: Node[], self: Node) => {
     const idOf = (node: Node) => 100 * cluster + nodes.indexOf(node)
-    clusters.set(cluster, { entries: members.map(node => ({ id: idOf(node), node, hasStarted: true })) })
+    clusters.set(cluster, {
+      entries: members.map(node => ({ id: idOf(node), node, address: node.address, hasStarted: true })),
+    })
     return idOf(self)
   }
 

@@ -18,11 +18,33 @@ const FORMER_DEAD_ENDS: Disaster['events'][] = [
   [['hung disk', 1], ['torn log', 3]],
   [['hung disk', 3], ['gone', 1, 2]],
   [['backup', 2], ['set back', 1, 2, 3]],
+  [['full database', 1], ['off', 3]],
+  [['full database', 1], ['no ssh', 3]],
+  [['new address', 2], ['new address', 1]],
+  [['new address', 2], ['empty disk', 1, 3]],
+  [['full database', 1], ['cut link', 3]],
+  [['drill', 1], ['gone', 1, 2], ['empty disk', 3]],
+  [['clock behind', 2], ['stopped', 3]],
+  [['unmounted disk', 1, 2], ['empty disk', 3]],
 ]
 
 for (const disaster of [
   ...FORMER_DEAD_ENDS.map(events => ({ size: 3, events })),
-  ...Array.from({ length: 15 }, (_, seed) => randomDisaster(seed, 2)),
+  {
+    size: 5,
+    events: [
+      ['new address', 4],
+      ['corrupt database', 5],
+    ],
+  } satisfies Disaster,
+  {
+    size: 5,
+    events: [
+      ['corrupt database', 3],
+      ['stopped', 1],
+    ],
+  } satisfies Disaster,
+  ...Array.from({ length: 10 }, (_, seed) => randomDisaster(seed, 2)),
 ])
   test(`G1: the advice recovers the most data of ${titleOf(disaster)}`, async () => {
     await recover(disaster)
