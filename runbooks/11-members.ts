@@ -54,6 +54,7 @@ import {
   leavingHosts,
   nameOrId,
   noQuorumAfterRemoval,
+  unseenClients,
   votes,
 } from './tasks/11-members/leaving.ts'
 import { showPlan, showRetirement } from './tasks/11-members/plan.ts'
@@ -166,8 +167,12 @@ async function checkCapacity({ cluster, members, check }: Run) {
 
 async function checkClients({ cluster, options, check }: Run<'clients-updated'>, leaving: Host[]) {
   const isUpdated = options.own.has('clients-updated')
-  await check('Check that every client keeps an endpoint', strandedClients(cluster, leaving, isUpdated))
   const state = await inspect(cluster)
+  await check(
+    'Check that every client keeps an endpoint',
+    strandedClients(cluster, leaving, isUpdated),
+    !isUpdated && leaving.map(host => unseenClients(state, host)),
+  )
   if (unlistedMembers(state).some(entry => votes(state, entry)))
     await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
 }

@@ -42,3 +42,13 @@ client_keys() { # prints keys that may belong to Patroni, APISIX or Kubernetes
       echo complete || echo incomplete
   } | grep -aE '/(initialize|config|leader)$|^/(apisix|registry)/|/plugin_metadata/|^(in)?complete$'
 }
+
+# Leaves out etcd, whose gateway connects to its own member, and HAProxy, backups and the runbooks.
+program_sockets() { # PORT: prints the local address of each connection from this host to this port
+  sockets=$(ss -Htnp state established "( dport = :$1 )") || return
+  printf '%s\n' "$sockets" | sed -nE '/"(etcd|haproxy)"/d; s/^\S+\s+\S+\s+(\S+) .*pid=([0-9]+).*/\1 \2/p' |
+    while read -r socket pid; do
+      grep -qsazE '^SESSION=/run/etcd-runbooks/|/etcd-backup\.service' "/proc/$pid/environ" "/proc/$pid/cgroup" ||
+        [ ! -d "/proc/$pid" ] || echo "$socket"
+    done
+}

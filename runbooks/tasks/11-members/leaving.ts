@@ -65,6 +65,20 @@ export async function connectToLeaving(run: Run, wanted: HostSpec[]): Promise<Ho
 export const isRemoved = (state: ClusterState, host: HostSpec): boolean =>
   state.lists.length > 0 && !unlistedMembers(state).some(({ name }) => name === host.name)
 
+/** Only its own host shows the clients of a member that still serves. */
+export const unseenClients = (state: ClusterState, host: Host): Problem | undefined => {
+  const isServing = unlistedMembers(state).some(entry => entry.name === host.name && votes(state, entry))
+  if (!host.unreachable || !isServing) return
+  return refused(`Cannot see the clients of ${host.name}, which may have no other endpoint`, {
+    because: `${host.name} still serves, but cannot be reached over ssh`,
+    state: 'this run has not removed or moved a member',
+    next: [
+      `check that every client has the address of a member that stays, also the clients on ${host.name} itself. Then:`,
+      zx('11-members', '--clients-updated'),
+    ],
+  })
+}
+
 /** The members that stay would have no quorum. */
 export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem | undefined> => {
   const leaving = unlistedMembers(state)

@@ -16,7 +16,8 @@ const change = async (
     loadBalancer: true,
     output: (_, script, member) => {
       const { name, address } = member ?? { name: 'lb1', address: '10.0.0.21' }
-      if (script.startsWith('ip -o addr show')) return `2: eth0 inet ${address}/24`
+      if (script.startsWith('ip -o addr show')) return `1: lo inet 127.0.0.1/8\n2: eth0 inet ${address}/24`
+      if (script.startsWith('program_sockets')) return connections[`from ${name}`]
       return script.startsWith('connected') ? connections[name] : undefined
     },
   })
@@ -45,7 +46,16 @@ test('a client that keeps another endpoint is named in a warning', async () => {
   )
 })
 
-test('connections from a load balancer or from the member itself do not count as clients', async () => {
+test('a client on the leaving member or on a load balancer counts', async () => {
+  const local = { etcd3: '127.0.0.1:7', 'from etcd3': '127.0.0.1:7' }
+  await assert.rejects(change(local), { exit: 5, message: /^Clients on 10.0.0.13 may have no endpoint/ })
+  await change({ ...local, etcd1: '10.0.0.13:8' })
+  await change(local, { moves: true })
+  const onLoadBalancer = { etcd3: '[::ffff:10.0.0.21]:7', 'from lb1': '10.0.0.21:7', etcd1: '10.0.0.21:9' }
+  await assert.rejects(change(onLoadBalancer), { exit: 5, message: /^Clients on 10.0.0.21 / })
+})
+
+test('connections of HAProxy or of the member itself do not count as clients', async () => {
   assert.doesNotMatch(await change({ etcd3: '10.0.0.21:1\n[::ffff:10.0.0.13]:2' }), /from the endpoints/)
 })
 

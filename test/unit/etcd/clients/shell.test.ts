@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
 import { type TestContext, test } from 'node:test'
 import { readUsersAndRoles } from '../../../../runbooks/etcd/clients/users.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
@@ -39,4 +40,24 @@ test('no name of a user hides that user, or the roles of another user', async t 
   )
   const found = await readUsersAndRoles(await memberWith(cluster('/tmp'), { output }))
   assert.deepEqual([[...found.users.keys()], found.users.get('team')], [users, ['root']])
+})
+
+test('the sockets of etcd, HAProxy, the runbooks and ended processes are not those of a client', async t => {
+  const box = sandbox(t)
+  const sleeper = (env = {}) => spawn('sleep', ['30'], { env: { PATH: process.env.PATH, ...env } })
+  const [client, runbook] = [sleeper(), sleeper({ SESSION: box.at('run/session.1') })]
+  t.after(() => [client, runbook].map(child => child.kill()))
+  const owners = [
+    ['kube-apiserver', client.pid],
+    ['etcd', client.pid],
+    ['haproxy', client.pid],
+    ['etcdctl', runbook.pid],
+    ['etcdctl', 2 ** 23],
+  ]
+  const lines = owners.map(
+    ([name, pid], at) => `0  0  127.0.0.1:${at}  127.0.0.1:2379 users:(("${name}",pid=${pid},fd=3))`,
+  )
+  box.stub('ss', `echo '${lines.join('\n')}'`)
+  await box.run([call(['program_sockets', '2379'])])
+  assert.equal(box.read('printed'), '127.0.0.1:0\n')
 })

@@ -266,3 +266,12 @@ test('no member joins on a disk that is too small', async () => {
   })
   assert.deepEqual(w.log, [])
 })
+
+test('a member that serves, but that ssh does not reach, leaves only with --clients-updated', async () => {
+  const w = restorable()
+  w.switchOff('etcd3')
+  const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
+  await assert.rejects(w.join(wanted), { exit: 5, message: /^Cannot see the clients of etcd3/ })
+  await w.join(wanted, ['--clients-updated'])
+  assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
+})
