@@ -8,7 +8,7 @@ import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../etcd/cluste
 import { type ClusterState, inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { backupTimer, UNIT } from '../../etcd/inventory/paths.ts'
-import { CA_KINDS, isProvided } from '../../etcd/pki/ca.ts'
+import { CA_KINDS, isExternalCa, isProvided } from '../../etcd/pki/ca.ts'
 import { readSerialRecord, serialsOf } from '../../etcd/pki/serial-record.ts'
 import { reasonToJoin } from './joining.ts'
 import { isRemoved } from './leaving.ts'
@@ -56,6 +56,17 @@ const cannotRetire = (host: Host) =>
     next: ['Then run:', onHost(host, `systemctl disable ${UNIT} ${backupTimer}`)],
   })
 
+/** 12-rotate-certificates replaces only the CAs that 05-pki created. */
+const replaceCas = (state: ClusterState) => {
+  const managed = CA_KINDS.filter(kind => !isExternalCa(state, kind))
+  const rotate = zx('12-rotate-certificates', '--ca', managed.length === 1 && managed)
+  return [
+    managed.length < CA_KINDS.length &&
+      'after this run, follow “Replace your own CA” in docs/certificates.md.',
+    managed.length > 0 && [`after this run, replace the ${listed(managed)} CA:`, rotate],
+  ]
+}
+
 /** Announces the revocation, and warns about certificates that it cannot cover. */
 const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
   const stillMembers = leaving.filter(host => !isRemoved(state, host))
@@ -74,7 +85,7 @@ const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
         ? notice(`The certificates of the old ${name} will be revoked. All clients then reconnect once.`)
         : warning(
             `The certificates of the old ${name} were never recorded. They stay valid until the CAs are replaced.`,
-            { next: ['after this run, replace the CAs:', zx('12-rotate-certificates', '--ca')] },
+            { next: replaceCas(state) },
           ),
     ),
     CA_KINDS.some(kind => isProvided(state, kind)) &&

@@ -11,6 +11,7 @@ import {
 } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { showRetirement } from '../../../../runbooks/tasks/11-members/plan.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { planOf } from '../../simulation/plan.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -107,3 +108,25 @@ for (const [what, path, text] of [
     assert.doesNotMatch(w.log.join('\n'), /^etcd3:/m)
     assert.match(JSON.stringify(w.events), /10.0.0.13 is not changed/)
   })
+
+test('the advice for unrecorded certificates names 12-rotate-certificates only for a CA that it can replace', async () => {
+  const { w } = await site(temporaryFolder())
+  for (const { files } of w.machines.values()) {
+    const record = files.get(certificateRecord.member)!
+    record.text = record.text!.replace(/^.*etcd3.*\n/gm, '')
+  }
+  const own = { certificate: '/ca.crt', key: '/ca.key' }
+  const advice = async (cas: object) => {
+    const pki = { ...w.cluster.pki, directory: temporaryFolder(), ...cas }
+    w.events.length = 0
+    await w.run(run => showRetirement(run, []), [], {
+      ...w.cluster,
+      pki,
+      members: w.cluster.members.slice(0, 2),
+    })
+    return JSON.stringify(w.events)
+  }
+  assert.match(await advice({}), /replace the client and peer CA:.*--ca/)
+  assert.match(await advice({ clientCa: own, peerCa: own }), /^(?!.*12-rotate).*Replace your own CA/)
+  assert.match(await advice({ clientCa: own }), /Replace your own CA.*--ca\W+peer/)
+})
