@@ -40,6 +40,7 @@ import {
   isNew,
   membersToStart,
   prepareHosts,
+  wouldBootstrap,
 } from './tasks/04-cluster/bootstrap.ts'
 import {
   checkMembers,
@@ -66,6 +67,7 @@ export default runbook(
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS, as in the tutorial',
     ],
     next: zx('05-pki'),
+    unrelatedChange: wouldBootstrap,
     prepare: cluster => {
       readDiscoveryTls(cluster)
       requirePeerGuard(cluster)

@@ -47,9 +47,10 @@ export default runbook(
     next: zx('07-haproxy'),
     prepare: requirePeerGuard,
   },
-  async run => {
+  async (run, { keepsPhase = false }: { keepsPhase?: boolean } = {}) => {
     const { cluster, members, loadBalancers, check, ensure, rolling } = run
 
+    if (keepsPhase) return ensure('Install the etcdctls wrapper', members, etcdctls)
     await checkPkiForFolders(run)
     const state = await inspect(cluster)
     await check('Check that the members are ready for TLS', notReadyForTls(state))

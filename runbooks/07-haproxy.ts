@@ -32,6 +32,7 @@ import {
   lasting,
   readFails,
   testLoadBalancers,
+  wouldMoveEndpoint,
 } from './tasks/07-haproxy/checks.ts'
 import { removeKeepalived } from './tasks/07-haproxy/remove-keepalived.ts'
 import { formerLoadBalancers, revokeLoadBalancers } from './tasks/07-haproxy/revoke.ts'
@@ -50,6 +51,7 @@ export default runbook(
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     next: zx('08-backup'),
+    unrelatedChange: wouldMoveEndpoint,
     // Health checks verify the names in provided certificates.
     prepare: cluster => readProvided(cluster),
   },
@@ -65,7 +67,7 @@ export default runbook(
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
 
     await checkLoadBalancers(run, hosts)
-    await askBeforeMoving(run, hosts)
+    await askBeforeMoving(run)
 
     await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')], REQUIRED)
     await rolling('Configure HAProxy', hosts, haproxySettings, haproxyService)

@@ -130,7 +130,7 @@ export default runbook(
       await include(pki)
       await revokeCertificates(run)
     }
-    await include(tls)
+    await include(tls, { keepsPhase: true })
     await include(haproxy)
     await include(backup)
     await handOutFolders(run)

@@ -33,6 +33,8 @@ export const runbook = <Declared extends string = never, Variables = never>(
       const planted = stopIf(reachable(run.cluster.members).map(plantedFiles))
       const [state] = await Promise.all([inspect(run.cluster), planted, definition.prefetch?.(run)])
       await stopIf(unfinishedRestore(state, rule === 'refuse' ? undefined : run.name))
+      // Only the purpose of all.ts covers everything that its parts do.
+      if (name !== 'all') await stopIf(definition.includes?.map(part => part.unrelatedChange?.(run)))
     }
     return script(run, variables)
   }

@@ -1,5 +1,5 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { failed, notice, refused } from '../../../lib/errors/problem.ts'
+import { failed, NO_CHANGE, notice, refused } from '../../../lib/errors/problem.ts'
 import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
@@ -39,6 +39,21 @@ import { checkMembers, checkSettings } from './checks.ts'
 /** No member belongs to a cluster that has formed. */
 export async function isNew(cluster: Cluster) {
   return !(await inspect(cluster)).members.some(isEstablished)
+}
+
+/** Only 04-cluster and all.ts start a new cluster. The refusal for lost data comes first, because it names the restore. */
+export async function wouldBootstrap({ name, cluster }: Run) {
+  if (!(await isNew(cluster)) || cluster.members.some(member => member.unreachable)) return
+  return (
+    (await lostData(await inspect(cluster))) ??
+    refused(`No member of ${cluster.name} has run yet, and ${name} does not start a new cluster`, {
+      state: NO_CHANGE,
+      next: [
+        'to take over the keys of another etcd, see docs/coming-from.md. To start an empty cluster:',
+        zx('all'),
+      ],
+    })
+  )
 }
 
 /** Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start. */

@@ -24,17 +24,35 @@ import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-c
 import { configuredVirtualIp, notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 
-/** Another port or virtual IP cuts off the clients of the old endpoint. */
-export async function askBeforeMoving({ cluster: { haproxy, virtualAddress }, agree }: Run, hosts: Host[]) {
-  const endpoints = await onAll(hosts, async host => {
+/** The endpoints that end, because the inventory has another port or virtual IP. */
+async function oldEndpoints(
+  { cluster: { haproxy, virtualAddress }, loadBalancers }: Run,
+  withRemoval = false,
+) {
+  const endpoints = await onAll(reachable(loadBalancers), async host => {
     const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
-    const movesVirtualIp = virtualIp && virtualAddress && virtualIp !== virtualAddress.address
+    const movesVirtualIp = virtualIp && (virtualAddress ? virtualIp !== virtualAddress.address : withRemoval)
     if (!port || (port === haproxy.port && !movesVirtualIp)) return []
     return `${bracket(virtualIp ?? host.address)}:${port}`
   })
-  const old = [...new Set(endpoints.flat())]
-  if (old.length)
-    await agree(`Clients at ${listed(old)} will get no answer. Move to the endpoint in the inventory?`)
+  return listed([...new Set(endpoints.flat())])
+}
+
+/** `removeKeepalived` asks before it removes the virtual IP. */
+export async function askBeforeMoving(run: Run) {
+  const old = await oldEndpoints(run)
+  if (old) await run.agree(`Clients at ${old} will get no answer. Move to the endpoint in the inventory?`)
+}
+
+/** The --yes of an upgrade, a rotation or a change of members does not agree to another endpoint. */
+export async function wouldMoveEndpoint(run: Run) {
+  const old = await oldEndpoints(run, true)
+  if (!old) return
+  return refused(`${run.name} would also cut off the clients at ${old}`, {
+    because: 'haproxy.port or virtualAddress was changed in the inventory',
+    state: NO_CHANGE,
+    next: ['undo that edit, and run the same command again. Afterwards, repeat the edit and run:', zx('all')],
+  })
 }
 
 /** The problems that remain after a service had time to start. A dry run starts nothing, so it does not wait. */

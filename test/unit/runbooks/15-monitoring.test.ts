@@ -16,6 +16,7 @@ const written = async (directory: string, from: string[] = []) => {
   cluster.inventory = { directory, file: '/srv/prod.yaml' }
   cluster.monitoring.from = from
   const w = simulate(cluster)
+  w.write('etcd1', '/var/lib/etcd/etcd1.etcd/member', '')
   await w.run(run => monitoring.script({ ...run, include: async () => {} }))
   assert.equal(JSON.stringify(w.events).includes('serve metrics only on 127.0.0.1'), !from.length)
   return w.events
