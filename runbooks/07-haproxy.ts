@@ -4,6 +4,7 @@ import {
   file,
   type Host,
   handOutFolders,
+  hostsWhere,
   noAutomaticRestart,
   notice,
   osPackage,
@@ -31,6 +32,7 @@ import {
   checkLoadBalancers,
   lasting,
   readFails,
+  servesNoClients,
   testLoadBalancers,
   wouldMoveEndpoint,
 } from './tasks/07-haproxy/checks.ts'
@@ -145,6 +147,12 @@ async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
       until_vrrp_settles ${virtualIp}`,
     unavailable: () => waitFor(cluster, () => readFails(cluster, virtualIp)),
   }
+  // keepalived tests HAProxy only on loopback, so it would take the virtual IP behind a closed port.
+  const starting = await hostsWhere(hosts, async host => !(await runsKeepalived(host)))
+  await check(
+    'Check that new load balancers serve clients',
+    starting.length > 0 && lasting(run, () => starting.map(servesNoClients)),
+  )
   await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')], REQUIRED)
   // Required, because the example configuration of RHEL's package would claim other addresses.
   await rolling('Configure keepalived', hosts, settings, service, REQUIRED)

@@ -22,7 +22,3 @@ probe_ports() { # ADDRESS/PORT...: prints each with `open`, `refused` or, after 
     esac
   done
 }
-
-filtered_ports() { # ADDRESS/PORT...
-  probe_ports "$@" | sed -n 's/ filtered$//p'
-}

@@ -19,6 +19,7 @@ import { refusal } from '../../etcd/health/preflight/findings.ts'
 import { oldPackages } from '../../etcd/health/preflight/packages.ts'
 import { bracket, url } from '../../etcd/inventory/formats.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
+import { closedPorts } from '../../etcd/network/closed-ports.ts'
 import { configuredPort } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
 import { configuredVirtualIp, notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
@@ -76,6 +77,19 @@ export async function readFails(cluster: Cluster, address: string) {
   })
 }
 
+/** Like `readFails` at the load balancer's own address, but it names a firewall. */
+export async function servesNoClients(host: Host) {
+  const problem = await readFails(host.cluster, host.address)
+  const [client] = serving(await inspect(host.cluster))
+  const [closed] = problem && client ? await closedPorts(client, [host]) : []
+  if (!closed) return problem
+  return failed(`A firewall blocks port ${closed.ports} of ${host.name}`, {
+    because: `${closed.from.name} cannot connect to it`,
+    state: problem!.details.state,
+    next: ['open the port, then run the same command again.', closed.next],
+  })
+}
+
 async function missingCheckCertificate(host: Host, state: ClusterState) {
   if (!checksUseTls(state) || (await checkCertificateHash(host))) return
   return refused(`${host.name} has no certificate for health checks`, {
@@ -130,7 +144,7 @@ export async function checkLoadBalancers({ cluster, check }: Run, hosts: Host[])
 export async function testLoadBalancers({ cluster, verify }: Run, hosts: Host[]) {
   const virtualIp = cluster.virtualAddress?.address
   await verify('Read from the cluster through each load balancer', hosts, host =>
-    stopIf(waitFor(cluster, () => readFails(cluster, host.address))),
+    stopIf(waitFor(cluster, () => servesNoClients(host))),
   )
   if (virtualIp)
     await verify('Read from the cluster at the virtual IP', hosts, async host => {

@@ -165,3 +165,14 @@ for (const [name, version] of [
     })
     assert.deepEqual(w.log, [])
   })
+test('keepalived does not start behind a closed port', async t => {
+  const w = hosts({
+    'etcd1 output member_status': 'id 1\nversion 3.5.33\nhasLeader 1\nisLeader 1\nisLearner 0\nsize 1',
+    'etcd1 output error=$(etcdctl_at http://10.0.0.21': 'served',
+    'etcd1 output probe_ports': '10.0.0.22/2379 filtered',
+  })
+  let now = Date.now()
+  t.mock.method(Date, 'now', () => (now += 20_000))
+  await assert.rejects(w.run(haproxy), { message: 'A firewall blocks port 2379 of lb2' })
+  assert.doesNotMatch(w.log.join(), /keepalived\.service/)
+})

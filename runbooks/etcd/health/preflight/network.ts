@@ -9,6 +9,7 @@ import { linesOf } from '../../../../lib/util/text.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { hostsOf, portsOf } from '../../inventory/cluster.ts'
 import { firewallDirectory } from '../../inventory/paths.ts'
+import { closedPorts } from '../../network/closed-ports.ts'
 import { hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 
 /** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
@@ -129,42 +130,28 @@ const wrongResolution = async (host: Host, name: string) => {
   })
 }
 
-/** Only for new members. Managed firewall rules are verified when they are loaded. */
+const isNew = async (host: Host) => (isMember(host) ? !host.hasData : !(await hasHaproxy(host)))
+
+/** Only from and to new hosts: status checks the others. Managed firewall rules are verified when they are loaded. */
 const filteredPorts = async (member: Member) => {
-  const { etcd, haproxy, firewall, members, loadBalancers } = member.cluster
-  if (member.hasData || firewall.tool !== 'off') return
-  const others = [...otherMembers(member), ...reachable(loadBalancers)]
-  const targetsOf = ({ role, address, peerAddress }: Host) =>
-    role === 'member'
-      ? [`${address}/${etcd.clientPort}`, `${peerAddress}/${etcd.peerPort}`]
-      : [`${address}/${haproxy.port}`]
-  const filtered = linesOf(await member.output(sh`filtered_ports ${others.flatMap(targetsOf)}`))
+  const { firewall, members, loadBalancers } = member.cluster
+  if (firewall.tool !== 'off') return
+  const others = member.hasData
+    ? await hostsWhere(reachable([...members, ...loadBalancers]), isNew)
+    : [...members, ...reachable(loadBalancers)]
+  const closed = await closedPorts(member, others)
   // A wrong name would look like a firewall.
   if ((await Promise.all(dnsProblems(member))).some(Boolean)) return
-  const isNewCluster = !members.some(({ hasData }) => hasData)
-  return others.map(async other => {
-    const ports = targetsOf(other)
-      .filter(target => filtered.includes(target))
-      .map(target => target.split('/')[1]!)
-    if (!ports.length) return
-    const isPeer = other.role === 'member'
-    const problem = isPeer && isNewCluster ? refused : warning
-    return problem(`no answer from ${other.name}, port ${ports.join(' and ')}`, {
-      because: `a firewall drops the packets, but ${isPeer ? 'members must be able to connect to each other' : '07-haproxy tests each load balancer from a member'}`,
-      next: (await openInFirewalld(other, ports)) ?? [
-        `allow ${member.name} in these rules:`,
-        onHost(other, 'nft list ruleset'),
-      ],
+  // Otherwise one of the two members may be down.
+  const isCertain = member.status || !members.some(({ hasData }) => hasData)
+  return closed.map(({ to, ports, next }) => {
+    const isPeer = to.role === 'member'
+    const problem = isPeer && isCertain ? refused : warning
+    return problem(`no answer from ${to.name}, port ${ports.join(' and ')}`, {
+      because: `a firewall blocks the packets, but ${isPeer ? 'members must be able to connect to each other' : '07-haproxy tests each load balancer from a member'}`,
+      next,
     })
   })
-}
-
-/** The commands that open these ports, if the host runs firewalld. A reload would drop the host's runtime rules. */
-const openInFirewalld = async (host: Host, ports: string[]) => {
-  if (host.unreachable || !(await host.output('firewall-cmd --state'))) return
-  const vrrp = host.role !== 'member' && host.cluster.virtualAddress ? ' --add-protocol=vrrp' : ''
-  const rules = ports.map(port => `--add-port=${port}/tcp`).join(' ') + vrrp
-  return onHost(host, `firewall-cmd ${rules} && firewall-cmd --permanent ${rules}`)
 }
 
 /** Whether a socket on `listening` is in the way of the port with this inventory key. */

@@ -24,6 +24,7 @@ import { REFUSE_MS } from '../preflight/clock.ts'
 import { readCertificates } from './certificates.ts'
 import { readProtectedFiles } from './cis-benchmark.ts'
 import { machineFindings } from './machines.ts'
+import { portFindings } from './ports.ts'
 
 // Adds certificates, backups and load balancers to the diagnosis. All findings are plain functions of these readings.
 
@@ -125,6 +126,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     hasAuth: clusterHasAuth(cluster),
     missingAuth: missingAuth(cluster),
     backupPeriod: schedulePeriod(state.members),
+    closedPorts: portFindings(state),
     virtualIpProblem: state.virtualAddress && notOneHolder(state),
   })
   // Every member reports all alarms of the cluster. The ID is 0 if etcd names no member.

@@ -49,6 +49,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...clusterSetBack(cluster),
     ...each(state.loadBalancers, unreachableHost),
     ...each(loadBalancers, loadBalancerHealth),
+    ...cluster.closedPorts,
     ...each(members, backendDown),
     ...virtualIpHolders(cluster),
     ...each([...members, ...loadBalancers], expiringCertificates),

@@ -87,7 +87,7 @@ test('a member may resolve its own name to loopback, and the majority of the oth
   assert.deepEqual(await brief({ ...all, etcd2: to('10.9.9.9') }, named), [
     'etcd2 fail: it resolves a.example to 10.9.9.9',
   ])
-  const etcd2 = to('timeout', { filtered_ports: 'a.example/2380' })
+  const etcd2 = to('timeout', { probe_ports: 'a.example/2380 filtered' })
   assert.equal((await onlyFinding({ ...all, etcd2 }, named)).because, 'DNS did not answer within 12 s')
 })
 
@@ -99,7 +99,7 @@ test('a lookup that hangs does not hide the other answers', async t => {
 })
 
 test('filtered ports are refused in a new cluster, and a warning in an existing cluster', async () => {
-  const prints = { filtered_ports: '10.0.0.12/2380\n10.0.0.12/2379' }
+  const prints = { probe_ports: '10.0.0.12/2380 filtered\n10.0.0.12/2379 filtered' }
   const says = 'no answer from etcd2, port 2379 and 2380'
   assert.deepEqual(await brief({ etcd1: { prints } }), [`etcd1 fail: ${says}`])
   const etcd3 = { files: { '/var/lib/etcd/etcd3.etcd/member': true } } as const
@@ -118,6 +118,9 @@ test('open and closed ports answer, and a port without a route does not', async 
   t.after(() => server.close())
   const { port } = server.address() as { port: number }
   const { run, read } = sandbox(t)
-  await run([sh`filtered_ports 127.0.0.1/${port} 127.0.0.1/1 255.255.255.255/2380`])
-  assert.equal(read('printed'), '255.255.255.255/2380\n')
+  await run([sh`probe_ports 127.0.0.1/${port} 127.0.0.1/1 255.255.255.255/2380`])
+  assert.equal(
+    read('printed'),
+    `127.0.0.1/${port} open\n127.0.0.1/1 refused\n255.255.255.255/2380 filtered\n`,
+  )
 })

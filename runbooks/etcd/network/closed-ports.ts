@@ -1,0 +1,53 @@
+import { isIP } from 'node:net'
+import type { Advice } from '../../../lib/errors/advice.ts'
+import { listeners } from '../../../lib/resources/network.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
+import { bracket } from '../inventory/formats.ts'
+
+/** Ports of the host `to` that the member `from` cannot connect to. `next` opens them. */
+export type ClosedPorts = { from: Host; to: Host; ports: number[]; next: Advice }
+
+const socketsOf = ({ role, address, peerAddress, cluster: { etcd, haproxy } }: Host): [string, number][] =>
+  role === 'member'
+    ? [
+        [address, etcd.clientPort],
+        [peerAddress, etcd.peerPort],
+      ]
+    : [[address, haproxy.port]]
+
+const listensOn = async (host: Host, address: string, port: number) => {
+  const fits = (own: string) => !isIP(address) || ['*', '0.0.0.0', '[::]', bracket(address)].includes(own)
+  return !host.unreachable && (await listeners(host)).some(own => own.port === port && fits(own.address))
+}
+
+/** Opens new connections to the other machines. A port is closed if it does not answer, or refuses although it listens. */
+export const closedPorts = async (from: Host, hosts: Host[]): Promise<ClosedPorts[]> => {
+  const others = hosts.filter(({ machine }) => machine !== from.machine)
+  if (!others.length) return []
+  const targets = others.flatMap(socketsOf).map(socket => socket.join('/'))
+  const answers = linesOf(await from.output(sh`probe_ports ${targets}`))
+  const found = await onAll(others, async to => {
+    const ports: number[] = []
+    for (const [address, port] of socketsOf(to)) {
+      const is = (answer: string) => answers.includes(`${address}/${port} ${answer}`)
+      if (is('filtered') || (is('refused') && (await listensOn(to, address, port)))) ports.push(port)
+    }
+    return ports.length ? [{ from, to, ports, next: await howToOpen(to, ports) }] : []
+  })
+  return found.flat()
+}
+
+/** firewall-cmd takes only one kind of rule in a call. A reload would drop the host's runtime rules. */
+const howToOpen = async (host: Host, ports: number[]): Promise<Advice> => {
+  if (host.unreachable || !(await host.output('firewall-cmd --state')))
+    return [
+      'allow the members in these rules, and in the firewalls of your network:',
+      onHost(host, 'nft list ruleset'),
+    ]
+  const rules = [ports.map(port => `--add-port=${port}/tcp`).join(' ')]
+  if (host.role !== 'member' && host.cluster.virtualAddress) rules.push('--add-protocol=vrrp')
+  return rules.map(rule => onHost(host, `firewall-cmd ${rule} && firewall-cmd --permanent ${rule}`))
+}
