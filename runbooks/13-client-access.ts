@@ -48,6 +48,7 @@ import { etcdService } from './etcd/service/restart.ts'
 import {
   describeClients,
   detectClients,
+  needPasswords,
   remainingSteps,
   wouldBeLockedOut,
 } from './tasks/13-client-access/lockout.ts'
@@ -136,6 +137,7 @@ export default runbook(
       await run.report(
         outdatedPatroni(await inspect(cluster), clients),
         clients.map(client => remainingSteps(client, isSwitching)),
+        isSwitching && needPasswords(cluster, clients),
       )
     }
     await handOutFolders(run)
@@ -161,7 +163,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   await agree(
     `Only ${listed([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${asWord(name)}`)])} keep access. ` +
       'Certificates that were issued elsewhere under other names stop working, and so do passwords of managed users that were set by hand. ' +
-      'Clients of the HTTP gateway, such as curl, need a password. Switch authentication on?',
+      'Clients of the HTTP gateway, such as curl, need httpGateway: true and a password. Switch authentication on?',
   )
   await change('Switch authentication on', [member], async () => {
     // A question may have been open for hours, and --confirm can skip the users.

@@ -25,7 +25,8 @@ export type Permission = { type: string; range: string[] }
 export const clientNames = ({ access = {} }: ClusterSpec): string[] => Object.keys(access)
 
 /** Whether the client uses etcd's HTTP gateway. It then needs a password, and a certificate without a common name. */
-export const usesGateway = ({ patroni, apisix }: Access): boolean => Boolean(patroni ?? apisix)
+export const usesGateway = ({ patroni, apisix, httpGateway }: Access): boolean =>
+  Boolean(patroni ?? apisix ?? httpGateway)
 
 /** A user has one role: root, or a role with the user's name. */
 export const roleOf = (user: string, { all }: Access): string => (all ? 'root' : user)

@@ -31,6 +31,7 @@ const clientValues = (cluster: ClusterSpec, { user, access, program }: ClientFol
     program: program ?? '',
     // APISIX, and some versions of Patroni, do not start with a password while authentication is off.
     password: cluster.authentication ? password : '',
+    httpGateway: access.httpGateway === true,
     permissions: describeAccess(access),
     mayWrite: access.write.length > 0,
     firstPrefix: access.write[0] ?? access.read[0] ?? '/',

@@ -4,7 +4,7 @@ import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed } from '../../../lib/util/text.ts'
-import { type ClientFolder, clientFolders } from '../../etcd/clients/access.ts'
+import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import {
   canDemote,
   isPlainPrefix,
@@ -147,6 +147,16 @@ const notPaused = (clients: DetectedClient[]) => {
     ],
   })
 }
+
+/** After the switch: the listed clients of the HTTP gateway that no key has shown. */
+export const needPasswords = (cluster: ClusterSpec, detected: DetectedClient[]): Problem[] =>
+  clientFolders(cluster).flatMap(({ user, access, path }) => {
+    const folder = relative(cluster.inventory.directory, path)
+    if (!usesGateway(access) || detected.some(client => client.folder === folder)) return []
+    return warning(`${user} cannot connect until it has its password`, {
+      next: `Follow the README.md in ${folder}. Then restart the client.`,
+    })
+  })
 
 /** What a client still needs once authentication is on. `isNew`: this run has switched it on. */
 export const remainingSteps = (client: DetectedClient, isNew: boolean): Problem | undefined => {

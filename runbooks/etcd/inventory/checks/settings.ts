@@ -121,7 +121,7 @@ const cas: Check = ({ pki }, { error }) => {
 
 const clients: Check = ({ access = {} }, { keyError, warn }) => {
   for (const [name, client] of Object.entries(access)) {
-    const [first, second] = PROGRAMS.filter(program => client[program])
+    const [first, second] = [...PROGRAMS, 'httpGateway' as const].filter(program => client[program])
     if (second)
       keyError(
         `access.${name} has both ${first} and ${second}. List one client for each program`,

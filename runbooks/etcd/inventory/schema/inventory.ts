@@ -109,6 +109,10 @@ const access = section({
   write: { about: 'Key prefixes that the client may read and write.', type: prefixes, default: [] },
   read: { about: 'Key prefixes that the client may only read.', type: prefixes, default: [] },
   all: { about: 'Whether the client has the root role.', type: boolean, default: false },
+  httpGateway: {
+    about: 'Whether the client uses the HTTP gateway, as curl does. It then gets a password.',
+    type: boolean,
+  },
   patroni: {
     about: 'Namespace of a Patroni client. It gets a password, patroni.yml and variables for autobase.',
     type: text('a namespace with both slashes, such as /service/', /^\/([\w.-]+\/)*$/),

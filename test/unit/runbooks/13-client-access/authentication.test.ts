@@ -214,3 +214,11 @@ test('keys and values of a client become no option, no advice and no crash', asy
   assert.equal(etcd.on, true)
   assert.doesNotMatch(printed(), /evil|all: true/)
 })
+
+test('each listed client of the HTTP gateway gets a password and its last step, also without known keys', async () => {
+  const { w, demo, fileOf, printed } = await siteWith({ '/edge/routes/1': {} })
+  demo.access = accessOf('reporter: { write: [/reports/], httpGateway: true }, edge: { apisix: /edge/ }')
+  await w.run(access)
+  assert.match(printed(), /reporter cannot connect until it has its password.*edge cannot connect/)
+  assert.match(fileOf('reporter', 'README.md'), /cat password.*auth\/authenticate/)
+})
