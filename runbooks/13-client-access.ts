@@ -149,7 +149,8 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   const { cluster, options, check, agree, change, report } = run
   const lockout = () => wouldBeLockedOut(member, options.own.has('clients-updated'))
   const [clients, connected] = await Promise.all([detectClients(member), connectedClients(cluster)])
-  await report(outdatedPatroni(await inspect(cluster), clients))
+  const leaveOff = 'Or set authentication: false now. This runbook never switches authentication off again.'
+  await report(outdatedPatroni(await inspect(cluster), clients, leaveOff))
   // A check in a dry run would claim that the new users may fix the problem.
   if (options.dryRun) await report(lockout())
   else await check('Check that clients are ready for authentication', lockout())
@@ -158,6 +159,11 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   await report(
     connected.length > 0 && notice(`Connected now: clients on ${listed(connected)}`),
     later.length > 0 && notice(`After the switch, restart ${describeClients(later)} with a password`),
+    later.some(({ patroni }) => patroni) &&
+      warning('After the switch, Patroni can answer /primary with 503 until it has its password', {
+        because: 'a proxy that checks /primary then sends no application to PostgreSQL',
+        next: 'to avoid that, answer no, and see “Keep /primary answering” in docs/clients.md',
+      }),
   )
   const unmanaged = await unmanagedUsers(member)
   await agree(

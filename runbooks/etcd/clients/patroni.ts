@@ -108,13 +108,14 @@ const servingVersions = (state: ClusterState) => serving(state).map(({ status })
 const strictVersion = (state: ClusterState) =>
   [state.etcd.version, ...servingVersions(state)].find(version => supports(version, 'authenticatedKeepAlive'))
 
-const UPGRADE = `upgrade Patroni (fixed in ${listed(RENEWAL_FIX)})`
+const UPGRADE = `upgrade Patroni with pip (fixed in ${listed(RENEWAL_FIX)}, but not in the packages of Debian 12 and 13)`
 const UPGRADE_OR_PAUSE = `${UPGRADE}. Until then, pause Patroni before you restart or reboot a member`
 
 /** A warning for a cluster where authentication is on, or is about to be switched on. */
 export const outdatedPatroni = (
   state: ClusterState,
   clients: { patroni?: Patroni }[],
+  alternative?: string,
 ): Problem | undefined => {
   const version = strictVersion(state)
   const outdated = clients
@@ -123,7 +124,7 @@ export const outdatedPatroni = (
   if (!version || !outdated.length) return
   return warning(
     `With authentication on, ${listed(outdated.map(describeOutdated))} can demote PostgreSQL when a member with etcd ${version} restarts`,
-    { next: UPGRADE_OR_PAUSE },
+    { next: [UPGRADE_OR_PAUSE, alternative] },
   )
 }
 
@@ -149,7 +150,13 @@ export const demotionRisk = async (
   // The restart may be the cure for a cluster that cannot answer.
   if (!clusters) return warning(`Cannot list the keys on ${member.name} to look for Patroni`)
   const oldEtcd = servingVersions(state).find(version => !supports(version, 'gracefulStop'))
-  const atRisk = clusters.filter(patroni => canDemote(patroni) && (oldEtcd || outdatedNodes(patroni).length))
+  const affected = clusters.filter(patroni => oldEtcd || outdatedNodes(patroni).length)
+  for (const { prefix } of affected.filter(({ isPaused }) => isPaused))
+    state.reminders.set(prefix, [
+      `Patroni (${prefix}) is paused, so PostgreSQL has no automatic failover. When patronictl list shows every node and a leader:`,
+      command('patronictl resume --wait'),
+    ])
+  const atRisk = affected.filter(canDemote)
   if (!atRisk.length) return
 
   const described = atRisk.map(oldEtcd ? ({ prefix }) => `Patroni (${prefix})` : describeOutdated)

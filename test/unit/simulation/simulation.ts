@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { join } from 'node:path'
 import { parseOptions } from '../../../lib/cli/options.ts'
 import { prompter } from '../../../lib/cli/prompts.ts'
-import { unreachable } from '../../../lib/errors/problem.ts'
+import { type Advice, unreachable } from '../../../lib/errors/problem.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import type { Connection, Request } from '../../../lib/ssh/connection.ts'
 import type { Result } from '../../../lib/ssh/protocol.ts'
@@ -83,6 +83,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   const asked: string[] = []
   /** The address of each login. */
   const logins: string[] = []
+  let next: Advice
   let answering = () => {}
   const heard = (question: string) => {
     asked.push(question)
@@ -208,11 +209,13 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
       interrupts: { checkpoint, busy: () => {} },
     }
     const progress = trackProgress(emit)
-    await (await openRun(runbook, spec, connector, terminal, progress)).start()
+    next = await (await openRun(runbook, spec, connector, terminal, progress)).start()
     return progress.totals.changed
   }
   return {
     run,
+    /** The advice at the end of the last successful run. */
+    next: () => next,
     fetchTo,
     database,
     machines,

@@ -222,3 +222,18 @@ test('each listed client of the HTTP gateway gets a password and its last step, 
   assert.match(printed(), /reporter cannot connect until it has its password.*edge cannot connect/)
   assert.match(fileOf('reporter', 'README.md'), /cat password.*auth\/authenticate/)
 })
+
+test('the warnings before the switch name Debian, authentication: false and /primary', async () => {
+  const { w, printed } = await siteWith(patroni({ pause: true }))
+  w.onAsked(() => assert.fail(printed()))
+  await assert.rejects(w.run(access), /Debian 12 and 13.*authentication: false.*\/primary with 503/)
+})
+
+test('a run that relies on a pause ends with the command that resumes Patroni', async () => {
+  const { w, scan } = await siteWith({})
+  for (const pause of [true, false]) {
+    scan.keys = patroni({ pause })
+    await w.run(async ({ cluster }) => demotionRisk(await inspect(cluster), false))
+    assert.equal(adviceText(w.next()).endsWith('patronictl resume --wait'), pause)
+  }
+})
