@@ -137,6 +137,8 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
       const text = plain(line).trim()
       if (text) running?.lastLines.set(plain(host), text)
     },
+    /** The last line of a finished command is not the reason for a wait. */
+    forget: (host: string) => running?.lastLines.delete(plain(host)),
     setBar: (host: string, bar: Bar) => void bars.set(host, { ...bar, updated: Date.now() }),
     removeBars: (prefix: string) => {
       for (const host of bars.keys()) if (host.startsWith(prefix)) bars.delete(host)

@@ -4,7 +4,8 @@
 # Each wait also calls the function that $while_waiting names.
 
 pause() { # SECONDS: the echo fails once the connection is gone, which ends the script and frees the lock
-  echo
+  echo "${announcement-}"
+  announcement=''
   [ -z "${ready_unit-}" ] || is_still_up || unit_failed "$ready_unit"
   [ -z "${while_waiting-}" ] || "$while_waiting"
   # Without the trap, a timeout would print only "Terminated".
@@ -12,7 +13,7 @@ pause() { # SECONDS: the echo fails once the connection is gone, which ends the 
 }
 
 awaiting() { # CONDITION: names it in the error if the script times out
-  awaited=$1
+  awaited=$1 announcement="waiting until $1"
   : >"$SESSION/last"
   # The trap can run inside a function whose error output is redirected.
   exec 3>&2
@@ -20,15 +21,13 @@ awaiting() { # CONDITION: names it in the error if the script times out
 }
 
 until_ok() { # CONDITION COMMAND...: repeats the command until it succeeds
-  what=$1
+  awaiting "$1"
   shift
-  awaiting "$what"
   until "$@" >"$SESSION/out" 2>&1; do
     cp "$SESSION/out" "$SESSION/last"
     pause 0.1
   done
   trap - TERM
-  printf '%s\n' "$what"
 }
 
 die_with_output() { # MESSAGE: exits with the last lines of $SESSION/out
@@ -78,7 +77,7 @@ unit_failed() { # UNIT: exits with its last errors. $print_errors can name a bet
 }
 
 retry() { # TRIES MESSAGE COMMAND...: twice a second
-  tries=$1 message=$2
+  tries=$1 message=$2 announcement=''
   shift 2
   until "$@" >"$SESSION/out" 2>&1; do
     [ $((tries -= 1)) -gt 0 ] || die_with_output "$message"

@@ -86,6 +86,16 @@ test('without a terminal a long step gives a sign of life, and nothing is rewrit
   assert.deepEqual(lines, ['  … still waiting: 04 Cluster › Start the members (30 s)   etcd1: unpacking', ''])
 })
 
+test('the output of a finished command is not shown as the reason for a wait', t => {
+  const { lines, send, wait } = running(t)
+  send(book)
+  send(begin)
+  send({ event: 'output', host: 'etcd1', line: 'waiting until etcd1 is healthy' })
+  send({ event: 'command', host: 'etcd1', step: 'Start the members', command: 'until_ok', exit: 0, ms: 1 })
+  wait(30_000)
+  assert.equal(lines[0], '  … still waiting: 04 Cluster › Start the members (30 s)')
+})
+
 for (const [columns, bar] of [
   [120, `${'█'.repeat(20)}${'░'.repeat(20)}  1.25/2.50 GB   98 MB/s  13 s left`],
   [80, '██████████░░░░░░░░░░  1.25/2.50 GB   98 MB/s  13 s left'],

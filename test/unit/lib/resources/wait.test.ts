@@ -107,3 +107,10 @@ for (const [wait, program, condition] of [
     stub(program, 'kill -TERM 0')
     assert.match((await run([wait])).stderr, new RegExp(`timed out waiting until ${condition}\n$`))
   })
+
+test('a wait names its condition once, and only while the condition is open', async t => {
+  const { at, run, read, stub } = sandbox(t)
+  stub('etcdctl', `echo >>${at('tries')}; [ $(wc -l <${at('tries')}) -gt 2 ]`)
+  await run([healthy, healthy])
+  assert.equal(read('printed')?.trim(), 'waiting until it is healthy')
+})
