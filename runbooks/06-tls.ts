@@ -48,41 +48,43 @@ export default runbook(
     prepare: requirePeerGuard,
   },
   async (run, { keepsPhase = false }: { keepsPhase?: boolean } = {}) => {
-    const { cluster, members, loadBalancers, check, ensure, rolling } = run
-
-    if (keepsPhase) return ensure('Install the etcdctls wrapper', members, etcdctls)
-    await checkPkiForFolders(run)
-    const state = await inspect(cluster)
-    await check('Check that the members are ready for TLS', notReadyForTls(state))
-    await check('Check that the database fits the quota', quotaTooSmall(state))
-    await check('Check that a firewall guards the metrics port', unguardedMetricsPort(members))
-
-    const restart = restartForTls(run, 'Migrate the running cluster to TLS, one member at a time?')
-
-    // A member's phase is read from its settings, so the member must run with these settings.
-    const interrupted = state.members.filter(member => member.hasUnverifiedChange)
-    const resume = restartForTls(run, `A restart was interrupted. Restart ${names(interrupted)} again?`)
-    await rolling('Finish the interrupted restart', interrupted, () => [], resume, REQUIRED)
-
-    const httpOnly = await membersBefore(cluster, 'both')
-    await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, REQUIRED)
-
-    const httpPeers = await membersBefore(cluster, 'peer')
-    await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, REQUIRED)
-
-    const isMigrating = (await membersBefore(cluster, 'tls')).length > 0
-    const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
-    await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, REQUIRED)
-
-    const stillHttp = await membersBefore(cluster, 'tls')
-    if (stillHttp.length) await handOutFirstFolders(run)
-    const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')
-    await rolling('Stop serving plain http', stillHttp, settingsFor('tls'), lastRestart)
-
-    await ensure('Install the etcdctls wrapper', members, etcdctls)
+    if (!keepsPhase) await migrate(run)
+    await run.ensure('Install the etcdctls wrapper', run.members, etcdctls)
     await smokeTest(run)
   },
 )
+
+async function migrate(run: Run) {
+  const { cluster, members, loadBalancers, check, rolling } = run
+
+  await checkPkiForFolders(run)
+  const state = await inspect(cluster)
+  await check('Check that the members are ready for TLS', notReadyForTls(state))
+  await check('Check that the database fits the quota', quotaTooSmall(state))
+  await check('Check that a firewall guards the metrics port', unguardedMetricsPort(members))
+
+  const restart = restartForTls(run, 'Migrate the running cluster to TLS, one member at a time?')
+
+  // A member's phase is read from its settings, so the member must run with these settings.
+  const interrupted = state.members.filter(member => member.hasUnverifiedChange)
+  const resume = restartForTls(run, `A restart was interrupted. Restart ${names(interrupted)} again?`)
+  await rolling('Finish the interrupted restart', interrupted, () => [], resume, REQUIRED)
+
+  const httpOnly = await membersBefore(cluster, 'both')
+  await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, REQUIRED)
+
+  const httpPeers = await membersBefore(cluster, 'peer')
+  await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, REQUIRED)
+
+  const isMigrating = (await membersBefore(cluster, 'tls')).length > 0
+  const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
+  await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, REQUIRED)
+
+  const stillHttp = await membersBefore(cluster, 'tls')
+  if (stillHttp.length) await handOutFirstFolders(run)
+  const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')
+  await rolling('Stop serving plain http', stillHttp, settingsFor('tls'), lastRestart)
+}
 
 /** etcdctl with the endpoints of all members and the admin certificate. */
 export async function etcdctls(host: Host) {

@@ -1,11 +1,12 @@
 import { notice, type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { hostAt, isConnected, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
-import { type ClusterState, inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { type ClusterState, inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { url } from '../../etcd/inventory/formats.ts'
 import { halfRetired, isFormerMember } from './former-machines.ts'
@@ -66,9 +67,13 @@ export const isRemoved = (state: ClusterState, host: HostSpec): boolean =>
   state.lists.length > 0 && !unlistedMembers(state).some(({ name }) => name === host.name)
 
 /** Only its own host shows the clients of a member that still serves. */
-export const unseenClients = (state: ClusterState, host: Host): Problem | undefined => {
-  const isServing = unlistedMembers(state).some(entry => entry.name === host.name && votes(state, entry))
-  if (!host.unreachable || !isServing) return
+export const unseenClients = async (state: ClusterState, host: Host): Promise<Problem | undefined> => {
+  if (!host.unreachable || isRemoved(state, host)) return
+  // etcd's metrics still show a link to a machine that has just lost power.
+  const answer = await serving(state)[0]?.output(
+    sh`probe_ports ${`${host.address}/${state.etcd.clientPort}`}`,
+  )
+  if (!answer?.endsWith(' open')) return
   return refused(`Cannot see the clients of ${host.name}, which may have no other endpoint`, {
     because: `${host.name} still serves, but cannot be reached over ssh`,
     state: 'this run has not removed or moved a member',

@@ -268,10 +268,19 @@ test('no member joins on a disk that is too small', async () => {
 })
 
 test('a member that serves, but that ssh does not reach, leaves only with --clients-updated', async () => {
-  const w = restorable()
+  const w = restorable(3, undefined, {
+    output: (_, script) => (script.startsWith('probe_ports') ? '10.0.0.13/2379 open' : undefined),
+  })
   w.switchOff('etcd3')
   const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
   await assert.rejects(w.join(wanted), { exit: 5, message: /^Cannot see the clients of etcd3/ })
   await w.join(wanted, ['--clients-updated'])
+  assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
+})
+
+test('a machine that has just lost power leaves without --clients-updated, although its links look alive', async () => {
+  const w = restorable()
+  w.switchOff('etcd3')
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
   assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
 })
