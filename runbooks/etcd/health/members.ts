@@ -112,10 +112,10 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     )
   // An unfinished runbook has stopped the member on purpose, and has its own finding.
   if (unfinishedRunbook(host) && host.service.ActiveState === 'inactive') return
+  // etcdctl asks the new address, so the other findings would be wrong.
   if (member.newAddress) {
     const message = `${name} has the new address ${member.newAddress} in the inventory, and has not moved there yet`
-    if (isServing(member)) yield warn('new-address', message, zx('11-members'))
-    else return yield fail('new-address', message, recovery ?? zx('11-members'))
+    return yield (isServing(member) ? warn : fail)('new-address', message, recovery ?? zx('11-members'))
   }
   if (role === 'down') yield whyDown(member, recovery)
 
