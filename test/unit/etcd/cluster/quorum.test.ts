@@ -26,7 +26,7 @@ for (const [up, voters, cut, tolerance] of [
   })
 
 const drops = (...peers: string[]) => ({
-  outputs: { probe_ports: peers.map(peer => `${peer}/2380 filtered`).join('\n') },
+  outputs: { probe_ports: peers.map(peer => `10.0.0.1${peer.slice(-1)}/2380 filtered`).join('\n') },
 })
 
 test('the leader does not restart if its followers drop packets, although the metrics show their link', async () => {

@@ -27,7 +27,7 @@ for (const [task, metrics] of [
 ] as const)
   test(`the wait continues while etcd is ${task}`, async t => {
     const { code, stderr } = await starting(t, metrics, 400).run([sh`wait_joined etcd 2381 120 >&2`])
-    assert.deepEqual([code, stderr.trim()], [0, `etcd is ${task}`])
+    assert.deepEqual([code, stderr.trim()], [0, `waiting until etcd is ready\n\netcd is ${task}`])
   })
 
 test('the wait ends early if etcd is stuck, or crashes while it loads', async t => {
