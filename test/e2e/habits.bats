@@ -30,11 +30,13 @@ teardown_file() {
   unchanged all
 }
 
+# bats test_tags=thorough
 @test "--timings shows the time for each host" {
   run -0 runbook all --timings
   [ "$(grep -cE '^ +etcd[123] +[0-9]+ +[0-9.]+ s +[0-9.]+ s$' <<<"$output")" = 3 ]
 }
 
+# bats test_tags=thorough
 @test "A1: a wrong address or a wrong host is reported before any change" {
   other=$BATS_TEST_TMPDIR/hosts.yaml
   sed -e "s,keys/,$ROOT/test/lab/&," -e "s/^      etcd3: \(.*\)/      etcd3: { address: \1, interface: eth7 }/" \
@@ -43,6 +45,7 @@ teardown_file() {
   [[ $output == *etcd3*eth7* ]]
 }
 
+# bats test_tags=thorough
 @test "A1: a missing route between members is reported before any change" {
   there=$(address etcd3)
   as_root etcd2 ip route add unreachable "$there"
@@ -53,6 +56,7 @@ teardown_file() {
   eventually 30 as_root etcd2 /opt/etcd/bin/etcdctls --endpoints="https://$(address etcd2):2379" endpoint health
 }
 
+# bats test_tags=thorough
 @test "E1: a member that is also the load balancer uses one connection, and serves on both ports" {
   run -0 runbook all --json
   [ "$(grep -c '"event":"timing"' <<<"$output")" = 3 ]
@@ -63,6 +67,7 @@ teardown_file() {
   [[ $output == *':12379 '*haproxy* && $output == *':2379 '*etcd* ]]
 }
 
+# bats test_tags=thorough
 @test "A3: etcdctl works for users in the admin group, and explains the refusal to other users" {
   run ! on etcd1 bash -lc 'etcdctl --command-timeout=1s member list'
   [[ $output == *'sudo'* ]]
@@ -75,6 +80,7 @@ teardown_file() {
   unchanged all
 }
 
+# bats test_tags=thorough
 @test "--limit applies the run to only the named hosts" {
   each sudo sh -c 'echo "# by hand" >>/etc/profile.d/etcd.sh'
   run -0 runbook 01-install --limit etcd2 --json

@@ -73,6 +73,7 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   [ "$(ctl etcd1 get --print-value-only /since)" = yes ]
 }
 
+# bats test_tags=thorough
 @test "E4: a truncated, modified or foreign snapshot is refused before any host is contacted" {
   before=$(pids)
   bad=$BATS_TEST_TMPDIR/bad
