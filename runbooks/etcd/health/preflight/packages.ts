@@ -1,56 +1,66 @@
 import { type Problems, refused } from '../../../../lib/errors/problem.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
+import { INSTALL_RESTIC, OLDEST_RESTIC, restic } from '../../backup/restic/repository.ts'
+import type { ClusterSpec } from '../../inventory/cluster.ts'
+import { compareVersions } from '../../inventory/releases.ts'
 import { openPorts } from '../../network/firewall/open-ports.ts'
 import { osRelease } from './operating-system.ts'
 
-/** The oldest versions that work, and the first feature that an older version lacks. */
+/** The oldest version that works, the first feature that an older version lacks, and the way out. */
 const OLDEST = {
-  haproxy: { oldest: '2.2', feature: 'http-check send', instead: 'use another machine as load balancer' },
-  keepalived: {
-    oldest: '2.1',
-    feature: 'max_auto_priority',
-    instead: 'remove virtualAddress from the inventory',
-  },
-  ufw: {
-    oldest: '0.36.2',
-    feature: 'the protocol vrrp',
-    instead: 'use nftables as firewall in the inventory',
-  },
-}
+  haproxy: ['2.2.0', 'http-check send', 'install a newer package, or use another machine as load balancer'],
+  keepalived: ['2.1.0', 'max_auto_priority', 'install a newer package, or remove virtualAddress'],
+  ufw: ['0.36.2', 'the protocol vrrp', 'use nftables as firewall in the inventory'],
+  restic: [OLDEST_RESTIC, 'compressed repositories', INSTALL_RESTIC],
+} as const
 type Name = keyof typeof OLDEST
 
 /** Old packages by family and release, so `debian 22.04` is Ubuntu. A new machine may have no package lists. */
 const SHIPPED: Record<string, Partial<Record<Name, string>>> = {
-  'debian 11': { ufw: '0.36' },
-  'debian 20.04': { haproxy: '2.0', keepalived: '2.0', ufw: '0.36' },
-  'debian 22.04': { ufw: '0.36.1' },
+  'debian 11': { ufw: '0.36', restic: '0.11' },
+  'debian 20.04': { haproxy: '2.0', keepalived: '2.0', ufw: '0.36', restic: '0.9' },
+  'debian 22.04': { ufw: '0.36.1', restic: '0.12' },
   'rhel 8': { haproxy: '1.8' },
 }
 
-/** Refuses the packages of this host that are too old, whether they are installed or would be installed. */
+const versionIn = (output?: string) => /\d+(\.\d+){1,2}/.exec(output ?? '')?.[0]
+
+/** The installed version, or else the version that the runbooks would install. */
+const packageVersion = async (host: Host, name: Name) => {
+  const [found, os] = await Promise.all([host.output(sh`package_version ${name}`), osRelease(host)])
+  const release = os.isRhel ? `rhel ${Number.parseInt(os.version, 10)}` : `debian ${os.version}`
+  return versionIn(found) ?? (os.isRhel || os.isDebian ? SHIPPED[release]?.[name] : undefined)
+}
+
+const tooOld = (name: Name, version: string | undefined, where = '') => {
+  const [oldest, feature, next] = OLDEST[name]
+  if (!version || compareVersions(`${version}.0`.split('.', 3).join('.'), oldest) >= 0) return
+  const because = `the runbooks need ${oldest} or newer, for ${feature}`
+  return refused(`${name} ${version}${where} is too old`, { because, next })
+}
+
+/** Refuses the packages for load balancing that are too old. */
 export const oldPackages = (host: Host): Problems => {
   const { cluster, role, machine } = host
   const allowsVrrp = openPorts(cluster, machine).some(({ purpose }) => purpose === 'VRRP')
+  const check = async (name: Name) => tooOld(name, await packageVersion(host, name))
   return [
-    role === 'loadBalancer' && [
-      tooOld(host, 'haproxy'),
-      cluster.virtualAddress && tooOld(host, 'keepalived'),
-    ],
-    cluster.firewall.tool === 'ufw' && allowsVrrp && tooOld(host, 'ufw'),
+    role === 'loadBalancer' && [check('haproxy'), cluster.virtualAddress && check('keepalived')],
+    cluster.firewall.tool === 'ufw' && allowsVrrp && check('ufw'),
   ]
 }
 
-const tooOld = async (host: Host, name: Name) => {
-  const [found, os] = await Promise.all([host.output(sh`package_version ${name}`), osRelease(host)])
-  const release = os.isRhel
-    ? `rhel ${Number.parseInt(os.version, 10)}`
-    : os.isDebian && `debian ${os.version}`
-  const version = /^(?:\d+:)?(\d+(\.\d+)+)/.exec(found ?? '')?.[1] ?? SHIPPED[release || '']?.[name]
-  const { oldest, feature, instead } = OLDEST[name]
-  if (!version || version.localeCompare(oldest, 'en', { numeric: true }) >= 0) return
-  return refused(`${name} ${version} is too old`, {
-    because: `its settings need ${feature}`,
-    next: `${instead}, or install a package of ${name} ${oldest} or newer`,
-  })
+/** Checks the member's restic, or else the package that 08-backup would install. */
+export const oldResticOn = async (member: Host) => {
+  if (!member.cluster.backup.elsewhere) return
+  const installed = versionIn(await member.output('PATH=/usr/local/bin:/usr/bin restic version'))
+  if (installed) return tooOld('restic', installed, ` on ${member.name}`)
+  return tooOld('restic', await packageVersion(member, 'restic'), ` in the packages of ${member.name}`)
+}
+
+/** A missing restic is reported only when it is needed. */
+export const oldLocalRestic = async ({ backup: { elsewhere } }: ClusterSpec) => {
+  const output = elsewhere && restic(elsewhere, ['version'], { timeout: 10, onTimeout: undefined })
+  return tooOld('restic', versionIn(await output?.catch(() => undefined)), ' on this machine')
 }

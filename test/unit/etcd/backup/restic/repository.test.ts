@@ -142,10 +142,6 @@ test('no empty cluster starts while the repository has copies or cannot be read'
 })
 
 test('an old restic is refused before any change', async () => {
-  const PACKAGE = {
-    'command -v apt-get': '/usr/bin/apt-get',
-    available_versions: 'available restic 0.12.1-2',
-  }
   for (const [local, outputs, message] of [
     ['0.9.6', {}, /^restic 0.9.6 on this machine is too old/],
     [
@@ -153,7 +149,9 @@ test('an old restic is refused before any change', async () => {
       { 'restic version': 'restic 0.11.0 compiled with go1.15.9' },
       /^restic 0.11.0 on etcd1 is too old/,
     ],
-    ['0.18.1', PACKAGE, /^restic 0.12.1 in the packages of etcd1 is too old/],
+    ['0.18.1', { package_version: '0.12.1-2' }, /^restic 0.12.1 in the packages of etcd1 is too old/],
+    // A new machine has no package lists.
+    ['0.18.1', {}, /^restic 0.11 in the packages of etcd1 is too old/],
   ] as const) {
     const spec = withConfig()
     const w = simulate(
@@ -161,6 +159,7 @@ test('an old restic is refused before any change', async () => {
       { output: (_, script) => Object.entries<string>(outputs).find(([part]) => script.includes(part))?.[1] },
     )
     for (const { name } of spec.members) w.write(name, binary(spec, 'etcd'), '', '0755')
+    w.write('etcd1', '/etc/os-release', 'ID=debian\nVERSION_ID="11"\n')
     await assert.rejects(w.run(backUp), { exit: 5, message })
     assert.deepEqual(w.log, [])
   }
@@ -234,6 +233,17 @@ test("latest is refused if a member has the drill's backups", async () => {
   const w = restoring(withDrill)
   w.addBackup('etcd1', drill)
   await assert.rejects(w.restore(LATEST), offers())
+})
+
+test('--from-survivor does not choose between newer backups of two cluster IDs', async () => {
+  const w = restoring(withDrill)
+  for (const name of ['etcd2', 'etcd3']) {
+    const machine = w.machines.get(name)!
+    machine.runs = false
+    for (const path of machine.files.keys()) if (path.includes('.etcd/member')) machine.files.delete(path)
+  }
+  await assert.rejects(w.restore(['--from-survivor']), offers())
+  assert.equal(w.keysOf(w.cluster.members[0]!), 'old')
 })
 
 test("a drill does not block the latest backup on production's members", async () => {
