@@ -269,7 +269,8 @@ async function stillFull({ cluster }: Run, absent: Host[]) {
 
 async function showSizes({ cluster, table }: Run) {
   const rows = await onAll((await inspect(cluster)).members, async member => {
-    const { size = 0, used = 0, quota = 0 } = member.status ?? {}
+    if (!member.status) return [member.name, '–', '–', '–', '–']
+    const { size, used, quota } = member.status
     const limit = Number.isFinite(quota) ? bytes(quota) : 'none'
     return [member.name, bytes(size), bytes(used), limit, await lastResult(member)]
   })
@@ -277,7 +278,7 @@ async function showSizes({ cluster, table }: Run) {
 }
 
 async function lastResult(member: Member) {
-  const last = !member.unreachable && (await lastDefragmentation(member))
+  const last = await lastDefragmentation(member)
   if (!last) return '–'
   const freed = last.freedBytes > 0 ? bytes(last.freedBytes) : 'nothing'
   return `${ago(last.age)}: ${freed} freed, busy for ${(last.busyMs / 1000).toFixed(1)} s`

@@ -1,4 +1,4 @@
-import { type Advice, type Problem, refused, warning } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -91,10 +91,15 @@ export const pauseAdvice = (clusters: Patroni[]): Advice => [
   `PostgreSQL stays writable during the pause, but has no automatic failover. On a node of ${clusters.map(({ prefix }) => prefix).join(', and of ')}:`,
   command('patronictl pause --wait'),
 ]
-export const RESUME_ADVICE = [
-  'Then run the same command again. Afterwards, when patronictl list shows a leader:',
+/** An earlier resume can promote a second primary. */
+const END_PAUSE = [
+  'When the maintenance has ended, and patronictl list shows every node and a leader:',
   command('patronictl resume --wait'),
 ]
+export const RESUME_ADVICE = ['Then run the same command again.', END_PAUSE]
+
+const describePause = ({ prefix }: Patroni) =>
+  `Patroni (${prefix}) is paused, so PostgreSQL has no automatic failover`
 
 const outdatedNodes = ({ nodes }: Patroni) => nodes.filter(({ version }) => !isAtLeast(version, RENEWAL_FIX))
 
@@ -151,11 +156,8 @@ export const demotionRisk = async (
   if (!clusters) return warning(`Cannot list the keys on ${member.name} to look for Patroni`)
   const oldEtcd = servingVersions(state).find(version => !supports(version, 'gracefulStop'))
   const affected = clusters.filter(patroni => oldEtcd || outdatedNodes(patroni).length)
-  for (const { prefix } of affected.filter(({ isPaused }) => isPaused))
-    state.reminders.set(prefix, [
-      `Patroni (${prefix}) is paused, so PostgreSQL has no automatic failover. When patronictl list shows every node and a leader:`,
-      command('patronictl resume --wait'),
-    ])
+  for (const patroni of affected.filter(({ isPaused }) => isPaused))
+    state.reminders.set(patroni.prefix, [`${describePause(patroni)}.`, END_PAUSE])
   const atRisk = affected.filter(canDemote)
   if (!atRisk.length) return
 
@@ -192,25 +194,16 @@ export const staleTokens = async (member: Host): Promise<Problem | undefined> =>
 }
 
 /** Warnings for status: a paused Patroni has no failover, and an outdated Patroni can demote PostgreSQL. */
-export const patroniWarnings = async (state: ClusterState): Promise<Problem[]> => {
+export const patroniWarnings = async (state: ClusterState): Promise<Problems[]> => {
   const [member] = await hostsWhere(serving(state), async one => !(await isStalled(one)))
   // status reports a failed read.
   const clusters = (member && (await patroniInKnownNamespaces(member).catch(() => []))) ?? []
-  return clusters.flatMap(patroni =>
-    [
-      patroni.isPaused &&
-        warning(`Patroni (${patroni.prefix}) is paused, so PostgreSQL has no automatic failover`, {
-          kind: 'patroni-paused',
-          next: [
-            'when the maintenance has ended, run on one of its nodes:',
-            command('patronictl resume --wait'),
-          ],
-        }),
-      outdatedNodes(patroni).length > 0 &&
-        warning(`${describeOutdated(patroni)} can demote PostgreSQL when a member stops`, {
-          kind: 'patroni-outdated',
-          next: UPGRADE_OR_PAUSE,
-        }),
-    ].filter(problem => problem !== false),
-  )
+  return clusters.flatMap(patroni => [
+    patroni.isPaused && warning(describePause(patroni), { kind: 'patroni-paused', next: END_PAUSE }),
+    outdatedNodes(patroni).length > 0 &&
+      warning(`${describeOutdated(patroni)} can demote PostgreSQL when a member stops`, {
+        kind: 'patroni-outdated',
+        next: UPGRADE_OR_PAUSE,
+      }),
+  ])
 }

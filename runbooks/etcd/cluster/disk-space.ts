@@ -75,7 +75,7 @@ export const unmountedData = async (members: Member[]): Promise<Problem | undefi
   const affected = empty.filter((_, at) => all[at]!.length)
   if (!affected.length) return
   return refused(`A data disk in /etc/fstab is not mounted on ${names(affected)}`, {
-    because: 'it may have the newest data, and a later mount would hide new data',
+    because: 'that disk may have the newest data, and a later mount would hide new data',
     next: [
       'mount the data disk:',
       all,

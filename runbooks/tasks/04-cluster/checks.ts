@@ -50,8 +50,7 @@ export async function checkSettings(run: Run<'plaintext'>) {
     'Check the certificates and DNS records',
     firstFailure(
       missingCertificates(members, plaintext),
-      // A chain has reissued the certificates before.
-      !run.isIncluded && members.map(member => uncoveredAddress(member, zx('11-members'))),
+      members.map(member => uncoveredAddress(member, zx('11-members'))),
       wrongDnsRecords(members, plaintext),
     ),
   )

@@ -5,11 +5,11 @@ import { compare } from '../../../lib/steps/ensure.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { credentialFiles } from '../../etcd/backup/restic/service.ts'
-import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
 import { foreignDirectories } from '../../etcd/cluster/directories.ts'
 import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
+import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 export async function checkBackups({ cluster, members: hosts, options, check, report }: Run<'now'>) {
   const members = membersOf(await inspect(cluster), hosts)
   await stopIf(members.map(member => [foreignDirectories(member), loggedCredentials(member)]))

@@ -106,7 +106,7 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
   if (status) return
   const [tlsError] = /(tls|x509): [^"\\\n]+/.exec(errors) ?? []
   if (tlsError)
-    return refused(`Cannot ask ${name} with its own certificate`, {
+    return refused(`Cannot connect to ${name} with its own certificate`, {
       because: tlsError,
       next: 'give it a certificate that is valid for its address and for client authentication',
     })

@@ -281,7 +281,7 @@ const refusals: [Answers, RegExp][] = [
       'role list': '{"error":"remote error: tls: bad certificate"}\nError',
       'endpoint status': '',
     }),
-    /^Cannot ask etcd1.*tls: bad certificate/s,
+    /^Cannot connect to etcd1.*tls: bad certificate/s,
   ],
   [WITH_DATA, /runs no etcd.*systemctl start etcd.service/s],
   [{ texts: { '/etc/kubernetes/manifests/etcd.yaml': '' } }, /kubeadm.*restore.md/s],

@@ -5,7 +5,6 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { quote } from '../../../../lib/util/quote.ts'
 import { bytes, linesOf } from '../../../../lib/util/text.ts'
-import { foreignDirectories } from '../../cluster/directories.ts'
 import {
   directoriesOf,
   isData,
@@ -39,7 +38,7 @@ export const NEXT_BOOT = 'next-boot'
 /** Checks the file systems that the runbooks write to. */
 export const diskProblems = (host: Host): Problems => [
   volumeProblems(host),
-  isMember(host) && [linkedData(host), manualMounts(host), foreignDirectories(host)],
+  isMember(host) && [linkedData(host), manualMounts(host)],
   mountedHostsFile(host),
 ]
 

@@ -55,7 +55,7 @@ export function* expiringCertificates({ host, certificates }: HostCertificates):
     const finding = (level: typeof fail, what: string) =>
       level('certificate', `${subject} ${what}`, howToRenew(host, name))
     if (days === undefined) yield finding(fail, 'cannot be read')
-    else if (isEarly) yield finding(fail, 'is not valid yet. It was issued with a wrong clock')
+    else if (isEarly) yield finding(fail, 'is not valid yet. Check the clock of this machine')
     else if (days < 0) yield finding(fail, 'has expired')
     else if (days < 30) yield finding(days < 7 ? fail : warn, `expires in ${count(days, 'day')}`)
   }

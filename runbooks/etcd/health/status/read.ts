@@ -116,7 +116,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
       all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
     ),
     machines: machineFindings(state),
-    patroni: patroniWarnings(state),
+    patroni: allProblems(patroniWarnings(state)),
     retentionProblem: retentionTooLong(state.members),
     // The user who runs status may have no pki/, or no access to the keys.
     outdatedPki:

@@ -1,6 +1,7 @@
 import { type Advice, zx } from '../../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
+import { commandLine } from '../../../../lib/util/quote.ts'
 import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
 import { utcMinute } from '../../backup/catalog.ts'
 import { listEntry } from '../../cluster/member-list.ts'
@@ -8,6 +9,7 @@ import { isFragmented, quotaOf, raiseQuota } from '../../cluster/quota.ts'
 import { unfinishedRunbook } from '../../cluster/unfinished-restore.ts'
 import { freeSpace } from '../../cluster/writes.ts'
 import { etcdctlOn } from '../../install/etcdctl-wrapper.ts'
+import { backupDirectory } from '../../inventory/paths.ts'
 import { setDataAside } from '../data.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import { isServing } from '../members.ts'
@@ -156,12 +158,15 @@ export function* failedBackup({ host, name, backupFailed: result }: MemberReadin
 }
 
 /** The clock was ahead during a backup. That backup does not count as recent. */
-export function* futureBackup({ name, futureBackup: backup }: MemberReading): Findings {
+export function* futureBackup({ host, name, futureBackup: backup }: MemberReading): Findings {
   if (!backup) return
   const message = `A backup on ${name} has a time in the future, ${utcMinute(backup.at)}. It does not count as recent`
+  const path = `${backupDirectory(host.cluster)}/${backup.file}`
   yield warn('future-backup', message, [
     'correct the clock, and take a new backup:',
     zx('08-backup', '--now'),
+    'If this warning stays, remove the backup with the wrong time:',
+    onHost(host, commandLine(['rm', path, path.replace(/db$/, 'json')])),
   ])
 }
 

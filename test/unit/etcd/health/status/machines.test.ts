@@ -32,6 +32,14 @@ test('a disk that would be missing after a reboot is a warning', async () => {
   assert.match(String(found), /^warn mount: etcd2: \/var\/lib\/etcd is mounted, but is not in \/etc\/fstab/)
 })
 
+test('a directory of another user is one finding', async () => {
+  const found = await findings({ etcd2: { files: { '/opt': { type: 'directory', owner: 'alice' } } } })
+  assert.deepEqual(
+    found.map(line => line.split(':')[0]),
+    ['warn unsafe-path'],
+  )
+})
+
 test('a backup with a time in the future is a finding, and hides no missed backups', async () => {
   const manifests = [2 * DAY, -3 * DAY].map(ms =>
     manifestAt('10:00', { at: new Date(NOW.getTime() + ms).toISOString() }),
@@ -43,6 +51,7 @@ test('a backup with a time in the future is a finding, and hides no missed backu
     status.findings.map(({ kind }) => kind),
     ['future-backup', 'old-backup'],
   )
+  assert.match(adviceText(status.findings[0]!.next), /08-backup.ts --now.* rm (\S+)\.db \1\.json/s)
 })
 
 test('a member with another address in its settings is sent to 11-members', async () => {
@@ -80,7 +89,10 @@ test('a paused and an outdated Patroni are warnings', async () => {
   const found = await findings({
     etcd1: patroni({ config: { pause: true }, 'members/pg1': { version: '3.0.2' } }),
   })
-  assert.match(found[0]!, /^warn patroni-paused: .*no automatic failover.*patronictl resume --wait$/s)
+  assert.match(
+    found[0]!,
+    /^warn patroni-paused: .*no automatic failover.*every node and a leader.*patronictl resume --wait$/s,
+  )
   assert.match(found[1]!, /^warn patroni-outdated: Patroni 3.0.2 \(\/service\/main\/\)/)
 })
 
