@@ -97,8 +97,10 @@ members() {
   sed -i "s/^      etcd3: .*/      etcd3: $new/" "$INVENTORY"
   run -0 runbook status
   [[ $output == *"etcd3 has the new address $new"*11-members.ts* ]]
-  run -5 runbook 04-cluster --yes
-  [[ $output == *'does not cover its new address'*11-members.ts* ]]
+  for name in 04-cluster 15-monitoring; do
+    run -5 runbook "$name" --yes
+    [[ $output == *'does not cover its new address'*11-members.ts* ]]
+  done
 
   # The peers reach the new network from their second addresses, which only the operator may add to a certificate.
   run -5 runbook 11-members --yes

@@ -112,9 +112,10 @@ export const rivalBackups = (latest: Backup | undefined, all: Backup[]): Manifes
     const isLeftOut = all.some(({ member, manifest }) => member && manifest.clusterId === id)
     return later.some(({ revision }) => !isLeftOut || earlier.every(old => old.revision < revision))
   }
-  const ids = [...new Set(manifests.map(({ clusterId }) => clusterId))].filter(
-    id => id === own || isRival(id),
-  )
+  // A time in the future must not put an ID first. The clocks may differ by 5 minutes.
+  const past = manifests.filter(({ at }) => Date.parse(at) < Date.now() + 300_000)
+  const ordered = new Set([...past, ...manifests].map(({ clusterId }) => clusterId))
+  const ids = [...ordered].filter(id => id === own || isRival(id))
   return ids.length > 1 ? ids.map(id => withId(id).sort(highestFirst)[0]!) : []
 }
 
@@ -131,7 +132,8 @@ export const chooseRival = (rivals: Manifest[], restore: (file: string) => Advic
 export const unclearLatest = (rivals: Manifest[], restore: (file: string) => Advice) =>
   rivals.length > 0 &&
   refused(`The latest backup is unclear: ${rivals.length} cluster IDs saved backups at the same time`, {
-    because: 'a restore drill, a staging copy or a cancelled move uses the name of this cluster',
+    because:
+      'a restore drill, a staging copy or a cancelled move uses the name of this cluster, or a clock was wrong',
     next: chooseRival(rivals, restore),
   })
 

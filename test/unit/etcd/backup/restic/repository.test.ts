@@ -246,6 +246,12 @@ test('--from-survivor does not choose between newer backups of two cluster IDs',
   assert.equal(w.keysOf(w.cluster.members[0]!), 'old')
 })
 
+test('a backup with a time in the future does not put its cluster ID first', async () => {
+  const future = snapshotOf(54, { clusterId: 'd', at: '2999-01-01T00:00:00Z' })
+  const w = restoring(holding(snapshotOf(51, { clusterId: 'f', keys: 30 }), drill, production, future))
+  await assert.rejects(w.restore(LATEST), offers())
+})
+
 test("a drill does not block the latest backup on production's members", async () => {
   const w = restoring(withDrill)
   w.addBackup('etcd1', production)
