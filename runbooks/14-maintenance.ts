@@ -1,4 +1,4 @@
-import { failed, firstFailure, stopIf, warning, zx } from '../lib/errors/problem.ts'
+import { failed, firstFailure, stopIf, usage, warning, zx } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
@@ -20,6 +20,7 @@ import { endDrains, whileDrained } from './etcd/network/drain.ts'
 import { writeJson } from './etcd/service/marker.ts'
 import { leaderLast, transferLeadership, untilHealthy } from './etcd/service/restart.ts'
 import { cannotRestart, notConnected, quorumWouldBeLost } from './etcd/service/restart-checks.ts'
+import { showUsage } from './tasks/14-maintenance/usage.ts'
 
 /** The result of a member's last defragmentation. It stays until the next reboot. */
 const RECORD = '/run/etcd-runbooks/defragmented'
@@ -33,19 +34,27 @@ export default runbook(
     summary: 'Defragment; recover from a NOSPACE alarm',
     wholeCluster: true,
     options: {
+      usage: 'show which key prefixes fill the database; change nothing',
       compare: 'compare the data of the members, one member at a time',
       'without NAME': 'leave out a host that is off; only during a NOSPACE alarm',
     },
-    needs: ({ hosts, options }) => hosts.filter(({ name }) => !options.own.list('without').includes(name)),
+    needs: ({ hosts, options: { own } }) =>
+      own.has('usage') ? [] : hosts.filter(({ name }) => !own.list('without').includes(name)),
+    ifUnfinished: ({ own }) => (own.has('usage') ? 'ignore' : undefined),
+    prepare: (_, { own }) => {
+      if (own.has('usage') && own.has('compare')) throw usage('--usage cannot be combined with --compare')
+    },
     takes: ['allow-downtime'],
     examples: [
       'zx runbooks/14-maintenance.ts --dry-run  # show the order of the members',
       'zx runbooks/14-maintenance.ts            # defragment, one member at a time',
+      'zx runbooks/14-maintenance.ts --usage    # show what fills the database',
     ],
     next: zx('status'),
   },
   async run => {
     const { cluster, options, check, change, agree, report } = run
+    if (options.own.has('usage')) return showUsage(run)
 
     const state = await inspect(cluster)
     await check('Check that there is no CORRUPT alarm', corruptAlarm(state, 'Not starting maintenance'))
@@ -260,7 +269,9 @@ async function stillFull({ cluster }: Run, absent: Host[]) {
       because: `it takes ${bytes(full.size)}, which is more than 90 % of its quota of ${bytes(full.quota)}`,
       state: 'clients can read and delete keys, but cannot write',
       next: [
-        `delete keys, then run the same command again. Or first ${raiseQuota(full.size)}, and apply it:`,
+        'see what fills it:',
+        zx('14-maintenance', '--usage'),
+        `Delete keys, then run the same command again. Or first ${raiseQuota(full.size)}, and apply it:`,
         zx('04-cluster'),
         absent[0] && `That restarts members, so first repair or replace ${names(absent)}.`,
       ],

@@ -15,7 +15,7 @@ const functions = functionsOf(
 /** Commands that only read. Add one only if it cannot change anything with these words. */
 const READERS = [
   /:|\[|break|cd|command -v|continue|echo|exit|false|printf|read|return|set|shift|test|true|unset|wait/,
-  /base64|cat|cut|df|du|grep|head|ls|md5sum|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
+  /base64|cat|cut|df|du|fold|grep|head|ls|md5sum|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
   /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -u|ss -H[elntp]+|sshd -T|systemd-detect-virt/,
   /awk(?!.*(system\(|print[^}\n]*[>|]))/,
   /find(?!.* -(delete|exec|fprint|ok))/,
@@ -47,6 +47,7 @@ const EXCEPTIONS = [
   /^test_fsync /, // unlinks its file before the first write
   /^look_up_srv /, // starts an etcd that exits before it opens its data
   /^\$etcdctl --no-sync \$@ ls /, // lists the keys of the v2 API
+  /^page_sizes /, // its transaction has one get
   /^haproxy_command \S+ show /,
 ]
 
