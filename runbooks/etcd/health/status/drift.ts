@@ -11,14 +11,19 @@ import type { ClusterReading, MemberReading } from './read.ts'
 const MEMBERS = zx('11-members')
 const CLUSTER = zx('04-cluster')
 
+/** A restore without the majority creates a new cluster on purpose. If that majority comes back, it has the old keys. */
 const endSplit = (members: MemberReading[], majority: number): Advice => {
-  const ids = members.flatMap(({ status }) => status?.clusterId ?? [])
-  const kept = ids.find(id => ids.filter(other => other === id).length >= majority)
+  const running = members
+    .filter(({ status }) => status)
+    .toSorted((a, b) => b.restoredAt.localeCompare(a.restoredAt))
+  const ids = running.map(({ status }) => status!.clusterId)
+  const isRestored = running.every((one, at) => ids[at] === ids[0] || one.restoredAt < running[0]!.restoredAt)
+  const kept = isRestored ? ids[0] : ids.find(id => ids.filter(other => other === id).length >= majority)
   if (!kept)
     return 'find out which cluster the clients use, then replace the other members. No runbook decides this'
-  const others = members.filter(({ status }) => status && status.clusterId !== kept)
+  const others = running.filter((_, at) => ids[at] !== kept)
   return [
-    `to keep the cluster of the majority, and discard the keys that are only on ${names(others)}:`,
+    `to keep the cluster of the ${isRestored ? 'last restore' : 'majority'}, and discard the keys that are only on ${names(others)}:`,
     ...others.map(({ host }) => setDataAside(host, 'split')),
     MEMBERS,
   ]

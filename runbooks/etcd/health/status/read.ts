@@ -78,6 +78,10 @@ const readUpkeep = (host: Member, now: Date) =>
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
     unsafePaths: allProblems([plantedFiles(host), foreignDirectories(host, [])]),
+    /** The time of the last restore on this member, or empty. */
+    restoredAt: host
+      .text(paths.restoredMarker(host.cluster, host))
+      .then(text => /"timestamp":"(\w+)"/.exec(text ?? '')?.[1] ?? ''),
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),

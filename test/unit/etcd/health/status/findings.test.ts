@@ -165,6 +165,14 @@ onMember(
   { status: { clusterId: '8' } },
   /^fail .* 2 different clusters: .*etcd2 to 8.*\nssh 10.0.0.12 "systemctl stop .*\n.*11-members/,
 )
+onMember(
+  'a majority comes back after a restore without it',
+  {
+    status: { clusterId: '8' },
+    texts: { [paths.restoredMarker(demo, etcd2)]: '{"timestamp":"20261121T080000Z"}' },
+  },
+  /last restore.* only on etcd1.*etcd3:\nssh 10.0.0.11 .*\nssh 10.0.0.13 .*\n.*11-members/,
+)
 onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*all.ts --dry-run$/)
 finds('other minor', onAllMembers(runs('3.6.14')), /etcd.version to 3.6.14.*\n.*10-upgrade.ts --dry-run/)
 onMember('half an upgrade', runs('3.6.14'), /half done.* → .*3.6.14.*3.5.33.*--back/s)
