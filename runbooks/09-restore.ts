@@ -30,10 +30,16 @@ import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from './
 import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
 import { cancelGiveUp, giveUp } from './tasks/09-restore/give-up.ts'
+import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import type { RestoreRun } from './tasks/09-restore/options.ts'
-import { includedMembers, usesScratchEtcd, validateOptions } from './tasks/09-restore/options.ts'
+import {
+  includedMembers,
+  restoresKeys,
+  usesScratchEtcd,
+  validateOptions,
+} from './tasks/09-restore/options.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
@@ -58,20 +64,26 @@ export default runbook(
     summary: 'Restore a backup, or recover lost quorum',
     options: {
       'snapshot FILE': 'restore a local file, a backup by its name, or latest',
-      'keys PREFIX': 'restore only the keys under this prefix; stop no member',
+      'keys PREFIX': 'restore only the keys under this prefix; can be repeated',
+      'revision REV': 'take the keys from this revision, or list revisions',
       rehearse: 'test and time a restore, and change nothing',
       'from-survivor': 'restore the newest data after quorum is lost for good',
       'without NAME': 'leave out these unreachable members (NAME,…)',
       'set-up': 'first install etcd on new machines',
       'give-up': 'roll back an unfinished restore to the previous data',
+      'all-keys': 'like --keys, but for every key',
+      'only-deleted': 'with --keys, restore deleted keys and keep changed keys',
       foreign: 'accept a snapshot of another or an unknown cluster',
       again: 'restore the same snapshot as the last time',
     },
+    repeatable: ['keys'],
     examples: [
       'zx runbooks/09-restore.ts --snapshot list    # show all backups',
       'zx runbooks/09-restore.ts --keys /billing/   # bring deleted keys back',
       'zx runbooks/09-restore.ts --snapshot latest  # later writes are lost',
       'zx runbooks/09-restore.ts                    # resume an interrupted restore',
+      'zx runbooks/09-restore.ts --keys /billing/ --revision list',
+      'zx runbooks/09-restore.ts --keys /a/ --keys /b/ --revision 4711 --only-deleted',
       'zx runbooks/09-restore.ts --snapshot latest --dry-run',
       'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
@@ -87,15 +99,15 @@ export default runbook(
       if (options.own.has('set-up')) await prepareSetUp(cluster, options, prompts)
     },
     needs: run =>
-      run.options.own.get('snapshot') === 'list' || run.options.own.has('keys') ? [] : includedMembers(run),
+      run.options.own.get('snapshot') === 'list' || restoresKeys(run.options) ? [] : includedMembers(run),
     next: options => !usesScratchEtcd(options) && [zx('status'), zx('08-backup', '--now')],
   },
   async run => {
     const { cluster, options, check } = run
     if (options.own.get('snapshot') === 'list') return listBackups(run, await latestBackup(cluster))
 
-    const prefix = options.own.get('keys')
-    if (prefix) return restoreKeys(run, prefix)
+    if (options.own.get('revision') === 'list') return listHistory(run)
+    if (restoresKeys(options)) return restoreKeys(run)
     if (!options.own.has('give-up')) {
       const interrupted = await interruptedRestore(cluster)
       if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)

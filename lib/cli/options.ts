@@ -49,6 +49,8 @@ const nameOf = (option: string): string => option.split(' ')[0]!
 export type OptionSpec<Declared extends string = string> = {
   /** Its own options: `{ now: 'take a backup now', 'snapshot FILE': 'restore this file' }`. `[VALUE]` is optional. */
   options?: Record<Declared, string>
+  /** Its own options that may be given several times. */
+  repeatable?: string[]
   /** Common options that only some runbooks take. See `unsupportedOptions`. */
   takes?: Common[]
   /** It needs every host, so --limit is refused. */
@@ -102,6 +104,8 @@ export const infoOption = (words: string[]): Common | undefined => {
 type OwnOptions<Own extends string> = {
   has: (name: Own) => boolean
   get: (name: Own) => string | undefined
+  /** Each value of a `repeatable` option. */
+  all: (name: Own) => string[]
   /** The words of a value such as `etcd2,etcd3`. Empty without the option. */
   list: (name: Own) => string[]
 }
@@ -109,7 +113,8 @@ type OwnOptions<Own extends string> = {
 const ownOptions = (declared: string[], parsed: minimist.ParsedArgs): OwnOptions<string> => {
   const has = (name: string) => declared.includes(name) && ![undefined, false].includes(parsed[name])
   const get = (name: string) => (has(name) ? String(parsed[name]) : undefined)
-  return { has, get, list: name => get(name)?.match(/[^\s,]+/g) ?? [] }
+  const all = (name: string): string[] => (has(name) ? [parsed[name]].flat() : [])
+  return { has, get, all, list: name => get(name)?.match(/[^\s,]+/g) ?? [] }
 }
 
 /** Parses the command-line arguments. @throws Problem exit 2, with the most similar valid option */
@@ -157,8 +162,9 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
       throw usage(`--${option} does not apply to this runbook: ${why}`, { next: 'leave it out; see --help' })
   for (const [name, form] of forms) {
     const value = parsed[name] as string | string[] | boolean | undefined
-    if (Array.isArray(value)) throw usage(`--${name} was given twice`, { next: 'give it once' })
-    if (form && (value === false || (value === '' && !form.startsWith('['))))
+    if (Array.isArray(value) && !runbook.repeatable?.includes(name))
+      throw usage(`--${name} was given twice`, { next: 'give it once' })
+    if (form && [value].flat().some(one => one === false || (one === '' && !form.startsWith('['))))
       throw usage(`--${name} needs a value`, { next: 'see --help' })
     if (form === 'N' && value !== undefined && !/^\d+$/.test(String(value)))
       throw usage(`--${name} ${value} is not a number`, { next: 'see --help' })

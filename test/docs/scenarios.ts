@@ -129,6 +129,7 @@ export const ROWS: Row[] = [
       'A [compromised host](../SECURITY.md) chooses no login and no name in a certificate, and loses its access when it leaves',
       '05-pki, 07-haproxy, 11-members',
     ],
+    4: ['Deleted or overwritten keys come back from etcd’s own history, also without a backup', '09-restore'],
     5: ['The operator learns which key prefixes fill the database', '14-maintenance'],
   }),
 ]

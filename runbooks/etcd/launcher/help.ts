@@ -17,8 +17,8 @@ const describedLines = (options: Option[]): string[] => {
   )
 }
 
-const groupedLines = (options: Option[]): string[] =>
-  Object.entries(GROUPS).flatMap(([heading, group]) => {
+const groupedLines = (options: Option[], own = {}): string[] =>
+  Object.entries({ More: own, ...GROUPS }).flatMap(([heading, group]) => {
     const labels = options.flatMap(([option]) => (option in group ? optionLabel(option) : []))
     if (!labels.length) return []
     const line = `  ${`${heading}:`.padEnd(9)}${labels.join('  ')}`
@@ -42,7 +42,7 @@ export const help = (runbook: Runbook): string => {
     '',
     'Options:',
     ...describedLines(options.slice(0, described)),
-    ...groupedLines(options.slice(described)),
+    ...groupedLines(options.slice(described), runbook.options),
     '',
     `Exit: ${exitCodes}`,
     `Details and all options: docs/runbooks/${name}.md`,
@@ -50,6 +50,7 @@ export const help = (runbook: Runbook): string => {
   const own = Object.keys(runbook.options ?? {}).length
   let described = options.length
   while (described > own && lines(described).length > SCREEN.rows) described--
+  while (lines(described, 2).length > SCREEN.rows) described--
   return lines(described, lines(described).length > SCREEN.rows ? 2 : 3).join('\n')
 }
 

@@ -50,20 +50,35 @@ export const startScratch = (directory: string, etcd: string): Script => sh`
     -p OOMScoreAdjust=1000 -p "MemoryMax=$(half_of_free_memory)" \\
     ${etcd} --data-dir=${directory}/data --logger=zap --quota-backend-bytes=-1 $(scratch_listen_flags) || scratch_failed`
 
+/** A directory on a member that is deleted when the run ends. */
+export type Workspace = { host: Host; directory: string }
+
+const workspaceOn = async (cluster: Cluster, member?: Host): Promise<Workspace> => {
+  const follower = serving(await inspect(cluster)).find(({ status }) => !status?.isLeader)
+  const host: Host = member ?? follower ?? reachable(cluster.members)[0]!
+  // A dry run also gets here, and must not change an owner.
+  await stopIf(foreignDirectory(host, [cluster.etcd.dataBase]))
+  return { host, directory: scratchDirectory(cluster, host) }
+}
+
+/** Creates the directory of a scratch etcd on a follower, but starts no etcd. */
+export const createWorkspace = async ({ cluster, change }: Run): Promise<Workspace> => {
+  const { host, directory } = await workspaceOn(cluster)
+  const create = () => host.change(scratchWork(cluster))`${createScratch(directory)}`
+  await change('Create a temporary directory', [host], create, scratchWork(cluster))
+  return { host, directory }
+}
+
 /** Starts a scratch etcd on the member that has the backup, or else on a follower. It ends with the run at the latest. */
 export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice = CHOOSE_ANOTHER) => {
   const { cluster, check, change, emit } = run
-  const follower = serving(await inspect(cluster)).find(({ status }) => !status?.isLeader)
-  const host: Host = snapshot.member ?? follower ?? reachable(cluster.members)[0]!
-  const directory = scratchDirectory(cluster, host)
+  const { host, directory } = await workspaceOn(cluster, snapshot.member)
   const { path, etcdutl } = await installedEtcd(host)
   const copy = `${directory}/${snapshot.sha256}.db`
   const file = snapshot.member ? `${backupDirectory(cluster)}/${snapshot.manifest!.file}` : copy
   const growth = { total: snapshot.size, files: { restore: `${directory}/data/member/snap/db` } }
   const ms = { restore: 0, start: 0 }
 
-  // A dry run also gets here, and must not change an owner.
-  await stopIf(foreignDirectory(host, [cluster.etcd.dataBase]))
   await check(
     'Check the disk space for a scratch etcd',
     tooLittleSpace(host, 2 * snapshot.size, 'a scratch etcd'),
@@ -99,11 +114,12 @@ export type ScratchEtcd = Awaited<ReturnType<typeof startScratchEtcd>>
 export const countKeys = async ({ host, directory }: ScratchEtcd): Promise<number> =>
   Number(await host.output(sh`count_scratch_keys ${directory} || read_failed 'etcdctl get'`))
 
+const cleanUp = (host: Host) => host.change(dataTimeout(host.cluster))`systemctl stop etcd-scratch-cleanup`
+
 /** Stops the scratch etcd, and deletes its directory. */
-export const removeScratchEtcd = (run: Run, { host }: ScratchEtcd): Promise<void> =>
-  run.change(
-    'Remove the scratch etcd',
-    [host],
-    () => host.change(dataTimeout(run.cluster))`systemctl stop etcd-scratch-cleanup`,
-    scratchWork(run.cluster),
-  )
+export const removeScratchEtcd = (run: Run, { host }: Workspace): Promise<void> =>
+  run.change('Remove the scratch etcd', [host], cleanUp, scratchWork(run.cluster))
+
+/** Deletes the directory of `createWorkspace`. */
+export const removeWorkspace = (run: Run, { host }: Workspace): Promise<void> =>
+  run.change('Remove the temporary directory', [host], cleanUp, scratchWork(run.cluster))

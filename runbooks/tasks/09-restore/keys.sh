@@ -1,14 +1,18 @@
 # shellcheck shell=sh
-# Copies keys from the scratch etcd to the cluster. Values never leave the hosts, and are never on a command line.
+# Copies keys from the scratch etcd, or from an earlier revision, to the cluster. Values never leave the hosts, and are never on a command line.
 # Keys and values are Go string literals: `etcdctl -w fields` prints them, and `etcdctl txn` reads them. So all bytes survive.
+
+# The member needs 128 MB of this disk for its write-ahead log. A file may take a quarter of the rest.
+limit_file_size() {
+  blocks=$((($(stat -f -c '%a * %S' .) - 128000000) / 4 / 512))
+  ulimit -f $((blocks > 8 ? blocks : 8))
+}
 
 # Sets $next to the start of the next page, or to END. It uses txn, because an argument of get cannot hold a NUL.
 read_page() { # FILE OPTIONS START END ETCDCTL...
   page=$1 request="get $2 -- $3 $4" next=$4
   shift 4
-  # The member needs 128 MB of this disk for its write-ahead log. A page may take a quarter of the rest.
-  blocks=$((($(stat -f -c '%a * %S' .) - 128000000) / 4 / 512))
-  printf '\n%s\n\n\n' "$request" | (ulimit -f $((blocks > 8 ? blocks : 8)) && "$@" txn --command-timeout=2m -w fields >"$page")
+  printf '\n%s\n\n\n' "$request" | (limit_file_size && "$@" txn --command-timeout=2m -w fields >"$page")
   case $(tail -n 2 "$page" | grep '^"More"') in
     *true) next=$(sed -n 's/^"Key" : \(.*\)"$/\1\\x00"/p' "$page" | tail -n 1) ;;
     *false) ;;
@@ -17,8 +21,8 @@ read_page() { # FILE OPTIONS START END ETCDCTL...
 }
 
 # Appends each key to the list of its state. Writes one file for each transaction, with lines of KEY, MOD_REVISION and VALUE.
-compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES
-  awk -v page="$1" -v max_operations="$2" -v max_bytes="$3" '
+compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES keep|overwrite
+  awk -v page="$1" -v max_operations="$2" -v max_bytes="$3" -v if_changed="$4" '
     function plan(revision,   size) {
       size = 2 * length(key) + length(value) + 64
       if (!batch || operations == max_operations || bytes + size > max_bytes) {
@@ -39,27 +43,44 @@ compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES
       saved[key]
       if (key in values && values[key] == value) print key >>"unchanged"
       else if ($3 != 0 || leased[key]) print key >>"leased"
-      else if (key in values) { print key >>"changed"; plan(revisions[key]) }
+      else if (key in values) { print key >>"changed"; if (if_changed == "overwrite") plan(revisions[key]) }
       else { print key >>"deleted"; plan(0) }
     }
     END { for (at = 1; at <= count; at++) if (!(keys[at] in saved)) print keys[at] >>"new" }' cluster backup
 }
 
-# Shown as: compare the keys of the scratch etcd in $1 with the cluster
-compare_keys() { # DIRECTORY URL START END PAGE_SIZE MAX_OPERATIONS MAX_BYTES
+read_saved_page() { # END: reads the variables of compare_keys
+  if [ "$source" = backup ]; then
+    read_page backup "--limit=$limit --rev=$(cat revision)" "$start" "$1" scratch_etcdctl
+  else
+    read_page backup "--limit=$limit --rev=$source" "$start" "$1" etcdctl_at "$url"
+  fi
+}
+
+# The list "empty" gets the index of each range in which the source has no key.
+# Shown as: compare the keys of the source ($3) with the cluster, in $1
+compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BYTES keep|overwrite [START END]...
   cd "$1" || return
+  url=$2 source=$3 limit=$4 max_operations=$5 max_bytes=$6 if_changed=$7 pages=0
+  shift 7
   mkdir batches
-  touch deleted changed new leased unchanged conflicts oversized
-  start=$3 pages=0 saved="--limit=$5 --rev=$(cat revision)"
-  while [ "$start" != "$4" ]; do
-    read_page backup "$saved" "$start" "$4" scratch_etcdctl
-    end=$next
-    read_page cluster "--limit=$5" "$start" "$end" etcdctl_at "$2"
-    # Both pages must cover the same range.
-    [ "$next" = "$end" ] || read_page backup "$saved" "$start" "$next" scratch_etcdctl
-    start=$next pages=$((pages + 1))
-    compare_pages "$pages" "$6" "$7"
-    echo "compared page $pages"
+  touch deleted changed new leased unchanged conflicts oversized empty
+  ranges=0
+  while [ $# -gt 0 ]; do
+    start=$1
+    while [ "$start" != "$2" ]; do
+      read_saved_page "$2"
+      [ "$start" != "$1" ] || grep -q '^"Key"' backup || echo "$ranges" >>empty
+      end=$next
+      read_page cluster "--limit=$limit" "$start" "$end" etcdctl_at "$url"
+      # Both pages must cover the same range.
+      [ "$next" = "$end" ] || read_saved_page "$next"
+      start=$next pages=$((pages + 1))
+      compare_pages "$pages" "$max_operations" "$max_bytes" "$if_changed"
+      echo "compared page $pages"
+    done
+    ranges=$((ranges + 1))
+    shift 2
   done
   find batches -type f -exec sed 's/\\x../x/g' {} + | wc -c >bytes
 }

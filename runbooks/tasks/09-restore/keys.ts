@@ -1,9 +1,8 @@
 import { type Advice, zx } from '../../../lib/errors/advice.ts'
 import { failed, NO_CHANGE, notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import { sh } from '../../../lib/steps/script.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
-import { bytes, count, linesOf } from '../../../lib/util/text.ts'
+import { bytes, count } from '../../../lib/util/text.ts'
 import { LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
@@ -13,13 +12,23 @@ import { currentQuota, fitsQuota, largestDatabase, raiseQuota } from '../../etcd
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import {
+  createWorkspace,
   removeScratchEtcd,
-  type ScratchEtcd,
+  removeWorkspace,
   scratchWork,
   startScratchEtcd,
+  type Workspace,
 } from '../../etcd/service/scratch-etcd.ts'
 import { findSnapshot, noSnapshot } from './choose-snapshot.ts'
-import { type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
+import {
+  andMore,
+  listKeys,
+  missingRevision,
+  noMemberServes,
+  searchHistory,
+  warnAboutHistory,
+} from './history.ts'
+import { prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
 import { slow } from './staging.ts'
 
 /** etcd's defaults for max-txn-ops and max-request-bytes. */
@@ -28,55 +37,108 @@ const MAX_REQUEST = 1.5 * 1024 ** 2
 /** Bytes that the database needs for a key, besides its name and its value. */
 const KEY_OVERHEAD = 64
 
-/** What happens to a key, by what has happened to it since the backup. */
-const ACTIONS = { deleted: 'restore', changed: 'overwrite', new: 'keep', leased: 'skip' }
+/** Where the keys come from. `again` restores the same keys, and `next` leads to other sources. */
+type Origin = { name: string; revision?: number; size: number; again: Advice; next: Advice }
 
-/** --keys: writes the backup's keys under a prefix to the running cluster. It deletes no key, and stops no member. */
-export async function restoreKeys(run: RestoreRun, prefix: string) {
-  const { cluster, check, report } = run
-  await check('Check that the cluster accepts writes', cannotWrite(await inspect(cluster)))
-  const snapshot = await findSnapshot(run)
+/** What happens to a key, by what has happened to it since the backup or the revision. */
+const actionsOf = ({ options }: RestoreRun) => ({
+  deleted: 'restore',
+  changed: options.own.has('only-deleted') ? 'keep' : 'overwrite',
+  new: 'keep',
+  leased: 'skip',
+})
+
+/** --keys: writes keys of a backup or a revision to the running cluster. It deletes no key, and stops no member. */
+export async function restoreKeys(run: RestoreRun) {
+  const { cluster, options, check } = run
+  const state = await inspect(cluster)
+  const problem = await cannotWrite(state)
+  const revision = Number(options.own.get('revision'))
   await check(
+    'Check that the cluster accepts writes',
+    problem,
+    problem &&
+      revision > 0 &&
+      warning('14-maintenance compacts the history. Afterwards only a backup has the keys'),
+    prefixesOf(options).includes('/') &&
+      notice('--keys / leaves out keys that do not begin with /. --all-keys includes them'),
+  )
+  await (revision ? fromRevision(run, state, revision) : fromBackup(run))
+}
+
+async function fromRevision(run: RestoreRun, state: ClusterState, revision: number) {
+  await run.check('Check that the revision exists', missingRevision(run, state, revision))
+  const again = restoreCommand(run, ['--revision', String(revision)])
+  const origin = { name: `revision ${revision}`, revision, size: 0, again, next: searchHistory(run) }
+  const workspace = await createWorkspace(run)
+  await restoreDifference(run, workspace, origin)
+  await removeWorkspace(run, workspace)
+}
+
+async function fromBackup(run: RestoreRun) {
+  const snapshot = await findSnapshot(run)
+  await run.check(
     'Choose the snapshot',
-    snapshot ? notice(`the backup is ${describe(snapshot)}`) : noSnapshot(run),
+    snapshot
+      ? notice(`the backup is ${describe(snapshot)}`)
+      : [
+          noSnapshot(run),
+          warning('Recent keys can be restored without a backup', { next: searchHistory(run) }),
+        ],
   )
   if (!snapshot) return
 
-  const scratch = await startScratchEtcd(run, snapshot)
-  const difference = await compareKeys(run, scratch, prefix, snapshot)
-  const { deleted, changed, leased, unchanged } = difference
-  const next = await earlierBackup(run, snapshot)
-  await check(
-    'Check that the backup has keys under the prefix',
-    [deleted, changed, leased, unchanged].every(({ total }) => !total) &&
-      failed(`The backup has no keys under ${prefix}`, {
-        because: 'the prefix is wrong, or the keys did not exist when the backup was saved',
-        state: NO_CHANGE,
-        next,
-      }),
+  // After the next scheduled backup, `latest` lacks the keys that are still missing.
+  const again = restoreCommand(
+    run,
+    ['--snapshot', snapshotPath(run.options) ?? snapshot.manifest!.file],
+    snapshot,
   )
-
-  await showDifference(run, difference)
-  if (!deleted.total) await report(warning('The backup has no deleted key to restore', { next }))
-  if (deleted.total || changed.total) await writeKeys(run, scratch, prefix, difference, snapshot)
+  const origin = { name: 'the backup', size: snapshot.size, again, next: await earlierBackup(run, snapshot) }
+  const scratch = await startScratchEtcd(run, snapshot)
+  await restoreDifference(run, scratch, origin)
   await removeScratchEtcd(run, scratch)
 }
 
-async function compareKeys(
-  { cluster, options, change }: RestoreRun,
-  scratch: ScratchEtcd,
-  prefix: string,
-  { size }: Source,
-) {
+async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Origin) {
+  const difference = await compareKeys(run, scratch, origin)
+  if (!origin.revision) await warnAboutHistory(run, scratch)
+  const { name, next } = origin
+  const { deleted, changed, leased, unchanged, empty } = difference
+  const prefixes = prefixesOf(run.options)
+  const unused = prefixes.filter((_, at) => empty.keys.includes(String(at)))
+  await run.check(
+    `Check that ${name} has the keys`,
+    [deleted, changed, leased, unchanged].every(({ total }) => !total)
+      ? failed(`There are no keys${under(prefixes)} in ${name}`, {
+          because: 'the prefix is wrong, or the keys did not exist at that time',
+          state: NO_CHANGE,
+          next,
+        })
+      : unused.map(prefix => warning(`There are no keys under ${prefix} in ${name}`)),
+  )
+
+  await showDifference(run, origin, difference)
+  if (!deleted.total) await run.report(warning(`There is no deleted key to restore in ${name}`, { next }))
+  await writeKeys(run, scratch, origin, difference)
+}
+
+const under = ([first, ...others]: string[]) =>
+  first ? ` under ${others.length ? `${others.length + 1} prefixes` : first}` : ''
+
+async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision, size }: Origin) {
+  const { cluster, options, change } = run
   const { host, directory } = scratch
   const { url, operations, requestBytes } = await endpointFor(scratch)
   // etcd holds a whole page in memory, and each value can have 1.5 MiB. So a page has about 200 MB at most.
   const pageSize = Math.max(size, await largestDatabase(await inspect(cluster))) < 200e6 ? 2048 : 128
+  const limits = [pageSize, operations, Math.min(requestBytes, MAX_REQUEST)]
+  const ranges = prefixesOf(options).map(keyRange)
   await change(
-    'Compare the backup with the cluster',
+    `Compare ${name} with the cluster`,
     [host],
     () => host.change(scratchWork(cluster))`
-      compare_keys ${directory} ${url} ${keyRange(prefix)} ${pageSize} ${operations} ${Math.min(requestBytes, MAX_REQUEST)}`,
+      compare_keys ${directory} ${url} ${revision ?? 'backup'} ${limits} ${actionsOf(run).changed} ${ranges}`,
     scratchWork(cluster),
   )
   const limit = options.verbose ? 10_000 : 10
@@ -86,23 +148,25 @@ async function compareKeys(
     new: listKeys(scratch, 'new', limit),
     leased: listKeys(scratch, 'leased', limit),
     unchanged: listKeys(scratch, 'unchanged', 0),
+    empty: listKeys(scratch, 'empty', ranges.length),
     size: host.text(`${directory}/bytes`).then(Number),
   })
 }
 type Difference = Awaited<ReturnType<typeof compareKeys>>
 
-async function showDifference({ options, table, report }: RestoreRun, difference: Difference) {
-  const states = Object.keys(ACTIONS) as (keyof typeof ACTIONS)[]
-  const hint = options.verbose ? '' : ': add --verbose'
+async function showDifference(run: RestoreRun, { name }: Origin, difference: Difference) {
+  const { table, report } = run
+  const actions = actionsOf(run)
+  const states = Object.keys(actions) as (keyof typeof actions)[]
   const rows = states.flatMap(state => {
     const { total, keys } = difference[state]
-    const more = total > keys.length ? [`and ${total - keys.length} more${hint}`] : []
-    return [...keys, ...more].map(key => [state, ACTIONS[state], key])
+    const more = total > keys.length ? [andMore(run, total - keys.length)] : []
+    return [...keys, ...more].map(key => [state, actions[state], key])
   })
   const totals = [...states, 'unchanged' as const].map(state => `${difference[state].total} ${state}`)
   if (rows.length) table({ columns: ['STATE', 'ACTION', 'KEY'], rows })
   await report(
-    notice(`since the backup: ${totals.join(', ')}`),
+    notice(`since ${name}: ${totals.join(', ')}`),
     difference.leased.total > 0 &&
       warning('Keys with a lease, such as locks, are skipped. Their clients must write them again'),
   )
@@ -110,26 +174,24 @@ async function showDifference({ options, table, report }: RestoreRun, difference
 
 async function writeKeys(
   run: RestoreRun,
-  scratch: ScratchEtcd,
-  prefix: string,
+  scratch: Workspace,
+  { again }: Origin,
   { deleted, changed, size }: Difference,
-  snapshot: Source,
 ) {
   const { cluster, options, check, change, agree, agreeByName } = run
   const { host, directory } = scratch
-  const total = deleted.total + changed.total
+  const overwritten = options.own.has('only-deleted') ? 0 : changed.total
+  const total = deleted.total + overwritten
+  if (!total) return
   const tooLarge = async () => noRoom(await inspect(cluster), size + total * KEY_OVERHEAD)
   await check('Check that the keys fit the quota and the disks', tooLarge())
 
-  const effect = changed.total
-    ? `${count(changed.total, 'changed key')} will lose the current value`
+  const effect = overwritten
+    ? `${count(overwritten, 'changed key')} will lose the current value`
     : 'No key is overwritten'
-  const ask = changed.total || options.confirmCluster ? agreeByName : agree
-  await ask(`${effect}. Restore ${count(total, 'key')} under ${prefix}?`)
+  const ask = overwritten || options.confirmCluster ? agreeByName : agree
+  await ask(`${effect}. Restore ${count(total, 'key')}${under(prefixesOf(options))}?`)
 
-  // After the next scheduled backup, `latest` lacks the keys that are still missing.
-  const name = snapshotPath(options) ?? snapshot.manifest!.file
-  const again = restoreCommand(run, ['--snapshot', name], snapshot)
   const onFailure = { state: 'some keys may be restored', next: ['restore the other keys:', again] }
   await change(
     `Restore ${count(total, 'key')}`,
@@ -152,13 +214,15 @@ const describe = ({ manifest, path }: Source) =>
 
 /** The start and the end of a prefix's range, as Go string literals. UTF-8 has no byte 0xff, so the last byte can grow. */
 export function keyRange(prefix: string): string[] {
+  // For etcd, the end NUL means no end. It has another spelling here, so that the range does not look empty.
+  if (!prefix) return ['"\\x00"', '"\\000"']
   const start = Buffer.from(prefix)
   const end = Buffer.from(start.with(-1, start.at(-1)! + 1))
   return [start, end].map(key => `"${key.toString('hex').replace(/../g, '\\x$&')}"`)
 }
 
 /** A serving member with its limits. The member that has the backup may be stopped. */
-async function endpointFor({ host }: ScratchEtcd) {
+async function endpointFor({ host }: Workspace) {
   const state = await inspect(host.cluster)
   await stopIf(cannotWrite(state))
   const member = serving(state).find(({ name }) => name === host.name) ?? serving(state)[0]!
@@ -167,13 +231,6 @@ async function endpointFor({ host }: ScratchEtcd) {
     operations: Number(member.settings?.['max-txn-ops'] ?? MAX_OPERATIONS),
     requestBytes: Number(member.settings?.['max-request-bytes'] ?? MAX_REQUEST),
   }
-}
-
-async function listKeys({ host, directory }: ScratchEtcd, list: string, limit = 10) {
-  const [total, ...keys] = linesOf(
-    await host.output(sh`list_keys ${directory}/${list} ${limit} || read_failed wc`),
-  )
-  return { total: Number(total), keys }
 }
 
 /** Advice that names the newest earlier backup with other content. */
@@ -195,10 +252,7 @@ async function earlierBackup(run: RestoreRun, { member, manifest, modified }: So
   ]
 }
 
-function cannotWrite(state: ClusterState) {
-  if (serving(state).length) return refusesWrites(state)
-  return refused('No member is serving, and --keys writes to a running cluster', { next: zx('status') })
-}
+const cannotWrite = (state: ClusterState) => noMemberServes(state) ?? refusesWrites(state)
 
 function noRoom(state: ClusterState, size: number) {
   const members = serving(state)
@@ -215,7 +269,7 @@ function noRoom(state: ClusterState, size: number) {
   )
 }
 
-async function unwrittenKeys(scratch: ScratchEtcd, planned: number, again: Advice) {
+async function unwrittenKeys(scratch: Workspace, planned: number, again: Advice) {
   const [conflicts, oversized] = await Promise.all([
     listKeys(scratch, 'conflicts'),
     listKeys(scratch, 'oversized'),

@@ -10,6 +10,9 @@ import { requireSameCluster, type Snapshot, snapshotAt } from '../../etcd/backup
 type Own =
   | 'snapshot'
   | 'keys'
+  | 'all-keys'
+  | 'only-deleted'
+  | 'revision'
   | 'rehearse'
   | 'from-survivor'
   | 'without'
@@ -25,8 +28,18 @@ export type RestoreRun = Run<Own>
 export const includedMembers = ({ cluster, options }: RestoreRun): Host[] =>
   cluster.members.filter(({ name }) => !options.own.list('without').includes(name))
 
-/** Whether the snapshot runs only as a scratch etcd, so that no member stops. */
-export const usesScratchEtcd = ({ own }: Options<Own>): boolean => own.has('keys') || own.has('rehearse')
+/** The prefixes of --keys, without those that another one includes. --all-keys is the empty prefix. */
+export const prefixesOf = ({ own }: Options<Own>): string[] => {
+  const all = own.has('all-keys') ? [''] : [...new Set(own.all('keys'))]
+  return all.filter(prefix => !all.some(other => other !== prefix && prefix.startsWith(other)))
+}
+
+/** Whether the run has --keys or --all-keys. */
+export const restoresKeys = (options: Options<Own>): boolean => prefixesOf(options).length > 0
+
+/** Whether a snapshot runs at most as a scratch etcd, so that no member stops. */
+export const usesScratchEtcd = (options: Options<Own>): boolean =>
+  restoresKeys(options) || options.own.has('rehearse')
 
 /** The value of --snapshot. With --keys and --rehearse, the default is `latest`. */
 export const snapshotName = (options: Options<Own>): string | undefined =>
@@ -42,12 +55,12 @@ export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
   return (isBackupName(value) || /^[0-9a-f]{8,64}$/.test(value)) && !existsSync(value) ? undefined : value
 }
 
-/** 09-restore with these words, --foreign if the snapshot needs it, and this run's --keys, --rehearse, --set-up and --without. */
+/** 09-restore with these words, --foreign if the snapshot needs it, and this run's choice of keys, --rehearse, --set-up and --without. */
 export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[] = [], snapshot?: Snapshot) =>
   zx(
     '09-restore',
-    options.own.has('keys') && ['--keys', options.own.get('keys')],
-    options.own.has('rehearse') && '--rehearse',
+    options.own.all('keys').map(prefix => (prefix.startsWith('-') ? `--keys=${prefix}` : ['--keys', prefix])),
+    (['all-keys', 'only-deleted', 'rehearse'] as const).map(flag => options.own.has(flag) && `--${flag}`),
     words,
     snapshot && snapshot.manifest?.cluster !== cluster.name && '--foreign',
     options.own.has('set-up') && '--set-up',
@@ -56,11 +69,11 @@ export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[]
 
 /** A run can have only one option of each list. */
 const EXCLUSIVE: Own[][] = [
-  ['give-up', 'snapshot', 'from-survivor'],
-  ['keys', 'rehearse', 'give-up', 'from-survivor'],
-  ['keys', 'rehearse', 'set-up'],
-  ['keys', 'without'],
-  ['keys', 'again'],
+  ['give-up', 'snapshot', 'from-survivor', 'revision'],
+  ['keys', 'all-keys', 'rehearse', 'give-up', 'from-survivor'],
+  ['keys', 'all-keys', 'rehearse', 'set-up'],
+  ['keys', 'all-keys', 'without'],
+  ['keys', 'all-keys', 'again'],
 ]
 
 /** Also verifies a snapshot file. @throws Problem exit 2 */
@@ -70,6 +83,13 @@ export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster
     if (second)
       throw usage(`--${first} cannot be combined with --${second}`, { next: zx('09-restore', '--help') })
   }
+
+  for (const name of ['revision', 'only-deleted'] as const)
+    if (options.own.has(name) && !restoresKeys(options))
+      throw usage(`--${name} applies only to keys`, { next: 'add --keys PREFIX or --all-keys' })
+  const revision = options.own.get('revision')
+  if (revision && !/^(list|[1-9]\d{0,14})$/.test(revision))
+    throw usage(`--revision ${revision} is not a revision`, { next: 'use a number from --revision list' })
 
   const without = options.own.list('without')
   const unknown = without.find(name => !cluster.members.some(member => member.name === name))

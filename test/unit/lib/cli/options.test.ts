@@ -38,6 +38,18 @@ test('every option is read, with a space or an equals sign, and short where ther
   assert.ok(read.own.has('now'))
 })
 
+test('a repeatable option keeps each value whole, and needs each', () => {
+  const runbook = { options: { 'keys PREFIX': '' }, repeatable: ['keys'] }
+  assert.deepEqual(parseOptions(['--keys', 'a, b', '--keys', '007'], runbook).own.all('keys'), [
+    'a, b',
+    '007',
+  ])
+  assert.deepEqual(parseOptions([], runbook).own.all('keys'), [])
+  assert.throws(() => parseOptions(['--keys', 'a', '--keys', ''], runbook), {
+    message: '--keys needs a value',
+  })
+})
+
 test('an option of the runbook itself may take a value, once, and only there', () => {
   const options = { now: '', 'from HOST': '', 'to HOST': '' }
   const read = parseOptions(['--from', '007'], { options })

@@ -28,7 +28,7 @@ const COMMANDS = [
     'half_of_free_memory',
     'scratch_listen_flags',
   ],
-  ...['scratch_etcdctl', 'record_scratch_revision', 'compare_keys', 'for_each_batch'],
+  ...['scratch_etcdctl', 'record_scratch_revision', 'compare_keys', 'read_history', 'for_each_batch'],
   binary(cluster(), 'etcdutl'),
 ]
 
@@ -37,7 +37,7 @@ const comparing = (found: Record<string, number>) => {
   const w = restorable(3, undefined, {
     functions: Object.fromEntries(COMMANDS.map(name => [name, () => {}])),
     query: (_, query) => {
-      const [, list] = /\.scratch\/(\w+)/.exec(query) ?? []
+      const [, list] = /\.scratch\/([\w-]+)/.exec(query) ?? []
       return list && String(found[list] ?? 0)
     },
   })
@@ -63,6 +63,7 @@ const refusals: [string, string[], Record<string, number>, RegExp, ((w: World) =
   ['an unfinished restore', KEYS, {}, /^5 09-restore is not finished/, interrupt],
   ['an unfinished restore', ['--rehearse'], {}, /^5 09-restore is not finished/, interrupt],
   ['too small a quota', KEYS, { deleted: 1, bytes: 2e9 }, /^5 .*quota-backend-bytes: 3100000000/],
+  ['a future revision', [...KEYS, '--revision', '99999'], {}, /^5 .* does not exist yet: .*--revision list/s],
   ['a late backup', KEYS, { new: 1 }, /^1 .*\n.* --keys \/a\/ --snapshot \S+T100000Z.db$/],
 ]
 for (const [what, words, found, expected, happen] of refusals)
@@ -98,6 +99,15 @@ test('only overwriting a key needs the name of the cluster', async () => {
   )
 })
 
+test('H4: a revision needs no backup and no scratch etcd, and a prefix within another is compared once', async () => {
+  const w = comparing({ deleted: 1 })
+  w.backups.clear()
+  assert.equal(await w.restore(['--keys', 'ab', '--keys', 'a', '--keys', 'c', '--revision', '1']), 1)
+  assert.equal(ran(w, 'scratch_etcdctl'), false)
+  const ranges = w.scripts.find(script => script.includes('compare_keys'))!.match(/(?<=\\x)\w\w/g)
+  assert.deepEqual(ranges, ['61', '62', '63', '64'])
+})
+
 test('a key that was not written fails the run, and the advice names the same backup', async () => {
   for (const list of ['conflicts', 'oversized'])
     await assert.rejects(
@@ -121,6 +131,12 @@ test('options that contradict --keys or --rehearse are refused', async () => {
   for (const [book, words, message] of [
     [restore, '--keys /a --from-survivor', /combined/],
     [restore, '--keys /a --rehearse', /combined/],
+    [restore, '--keys /a --all-keys', /combined/],
+    [restore, '--all-keys --from-survivor', /combined/],
+    [restore, '--keys /a --revision 5 --snapshot latest', /combined/],
+    [restore, '--keys /a --revision 0', /not a revision/],
+    [restore, '--revision 5', /only to keys/],
+    [restore, '--snapshot latest --only-deleted', /only to keys/],
     [restore, '--rehearse --give-up', /combined/],
     [restore, '--rehearse --set-up', /combined/],
     [upgrade, '--rehearse --back', /combined/],
@@ -144,7 +160,7 @@ test('pages are compared by value and lease, and batches respect both limits', a
   box.write('backup', page(`a=1:0 b=:0 c=1:0 d=${large}:0 e=1:0 f=1:9 g=1:0`))
   box.write('cluster', page('a=01:0 e=1:0 g=2:9 h=1:0'))
   mkdirSync(box.at('batches'))
-  await box.run([sh`cd ${box.directory}`, sh`compare_pages 1 2 300`])
+  await box.run([sh`cd ${box.directory}`, sh`compare_pages 1 2 300 overwrite`])
   const lists = ['changed', 'deleted', 'unchanged', 'leased', 'new'].map(list =>
     box.read(list)?.replace(/\W/g, ''),
   )
