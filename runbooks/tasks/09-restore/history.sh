@@ -2,17 +2,17 @@
 # Finds deletions and overwrites in the revisions that etcd has not compacted. Keys are Go string literals. No value is stored.
 
 # A watch has no last revision. But each revision has an event for some key, and a progress notice follows the events before it.
-# When sed quits, SIGPIPE ends the watch. Otherwise the end of its input does, after 40 s.
+# When sed quits, SIGPIPE ends the watch. Otherwise the end of its input does, after 2 minutes.
 read_events() { # URL FIRST_REVISION LAST_REVISION: prints "end" after the last event
   {
     echo "watch --prefix --rev=$2 \"\""
-    for _ in $(seq 200); do
+    for _ in $(seq 600); do
       sleep 0.2
       echo progress 2>/dev/null || break
     done
   } | etcdctl_at "$1" watch --interactive -w fields 2>&1 | sed -nE "
     /^\"ModRevision\" : $3\$/,\$ { /^progress/ { s/.*/end/p; q } }
-    /^(watch was canceled|Error)/ { p; q }
+    /^(watch was canceled|Error|fatal error)/ { p; q }
     /^\"(Type|Key|ModRevision|Version|Lease)\"/p"
 }
 
@@ -43,9 +43,9 @@ summarize_events() { # BACKUP_REVISION: reads the beginnings of the keys from th
       if (key == "\"/etcd-runbooks/proof\"") return 0 # the smoke test deletes its key
       for (prefix in prefixes) if (index(key, prefix) == 1) return 1
     }
-    BEGIN { while ((getline line <"prefixes") > 0) prefixes[line]; error = "it took more than 40 s" }
+    BEGIN { while ((getline line <"prefixes") > 0) prefixes[line]; error = "it took more than 2 minutes" }
     /^end/ { error = "" }
-    /^(watch|Error)/ && !/EOF$/ { error = $0 }
+    /^(watch|Error|fatal)/ && !/EOF$/ { error = $0 }
     /^"Type"/ { type = $3 }
     /^"Key"/ { key = substr($0, 9) }
     /^"ModRevision"/ && $3 != request { end_request("deletions"); end_request("overwrites"); request = $3 }
@@ -70,6 +70,9 @@ read_history() ( # DIRECTORY URL FIRST_REVISION LAST_REVISION PREFIX...
   printf '%s\n' "$@" >prefixes
   touch deletions overwrites gone newer revision deleted changed new leased unchanged
   limit_file_size
+  # etcdctl needs three times the size of the values of 1,000 revisions. The member on this host must keep its memory.
+  # shellcheck disable=SC3045 # dash and bash have it
+  ulimit -d $(($(half_of_free_memory | tr -d M) * 1024))
   [ "$first" -gt "$last" ] || read_events "$url" "$first" "$last" | summarize_events "$(cat revision)" || exit
   for kind in deletions overwrites; do sort -k 1,1nr -k 2,2nr -o $kind $kind; done
   sort -u gone | without_keys deleted | sort -u - newer | without_keys changed new leased unchanged >only-in-history

@@ -15,9 +15,9 @@ import { prefixesOf, type RestoreRun, restoreCommand } from './options.ts'
 
 /** For each 1,000 revisions that a watch sends, the member loads all later revisions, and delays its writes. */
 const MAX_REVISIONS = 50_000
-const MAX_BYTES = 250e6
+const MAX_BYTES = 100e6
 /** So many revisions are below MAX_BYTES, even with values of 1.5 MiB. */
-const MIN_REVISIONS = 150
+const MIN_REVISIONS = 60
 
 /** The revisions that can be restored, and the `first` one whose events are read. `used` is in bytes. */
 export function historyOf(members: Record<'compacted' | 'revision' | 'used', number>[]) {

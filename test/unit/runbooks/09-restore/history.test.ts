@@ -66,7 +66,7 @@ test('H4: the larger the database, the fewer revisions are read', () => {
   const first = (used: number, compacted: number) => historyOf([{ used, compacted, revision: 100_000 }]).first
   assert.deepEqual(
     [first(1e6, 90_000), first(1e6, 0), first(2.5e9, 90_000), first(2.5e9, 99_000)],
-    [90_001, 50_001, 99_001, 99_851],
+    [90_001, 50_001, 99_601, 99_941],
   )
 })
 
