@@ -77,7 +77,7 @@ export async function etcdUser(host: Host) {
 export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   const { cluster } = member
   const text = (kernel: Kernel) => template('etcd.service', { ...unitValues(cluster, member), ...kernel })
-  const startsAtBoot = member.hasData || !cluster.members.some(isEstablished)
+  const startsAtBoot = member.hasData || !(cluster.movingFrom || cluster.members.some(isEstablished))
   return [
     ...(cluster.etcd.style === 'flags'
       ? settingsFiles(member, phase)

@@ -21,7 +21,16 @@ import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { newAddress, renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from './etcd/cluster/quota.ts'
-import { inspect, inspectMember, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
+import {
+  etcdctlAt,
+  inspect,
+  inspectMember,
+  inspectMembers,
+  leader,
+  type Member,
+  serving,
+} from './etcd/cluster/state.ts'
+import { oldMembers } from './etcd/cluster/unfinished-move.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { MIN_FREE } from './etcd/health/preflight/disks.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
@@ -57,7 +66,7 @@ import {
   unseenClients,
   votes,
 } from './tasks/11-members/leaving.ts'
-import { showPlan, showRetirement } from './tasks/11-members/plan.ts'
+import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
 import { isEnabled, keptData, retireHosts, revokeCertificates } from './tasks/11-members/retire.ts'
 
 /** Seconds to stop etcd. */
@@ -96,13 +105,14 @@ export default runbook(
     const confirmed = unlistedMembers(state).map(({ id }) => id)
     const outside = await leavingHosts(state)
     await showPlan(run, outside)
-    const leaving = await connectToLeaving(run, outside)
+    const isMove = (await oldMembers(state)).length > 0
+    const { leaving, withClients } = await connectToLeaving(run, outside, isMove)
     state = await inspect(cluster)
     const stillMembers = leaving.filter(host => !isRemoved(state, host))
     await showRetirement(run, leaving)
     const losesMachine =
       leaving.length > 0 || state.members.some(member => !member.hasData && listEntry(member))
-    await checkClients(run, leaving)
+    await checkClients(run, withClients)
 
     // Prepare the new machines.
     await include(preflight, { membersWillChange: true })
@@ -117,10 +127,11 @@ export default runbook(
     const entries = unlistedMembers(state).filter(({ id }) => confirmed.includes(id))
     const notVoting = entries.filter(entry => !votes(state, entry))
     const voting = entries.filter(entry => votes(state, entry))
-    await removeMembers(run, notVoting, leaving)
+    await removeMembers(run, notVoting, leaving, withClients)
     await startVoters(run)
     await addMembers(run)
-    await removeMembers(run, voting, leaving)
+    await removeMembers(run, voting, leaving, withClients)
+    if (isMove) cluster.reminders.set('move', AFTER_MOVE)
     await retireHosts(run, leaving)
     await revokeCertificates(run)
 
@@ -188,7 +199,10 @@ async function startVoters({ members, include }: Run) {
 }
 
 /** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */
-async function addMembers(run: Run) {
+export async function addMembers(
+  run: Run,
+  question: (hosts: Host[]) => string | Promise<string> = joinQuestion,
+) {
   const joining = await joiningMembers(run.members)
   const unconfirmed = joining.filter(member => !markerOf(member))
   for (const host of joining) {
@@ -199,7 +213,7 @@ async function addMembers(run: Run) {
     if (!peer) return
     const done = joinProgress(member)
 
-    if (host === unconfirmed[0]) await run.agree(await joinQuestion(unconfirmed))
+    if (host === unconfirmed[0]) await run.agree(await question(unconfirmed))
     if (!done.emptied) await emptyDataDirectory(run, host)
     if (!done.added) await addLearner(run, host, peer)
     // With other settings, an empty member would bootstrap a new cluster.
@@ -216,7 +230,8 @@ async function emptyDataDirectory({ cluster, options, change, report }: Run, hos
   const { name, hasData } = member
   const data = dataDirectory(cluster, host)
   const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
-  const marker: Marker = { format: 1, again: '11-members.ts', stage: 'stopping', timestamp }
+  const again = cluster.movingFrom ? '16-move.ts' : '11-members.ts'
+  const marker: Marker = { format: 1, again, stage: 'stopping', timestamp }
 
   if (hasData) await report(keptData(host, timestamp))
 
@@ -233,9 +248,10 @@ async function emptyDataDirectory({ cluster, options, change, report }: Run, hos
 }
 
 /** A learner does not count towards quorum, so a failed join cannot cost the quorum. */
-async function addLearner({ members, change }: Run, host: Host, peer: Host) {
+async function addLearner({ cluster, members, change }: Run, host: Host, peer: Host) {
   const { name } = host
   const url = joiningUrl(await inspectMember(host))
+  const etcdctl = etcdctlAt(cluster.movingFrom)
   const onFailure = {
     state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
     next: ['start the member that is down, then run this again. To find it:', zx('status')],
@@ -243,10 +259,10 @@ async function addLearner({ members, change }: Run, host: Host, peer: Host) {
 
   const add = async () => {
     for (const { id } of await replacedEntries(host, members))
-      await peer.change(onFailure)`retry_unless 'member not found' etcdctl member remove ${id}`
+      await peer.change(onFailure)`retry_unless 'member not found' ${etcdctl} member remove ${id}`
     await peer.change(onFailure)`
-      retry_unless 'Peer URLs already exists' etcdctl member add ${name} --peer-urls=${url} --learner
-      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url}`
+      retry_unless 'Peer URLs already exists' ${etcdctl} member add ${name} --peer-urls=${url} --learner
+      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.movingFrom ? etcdctl : []}`
   }
   await change(`Add ${name} as a learner`, [peer], add, { required })
 }
@@ -294,9 +310,14 @@ async function finishJoin({ cluster, change }: Run, host: Host) {
   await change(`Resume the backups on ${host.name}`, [host], enable, { timeout, required })
 }
 
-async function removeMembers(run: Run<'clients-updated'>, entries: ListedMember[], leaving: Host[]) {
+async function removeMembers(
+  run: Run<'clients-updated'>,
+  entries: ListedMember[],
+  leaving: Host[],
+  withClients: Host[],
+) {
   if (!entries.length) return
-  await checkClients(run, leaving)
+  await checkClients(run, withClients)
   for (const entry of entries) await removeMember(run, entry, leaving)
 }
 

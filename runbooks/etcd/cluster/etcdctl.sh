@@ -76,3 +76,14 @@ peer_scheme() { # prints http or https, as the member's settings have it
     echo http
   fi
 }
+
+# etcd refuses a change of its members for some seconds after another change, or while a member connects.
+retry_unless() { # ERROR COMMAND...: repeats the command until it succeeds, or this error shows that nothing is left to do
+  harmless=$1
+  shift
+  until_ok "this succeeds: $*" is_done "$@"
+}
+
+is_done() { # COMMAND...: until_ok collects its output
+  "$@" || grep -q "$harmless" "$SESSION/out"
+}

@@ -1,7 +1,7 @@
 import { MANAGED } from '../../../lib/resources/files.ts'
 import type { Unit } from '../../../lib/ssh/batch.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import { type Cluster, type Host, onAll } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { type Flags, TLS_PHASES, type TlsPhase, tlsPhaseOf } from '../config/etcd-yaml.ts'
@@ -127,8 +127,17 @@ export const inspect = async (cluster: Cluster): Promise<ClusterState> => {
   const [follower] = state.lists.length ? [] : serving(state)
   const list = follower && readMemberList(await follower.output(sh`${follower.etcdctl} member list -w json`))
   if (list) state.lists = [list]
+  if (cluster.movingFrom && !state.lists.length) {
+    const [host] = reachable(state.members)
+    const old = readMemberList(await host?.output(sh`${etcdctlAt(cluster.movingFrom)} member list -w json`))
+    if (old) state.lists = [old]
+  }
   return state
 }
+
+/** The command that asks the member at `url`, also from a host without settings. The default is the host's own member. */
+export const etcdctlAt = (url?: string): string[] =>
+  url ? ['etcdctl_over', url.split(':')[0]!, url] : ['etcdctl']
 
 /** The current state of these hosts. It also reads hosts that the inventory does not list as members. */
 export const inspectMembers = async (hosts: Host[]): Promise<Member[]> => {
@@ -180,4 +189,4 @@ export const runsWithoutData = (member: Member): boolean =>
 export const tlsPhaseFor = ({ tlsPhase, cluster }: Member, plaintext = false): TlsPhase =>
   tlsPhase ??
   TLS_PHASES.findLast(phase => cluster.members.some(peer => peer.tlsPhase === phase)) ??
-  (plaintext ? 'plain' : 'tls')
+  (plaintext || cluster.movingFrom?.startsWith('http:') ? 'plain' : 'tls')

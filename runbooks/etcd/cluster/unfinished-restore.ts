@@ -2,8 +2,9 @@ import { type Problem, type RunbookCommand, refused, zx } from '../../../lib/err
 import { names } from '../../../lib/util/text.ts'
 import type { ClusterState, Member } from './state.ts'
 
-/** The command that continues the work of a marker file. The file comes from a host, so it cannot name any other command. */
+/** The command that continues the work of a marker file. The file comes from a host, so it cannot name any other command, or a URL. */
 export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): RunbookCommand => {
+  if (/^16-move\.ts( --back)?$/.test(again)) return zx('16-move', '--from', 'URL', again.split(' ')[1])
   const [, runbook = '09-restore', without] =
     /^(09-restore|11-members|17-adopt|19-remove)\.ts(?: --without ([a-z0-9][a-z0-9,-]*))?$/.exec(again) ?? []
   return zx(runbook, without && ['--without', without], option)

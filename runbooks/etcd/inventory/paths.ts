@@ -141,3 +141,5 @@ export const startedLink = `/run/systemd/units/invocation:${UNIT}`
 
 /** Exists from a machine's turn in 18-reboot until the end of that run. */
 export const rebootMarker = `${stateDirectory}/reboot`
+/** The IDs of the members that the cluster had before 16-move. */
+export const moveMarker = `${stateDirectory}/move`

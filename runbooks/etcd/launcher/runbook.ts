@@ -7,6 +7,7 @@ import { reachable } from '../../../lib/steps/host.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
 import { plantedFiles } from '../cluster/directories.ts'
 import { inspect } from '../cluster/state.ts'
+import { unfinishedMove } from '../cluster/unfinished-move.ts'
 import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
 
 type EtcdDefinition<Declared extends string> = Definition<Declared> & {
@@ -33,6 +34,7 @@ export const runbook = <Declared extends string = never, Variables = never>(
       const planted = stopIf(reachable(run.cluster.members).map(plantedFiles))
       const [state] = await Promise.all([inspect(run.cluster), planted, definition.prefetch?.(run)])
       await stopIf(unfinishedRestore(state, rule === 'refuse' ? undefined : run.name))
+      if (!run.isIncluded) await stopIf(unfinishedMove(state, run.name))
       // Only the purpose of all.ts covers everything that its parts do.
       if (name !== 'all') await stopIf(definition.includes?.map(part => part.unrelatedChange?.(run)))
     }

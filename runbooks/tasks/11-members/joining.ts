@@ -16,13 +16,15 @@ import { settingsFiles } from '../../etcd/service/settings.ts'
 
 // Which members must join, and how far each has come. The commands are in runbooks/11-members.ts.
 
-/** The other members that serve. They run the etcdctl commands of a join. */
+/** The other members that serve. They run the etcdctl commands of a join. In 16-move, the member asks the old cluster itself. */
 export const servingPeers = (member: Member): Member[] =>
-  serving(member.cluster).filter(other => other !== member)
+  member.cluster.movingFrom ? [member] : serving(member.cluster).filter(other => other !== member)
 
 /** Why a member must join, as words that follow its name. Undefined if it has joined, or if no other member serves. */
 export const reasonToJoin = async (member: Member): Promise<string | undefined> => {
   if (markerOf(member)) return 'joins: an interrupted run resumes'
+  // A dry run cannot ask the old cluster yet.
+  if (member.cluster.movingFrom && !member.hasData) return 'joins'
   if (member.unreachable || !servingPeers(member).length || !member.cluster.lists.length) return
   const entry = listEntry(member)
   if (!member.hasData) return entry?.name ? 'is replaced: its data directory is empty' : 'joins'

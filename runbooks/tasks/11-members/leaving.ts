@@ -31,27 +31,32 @@ export const leavingHosts = async (state: ClusterState): Promise<HostSpec[]> => 
 
 /**
  * Asks for the cluster's name, and then logs in to the hosts outside the inventory. Only the members know their addresses.
- * Leaves out a host that cannot prove that it belongs to this cluster.
+ * `leaving` leaves out a host that cannot prove that it belongs to this cluster. After 16-move, the old hosts cannot, and are
+ * never changed. They are still in `withClients`, because kubeadm's API server knows only the etcd on its own machine.
  */
-export async function connectToLeaving(run: Run, wanted: HostSpec[]): Promise<Host[]> {
+export async function connectToLeaving(run: Run, wanted: HostSpec[], isMove: boolean) {
   const { cluster, options, agreeByName, report } = run
   const entries = unlistedMembers(await inspect(cluster))
   const places = listed(wanted.map(({ name, address }) => `${name} (${address})`))
+  const work = isMove ? 'looks for clients' : 'stops etcd'
   const question = [
     entries.length && `${listed(entries.map(nameOrId))} will leave the cluster.`,
-    wanted.length && `This logs in to ${places}, and stops etcd there. The data is renamed, not deleted.`,
+    wanted.length && `This logs in to ${places}, and ${work} there.`,
+    isMove ? 'Afterwards, the move cannot be undone.' : wanted.length && 'The data is renamed, not deleted.',
   ].filter(Boolean)
   if (question.length) await agreeByName(question.join(' '))
   if (wanted.length && options.dryRun && !options.confirmCluster) {
     const next = zx('11-members', '--dry-run', '--confirm-cluster', cluster.name)
     await report(
-      notice(`A real run also stops etcd on ${places}. To log in there and show these steps:`, { next }),
+      notice(`A real run also ${work} on ${places}. To log in there and show these steps:`, { next }),
     )
-    return []
+    return { leaving: [], withClients: [] }
   }
 
   const hosts = await Promise.all(wanted.map(run.connect))
   const strangers = await hostsWhere(reachable(hosts), async host => !(await isFormerMember(host)))
+  const leaving = hosts.filter(host => !strangers.includes(host))
+  if (isMove) return { leaving: reachable(leaving), withClients: hosts }
   await report(
     strangers.map(({ name, address }) =>
       warning(`${address} is not changed: its files do not show that it was ${name} of ${cluster.name}`, {
@@ -59,7 +64,7 @@ export async function connectToLeaving(run: Run, wanted: HostSpec[]): Promise<Ho
       }),
     ),
   )
-  return hosts.filter(host => !strangers.includes(host))
+  return { leaving, withClients: leaving }
 }
 
 /** Whether the member of a leaving host is gone from the member list. False if there is no list. */

@@ -1,19 +1,12 @@
 # shellcheck shell=sh
-# Changes to the member list. etcd refuses them for some seconds after another change, or while a member connects.
-
-retry_unless() { # ERROR COMMAND...: repeats the command until it succeeds, or this error shows that nothing is left to do
-  harmless=$1
-  shift
-  until_ok "this succeeds: $*" is_done "$@"
-}
-
-is_done() { # COMMAND...: until_ok collects its output
-  "$@" || grep -q "$harmless" "$SESSION/out"
-}
+# The steps of a join.
 
 # A `member add` that timed out may have been committed. Its URL then exists, but so does the URL of any other member.
-is_new_learner() { # PEER_URL: prints the entry with this URL
-  entry=$(etcdctl member list | grep -F ", $1, ") || return
+is_new_learner() { # PEER_URL [ETCDCTL...]: prints the entry with this URL
+  peer_url=$1
+  shift
+  [ $# != 0 ] || set -- etcdctl
+  entry=$("$@" member list | grep -F ", $peer_url, ") || return
   printf '%s\n' "$entry"
   case $entry in *', unstarted, '*', true') ;; *) return 1 ;; esac
 }

@@ -2,6 +2,7 @@ import { notice, warning, zx } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
@@ -14,6 +15,15 @@ import { reasonToJoin } from './joining.ts'
 import { isRemoved } from './leaving.ts'
 
 const NONE = '–'
+
+/** What is left to do when the old members of 16-move have left. */
+export const AFTER_MOVE = [
+  'stop the old etcd, which would otherwise restart for ever. With kubeadm, run this on each control plane node:',
+  command`mv /etc/kubernetes/manifests/etcd.yaml /root/`,
+  'The old machines keep their data, and any CA key and certificates. To end their access, follow “Replace your own CA” in docs/certificates.md.',
+  'Remove pki.guardPeers: false from the inventory, and set the firewall that you want. Then:',
+  zx('all'),
+]
 
 /** Shows what 11-members will do to each member. `leaving`: the hosts outside the inventory. */
 export const showPlan = async ({ cluster, members, table }: Run, leaving: HostSpec[]): Promise<void> => {

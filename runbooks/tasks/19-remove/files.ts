@@ -125,6 +125,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     deleted(paths.restoredMarker(cluster, host)),
     deleted(paths.scratchDirectory(cluster, host)),
     deleted(paths.rebootMarker),
+    deleted(paths.moveMarker),
     noSystemTrust,
     noHostsEntries,
   ]

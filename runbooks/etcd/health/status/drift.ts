@@ -30,7 +30,7 @@ const endSplit = (members: MemberReading[], majority: number): Advice => {
 }
 
 /** A split cluster, or a member list that differs from the inventory. */
-export function* membership({ state, members }: ClusterReading): Findings {
+export function* membership({ state, members, move }: ClusterReading): Findings {
   const { size } = new Set(members.flatMap(({ status }) => status?.clusterId ?? []))
   if (size > 1) {
     const each = members.flatMap(({ name, status }) => (status ? `${name} to ${status.clusterId}` : []))
@@ -39,6 +39,7 @@ export function* membership({ state, members }: ClusterReading): Findings {
     return
   }
 
+  if (move) return yield warn('move', move.message, move.details.next)
   const entries = state.lists[0]?.members
   if (!entries) return
   for (const { name, peerUrls } of entries)

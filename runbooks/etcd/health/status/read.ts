@@ -14,6 +14,7 @@ import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
+import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
@@ -120,6 +121,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
       all.flat().filter(({ at }) => Date.parse(at) < now.getTime() - 60_000),
     ),
     machines: machineFindings(state),
+    move: unfinishedMove(state),
     patroni: allProblems(patroniWarnings(state)),
     retentionProblem: retentionTooLong(state.members),
     // The user who runs status may have no pki/, or no access to the keys.

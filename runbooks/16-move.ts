@@ -1,0 +1,170 @@
+import preflight from './00-preflight.ts'
+import install from './01-install.ts'
+import unit from './02-unit.ts'
+import datadir from './03-datadir.ts'
+import pki from './05-pki.ts'
+import backup from './08-backup.ts'
+import { addMembers } from './11-members.ts'
+import { connectedClients } from './etcd/clients/endpoints.ts'
+import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
+import { oldMembers } from './etcd/cluster/unfinished-move.ts'
+import {
+  type Advice,
+  type Cluster,
+  command,
+  etcdctlAt,
+  file,
+  type Host,
+  inspect,
+  inspectMember,
+  listed,
+  MANAGED,
+  names,
+  noFile,
+  notice,
+  paste,
+  paths,
+  REQUIRED,
+  type Run,
+  reachable,
+  recheck,
+  refused,
+  runbook,
+  zx,
+} from './etcd/index.ts'
+import { url } from './etcd/inventory/formats.ts'
+import { markerOf, timestampFor } from './etcd/service/marker.ts'
+import { disableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
+import { cannotMove, requireMoveSettings, requireUrl, unusableOldCluster } from './tasks/16-move/checks.ts'
+
+// Adds the inventory's members to a cluster that another tool runs. The old members stay until 11-members removes them.
+export default runbook(
+  import.meta,
+  {
+    title: 'Move',
+    summary: 'Move a running etcd to new machines',
+    options: {
+      'from URL': 'join the old member with this client URL',
+      back: 'remove the new members again',
+      'clients-updated': 'with --back: confirm that every client has the address of an old member',
+    },
+    takes: ['confirm-cluster', 'pki-passphrase-fd'],
+    wholeCluster: true,
+    examples: [
+      'zx runbooks/16-move.ts --from https://10.0.0.1:2379         # join',
+      'zx runbooks/16-move.ts --from https://10.0.0.1:2379 --back  # undo',
+    ],
+    includes: [preflight, install, unit, datadir, pki, backup],
+    prepare: (cluster, { own }) => {
+      cluster.movingFrom = requireUrl(own.get('from'))
+      if (!own.has('back')) requireMoveSettings(cluster)
+    },
+    // A lost machine must not block the way back.
+    needs: ({ options, hosts, members }) =>
+      options.own.has('back') && reachable(members).length ? [] : hosts,
+  },
+  async run => {
+    const { cluster, members, options, check, ensure, include, report } = run
+    if (options.own.has('back')) return moveBack(run)
+
+    await include(preflight, { membersWillChange: true })
+    await include(install)
+    await include(unit)
+    await include(datadir, { membersWillJoin: true })
+    await include(pki)
+
+    const state = await inspect(cluster)
+    if (options.dryRun && !state.lists.length && !state.members[0]!.hasManagedUnit)
+      await report(notice('Only the real run checks the old cluster, after it has prepared the new machines'))
+    else await check('Check the old cluster, its version and its quota', cannotMove(state))
+
+    const old = unlistedMembers(state)
+    const marker = file(paths.moveMarker, `# ${MANAGED}\n${old.map(({ id }) => `${id}\n`).join('')}`)
+    await ensure('Record the IDs of the old members', members, () => [marker], REQUIRED)
+    await addMembers(
+      run,
+      joining =>
+        `Until the old members leave, quorum needs old and new machines. Add ${names(joining)} to the cluster at ${cluster.movingFrom}?`,
+    )
+    await include(backup)
+    run.suggest(nextSteps(cluster))
+  },
+)
+
+async function moveBack(run: Run<'clients-updated'>) {
+  const { cluster, options, check, ensure, agreeByName } = run
+  const state = await inspect(cluster)
+  await check('Check the old cluster', unusableOldCluster(state))
+  // etcd removes no serving member if that would cost the quorum, so members that are down leave first.
+  const leaving = state.members
+    .filter(member => listEntry(member) || member.restoreMarker)
+    .toSorted((a, b) => Number(!!a.status) - Number(!!b.status))
+
+  if (leaving.length) {
+    const clients = options.own.has('clients-updated') ? [] : await connectedClients(cluster)
+    await check(
+      'Check that the new members can leave',
+      !(await oldMembers(state)).length &&
+        refused('16-move did not add these members', { next: zx('status') }),
+      clients.length > 0 &&
+        refused(`Clients on ${listed(clients)} use the new members`, {
+          next: [
+            'point them to the old members, and run this again. If they already have those addresses:',
+            zx('16-move', '--from', cluster.movingFrom, '--back', '--clients-updated'),
+          ],
+        }),
+    )
+    await agreeByName(`${names(leaving)} will leave the cluster. The data is renamed, not deleted.`)
+  }
+  for (const host of leaving) await leave(run, host)
+  await ensure('Remove the IDs of the old members', reachable(run.members), () => [noFile(paths.moveMarker)])
+}
+
+/** The member stops only after its removal: a single old member has no quorum without it. */
+async function leave({ cluster, members, options, change }: Run, host: Host) {
+  const remove = async (peer: Host) => {
+    await recheck(cluster, async () => unusableOldCluster(await inspect(cluster)))
+    const member = await inspectMember(host)
+    const [entry, successor] = [listEntry(member), unlistedMembers(member.cluster)[0]!]
+    const isLeader = member.status?.isLeader
+    const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
+
+    if (!host.unreachable)
+      await host.change`${disableMember(host, { format: 1, again: '16-move.ts --back', stage: 'stopping', timestamp })}`
+    if (isLeader)
+      await host.change`retry_unless 'no leader endpoint given' etcdctl move-leader ${successor.id}`
+    if (entry)
+      await peer.change`retry_unless 'member not found' ${etcdctlAt(cluster.movingFrom)} member remove ${entry.id}`
+    if (host.unreachable) return
+    await host.change({ timeout: 120 })`
+      systemctl disable etcd-backup.timer 2>/dev/null || :
+      ${stopMember(host)}
+      ${renameData(host, timestamp)}
+      remove_file ${paths.restoreMarker(cluster, host)}`
+  }
+  const peers = reachable([host, ...members]).slice(0, 1)
+  await change(`Remove ${host.name} from the cluster`, peers, remove, REQUIRED)
+}
+
+/** With the old ConfigMap, `kubeadm upgrade` would point kube-apiserver to 127.0.0.1 again. */
+function nextSteps({ members, etcd, movingFrom }: Cluster): Advice {
+  const scheme = movingFrom!.startsWith('https:') ? 'https' : 'http'
+  const urls = members.map(({ address }) => url(scheme, address, etcd.clientPort))
+  const pki = '/etc/kubernetes/pki'
+  return [
+    `point every client to ${urls.join()}`,
+    scheme === 'https' && [
+      'With kubeadm, first replace local: under etcd: in its ConfigMap:',
+      command`kubectl -n kube-system edit configmap kubeadm-config`,
+      paste(
+        `external: { endpoints: ${JSON.stringify(urls)}, caFile: ${pki}/etcd/ca.crt, certFile: ${pki}/apiserver-etcd-client.crt, keyFile: ${pki}/apiserver-etcd-client.key }`,
+      ),
+      'Then edit /etc/kubernetes/manifests/kube-apiserver.yaml, on one node at a time:',
+      paste(`- --etcd-servers=${urls.join()}`),
+    ],
+    'When all clients use the new members, remove the old members:',
+    zx('11-members'),
+    'Until then, this undoes the move:',
+    zx('16-move', '--from', movingFrom, '--back'),
+  ]
+}

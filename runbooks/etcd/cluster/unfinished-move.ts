@@ -1,0 +1,46 @@
+import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { onAll, reachable } from '../../../lib/steps/host.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
+import { moveMarker } from '../inventory/paths.ts'
+import type { ListedMember } from './etcdctl-json.ts'
+import { listEntry, unlistedMembers } from './member-list.ts'
+import type { ClusterState } from './state.ts'
+import { resumeCommand } from './unfinished-restore.ts'
+
+// From 16-move until 11-members, the cluster also has old members, which another tool runs.
+
+/** The members whose IDs 16-move has recorded, and that have not left yet. Empty without quorum, so a restore can run. */
+export const oldMembers = async (state: ClusterState): Promise<ListedMember[]> => {
+  const unlisted = unlistedMembers(state)
+  if (!unlisted.length) return []
+  const ids = (await onAll(reachable(state.members), host => host.text(moveMarker).then(linesOf))).flat()
+  return unlisted.filter(({ id }) => ids.includes(id))
+}
+
+/** What keeps 11-members from finishing the move. */
+const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
+  const missing = members.filter(member => listEntry(member)?.isLearner !== false)
+  if (missing.length)
+    return [
+      `add ${names(missing)}. URL is the client URL of an old member:`,
+      resumeCommand({ again: '16-move.ts' }),
+    ]
+  return (
+    firewall.tool !== 'off' && ['set firewall: off until the old members have left. Then:', zx('11-members')]
+  )
+}
+
+/** Refuses during a move, with its next step. `running` (`run.name`) may be a backup, or a step of the move. */
+export const unfinishedMove = async (state: ClusterState, running?: string): Promise<Problem | undefined> => {
+  if (running === '16-move' || running === '08-backup') return
+  const old = await oldMembers(state)
+  const first = beforeRemoval(state)
+  if (!old.length || (running === '11-members' && !first)) return
+  return refused(`The move is not finished: the cluster still depends on the old ${names(old)}`, {
+    because: 'the old members count towards quorum, but the runbooks cannot change them',
+    next: first || [
+      `point every client to ${names(state.members)}, as “Finish the move” in docs/coming-from.md shows. Then remove the old members:`,
+      zx('11-members'),
+    ],
+  })
+}

@@ -1,0 +1,158 @@
+import { firstFailure, type Problem, refused, usage, zx } from '../../../lib/errors/problem.ts'
+import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Script, sh } from '../../../lib/steps/script.ts'
+import { bytes, linesOf, names } from '../../../lib/util/text.ts'
+import { validUrls } from '../../etcd/cluster/answers.ts'
+import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
+import { type ListedMember, readEndpointStatus } from '../../etcd/cluster/etcdctl-json.ts'
+import { hasNewPeerAddress, hostIn, listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { inventoryQuota, overQuota, quotaValue } from '../../etcd/cluster/quota.ts'
+import { type ClusterState, etcdctlAt } from '../../etcd/cluster/state.ts'
+import { quotaLimit } from '../../etcd/config/etcd-yaml.ts'
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
+import { minor } from '../../etcd/inventory/releases.ts'
+import { peerGuard } from '../../etcd/pki/peer-guard.ts'
+
+// A new machine asks the old members on their client ports. 16-move never logs in to their hosts.
+
+const state = 'no member was added or removed'
+
+/** @throws Problem exit 2 unless this is one URL with a port */
+export const requireUrl = (url = ''): string => {
+  if (validUrls(url).length && /^https?:.*:\d+$/.test(url)) return url
+  throw usage('--from needs the client URL of an old member, such as https://10.0.0.1:2379')
+}
+
+/** @throws Problem exit 2 for settings with which old and new members would reject each other */
+export const requireMoveSettings = (cluster: ClusterSpec): void => {
+  const { from, clientCa, peerCa } = cluster.pki
+  if (cluster.movingFrom!.startsWith('https:') && !from && !(clientCa && peerCa))
+    throw usage('the new members need certificates that the old members accept', {
+      next: 'set pki.clientCa and pki.peerCa. kubeadm has one CA for both, in /etc/kubernetes/pki/etcd',
+    })
+  if (Object.keys(peerGuard(cluster)).length || cluster.firewall.tool !== 'off')
+    throw usage('the new members would reject the old members', {
+      next: 'until the old members have left, set pki.guardPeers: false and firewall: off',
+    })
+}
+
+const ask = ({ members }: ClusterState, script: Script) => reachable(members)[0]!.output(script)
+
+const statusAt = async (cluster: ClusterState, url = cluster.movingFrom) =>
+  readEndpointStatus(await ask(cluster, sh`${etcdctlAt(url)} endpoint status -w json`))
+
+/** --from is not an old member, the new machines have a cluster of their own, or an old member does not serve. */
+export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem | undefined> => {
+  const { movingFrom, members, lists } = cluster
+  const old = unlistedMembers(cluster)
+  const status = await statusAt(cluster)
+  if (!status || !lists.length)
+    return refused(`No cluster answers at ${movingFrom}`, {
+      output: await ask(cluster, sh`${etcdctlAt(movingFrom)} member list 2>&1 | tail -n 3`),
+      state,
+      next: 'check the URL, the quorum of the old cluster, and that pki.clientCa is its CA',
+    })
+  const hasOtherData = members.some(member => member.hasData && !member.restoreMarker && !listEntry(member))
+  if (hasOtherData || lists.some(({ id }) => id !== status.clusterId))
+    return refused('The new machines have the data of another cluster', {
+      state,
+      next: 'correct --from, or list only empty machines in the inventory',
+    })
+  // A join or --back would remove that old member.
+  const namesakes = members.filter(hasNewPeerAddress)
+  if (namesakes.length)
+    return refused(`The cluster already has ${names(namesakes)}, at another address`, {
+      state,
+      next: 'give the new members names that the old members do not have',
+    })
+  if (!old.some(({ id }) => id === status.memberId))
+    return refused(`${movingFrom} is a member of the inventory, not an old member`, {
+      state,
+      next: ['correct --from. To see whether old members are left:', zx('status')],
+    })
+  return firstFailure(
+    old.map(entry => unusableUrl(cluster, entry)),
+    old.map(entry => notServing(cluster, entry)),
+  )
+}
+
+/** By default, etcd advertises localhost. A learner would then be added, but could never start. */
+const unusableUrl = ({ movingFrom = '' }: ClusterState, { id, name, peerUrls, clientUrls }: ListedMember) => {
+  const urls = [...peerUrls, ...clientUrls]
+  const local = urls.find(url => /^(localhost$|127\.|0\.0\.0\.0$|::1?$)/.test(hostIn(url)))
+  const scheme = new URL(movingFrom).protocol
+  if (local)
+    return refused(`The old member ${name} advertises ${local}, which other machines cannot reach`, {
+      state,
+      next: [
+        `restart it with its machine's address in --listen-peer-urls and --advertise-client-urls. Then run there:`,
+        { command: `etcdctl member update ${id} --peer-urls=${scheme}//ADDRESS:2380` },
+      ],
+    })
+  if (urls.some(url => !url.startsWith(scheme)))
+    return refused(`The old member ${name} mixes http and https: ${urls.join(', ')}`, {
+      state,
+      next: 'use one scheme for its clients and peers, or see “Restore a snapshot” in docs/coming-from.md',
+    })
+}
+
+const notServing = async (cluster: ClusterState, { id, name, clientUrls: [url] }: ListedMember) => {
+  const status = url ? await statusAt(cluster, url) : undefined
+  if (status?.memberId === id && status.leaderId !== '0' && !status.isLearner) return
+  return refused(`The old member ${name || id} does not serve`, {
+    state,
+    next: 'repair or remove it with the old tool, then run the same command again',
+  })
+}
+
+/** A join would fail, change the minor version, or raise NOSPACE for the whole cluster. */
+export const cannotMove = async (cluster: ClusterState): Promise<Problem | undefined> => {
+  const problem = await unusableOldCluster(cluster)
+  if (problem) return problem
+  const { version, dbSize } = (await statusAt(cluster))!
+  if (minor(version) !== minor(cluster.etcd.version))
+    return refused(`The old cluster runs etcd ${version}, another minor version`, {
+      state,
+      next: `set etcd.version to a ${minor(version)} release. After the move, 10-upgrade can upgrade it`,
+    })
+  const empty = cluster.members.filter(member => !member.hasData)
+  return firstFailure(
+    smallerQuota(cluster),
+    overQuota('The database is too full to add a member', dbSize, inventoryQuota(cluster)),
+    empty.map(member => tooLittleSpace(member, dbSize, 'a new member')),
+    onAll(empty, member => closedPeerPort(member, unlistedMembers(cluster))),
+  )
+}
+
+const smallerQuota = async (cluster: ClusterState) => {
+  const urls = unlistedMembers(cluster).map(({ clientUrls }) => clientUrls[0]!)
+  const answers = await Promise.all(urls.map(url => ask(cluster, sh`quota_at ${url} 2>&1`)))
+  const unread = answers.findIndex(answer => !answer || Number.isNaN(Number(answer)))
+  if (unread >= 0)
+    return refused(`Cannot read the quota from ${urls[unread]}/metrics`, {
+      output: answers[unread],
+      state,
+      next: `check that ${cluster.members[0]!.name} has curl, then run the same command again`,
+    })
+  const [wanted, old] = [inventoryQuota(cluster), Math.max(...answers.map(quotaLimit))]
+  if (wanted >= old) return
+  return refused(`The quota of ${bytes(wanted)} is smaller than the quota of the old members`, {
+    because:
+      'one member at its quota stops all writes (NOSPACE), and the quota cannot change during the move',
+    state,
+    next: `set quota-backend-bytes: ${quotaValue(old)} under etcd.config, then run the same command again`,
+  })
+}
+
+const closedPeerPort = async (host: Host, old: ListedMember[]) => {
+  const targets = old.flatMap(({ peerUrls }) => peerUrls).map(url => `${hostIn(url)}/${new URL(url).port}`)
+  const closed = linesOf(await host.output(sh`probe_ports ${targets}`)).filter(
+    line => !line.endsWith(' open'),
+  )
+  if (!closed.length) return
+  return refused(`${host.name} cannot connect to the peer port of every old member`, {
+    output: closed.join('\n'),
+    state,
+    next: 'open or publish that port for the new machines, then run the same command again',
+  })
+}

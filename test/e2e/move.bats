@@ -1,0 +1,105 @@
+#!/usr/bin/env bats
+# An unmanaged cluster on etcd1 to etcd3 moves to etcd4 to etcd6 while clients write. The tests build on each other.
+
+# bats file_tags=thorough
+bats_require_minimum_version 1.5.0
+load cluster/lab.bash
+load cluster/checks.bash
+load clients/writer.bash
+load cluster/unmanaged.bash
+
+setup() { RUN=''; }
+teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
+
+setup_file() {
+  lab_up e2e-move --members 6 --lbs 0
+  export THEIRS=$BATS_FILE_TMPDIR ALL=$ROOT/test/lab/$LAB.all.hosts.yaml OLD
+  kubespray
+  OLD=https://$(address etcd1):2379
+  eventually 60 theirs put /theirs precious
+
+  local ca="{ certificate: $THEIRS/ca.pem, key: $THEIRS/ca-key.pem }"
+  echo "    pki: { clientCa: $ca, peerCa: $ca, guardPeers: false }" >>"$INVENTORY"
+  # The writer knows all six machines, and needs the CA for a certificate of its own.
+  cp "$INVENTORY" "$ALL"
+  sed -i '/^      etcd[123]:/d' "$INVENTORY"
+}
+
+teardown_file() {
+  stop_writing
+  rm -f "$ALL"
+  lab_down
+}
+
+theirs() {
+  local ssl=/etc/ssl/etcd/ssl
+  on etcd1 /usr/local/bin/etcdctl --cacert $ssl/ca.pem --cert $ssl/admin-node1.pem --key $ssl/admin-node1-key.pem "$@"
+}
+
+# voters ETCDCTL…: prints the names of the voting members, and ? for any other member
+voters() { "$@" member list | awk -F', ' '{ print ($6 == "false" ? $3 : "?") }' | sort | paste -sd' '; }
+
+@test 'G8: a dry run on empty machines shows the join, and says that the old cluster is checked later' {
+  run -10 runbook 16-move --from "$OLD" --dry-run --verbose
+  [[ $output == *'Only the real run checks the old cluster'*'member add etcd4'*'member promote'* ]]
+}
+
+@test 'G8: a quota below the quota of the old members is refused before the join' {
+  setting 'config: { quota-backend-bytes: 1000000000 }'
+  run -5 runbook 16-move --from "$OLD" --yes
+  alter
+  [[ $output == *'quota-backend-bytes: 2147483648'* ]]
+  [ "$(voters theirs)" = 'etcd1 etcd2 etcd3' ]
+}
+
+@test 'G8: a killed move resumes, and no other runbook runs until the old members have left' {
+  INVENTORY=$ALL start_writing
+  begin 16-move --from "$OLD" --yes
+  eventually 120 happened "$CHANGED.*Add etcd4 as a learner"
+  kill_run
+  run -5 runbook all --yes
+  [[ $output == *'16-move is not finished on etcd4'*'--from URL'* ]]
+
+  run -0 runbook 16-move --from "$OLD" --yes --wait 2m
+  [[ $output == *'edit configmap kubeadm-config'*"--etcd-servers=https://$(address etcd4):2379,"* ]]
+  [ "$(voters theirs)" = 'etcd1 etcd2 etcd3 etcd4 etcd5 etcd6' ]
+
+  for other in '09-restore --snapshot latest' 10-upgrade 13-client-access; do
+    # shellcheck disable=SC2086 # a runbook with its options
+    run -5 runbook $other --dry-run
+    [[ $output == *'The move is not finished'* ]]
+  done
+  run runbook status
+  [[ $output == *'The move is not finished'*'11-members'* && $output != *'does not list'* ]]
+}
+
+@test 'G8: --back removes the new members, also the leader' {
+  theirs --endpoints "$(INVENTORY=$ALL list https | sed 's/etcd.=//g; s/:2380/:2379/g')" \
+    move-leader "$(theirs member list | awk -F', ' '$3 == "etcd4" { print $1 }')"
+  run -0 runbook 16-move --from "$OLD" --back --clients-updated --confirm-cluster "$LAB"
+  [ "$(voters theirs)" = 'etcd1 etcd2 etcd3' ]
+  run ! on etcd4 systemctl is-enabled etcd
+  unchanged 16-move --from "$OLD" --back
+}
+
+@test 'G8: the old members leave only when their local clients have moved, and no write is lost' {
+  run -0 runbook 16-move --from "$OLD" --yes
+
+  # Like kubeadm's API server, this client knows only the member on its own machine.
+  local ssl=/etc/ssl/etcd/ssl
+  on etcd1 systemd-run --unit local-client /usr/local/bin/etcdctl --cacert $ssl/ca.pem --cert $ssl/admin-node1.pem \
+    --key $ssl/admin-node1-key.pem watch /theirs
+  eventually 20 on etcd1 sh -c 'ss -Htnp dport = :2379 | grep etcdctl'
+  run -5 runbook 11-members --yes --confirm-cluster "$LAB"
+  [[ $output == *"Clients on"*"$(INVENTORY=$ALL address etcd1)"* ]]
+  on etcd1 systemctl stop local-client
+
+  run -0 runbook 11-members --yes --confirm-cluster "$LAB" --clients-updated
+  [[ $output == *'mv /etc/kubernetes/manifests/etcd.yaml'* ]]
+  [ "$(voters ctl etcd4)" = 'etcd4 etcd5 etcd6' ]
+  [ "$(ctl etcd6 get /theirs --print-value-only)" = precious ]
+  on etcd1 test -d /var/lib/etcd/member
+  run -0 runbook status
+  nothing_lost
+  gap_within 1000
+}
