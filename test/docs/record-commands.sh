@@ -63,4 +63,11 @@ debian
 sed -i 's/^      version: .*/      version: 3.4.23/; /sha256:/d; s/from: mirror/from: package/; /^      url:/d' "$INVENTORY"
 record 'For a cluster from the packages of Debian:' 17-adopt
 
+lab_up docs-commands --members 4 --lbs 0
+debian
+old=$(address etcd1)
+sed -i '/^      etcd[123]:/d; s/^      version: .*/      version: 3.4.23/; /sha256:/d; s/from: mirror/from: package/; /^      url:/d' "$INVENTORY"
+record 'etcd4 joins a cluster with plain http:' 16-move --from "http://$old:2379"
+record 'With --back:' 16-move --from "http://$old:2379" --back --confirm-cluster "$LAB"
+
 npm run -s docs -- --commands "$work/log" --picture "$events"

@@ -110,6 +110,10 @@ export const ROWS: Row[] = [
     ],
     6: ['Deleted keys come back from a backup, and all other keys stay as they are', '09-restore'],
     7: ['Machines are updated and rebooted one at a time, without an outage', '18-reboot'],
+    8: [
+      'An etcd that another tool runs moves to new machines while clients write. It can go back until the old members leave',
+      '16-move, 11-members',
+    ],
     9: ['The [files on a host](hosts.md) are listed, and one command removes them', 'docs, 19-remove'],
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',

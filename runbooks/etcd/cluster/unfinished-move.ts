@@ -1,4 +1,5 @@
 import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { onAll, reachable } from '../../../lib/steps/host.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { moveMarker } from '../inventory/paths.ts'
@@ -19,6 +20,8 @@ export const oldMembers = async (state: ClusterState): Promise<ListedMember[]> =
 
 /** What keeps 11-members from finishing the move. */
 const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
+  const stopped = members.find(member => member.hasWal && !member.hasProcess && listEntry(member))
+  if (stopped) return [`start ${stopped.name}:`, onHost(stopped, 'systemctl start etcd.service')]
   const missing = members.filter(member => listEntry(member)?.isLearner !== false)
   if (missing.length)
     return [

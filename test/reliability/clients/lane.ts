@@ -5,7 +5,7 @@ import { keyOf } from '../results.ts'
 import { mustRun } from '../run.ts'
 import { type Testbed, testbedOf, withSettings } from '../testbed.ts'
 import type { Program } from './client.ts'
-import { MIGRATION, setUpByHand } from './migration.ts'
+import { MIGRATION, MOVE, setUpByHand } from './migration.ts'
 import { OPERATIONS, type Operation } from './operations.ts'
 import { operatorOf, type Started } from './operator.ts'
 import { PROGRAMS } from './programs.ts'
@@ -46,6 +46,12 @@ const SERIES: Series[] = [
     operations: OPERATIONS,
   },
   { lab: 'rel-migration', flags: ['--lbs', '0'], setUp: setUpByHand, operations: MIGRATION },
+  {
+    lab: 'rel-move',
+    flags: ['--members', '6', '--lbs', '0'],
+    setUp: testbed => setUpByHand({ ...testbed, members: testbed.members.slice(0, 3) }),
+    operations: MOVE,
+  },
 ]
 
 const runSeries = async (suite: Suite, { lab, flags, setUp, operations }: Series) => {
@@ -80,7 +86,7 @@ const runSeries = async (suite: Suite, { lab, flags, setUp, operations }: Series
       for (const program of programs) {
         const folder = `${pki}/access/${program.user}`
         const client = await program.start(lab, firstFolder ?? folder)
-        clients.push({ ...program, ...client, update: () => client.update(folder) })
+        clients.push({ ...program, ...client, update: (next = folder) => client.update(next) })
       }
       await suite.run(cases)
     } finally {

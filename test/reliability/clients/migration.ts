@@ -16,6 +16,11 @@ export const MIGRATION: Operation[] = [
   { id: 'TLS', title: '`05-pki` and `06-tls`: from http to TLS', run: migrateToTls },
 ]
 
+/** This starts with such a cluster on the first three of six hosts. */
+export const MOVE: Operation[] = [
+  { id: 'move', title: '`16-move` and `11-members`: to three new machines', run: moveToNewMachines },
+]
+
 /** Starts etcd from an unmanaged unit. Returns a folder with the settings of all programs. */
 export async function setUpByHand(testbed: Testbed) {
   const { lab, members, address } = testbed
@@ -32,13 +37,30 @@ systemctl daemon-reload
 systemctl start etcd`
   await mustRun(lab, '01-install')
   await Promise.all(members.map(host => shell(testbed, host, start(host))))
+  return folderFor(testbed, members)
+}
 
+/** Writes the settings of all programs for these members, with plain http. */
+function folderFor({ lab, address }: Testbed, members: string[]) {
+  const url = (host: string, port: number) => `http://${address(host)}:${port}`
   const [pki] = labPaths(lab.name).leftBehind
   const folder = `${pki}/by-hand`
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   writeFileSync(`${folder}/patroni.yml`, `etcd3:\n  hosts: ${members.map(host => `${address(host)}:2379`)}\n`)
   writeFileSync(`${folder}/kube-apiserver.flags`, `--etcd-servers=${members.map(host => url(host, 2379))}\n`)
   return folder
+}
+
+async function moveToNewMachines({ testbed, clients, edit, apply, whilePaused }: Operator) {
+  edit(/^ +etcd[123]: .*\n/gm, '')
+  edit(/# etcd4:/, 'etcd4:')
+  await apply('16-move', '--from', `http://${testbed.address('etcd1')}:2379`)
+  const folder = folderFor(testbed, testbed.members.slice(3))
+  await whilePaused(
+    clients.filter(({ maintenance }) => maintenance),
+    () => Promise.all(clients.map(({ update, maintenance }) => update(folder).then(() => maintenance?.restart('replica')))),
+  )
+  await apply('11-members', '--confirm-cluster', testbed.lab.name)
 }
 
 async function migrateToTls({ testbed, clients, measure, whilePaused, run }: Operator) {

@@ -8,8 +8,8 @@ import { changesOf, endOf, outputOf, type RunResult, startRun, WAIT } from '../r
 import type { Testbed } from '../testbed.ts'
 import type { Client, Program } from './client.ts'
 
-/** `update` hands out the folder that the runbooks wrote for the program. */
-export type Started = Program & Omit<Client, 'update'> & { update: () => Promise<unknown> }
+/** `update` hands out the folder that the runbooks wrote for the program, or another folder. */
+export type Started = Program & Omit<Client, 'update'> & { update: (folder?: string) => Promise<unknown> }
 export type Operator = ReturnType<typeof operatorOf>
 
 /** Runs the runbooks of one operation, and follows their advice. `measured` adds up what the clients noticed. */

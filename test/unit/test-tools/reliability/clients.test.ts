@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { ROOT } from '../../../lab/paths.ts'
 import type { Measured } from '../../../reliability/case.ts'
-import { MIGRATION } from '../../../reliability/clients/migration.ts'
+import { MIGRATION, MOVE } from '../../../reliability/clients/migration.ts'
 import { OPERATIONS } from '../../../reliability/clients/operations.ts'
 import { oldPatroni } from '../../../reliability/clients/programs.ts'
 import { clientsTable, outcomeOf } from '../../../reliability/clients/table.ts'
@@ -16,7 +16,7 @@ const measured = (impact: Partial<Measured['clients'][string]>, name = 'Patroni'
 })
 
 test('each runbook outside the chain has a row in the table of real clients', () => {
-  const titles = [...OPERATIONS, ...MIGRATION].map(({ title }) => title).join()
+  const titles = [...OPERATIONS, ...MIGRATION, ...MOVE].map(({ title }) => title).join()
   // 19-remove ends the cluster.
   const books = readdirSync(`${ROOT}runbooks`).flatMap(file => /^(?!0[0-8]|19).+(?=\.ts$)/.exec(file) ?? [])
   assert.deepEqual(

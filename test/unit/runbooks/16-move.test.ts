@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { zx } from '../../../lib/errors/problem.ts'
+import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
+import { unfinishedMove } from '../../../runbooks/etcd/cluster/unfinished-move.ts'
+import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-restore.ts'
+import { moveMarker } from '../../../runbooks/etcd/inventory/paths.ts'
+import { cannotMove, requireUrl } from '../../../runbooks/tasks/16-move/checks.ts'
+import { cluster } from '../simulation/cluster-spec.ts'
+import { asked, listOf, serving } from '../simulation/fake-members.ts'
+
+const demo = cluster()
+const FROM = 'https://10.0.0.1:2379'
+
+test('a marker file chooses no URL and no other option', () => {
+  assert.deepEqual(resumeCommand({ again: '16-move.ts --back' }), zx('16-move', '--from', 'URL', '--back'))
+  for (const again of [`16-move.ts --from ${FROM}`, '16-move.ts --back --clients-updated'])
+    assert.deepEqual(resumeCommand({ again }).args, [])
+})
+
+test('--from takes one URL with a port', () => {
+  assert.equal(requireUrl('http://[fd00::1]:2379'), 'http://[fd00::1]:2379')
+  for (const url of [undefined, 'URL', '10.0.0.1:2379', 'https://cp1', `${FROM},${FROM}`, 'unix://a:1'])
+    assert.throws(() => requireUrl(url), { exit: 2 }, url)
+})
+
+test('only a backup and the steps of the move run while a recorded old member is left', async () => {
+  const refuses = (running: string, ids: string, names = ['etcd1', 'etcd2', 'etcd3', 'cp1']) =>
+    asked(demo, [serving(1, 4, { list: listOf(names), texts: { [moveMarker]: ids } })], state =>
+      unfinishedMove(state, running).then(Boolean),
+    )
+  for (const name of ['all', '09-restore', 'own']) assert.equal(await refuses(name, '4\n'), true, name)
+  for (const name of ['08-backup', '11-members', '16-move']) assert.equal(await refuses(name, '4\n'), false)
+  assert.equal(await refuses('all', '7\n'), false, 'the old members have left')
+})
+
+/** Why empty machines cannot join a cluster with one old member. */
+const refusal = ({
+  name = 'cp1',
+  peerUrl = 'https://10.0.0.1:2380',
+  version = demo.etcd.version,
+  leader = 1,
+  quota = '2.147483648e+09',
+  port = 'open',
+}) => {
+  const header = { cluster_id: 9, member_id: 1 }
+  const outputs = {
+    'endpoint status': JSON.stringify([{ Status: { header, version, leader } }]),
+    [`${FROM} member list`]: JSON.stringify({
+      header,
+      members: [{ ID: 1, name, peerURLs: [peerUrl], clientURLs: [FROM] }],
+    }),
+    quota_at: quota,
+    probe_ports: `10.0.0.1/2380 ${port}`,
+  }
+  return asked(demo, [{ outputs }, { outputs }, { outputs }], async state => {
+    const moving = { ...state, movingFrom: FROM }
+    return (await cannotMove(await inspect(moving)))?.message ?? 'none'
+  })
+}
+
+test('a join that would fail, or harm the old cluster, is refused', async () => {
+  for (const [old, message] of [
+    [{}, /^none$/],
+    [{ name: 'etcd2' }, /already has etcd2/],
+    [{ peerUrl: 'http://localhost:2380' }, /advertises http:\/\/localhost:2380/],
+    [{ peerUrl: 'http://10.0.0.1:2380' }, /mixes http and https/],
+    [{ leader: 0 }, /cp1 does not serve/],
+    [{ version: '3.4.23' }, /another minor version/],
+    [{ quota: '8.589934592e+09' }, /smaller than the quota of the old members/],
+    [{ quota: '-1' }, /smaller than the quota of the old members/],
+    [{ quota: 'sh: curl: not found' }, /Cannot read the quota/],
+    [{ port: 'filtered' }, /cannot connect to the peer port/],
+  ] as const)
+    assert.match(await refusal(old), message)
+})
