@@ -13,21 +13,21 @@ teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 
 setup_file() {
   lab_up e2e-move --members 6 --lbs 0
-  export THEIRS=$BATS_FILE_TMPDIR ALL=$ROOT/test/lab/$LAB.all.hosts.yaml OLD
+  export THEIRS=$BATS_FILE_TMPDIR BEFORE=$ROOT/test/lab/$LAB.before.hosts.yaml OLD
   kubespray
   OLD=https://$(address etcd1):2379
   eventually 60 theirs put /theirs precious
 
   local ca="{ certificate: $THEIRS/ca.pem, key: $THEIRS/ca-key.pem }"
   echo "    pki: { clientCa: $ca, peerCa: $ca, guardPeers: false }" >>"$INVENTORY"
-  # The writer knows all six machines, and needs the CA for a certificate of its own.
-  cp "$INVENTORY" "$ALL"
+  # The writer takes its endpoints and its CA from an inventory.
+  sed '/^      etcd[456]:/d' "$INVENTORY" >"$BEFORE"
   sed -i '/^      etcd[123]:/d' "$INVENTORY"
 }
 
 teardown_file() {
   stop_writing
-  rm -f "$ALL"
+  rm -f "$BEFORE"
   lab_down
 }
 
@@ -38,6 +38,8 @@ theirs() {
 
 # voters ETCDCTL…: prints the names of the voting members, and ? for any other member
 voters() { "$@" member list | awk -F', ' '{ print ($6 == "false" ? $3 : "?") }' | sort | paste -sd' '; }
+
+undisturbed() { nothing_lost && gap_within 1000; }
 
 @test 'G8: a dry run on empty machines shows the join, and says that the old cluster is checked later' {
   run -10 runbook 16-move --from "$OLD" --dry-run --verbose
@@ -52,8 +54,8 @@ voters() { "$@" member list | awk -F', ' '{ print ($6 == "false" ? $3 : "?") }' 
   [ "$(voters theirs)" = 'etcd1 etcd2 etcd3' ]
 }
 
-@test 'G8: a killed move resumes, and no other runbook runs until the old members have left' {
-  INVENTORY=$ALL start_writing
+@test 'G8: a move is killed and resumes, while clients write to the old members' {
+  INVENTORY=$BEFORE start_writing
   begin 16-move --from "$OLD" --yes
   eventually 120 happened "$CHANGED.*Add etcd4 as a learner"
   kill_run
@@ -63,7 +65,10 @@ voters() { "$@" member list | awk -F', ' '{ print ($6 == "false" ? $3 : "?") }' 
   run -0 runbook 16-move --from "$OLD" --yes --wait 2m
   [[ $output == *'edit configmap kubeadm-config'*"--etcd-servers=https://$(address etcd4):2379,"* ]]
   [ "$(voters theirs)" = 'etcd1 etcd2 etcd3 etcd4 etcd5 etcd6' ]
+  undisturbed
+}
 
+@test 'G8: no other runbook runs until the old members have left, and status names the next step' {
   for other in '09-restore --snapshot latest' 10-upgrade 13-client-access; do
     # shellcheck disable=SC2086 # a runbook with its options
     run -5 runbook $other --dry-run
@@ -74,16 +79,20 @@ voters() { "$@" member list | awk -F', ' '{ print ($6 == "false" ? $3 : "?") }' 
 }
 
 @test 'G8: --back removes the new members, also the leader' {
-  theirs --endpoints "$(INVENTORY=$ALL list https | sed 's/etcd.=//g; s/:2380/:2379/g')" \
+  theirs --endpoints "$(INVENTORY=$BEFORE list https | sed 's/etcd.=//g; s/:2380/:2379/g')" \
     move-leader "$(theirs member list | awk -F', ' '$3 == "etcd4" { print $1 }')"
-  run -0 runbook 16-move --from "$OLD" --back --clients-updated --confirm-cluster "$LAB"
+  INVENTORY=$BEFORE start_writing
+  run -0 runbook 16-move --from "$OLD" --back --confirm-cluster "$LAB"
   [ "$(voters theirs)" = 'etcd1 etcd2 etcd3' ]
   run ! on etcd4 systemctl is-enabled etcd
   unchanged 16-move --from "$OLD" --back
+  undisturbed
 }
 
 @test 'G8: the old members leave only when their local clients have moved, and no write is lost' {
+  keys=$(theirs get --prefix '' | sha256sum)
   run -0 runbook 16-move --from "$OLD" --yes
+  [ "$(ctl etcd6 get --prefix '' | sha256sum)" = "$keys" ]
 
   # Like kubeadm's API server, this client knows only the member on its own machine.
   local ssl=/etc/ssl/etcd/ssl
@@ -91,15 +100,15 @@ voters() { "$@" member list | awk -F', ' '{ print ($6 == "false" ? $3 : "?") }' 
     --key $ssl/admin-node1-key.pem watch /theirs
   eventually 20 on etcd1 sh -c 'ss -Htnp dport = :2379 | grep etcdctl'
   run -5 runbook 11-members --yes --confirm-cluster "$LAB"
-  [[ $output == *"Clients on"*"$(INVENTORY=$ALL address etcd1)"* ]]
+  [[ $output == *"Clients on"*"$(INVENTORY=$BEFORE address etcd1)"* ]]
   on etcd1 systemctl stop local-client
 
-  run -0 runbook 11-members --yes --confirm-cluster "$LAB" --clients-updated
+  start_writing
+  run -0 runbook 11-members --yes --confirm-cluster "$LAB"
   [[ $output == *'mv /etc/kubernetes/manifests/etcd.yaml'* ]]
   [ "$(voters ctl etcd4)" = 'etcd4 etcd5 etcd6' ]
   [ "$(ctl etcd6 get /theirs --print-value-only)" = precious ]
   on etcd1 test -d /var/lib/etcd/member
   run -0 runbook status
-  nothing_lost
-  gap_within 1000
+  undisturbed
 }

@@ -20,14 +20,17 @@ export const oldMembers = async (state: ClusterState): Promise<ListedMember[]> =
 
 /** What keeps 11-members from finishing the move. */
 const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
+  const join = resumeCommand({ again: '16-move.ts' })
   const stopped = members.find(member => member.hasWal && !member.hasProcess && listEntry(member))
-  if (stopped) return [`start ${stopped.name}:`, onHost(stopped, 'systemctl start etcd.service')]
-  const missing = members.filter(member => listEntry(member)?.isLearner !== false)
-  if (missing.length)
+  if (stopped)
     return [
-      `add ${names(missing)}. URL is the client URL of an old member:`,
-      resumeCommand({ again: '16-move.ts' }),
+      `start ${stopped.name}:`,
+      onHost(stopped, 'systemctl start etcd.service'),
+      'If its data is damaged, replace it:',
+      join,
     ]
+  const missing = members.filter(member => listEntry(member)?.isLearner !== false)
+  if (missing.length) return [`add ${names(missing)}. URL is the client URL of an old member:`, join]
   return (
     firewall.tool !== 'off' && ['set firewall: off until the old members have left. Then:', zx('11-members')]
   )

@@ -58,7 +58,10 @@ async function moveToNewMachines({ testbed, clients, edit, apply, whilePaused }:
   const folder = folderFor(testbed, testbed.members.slice(3))
   await whilePaused(
     clients.filter(({ maintenance }) => maintenance),
-    () => Promise.all(clients.map(({ update, maintenance }) => update(folder).then(() => maintenance?.restart('replica')))),
+    () =>
+      Promise.all(
+        clients.map(({ update, maintenance }) => update(folder).then(() => maintenance?.restart('replica'))),
+      ),
   )
   await apply('11-members', '--confirm-cluster', testbed.lab.name)
 }
