@@ -129,7 +129,8 @@ export const inspect = async (cluster: Cluster): Promise<ClusterState> => {
   if (list) state.lists = [list]
   if (cluster.movingFrom && !state.lists.length) {
     const [host] = reachable(state.members)
-    const old = readMemberList(await host?.output(sh`${etcdctlAt(cluster.movingFrom)} member list -w json`))
+    const etcdctl = etcdctlAt(cluster.movingFrom)
+    const old = readMemberList(await host?.output(sh`${etcdctl} member list -w json`))
     if (old) state.lists = [old]
   }
   return state

@@ -1,6 +1,6 @@
 import { firstFailure, type Problem, refused, usage, zx } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
-import { type Script, sh } from '../../../lib/steps/script.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { bytes, linesOf, names } from '../../../lib/util/text.ts'
 import { validUrls } from '../../etcd/cluster/answers.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
@@ -36,19 +36,22 @@ export const requireMoveSettings = (cluster: ClusterSpec): void => {
     })
 }
 
-const ask = ({ members }: ClusterState, script: Script) => reachable(members)[0]!.output(script)
+const asker = ({ members }: ClusterState) => reachable(members)[0]!
 
-const statusAt = async (cluster: ClusterState, url = cluster.movingFrom) =>
-  readEndpointStatus(await ask(cluster, sh`${etcdctlAt(url)} endpoint status -w json`))
+const statusAt = async (cluster: ClusterState, url = cluster.movingFrom) => {
+  const etcdctl = etcdctlAt(url)
+  return readEndpointStatus(await asker(cluster).output(sh`${etcdctl} endpoint status -w json`))
+}
 
 /** --from is not an old member, the new machines have a cluster of their own, or an old member does not serve. */
 export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem | undefined> => {
   const { movingFrom, members, lists } = cluster
   const old = unlistedMembers(cluster)
+  const etcdctl = etcdctlAt(movingFrom)
   const status = await statusAt(cluster)
   if (!status || !lists.length)
     return refused(`No cluster answers at ${movingFrom}`, {
-      output: await ask(cluster, sh`${etcdctlAt(movingFrom)} member list 2>&1 | tail -n 3`),
+      output: await asker(cluster).output(sh`${etcdctl} member list 2>&1 | tail -n 3`),
       state,
       next: 'check the URL, the quorum of the old cluster, and that pki.clientCa is its CA',
     })
@@ -126,7 +129,7 @@ export const cannotMove = async (cluster: ClusterState): Promise<Problem | undef
 
 const smallerQuota = async (cluster: ClusterState) => {
   const urls = unlistedMembers(cluster).map(({ clientUrls }) => clientUrls[0]!)
-  const answers = await Promise.all(urls.map(url => ask(cluster, sh`quota_at ${url} 2>&1`)))
+  const answers = await Promise.all(urls.map(url => asker(cluster).output(sh`quota_at ${url} 2>&1`)))
   const unread = answers.findIndex(answer => !answer || Number.isNaN(Number(answer)))
   if (unread >= 0)
     return refused(`Cannot read the quota from ${urls[unread]}/metrics`, {
