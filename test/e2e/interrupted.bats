@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Killed, stopped, frozen and refused runs lose nothing, and resume. The tests build on one another.
 
+# bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
@@ -43,7 +44,6 @@ applied() { each grep -qx "$1" /etc/etcd/etcd.yaml; }
 # asked PATTERN: the run on the terminal asks this.
 asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
 
-# bats test_tags=thorough
 @test 'a bootstrap resumes after a kill when only one member has started' {
   mkfifo "$BATS_TEST_TMPDIR/answers"
   script -qfc "exec '$ROOT/bin/zx' '$ROOT/runbooks/04-cluster.ts' --hosts '$INVENTORY' --confirm" \
@@ -82,7 +82,6 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   done
 }
 
-# bats test_tags=thorough
 @test 'a bootstrap with a bad setting shows etcd’s error, and resumes after the correction' {
   empty_again
   setting 'config: { cipher-suites: [TLS_OF_TOMORROW] }'
@@ -138,7 +137,6 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   applied 'snapshot-count: 50002'
 }
 
-# bats test_tags=thorough
 @test 'a second Ctrl-C stops immediately, and prints what is still running' {
   setting 'config: { snapshot-count: 50003 }'
   begin 04-cluster --yes
@@ -153,7 +151,6 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   all_serve
 }
 
-# bats test_tags=thorough
 @test 'a second run exits with 4 and names the lock holder, and a silent holder loses the lock' {
   setting 'config: { snapshot-count: 50004 }'
   begin 04-cluster --yes

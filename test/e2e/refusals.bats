@@ -127,7 +127,6 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd1 mv /var/lib/etcd /var/lib/etcd.old
 }
 
-# bats test_tags=thorough
 @test 'an unmanaged etcd.yaml is refused with exit 5, and is unchanged' {
   runbook 03-datadir
   runbook 05-pki
@@ -176,7 +175,6 @@ END
   [ "$(ctl etcd3 get --prefix '' | xargs)" = '/theirs precious' ]
 }
 
-# bats test_tags=thorough
 @test 'a run without the PKI folder exits with 5, and changes no certificate' {
   runbook all --yes # the tests from here on are about a cluster that lives
   before=$(serials)

@@ -14,8 +14,7 @@ import { unitFailures } from './failures.ts'
 import { HELP, partOf } from './selection.ts'
 import { codeTried } from './tested-commit.ts'
 
-// `npm test`: types, lint, unit tests, end-to-end tests and a sample of the reliability suite. The last line has the
-// totals.
+// `npm test`: types, lint, unit tests and end-to-end tests. The last line has the totals.
 
 const results = `${ROOT}test/results`
 const tests = endToEndTests()
@@ -129,7 +128,7 @@ const onLabs = files
   .reverse()
   .map(file => () => endToEnd(file))
 if (isAll) onLabs.unshift(inOneCluster)
-if (part === 'all' || part === 'reliability') onLabs.push(reliability)
+if (part === 'reliability') onLabs.push(reliability)
 // More parallel labs only slow each other down.
 const turn = limiter(Math.floor(cores / 2) + 1)
 await Promise.all(onLabs.map(turn))
