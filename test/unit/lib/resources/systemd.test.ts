@@ -16,11 +16,11 @@ const after = async (t: TestContext, state: string, startedAgo: number, now = 'r
   lutimesSync(at('units/invocation:etcd.service'), began, began)
   stub(
     'systemctl',
-    `case $1 in show) echo ActiveState=${state} SubState=${now} ;; *) echo $1 >>${at('told')} ;; esac`,
+    `case $1 in show) echo ActiveState=${state} SubState=${now} ;; *) echo $1 >>${at('verbs')} ;; esac`,
   )
   const { code, stderr } = await run([clearFailedStart('etcd.service', [at('none'), at('ca.crt')])])
   assert.equal(code, 0, stderr)
-  return read('told')!
+  return read('verbs')!
 }
 
 const STARTED = 'reset-failed\n'
