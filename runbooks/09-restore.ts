@@ -10,13 +10,13 @@ import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { staleTokens } from './etcd/clients/patroni.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { claimBases } from './etcd/cluster/directories.ts'
+import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
 import { inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand } from './etcd/cluster/unfinished-restore.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { type NewCluster, writeJson, writeMarker } from './etcd/service/marker.ts'
 import {
   dataPaths,
   disableMember,

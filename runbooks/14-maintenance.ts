@@ -1,4 +1,4 @@
-import { failed, firstFailure, stopIf, usage, warning, zx } from '../lib/errors/problem.ts'
+import { failed, firstFailure, refused, stopIf, usage, warning, zx } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
@@ -8,16 +8,18 @@ import { ago, bytes, listed, names } from '../lib/util/text.ts'
 import { clientsOf } from './etcd/clients/endpoints.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
+import { writeJson } from './etcd/cluster/marker.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
-import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
+import { inspect, inspectMember, inspectMembers, type Member, membersOf } from './etcd/cluster/state.ts'
 import { corruptAlarm, isFull, notServing } from './etcd/cluster/writes.ts'
 import { comparableHashes } from './etcd/health/hashes.ts'
 import { installedEtcd } from './etcd/install/release.ts'
+import { hostsOf } from './etcd/inventory/cluster.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory } from './etcd/inventory/paths.ts'
+import { includedHosts } from './etcd/inventory/without.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, whileDrained } from './etcd/network/drain.ts'
-import { writeJson } from './etcd/service/marker.ts'
 import { leaderLast, transferLeadership, untilHealthy } from './etcd/service/restart.ts'
 import { cannotRestart, notConnected, quorumWouldBeLost } from './etcd/service/restart-checks.ts'
 import { showUsage } from './tasks/14-maintenance/usage.ts'
@@ -38,11 +40,12 @@ export default runbook(
       compare: 'compare the data of the members, one member at a time',
       'without NAME': 'leave out a host that is off; only during a NOSPACE alarm',
     },
-    needs: ({ hosts, options: { own } }) =>
-      own.has('usage') ? [] : hosts.filter(({ name }) => !own.list('without').includes(name)),
+    needs: ({ hosts, options }) => (options.own.has('usage') ? [] : includedHosts(hosts, options)),
     ifUnfinished: ({ own }) => (own.has('usage') ? 'ignore' : undefined),
-    prepare: (_, { own }) => {
-      if (own.has('usage') && own.has('compare')) throw usage('--usage cannot be combined with --compare')
+    prepare: (cluster, options) => {
+      includedHosts(hostsOf(cluster), options)
+      if (options.own.has('usage') && options.own.has('compare'))
+        throw usage('--usage cannot be combined with --compare')
     },
     takes: ['allow-downtime'],
     examples: [
@@ -63,6 +66,7 @@ export default runbook(
     const absent = isOverQuota ? await hostsWhere(state.members, notServing) : []
     const members = state.members.filter(member => !absent.includes(member))
     await check('Check that every member serves', (members.length ? members : absent).map(notServing))
+    await stopIf(!isOverQuota && needlessWithout(run))
     const oneMember = members.slice(0, 1)
 
     // Clients may still need old revisions, so they are compacted only in an emergency.
@@ -97,14 +101,14 @@ export default runbook(
 
     for (const member of fragmented) {
       const isOffline = offline.includes(member)
-      const work = () => defragment(run, member, isOffline, absent)
+      const work = () => defragment(run, member, isOffline, members)
       if (isOffline)
         await change(`Stop, defragment and start ${member.name}`, [member], work, dataTimeout(cluster))
       else await change(`Defragment ${member.name}`, [member], work, dataTimeout(cluster))
     }
 
     if (isOverQuota) {
-      await check('Check that the database fits the quota again', stillFull(run, absent))
+      await check('Check that the database fits the quota again', stillFull(members, absent))
       await change('Disarm the NOSPACE alarm', oneMember, async member => {
         // This command would also disarm a CORRUPT alarm.
         await recheck(cluster, async () => corruptAlarm(await inspect(cluster), 'Not disarming the alarm'))
@@ -125,9 +129,9 @@ export default runbook(
 )
 
 /** Defragments one member while the other members serve its clients. */
-async function defragment(run: Run, host: Host, isOffline: boolean, absent: Host[]) {
+async function defragment(run: Run, host: Host, isOffline: boolean, members: Host[]) {
   const { cluster } = run
-  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host), isOffline, absent)))
+  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host), isOffline, members)))
   const member = await inspectMember(host)
   const { size, used, compacted } = member.status!
   const data = dataDirectory(cluster, host)
@@ -242,12 +246,12 @@ async function shouldGoOffline(run: Run, member: Member) {
 }
 
 /** The first checks again, because a question or the previous member can take minutes. */
-function cannotPause(run: Run, member: Member, isOffline: boolean, absent: Host[]) {
+function cannotPause(run: Run, member: Member, isOffline: boolean, members: Host[]) {
   return [
     corruptAlarm(member.cluster, `Not defragmenting ${member.name}`),
-    member.cluster.members.map(one => !absent.some(({ name }) => name === one.name) && notServing(one)),
+    membersOf(member.cluster, members).map(notServing),
     noSpaceForCopy(member),
-    !absent.length && neededForQuorum(run, member),
+    members.length === member.cluster.members.length && neededForQuorum(run, member),
     isOffline && cannotRestart(member),
   ]
 }
@@ -261,8 +265,15 @@ function noSpaceForCopy(member: Member) {
   return tooLittleSpace(member, member.status?.used ?? 0, 'a defragmentation')
 }
 
-async function stillFull({ cluster }: Run, absent: Host[]) {
-  const members = cluster.members.filter(member => !absent.some(({ name }) => name === member.name))
+/** A load balancer that is off cannot drain a member. Only an alarm is urgent enough to risk that. */
+function needlessWithout({ options }: Run<'without'>) {
+  if (options.own.has('without'))
+    return refused('--without applies only during a NOSPACE alarm', {
+      next: ['make every host reachable, then:', zx('14-maintenance')],
+    })
+}
+
+async function stillFull(members: Host[], absent: Host[]) {
   const full = fullDatabase({ members: await inspectMembers(members) })
   if (full)
     return failed('The database is still full', {

@@ -6,6 +6,7 @@ import pki from './05-pki.ts'
 import backup from './08-backup.ts'
 import { addMembers } from './11-members.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
+import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { oldMembers } from './etcd/cluster/unfinished-move.ts'
 import {
@@ -33,7 +34,6 @@ import {
   zx,
 } from './etcd/index.ts'
 import { url } from './etcd/inventory/formats.ts'
-import { markerOf, timestampFor } from './etcd/service/marker.ts'
 import { disableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { cannotMove, requireMoveSettings, requireUrl, unusableOldCluster } from './tasks/16-move/checks.ts'
 

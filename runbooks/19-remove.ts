@@ -24,13 +24,15 @@ import { connectedClients } from './etcd/clients/endpoints.ts'
 import { claimBases } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { differentMembers, ofAnotherCluster } from './etcd/cluster/identity.ts'
+import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/cluster/marker.ts'
 import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { removedCluster } from './etcd/health/recovery.ts'
+import { hostsOf } from './etcd/inventory/cluster.ts'
 import * as paths from './etcd/inventory/paths.ts'
+import { includedHosts } from './etcd/inventory/without.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallService, noFirewall } from './etcd/service/firewall.ts'
-import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/service/marker.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
 import { notGone, notThisMember } from './tasks/19-remove/checks.ts'
 import { noManagedFiles, ownDirectories, pathsIn } from './tasks/19-remove/files.ts'
@@ -54,7 +56,8 @@ export default runbook(
     ],
     takes: ['confirm-cluster'],
     wholeCluster: true,
-    needs: ({ hosts, options }) => hosts.filter(({ name }) => !options.own.list('without').includes(name)),
+    prepare: (cluster, options) => void includedHosts(hostsOf(cluster), options),
+    needs: ({ hosts, options }) => includedHosts(hosts, options),
   },
   async run => {
     const { cluster, options, check, change, ensure, rolling } = run

@@ -2,7 +2,7 @@ import { NOT_SET_UP, type Problem, refused, zx } from '../../../lib/errors/probl
 import { readAccount } from '../../../lib/resources/users.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { type Member, tlsPhaseFor } from '../cluster/state.ts'
-import { ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
+import { dataDirectory, ETCD_USER, UNIT, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 
 /** What a member needs before it can start, and the runbook that provides it. */
@@ -18,9 +18,16 @@ export const missingPrerequisite = async (
   if (!member.isInstalled) return { what: `etcd ${version} is not installed on it`, runbook: '01-install' }
 }
 
-/** A stopped member lacks its unit, user or binary. */
+const missingDirectory = async (member: Member) =>
+  !(await member.file(dataDirectory(member.cluster, member))) && {
+    what: 'it has no data directory yet',
+    runbook: '03-datadir',
+  }
+
+/** A stopped member lacks its unit, user, binary or data directory. */
 export const notReady = async (member: Member): Promise<Problem | undefined> => {
-  const missing = !member.isActive && (await missingPrerequisite(member))
+  const missing =
+    !member.isActive && ((await missingPrerequisite(member)) ?? (await missingDirectory(member)))
   if (!missing) return
   return refused(`${member.name} is not ready to start etcd`, {
     kind: NOT_SET_UP,

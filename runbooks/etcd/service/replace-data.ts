@@ -1,7 +1,7 @@
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
+import { type Marker, writeMarker } from '../cluster/marker.ts'
 import * as paths from '../inventory/paths.ts'
-import { type Marker, writeMarker } from './marker.ts'
 
 // Scripts that 09-restore and 11-members share, in the order of their use.
 

@@ -29,10 +29,10 @@ import {
   unlistedCopies,
 } from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
+import { writeJson } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
-import { writeJson } from '../../etcd/service/marker.ts'
 import { checkCapacity } from './capacity.ts'
 import type { RestoreRun } from './options.ts'
 import {

@@ -3,9 +3,9 @@ import type { Options } from '../../../lib/cli/options.ts'
 import { listOption, usage, zx } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
-import { names } from '../../../lib/util/text.ts'
 import { isBackupName } from '../../etcd/backup/manifest.ts'
 import { requireSameCluster, type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
+import { includedHosts } from '../../etcd/inventory/without.ts'
 
 type Own =
   | 'snapshot'
@@ -26,7 +26,7 @@ export type RestoreRun = Run<Own>
 
 /** The members that --without does not name. They are all reachable. */
 export const includedMembers = ({ cluster, options }: RestoreRun): Host[] =>
-  cluster.members.filter(({ name }) => !options.own.list('without').includes(name))
+  includedHosts(cluster.members, options)
 
 /** The prefixes of --keys, without those that another one includes. --all-keys is the empty prefix. */
 export const prefixesOf = ({ own }: Options<Own>): string[] => {
@@ -91,14 +91,9 @@ export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster
   if (revision && !/^(list|[1-9]\d{0,14})$/.test(revision))
     throw usage(`--revision ${revision} is not a revision`, { next: 'use a number from --revision list' })
 
-  const without = options.own.list('without')
-  const unknown = without.find(name => !cluster.members.some(member => member.name === name))
-  if (unknown)
-    throw usage(`--without ${unknown}: there is no such member`, {
-      next: `use one of ${names(cluster.members)}`,
-    })
-  if (snapshotName(options) && 2 * without.length >= cluster.members.length)
-    throw usage(`Without ${without.join(', ')} there would be no majority`, {
+  const included = includedHosts(cluster.members, options)
+  if (snapshotName(options) && 2 * included.length <= cluster.members.length)
+    throw usage(`Without ${options.own.list('without').join(', ')} there would be no majority`, {
       because: 'those members could keep serving clients as a second cluster',
       next: 'if they are lost for good, use --from-survivor, or first set up new machines with their names',
     })

@@ -1,9 +1,9 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { INTEGER, parseRecord } from '../../etcd/cluster/answers.ts'
+import { NEW_CLUSTER, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'
-import { NEW_CLUSTER, type NewCluster } from '../../etcd/service/marker.ts'
 import { dataPaths } from '../../etcd/service/replace-data.ts'
 
 /** Options for the steps of a restore. Each step depends on the step before, so --confirm cannot skip any. */

@@ -4,11 +4,11 @@ import { BOOT_ID } from '../../../lib/steps/boot.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Script } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { writeJson } from '../../etcd/cluster/marker.ts'
 import { inspectMember } from '../../etcd/cluster/state.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import { rebootMarker } from '../../etcd/inventory/paths.ts'
 import { holdsVirtualIp } from '../../etcd/network/virtual-ip.ts'
-import { writeJson } from '../../etcd/service/marker.ts'
 
 // A member and a load balancer can share a machine. Its first host then stands for the machine.
 

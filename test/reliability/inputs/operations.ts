@@ -20,7 +20,7 @@ export const operations: Entry[] = [
     'A restore with an unknown member in --without',
     '09-restore',
     ['--snapshot', 'latest', '--without', 'etcd9', '--confirm-cluster', 'demo'],
-    '--without etcd9: there is no such member',
+    '--without etcd9: there is no such host',
     'one of etcd1, etcd2, etcd3',
   ),
   asked(

@@ -25,6 +25,12 @@ test('one run bootstraps the cluster, and a rerun changes nothing', async () => 
   assert.ok(w.counts.probes - probes <= 3 * 3, 'at most three round trips for each member')
 })
 
+test('without data directories, 04 names 03-datadir', async () => {
+  await assert.rejects(simulate(before).run(CHAIN.toSpliced(2, 1), PLAINTEXT), ({ details }: Problem) =>
+    /^zx runbooks\/03-datadir.ts/.test(adviceText(details.next)),
+  )
+})
+
 test('followers restart first, and the leader transfers leadership before it restarts', async () => {
   const w = await started()
   await w.run(cluster, [], after)

@@ -32,7 +32,7 @@ export const clockSkew = async (host: Host): Promise<Problem | undefined> => {
   const isLocal = hostsAgree && clocks.every(clock => skewOf(clock) > WARN_MS)
   const problem = (isLocal ? clocks : [own]).some(clock => skewOf(clock) > REFUSE_MS) ? refused : warning
   if (isLocal)
-    return problem(`this machine's clock differs by ${formatOffset(-offsets[0]!)} from all hosts`, {
+    return problem(`This machine's clock differs by ${formatOffset(-offsets[0]!)} from all hosts`, {
       kind: 'local-clock',
       because: 'new certificates get their dates from this machine',
       next: ['install chrony on this machine, or run:', command(SET_CLOCK)],

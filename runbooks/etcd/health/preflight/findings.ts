@@ -46,7 +46,8 @@ export const merged = (findings: Finding[]): { sentence: string; next: Advice; e
     // A sentence stands once, and its command once for each host.
     const all = equal.map(({ problem }) => adviceLines(problem.details.next))
     const next = all.flat().flatMap((_, at) => distinct(all.flatMap(lines => lines[at] ?? [])))
-    return { sentence: `${hostsIn(equal)}: ${text}`, next, equal }
+    const isLocal = equal[0]!.problem.kind === 'local-clock'
+    return { sentence: isLocal ? text : `${hostsIn(equal)}: ${text}`, next, equal }
   })
 }
 

@@ -18,8 +18,8 @@ export const machineFindings = async (state: ClusterState): Promise<Finding[]> =
   const hosts = reachable(hostsOf(state))
   const down = hosts.filter(host => isMember(host) && !host.status).map(({ name }) => name)
   return merged((await onAll(hosts, problemsOn)).flat()).map(({ sentence, next, equal }) => {
-    const { kind, message } = equal[0]!.problem
-    if (kind === 'local-clock') return warn(kind, message.replace('this', 'This'), next)
+    const { kind } = equal[0]!.problem
+    if (kind === 'local-clock') return warn(kind, sentence, next)
     const isUrgent = equal.some(
       ({ host, problem }) => problem.level === 'fail' && (kind === 'clock' || down.includes(host)),
     )

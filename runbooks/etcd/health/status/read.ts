@@ -13,6 +13,7 @@ import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
+import { parseMarker } from '../../cluster/marker.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
@@ -82,7 +83,7 @@ const readUpkeep = (host: Member, now: Date) =>
     /** The time of the last restore on this member, or empty. */
     restoredAt: host
       .text(paths.restoredMarker(host.cluster, host))
-      .then(text => /"timestamp":"(\w+)"/.exec(text ?? '')?.[1] ?? ''),
+      .then(text => parseMarker(text)?.timestamp ?? ''),
     slowFsyncs: host.output(SLOW_FSYNCS).then(lines => Number(lines ?? 0)),
     diskUsed: readDiskPercent(host),
     backup: readBackup(host, now),

@@ -67,10 +67,10 @@ test('another minor version is refused, and another patch version is not', async
   assert.match(adviceText(problem.details.next), /10-upgrade\.ts\nor set etcd.version to 3\.4\.45 /)
 })
 
-test('a stopped member needs its unit, user and binary', async () => {
+test('a stopped member needs its unit, user, binary and data directory', async () => {
   const ready: Answers = {
     texts: { [`${UNITS}/etcd.service`]: '# Managed by etcd-runbooks' },
-    files: { '/opt/etcd/3.5.33/etcd': { mode: '0755' } },
+    files: { '/opt/etcd/3.5.33/etcd': { mode: '0755' }, '/var/lib/etcd/etcd1.etcd': {} },
     outputs: { getent: 'etcd' },
   }
   const check = async (rest: Answers) =>

@@ -4,10 +4,11 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { type Advice, paste, zx } from '../../../../lib/errors/advice.ts'
-import { type Event, emitter, type Target } from '../../../../lib/output/events.ts'
+import { type Event, emitter, type Of, type Target } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { command } from '../../../../lib/util/quote.ts'
+import { displayWidth, plain } from '../../../../lib/util/text.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 /** Every event that has advice. */
@@ -138,4 +139,14 @@ test('a script for a host arrives unchanged, and all of it runs as root', () => 
       const typed = onHost({ ...host, ...login }, script).command
       assert.equal(execFileSync('sh', ['-c', typed], { env, encoding: 'utf8' }), `${expected}\n`, typed)
     }
+})
+
+test('the summary of status --watch fits the terminal', () => {
+  const summary = 'Degraded: 2 of 3 members serve, and no more may fail. The newest backup is 3 days old.'
+  const lines = printed({ ...(eventsWith([])[3] as Of<'status'>), summary }, 60)
+  assert.match(lines.join(' '), /days old/)
+  assert.deepEqual(
+    lines.filter(line => displayWidth(plain(line)) > 60),
+    [],
+  )
 })

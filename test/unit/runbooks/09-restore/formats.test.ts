@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { type Marker, parseMarker, timestampOf } from '../../../../runbooks/etcd/cluster/marker.ts'
 import { resumeCommand } from '../../../../runbooks/etcd/cluster/unfinished-restore.ts'
-import { type Marker, parseMarker, timestampOf } from '../../../../runbooks/etcd/service/marker.ts'
 import { sameHashes } from '../../../../runbooks/tasks/09-restore/checks.ts'
 import { adviceText } from '../../simulation/advice.ts'
 

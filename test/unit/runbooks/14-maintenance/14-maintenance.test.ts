@@ -5,14 +5,14 @@ import { sh } from '../../../../lib/steps/script.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { binary } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
-import { cluster } from '../../simulation/cluster-spec.ts'
+import { cluster, loadBalancer } from '../../simulation/cluster-spec.ts'
 import { runningEtcd } from '../../simulation/etcd.ts'
 import { killed } from '../../simulation/kill.ts'
 import { sandbox, sent } from '../../simulation/sandbox.ts'
 import { type More, simulate } from '../../simulation/simulation.ts'
 
-const serving = async (more?: More) => {
-  const w = simulate(cluster(), more)
+const serving = async (more?: More, spec = cluster()) => {
+  const w = simulate(spec, more)
   await w.run(({ members, ensure }) => ensure('Start', members, () => [runningEtcd]))
   w.log.length = 0
   return w
@@ -74,6 +74,16 @@ test('nothing begins while a member is down', async () => {
   w.switchOff(cluster().members[1]!.machine)
   await assert.rejects(w.run(maintenance, ['--without', 'etcd2']), /etcd2 does not serve; this needs every/)
   assert.deepEqual(w.log, [])
+})
+
+test('--without refuses an unknown name, and a load balancer unless the cluster is full', async () => {
+  const w = await serving(undefined, { ...cluster(), loadBalancers: [loadBalancer('lb1', '10.0.0.21')] })
+  await assert.rejects(w.run(maintenance, ['--without', 'etcd9']), { exit: 2, message: /no such host/ })
+  w.switchOff('lb1')
+  await assert.rejects(w.run(maintenance, ['--without', 'lb1']), {
+    exit: 5,
+    message: /only during a NOSPACE/,
+  })
 })
 
 test('a full cluster takes writes again although a machine is off', async () => {

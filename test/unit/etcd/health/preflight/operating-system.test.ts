@@ -114,7 +114,7 @@ test('a clock skew above 150 s is refused', async () => {
 test('if all hosts agree, the local clock is wrong', async () => {
   assert.deepEqual(await told(-3000, -3100, -2950), ['etcd1 warn', 'etcd2 warn', 'etcd3 warn'])
   for (const { problem } of await clocks(-3000, -3100, -2950))
-    assert.match(problem.message, /^this machine's clock differs by \+3\.0 s/)
+    assert.match(problem.message, /^This machine's clock differs by \+3\.0 s/)
   for (const { problem } of await clocks(-3000, -3100, -9000))
     assert.match(problem.message, /^its clock differs/)
 })

@@ -169,7 +169,10 @@ onMember(
   'a majority comes back after a restore without it',
   {
     status: { clusterId: '8' },
-    texts: { [paths.restoredMarker(demo, etcd2)]: '{"timestamp":"20261121T080000Z"}' },
+    texts: {
+      [paths.restoredMarker(demo, etcd2)]:
+        '{"format":1,"again":"09-restore.ts","stage":"exchanged","timestamp":"20261121T080000Z"}',
+    },
   },
   /last restore.* only on etcd1.*etcd3:\nssh 10.0.0.11 .*\nssh 10.0.0.13 .*\n.*11-members/,
 )

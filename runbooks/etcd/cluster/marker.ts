@@ -2,9 +2,9 @@ import type { Options } from '../../../lib/cli/options.ts'
 import { sha256 } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
-import { HEX_ID, hasForm, INTEGER, optional, parseRecord, SHA256 } from '../cluster/answers.ts'
-import type { Member } from '../cluster/state.ts'
 import { restoreMarker } from '../inventory/paths.ts'
+import { HEX_ID, hasForm, INTEGER, optional, parseRecord, SHA256 } from './answers.ts'
+import type { Member } from './state.ts'
 
 // While 09-restore or 11-members replaces a member's data, a marker file next to the data directory records the progress.
 // Any operator can resume from it. Until it is gone, other runbooks refuse to change the cluster.
