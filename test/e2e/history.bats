@@ -130,4 +130,19 @@ start_controllers() {
   [ "$(objects)" = "$before" ]
   [ "$(kube get namespace shop -o jsonpath='{.status.phase}')" = Active ]
   run -1 kube get secret unwanted
+
+  # The same from a backup, while a finalizer keeps the namespace in Terminating.
+  kube -n shop patch configmap two -p '{"metadata":{"finalizers":["example.com/stuck"]}}'
+  on etcd2 systemctl start etcd-backup
+  kube delete namespace shop --wait=false
+  eventually 60 sh -c '[ -z "$(kubectl --kubeconfig=config -n shop get secret,deployment,service -o name)" ]'
+  kill -KILL "${CONTROL_PLANE[1]}"
+  step=$(sed -n 's|^zx runbooks/09-restore.ts \(--keys /registry/ --snapshot\) NAME|runbook 09-restore \1 latest|p' "$ROOT/docs/restore.md")
+  read -ra options < <(eval "$step")
+  runbook 09-restore --keys /registry/namespaces/shop "${options[@]}" --snapshot latest --confirm-cluster "$LAB"
+  start_controllers
+  kube create namespace later
+  kube delete namespace later --timeout=90s
+  [ "$(objects)" = "$before" ]
+  [ "$(kube get namespace shop -o jsonpath='{.status.phase}')" = Active ]
 }
