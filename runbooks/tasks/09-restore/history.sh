@@ -70,7 +70,7 @@ read_history() ( # DIRECTORY URL FIRST_REVISION LAST_REVISION PREFIX...
   printf '%s\n' "$@" >prefixes
   touch deletions overwrites gone newer revision deleted changed new leased unchanged
   limit_file_size
-  # etcdctl needs three times the size of the values of 1,000 revisions. The member on this host must keep its memory.
+  # etcdctl needs up to six times the size of the values of 1,000 revisions. The member on this host must keep its memory.
   # shellcheck disable=SC3045 # dash and bash have it
   ulimit -d $(($(half_of_free_memory | tr -d M) * 1024))
   [ "$first" -gt "$last" ] || read_events "$url" "$first" "$last" | summarize_events "$(cat revision)" || exit

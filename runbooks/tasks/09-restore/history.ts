@@ -1,8 +1,12 @@
 import { notice, refused, stopIf, warning, zx } from '../../../lib/errors/problem.ts'
+import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { count, linesOf } from '../../../lib/util/text.ts'
 import { clientUrl } from '../../etcd/cluster/member-list.ts'
+import { fullDatabase, raiseQuota } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
+import { freeSpace, raisedAlarms } from '../../etcd/cluster/writes.ts'
+import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
 import {
   createWorkspace,
   removeWorkspace,
@@ -18,23 +22,49 @@ const MAX_REVISIONS = 50_000
 const MAX_BYTES = 100e6
 /** So many revisions are below MAX_BYTES, even with values of 1.5 MiB. */
 const MIN_REVISIONS = 60
+export const MAX_REQUEST = 1.5 * 1024 ** 2 // etcd's default for max-request-bytes
+
+/** How many values of the largest size each member can hold `copies` times in memory. Infinite if its whole database fits. */
+export async function valuesThatFit(state: ClusterState, copies: number) {
+  const limits = await onAll(serving(state), async ({ text, status, settings }) => {
+    const kilobytes = (await text('/proc/meminfo'))?.match(/^MemAvailable: +(\d+)/m)?.[1]
+    const room = (1024 * Number(kilobytes ?? Infinity)) / copies
+    return status!.used < room ? Infinity : room / (Number(settings?.['max-request-bytes']) || MAX_REQUEST)
+  })
+  return Math.ceil(Math.min(...limits))
+}
 
 /** The revisions that can be restored, and the `first` one whose events are read. `used` is in bytes. */
-export function historyOf(members: Record<'compacted' | 'revision' | 'used', number>[]) {
+export function historyOf(members: Record<'compacted' | 'revision' | 'used', number>[], most = Infinity) {
   const highest = (field: keyof (typeof members)[0]) => Math.max(1, ...members.map(one => one[field] || 0))
   const [oldest, current] = [highest('compacted'), highest('revision')]
   // etcd does not report the size of its history. So assume that it fills the database evenly.
   const affordable = Math.floor(((current - oldest) * MAX_BYTES) / highest('used'))
-  const revisions = Math.min(MAX_REVISIONS, Math.max(MIN_REVISIONS, affordable))
+  const revisions = Math.min(most, MAX_REVISIONS, Math.max(MIN_REVISIONS, affordable))
   return { oldest, current, first: Math.max(oldest, current - revisions) + 1 }
 }
 
 const statuses = (state: ClusterState) => serving(state).map(({ status }) => status!)
 
 /** The history can be read during an alarm, but not without quorum. */
-export function noMemberServes(state: ClusterState) {
-  if (serving(state).length) return
-  return refused('No member is serving, and --keys needs a running cluster', { next: zx('status') })
+export const noMemberServes = (state: ClusterState) =>
+  !serving(state).length &&
+  refused('No member is serving, and --keys needs a running cluster', { next: zx('status') })
+
+/** The usual advice for a NOSPACE alarm would discard the history. `etcdctl alarm disarm` would also disarm CORRUPT. */
+export async function onlyFull(state: ClusterState, revision: number) {
+  const alarms = await raisedAlarms(state).catch(() => [])
+  if (!alarms.length || !alarms.every(alarm => alarm.includes('NOSPACE'))) return
+  const full = fullDatabase(state)
+  return refused(`Cluster ${state.name} is over its space quota, and refuses writes`, {
+    because: 'etcd raised the alarm NOSPACE. 14-maintenance ends it, but discards all old revisions',
+    next: [
+      full && [`${raiseQuota(full.size)}, and apply it. Skip 14-maintenance:`, zx('04-cluster')],
+      'disarm the alarm, then run the same command again:',
+      etcdctlOn(serving(state)[0]!, 'alarm', 'disarm'),
+      !revision && ['or, if the backup has all the keys that you need, first run:', freeSpace(state)],
+    ],
+  })
 }
 
 /** The advice that leads to the keys in the history. */
@@ -100,7 +130,8 @@ async function readHistory(run: RestoreRun, { host, directory }: Workspace, { no
   await stopIf(noMemberServes(state))
   // A delay on a follower does not stop the other members.
   const member = serving(state).find(({ status }) => !status!.isLeader) ?? serving(state)[0]!
-  const { oldest, first, current } = historyOf(statuses(state))
+  // etcd holds up to four copies in one half of the memory. read_history limits etcdctl to the other half.
+  const { oldest, first, current } = historyOf(statuses(state), await valuesThatFit(state, 8))
   const compareOldest = restoreCommand(run, ['--revision', String(oldest), '--dry-run'])
   const next = ['compare the keys with the oldest revision:', compareOldest]
   let error: string | undefined

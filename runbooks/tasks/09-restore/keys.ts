@@ -23,17 +23,19 @@ import { findSnapshot, noSnapshot } from './choose-snapshot.ts'
 import {
   andMore,
   listKeys,
+  MAX_REQUEST,
   missingRevision,
   noMemberServes,
+  onlyFull,
   searchHistory,
+  valuesThatFit,
   warnAboutHistory,
 } from './history.ts'
 import { prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
 import { slow } from './staging.ts'
 
-/** etcd's defaults for max-txn-ops and max-request-bytes. */
+/** etcd's default for max-txn-ops. */
 const MAX_OPERATIONS = 128
-const MAX_REQUEST = 1.5 * 1024 ** 2
 /** Bytes that the database needs for a key, besides its name and its value. */
 const KEY_OVERHEAD = 64
 
@@ -52,14 +54,10 @@ const actionsOf = ({ options }: RestoreRun) => ({
 export async function restoreKeys(run: RestoreRun) {
   const { cluster, options, check } = run
   const state = await inspect(cluster)
-  const problem = await cannotWrite(state)
   const revision = Number(options.own.get('revision'))
   await check(
     'Check that the cluster accepts writes',
-    problem,
-    problem &&
-      revision > 0 &&
-      warning('14-maintenance compacts the history. Afterwards only a backup has the keys'),
+    (await onlyFull(state, revision)) ?? cannotWrite(state),
     prefixesOf(options).includes('/') &&
       notice('--keys / leaves out keys that do not begin with /. --all-keys includes them'),
   )
@@ -130,8 +128,10 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
   const { cluster, options, change } = run
   const { host, directory } = scratch
   const { url, operations, requestBytes } = await endpointFor(scratch)
-  // etcd holds a whole page in memory, and each value can have 1.5 MiB. So a page has about 200 MB at most.
-  const pageSize = Math.max(size, await largestDatabase(await inspect(cluster))) < 200e6 ? 2048 : 128
+  const state = await inspect(cluster)
+  // Each value can have 1.5 MiB, so a page has about 200 MB at most. etcd and etcdctl together hold up to ten copies of it.
+  const keys = Math.max(size, await largestDatabase(state)) < 200e6 ? 2048 : 128
+  const pageSize = Math.min(keys, await valuesThatFit(state, 16))
   const limits = [pageSize, operations, Math.min(requestBytes, MAX_REQUEST)]
   const ranges = prefixesOf(options).map(keyRange)
   await change(
@@ -155,7 +155,6 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
 type Difference = Awaited<ReturnType<typeof compareKeys>>
 
 async function showDifference(run: RestoreRun, { name }: Origin, difference: Difference) {
-  const { table, report } = run
   const actions = actionsOf(run)
   const states = Object.keys(actions) as (keyof typeof actions)[]
   const rows = states.flatMap(state => {
@@ -164,8 +163,8 @@ async function showDifference(run: RestoreRun, { name }: Origin, difference: Dif
     return [...keys, ...more].map(key => [state, actions[state], key])
   })
   const totals = [...states, 'unchanged' as const].map(state => `${difference[state].total} ${state}`)
-  if (rows.length) table({ columns: ['STATE', 'ACTION', 'KEY'], rows })
-  await report(
+  if (rows.length) run.table({ columns: ['STATE', 'ACTION', 'KEY'], rows })
+  await run.report(
     notice(`since ${name}: ${totals.join(', ')}`),
     difference.leased.total > 0 &&
       warning('Keys with a lease, such as locks, are skipped. Their clients must write them again'),
@@ -252,7 +251,7 @@ async function earlierBackup(run: RestoreRun, { member, manifest, modified }: So
   ]
 }
 
-const cannotWrite = (state: ClusterState) => noMemberServes(state) ?? refusesWrites(state)
+const cannotWrite = (state: ClusterState) => noMemberServes(state) || refusesWrites(state)
 
 function noRoom(state: ClusterState, size: number) {
   const members = serving(state)

@@ -56,7 +56,8 @@ const interrupt = (w: World) => w.write('etcd1', restoreMarker(w.cluster, w.clus
 
 const refusals: [string, string[], Record<string, number>, RegExp, ((w: World) => unknown)?][] = [
   ['no quorum', KEYS, {}, /^5 No member is serving/, stop],
-  ['an alarm', KEYS, {}, /refuses writes.*14-maintenance/, w => w.fill()],
+  ['an alarm', KEYS, {}, /^5 .*refuses writes.*alarm disarm.*14-maintenance/s, w => w.fill()],
+  ['an alarm and a revision', [...KEYS, '--revision', '1'], {}, /alarm disarm$/, w => w.fill()],
   ['no backup', KEYS, {}, /^1 No reachable member has a good backup/, w => w.backups.clear()],
   ['a full disk', KEYS, {}, /^5 .* a scratch etcd needs/, fillDisk],
   ['a full disk', ['--rehearse'], {}, /^5 .* the restore needs/, fillDisk],
@@ -106,6 +107,18 @@ test('H4: a revision needs no backup and no scratch etcd, and a prefix within an
   assert.equal(ran(w, 'scratch_etcdctl'), false)
   const ranges = w.scripts.find(script => script.includes('compare_keys'))!.match(/(?<=\\x)\w\w/g)
   assert.deepEqual(ranges, ['61', '62', '63', '64'])
+})
+
+test('H4: a member with little memory gets only as many values as fit, even if all have the largest size', async () => {
+  const argumentsWith = async (kB: number) => {
+    const w = comparing({ deleted: 1 })
+    w.write('etcd3', '/proc/meminfo', `MemAvailable:   ${kB} kB\n`)
+    await w.restore(KEYS)
+    const words = (name: string) => w.log.find(line => line.includes(`: ${name}`))!.split(' ')
+    return { first: words('read_history')[4], pageSize: words('compare_keys')[5] }
+  }
+  assert.deepEqual(await argumentsWith(1e6), { first: '2', pageSize: '2048' })
+  assert.deepEqual(await argumentsWith(100), { first: '7', pageSize: '1' })
 })
 
 test('a key that was not written fails the run, and the advice names the same backup', async () => {
