@@ -59,7 +59,10 @@ export async function onlyFull(state: ClusterState, revision: number) {
   return refused(`Cluster ${state.name} is over its space quota, and refuses writes`, {
     because: 'etcd raised the alarm NOSPACE. 14-maintenance ends it, but discards all old revisions',
     next: [
-      full && [`${raiseQuota(full.size)}, and apply it. Skip 14-maintenance:`, zx('04-cluster')],
+      full && [
+        `${raiseQuota(full.size)}, and apply it. That run advises 14-maintenance. Do not run it yet:`,
+        zx('04-cluster'),
+      ],
       'disarm the alarm, then run the same command again:',
       etcdctlOn(serving(state)[0]!, 'alarm', 'disarm'),
       !revision && ['or, if the backup has all the keys that you need, first run:', freeSpace(state)],
