@@ -69,7 +69,9 @@ const untilControllersWork = async (api: Api) => {
 
 const configMapsInEtcd = async (lab: string) => {
   const prefix = '/registry/configmaps/default/'
-  const get = ['/opt/etcd/bin/etcdctls', 'get', '--prefix', '--keys-only', prefix]
+  // During a move, no host has the wrapper etcdctls yet.
+  const script = 'cd /opt/etcd/bin; [ -e etcdctls ] || exec ./etcdctl "$@"; exec ./etcdctls "$@"'
+  const get = ['sh', '-c', script, 'sh', 'get', '--prefix', '--keys-only', prefix]
   // Some of these hosts have not joined yet, or have left.
   const hosts = existing(lab).hosts.filter(({ kind }) => kind === 'member')
   return linesAfter(await Promise.any(hosts.map(({ name }) => labOf(lab).on(name, get))), prefix)
