@@ -1,4 +1,5 @@
 import { firstFailure, notice, stopIf, zx } from '../lib/errors/problem.ts'
+import { noFile } from '../lib/resources/files.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -31,12 +32,12 @@ import {
   type Member,
   serving,
 } from './etcd/cluster/state.ts'
-import { oldMembers } from './etcd/cluster/unfinished-move.ts'
+import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
 import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { MIN_FREE } from './etcd/health/preflight/disks.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
-import { dataDirectory, UNIT } from './etcd/inventory/paths.ts'
+import { dataDirectory, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
 import { recordSerials } from './etcd/pki/serial-record.ts'
@@ -131,7 +132,9 @@ export default runbook(
     await startVoters(run)
     await addMembers(run)
     await removeMembers(run, voting, leaving, withClients)
-    if (isMove) cluster.reminders.set('move', AFTER_MOVE)
+    const moved = await hostsInMove(await inspect(cluster))
+    if (moved.length) await run.ensure('Remove the IDs of the old members', moved, () => [noFile(moveMarker)])
+    if (moved.length) cluster.reminders.set('move', AFTER_MOVE)
     await retireHosts(run, leaving)
     await revokeCertificates(run)
 

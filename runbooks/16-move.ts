@@ -97,7 +97,7 @@ async function moveBack(run: Run<'clients-updated'>) {
   await check('Check the old cluster', unusableOldCluster(state))
   // etcd removes no serving member if that would cost the quorum, so members that are down leave first.
   const leaving = state.members
-    .filter(member => listEntry(member) || member.restoreMarker)
+    .filter(member => listEntry(member) || member.restoreMarker || member.hasData)
     .toSorted((a, b) => Number(!!a.status) - Number(!!b.status))
 
   if (leaving.length) {
@@ -118,6 +118,8 @@ async function moveBack(run: Run<'clients-updated'>) {
   }
   for (const host of leaving) await leave(run, host)
   await ensure('Remove the IDs of the old members', reachable(run.members), () => [noFile(paths.moveMarker)])
+  const lost = run.members.filter(host => host.unreachable)
+  if (lost.length) run.suggest(`to disable etcd on ${names(lost)}, run the same command again when ssh works`)
 }
 
 /** The member stops only after its removal: a single old member has no quorum without it. */

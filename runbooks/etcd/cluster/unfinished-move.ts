@@ -1,16 +1,20 @@
 import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { moveMarker } from '../inventory/paths.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import { listEntry, unlistedMembers } from './member-list.ts'
-import type { ClusterState } from './state.ts'
+import type { ClusterState, Member } from './state.ts'
 import { resumeCommand } from './unfinished-restore.ts'
 
 // From 16-move until 11-members, the cluster also has old members, which another tool runs.
 
-/** The members whose IDs 16-move has recorded, and that have not left yet. Empty without quorum, so a restore can run. */
+/** The reachable members with a record of the old members. It stays until 11-members or --back removes it. */
+export const hostsInMove = ({ members }: ClusterState): Promise<Host[]> =>
+  hostsWhere(reachable(members), host => host.text(moveMarker))
+
+/** The members whose IDs 16-move has recorded, and that have not left yet. Empty without quorum. */
 export const oldMembers = async (state: ClusterState): Promise<ListedMember[]> => {
   const unlisted = unlistedMembers(state)
   if (!unlisted.length) return []
@@ -36,9 +40,29 @@ const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
   )
 }
 
+/** The old members may still serve. A bootstrap or a restore would start a second cluster, and new settings could reject them. */
+const withoutQuorum = async (state: ClusterState) => {
+  const hosts = await hostsInMove(state)
+  if (!hosts.length) return
+  const start = (host: Member) => (host.hasWal ? onHost(host, 'systemctl start etcd.service --no-block') : [])
+  const starts = state.members.flatMap(start)
+  return refused('The move is not finished, and no new member serves', {
+    next: [
+      starts.length
+        ? ['start etcd on the old and the new machines:', starts]
+        : ['resume it. URL is the client URL of an old member:', resumeCommand({ again: '16-move.ts' })],
+      'To undo the move, or to finish --back:',
+      resumeCommand({ again: '16-move.ts --back' }),
+      'If the old members are lost, keep them off. This ends the move, so that you can restore a backup:',
+      hosts.map(host => onHost(host, `rm ${moveMarker}`)),
+    ],
+  })
+}
+
 /** Refuses during a move, with its next step. `running` (`run.name`) may be a backup, or a step of the move. */
 export const unfinishedMove = async (state: ClusterState, running?: string): Promise<Problem | undefined> => {
   if (running === '16-move' || running === '08-backup') return
+  if (!state.lists.length) return withoutQuorum(state)
   const old = await oldMembers(state)
   const first = beforeRemoval(state)
   if (!old.length || (running === '11-members' && !first)) return

@@ -1,5 +1,5 @@
 import { firstFailure, type Problem, refused, usage, zx } from '../../../lib/errors/problem.ts'
-import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { bytes, linesOf, names } from '../../../lib/util/text.ts'
 import { validUrls } from '../../etcd/cluster/answers.ts'
@@ -10,6 +10,7 @@ import { inventoryQuota, overQuota, quotaValue } from '../../etcd/cluster/quota.
 import { type ClusterState, etcdctlAt } from '../../etcd/cluster/state.ts'
 import { quotaLimit } from '../../etcd/config/etcd-yaml.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
+import { moveMarker } from '../../etcd/inventory/paths.ts'
 import { minor } from '../../etcd/inventory/releases.ts'
 import { peerGuard } from '../../etcd/pki/peer-guard.ts'
 
@@ -48,6 +49,12 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
   const { movingFrom, members, lists } = cluster
   const old = unlistedMembers(cluster)
   const etcdctl = etcdctlAt(movingFrom)
+  const login = await asker(cluster).output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)
+  if (/user name|permission denied/.test(login ?? ''))
+    return refused('The old cluster has authentication on, and the runbooks cannot log in', {
+      state,
+      next: 'read “Authentication” in docs/coming-from.md, then run `etcdctl --user root auth disable` on an old member',
+    })
   const status = await statusAt(cluster)
   if (!status || !lists.length)
     return refused(`No cluster answers at ${movingFrom}`, {
@@ -55,8 +62,12 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
       state,
       next: 'check the URL, the quorum of the old cluster, and that pki.clientCa is its CA',
     })
-  const hasOtherData = members.some(member => member.hasData && !member.restoreMarker && !listEntry(member))
-  if (hasOtherData || lists.some(({ id }) => id !== status.clusterId))
+  // A machine that was down during --back still has its data, and its record of the old members.
+  const withOtherData = await hostsWhere(
+    members.filter(member => member.hasData && !member.restoreMarker && !listEntry(member)),
+    async member => !linesOf(await member.text(moveMarker)).includes(status.memberId),
+  )
+  if (withOtherData.length || lists.some(({ id }) => id !== status.clusterId))
     return refused('The new machines have the data of another cluster', {
       state,
       next: 'correct --from, or list only empty machines in the inventory',

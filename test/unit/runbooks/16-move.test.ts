@@ -4,10 +4,11 @@ import { zx } from '../../../lib/errors/problem.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { unfinishedMove } from '../../../runbooks/etcd/cluster/unfinished-move.ts'
 import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-restore.ts'
-import { moveMarker } from '../../../runbooks/etcd/inventory/paths.ts'
+import { moveMarker, walFilesDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { cannotMove, requireUrl } from '../../../runbooks/tasks/16-move/checks.ts'
+import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
-import { asked, listOf, serving } from '../simulation/fake-members.ts'
+import { asked, listOf, serving, withData } from '../simulation/fake-members.ts'
 
 const demo = cluster()
 const FROM = 'https://10.0.0.1:2379'
@@ -34,6 +35,16 @@ test('only a backup and the steps of the move run while a recorded old member is
   assert.equal(await refuses('all', '7\n'), false, 'the old members have left')
 })
 
+test('while no new member serves, no runbook bootstraps, restores or changes settings', async () => {
+  const texts = { [moveMarker]: '4\n' }
+  const files = { [walFilesDirectory(demo, demo.members[0]!)]: {} }
+  const advice = (answers: object, running = 'all') =>
+    asked(demo, [answers], async state => adviceText((await unfinishedMove(state, running))?.details.next))
+  assert.match(await advice({ texts }), /16-move.ts --from URL/)
+  assert.match(await advice({ texts, files }, '09-restore'), /systemctl start etcd.*rm .*move/s)
+  assert.equal(await advice({ files }), '')
+})
+
 /** Why empty machines cannot join a cluster with one old member. */
 const refusal = ({
   name = 'cp1',
@@ -42,6 +53,8 @@ const refusal = ({
   leader = 1,
   quota = '2.147483648e+09',
   port = 'open',
+  login = '',
+  first = {},
 }) => {
   const header = { cluster_id: 9, member_id: 1 }
   const outputs = {
@@ -50,10 +63,11 @@ const refusal = ({
       header,
       members: [{ ID: 1, name, peerURLs: [peerUrl], clientURLs: [FROM] }],
     }),
+    'role list': login,
     quota_at: quota,
     probe_ports: `10.0.0.1/2380 ${port}`,
   }
-  return asked(demo, [{ outputs }, { outputs }, { outputs }], async state => {
+  return asked(demo, [{ outputs, ...first }, { outputs }, { outputs }], async state => {
     const moving = { ...state, movingFrom: FROM }
     return (await cannotMove(await inspect(moving)))?.message ?? 'none'
   })
@@ -71,6 +85,10 @@ test('a join that would fail, or harm the old cluster, is refused', async () => 
     [{ quota: '-1' }, /smaller than the quota of the old members/],
     [{ quota: 'sh: curl: not found' }, /Cannot read the quota/],
     [{ port: 'filtered' }, /cannot connect to the peer port/],
+    [{ login: 'Error: etcdserver: user name is empty' }, /has authentication on/],
+    [{ first: { files: withData(demo, 0), texts: { [moveMarker]: '7\n' } } }, /data of another cluster/],
+    // This machine was down during --back.
+    [{ first: { files: withData(demo, 0), texts: { [moveMarker]: '1\n' } } }, /^none$/],
   ] as const)
     assert.match(await refusal(old), message)
 })
