@@ -34,6 +34,9 @@ record 'A whole backup:' 09-restore --snapshot "$(basename "$(find "$ROOT/test/l
 runbook 08-backup --now
 ctl etcd1 del /billing/invoice
 record 'Deleted keys:' 09-restore --keys /billing/
+revision=$(ctl etcd1 put /billing/order 1 -w fields | sed -n 's/^"Revision" : //p')
+ctl etcd1 del /billing/order
+record 'Deleted keys, from the history:' 09-restore --keys /billing/ --revision "$revision"
 on etcd1 bash -lc 'head -c 1000000 /dev/zero | tr "\0" x >/tmp/x; while etcdctl put big </tmp/x; do :; done'
 record 'For a cluster that is over its quota:' 14-maintenance
 add members 'i\    access: { billing: /billing/ }'
