@@ -111,5 +111,10 @@ export const fetchBackup = (
     name: host.name,
     place: `on ${manifest.member}`,
     ifDamaged: `run the same command again. If it fails again, check the disk of ${host.name}`,
-    send: stdout => host.$({ ...dataTimeout(host.cluster), stdout })`head -c ${manifest.size + 1} ${from}`,
+    // `head -c` writes 8 kB at a time, which takes three times as long.
+    send: stdout =>
+      host.$({
+        ...dataTimeout(host.cluster),
+        stdout,
+      })`dd if=${from} bs=1M count=${manifest.size + 1} iflag=count_bytes status=none`,
   })

@@ -25,7 +25,7 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
     output: (_, script, { name }) => {
       if (script === listManifests(demo)) return backups[name]?.map(one => JSON.stringify(one)).join('\n')
       if (script.endsWith('echo missing')) return String(execSync(script))
-      if (/^head -c \d+ \S+\.db$/.test(script)) return withChecksum('keys').toString('latin1')
+      if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
     },
   })
   for (const { name } of demo.members) w.write(name, binary(demo, 'etcd'), '', '0755')

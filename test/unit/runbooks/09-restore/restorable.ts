@@ -227,7 +227,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
         return m.files.has(`${dataOf(host)}/member/written`) ? 'written' : 'untouched'
       if (script === '/usr/bin/etcd --version') return m.files.get('/usr/bin/etcd')?.text
       if (script.includes('hashkv') && m.runs) return JSON.stringify([{ HashKV: { hash: keysOf(host) } }])
-      if (/^head -c \d+ \S+\.db$/.test(script)) {
+      if (/^dd if=\S+\.db /.test(script)) {
         const known = [...contents].find(([name]) => script.includes(name.split(' ').at(-1)!))
         return known?.[1].toString('latin1') ?? ''
       }
