@@ -55,6 +55,7 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
     readCrl(host),
     revokedOnMembers(cluster),
     readCrls(cluster),
+    host.file(revokedFile), // for the comparison below, in the same round trip
   ])
   const begun = revokedLocally(cluster).filter(
     serial => !crls.length || crls.some(crl => crl.includes(serial)),

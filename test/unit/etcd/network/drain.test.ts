@@ -20,10 +20,13 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
     if (reads) down.set(name, reads - 1)
     return `${name} ${reads ? 'DOWN' : drained.has(name) ? 'DRAIN' : 'UP'}`
   }
+  /** The queries to members, with each drain and restart between them. */
+  const reads: string[] = []
   const w = await started(inventory(''), {
     functions: {
       haproxy_command: (_, [, command = '']) => {
         const [, name = '', state] = /etcd\/(\w+) state (\w+)/.exec(command) ?? []
+        if (state === 'drain') reads.push('drain')
         if (state === 'drain') drained.add(name)
         else if (state && failing.has('lb1')) return 'no socket'
         else drained.delete(name)
@@ -33,11 +36,13 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
         return stdout ? { stdout } : 'context deadline exceeded'
       },
       until_ok: (_, __, { name }) => {
+        reads.push('restart')
         if (drained.has(name)) down.set(name, readsDown)
         return failing.delete(name) && 'unhealthy'
       },
     },
     query: ({ name }, query) => {
+      if (name.startsWith('etcd')) reads.push(query)
       if (query.includes('hashkv')) return hashOf(name)
       if (name !== 'lb1') return
       if (query === `text ${haproxyConfig}`) return HEADER
@@ -46,7 +51,7 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
     },
   })
   const actions = () => w.log.join().match(/etcd\d state \w+|systemctl restart|shutdown|move-leader/g)
-  return { ...w, drained, down, failing, actions, roll: () => w.run(cluster, [], CHANGED) }
+  return { ...w, drained, down, failing, reads, actions, roll: () => w.run(cluster, [], CHANGED) }
 }
 
 test('each member is drained for its restart, and the run waits until HAProxy has it back', async () => {
@@ -55,9 +60,16 @@ test('each member is drained for its restart, and the run waits until HAProxy ha
   assert.deepEqual(w.actions(), [
     ...['etcd2 state drain', 'systemctl restart', 'etcd2 state ready'],
     ...['etcd3 state drain', 'systemctl restart', 'etcd3 state ready'],
-    ...['etcd1 state drain', 'move-leader', 'systemctl restart', 'etcd1 state ready'],
+    ...['move-leader', 'etcd1 state drain', 'systemctl restart', 'etcd1 state ready'],
   ])
   assert.deepEqual([...w.down.values()], [0, 0, 0])
+})
+
+test('a drain does not make a rolling restart read the members again', async () => {
+  const w = await balanced()
+  await w.roll()
+  const afterDrain = w.reads.flatMap((read, at) => (w.reads[at - 1] === 'drain' ? read : []))
+  assert.deepEqual(afterDrain, ['restart', 'restart', 'restart'])
 })
 
 test('a member that stays down in HAProxy is a warning, and the last member is never drained', async t => {
