@@ -17,7 +17,7 @@ import { startup } from './parts/startup.ts'
 import { loadResults, saveResults } from './report.ts'
 import { merged, type PartResult, type Results } from './results.ts'
 import type { Part } from './rounds.ts'
-import { aimOf, TARGETS, verdict } from './targets.ts'
+import { aimOf, MEASUREMENTS, TARGETS, verdict } from './targets.ts'
 
 // `npm run bench` compares the runbooks with Ansible and plain sh.
 
@@ -70,7 +70,7 @@ for (const part of parts) {
 await cleanUp()
 
 console.log('')
-for (const target of TARGETS) {
+for (const target of [...TARGETS, ...MEASUREMENTS]) {
   const value = results.ratios[target.ratio]
   if (value === undefined) continue
   const met = verdict(target, value, [chalk.green, chalk.red])

@@ -7,9 +7,9 @@ import { existing } from '../lab/state.ts'
 import { changedOn, describe, type Entry, stateOf } from '../reliability/fingerprint.ts'
 import type { TestLab } from '../reliability/lab.ts'
 
-/** Ignored files: manifests, checksums, replaced package files and user IDs. */
+/** Ignored files: manifests, checksums, records of serial numbers, replaced package files and user IDs. */
 const BOOKKEEPING =
-  /\/\.(?:manifest|sums)$|haproxy\.cfg\.before$|^\/etc\/(?:passwd|group)$|^\/var\/lib\/(?:haproxy|etcd-runbooks\/installed)|__pycache__/
+  /\/\.(?:manifest|sums)$|[/-]serials$|haproxy\.cfg\.before$|^\/etc\/(?:passwd|group)$|^\/var\/lib\/(?:haproxy|etcd-runbooks\/installed)|__pycache__/
 
 /** The runbooks switch key pairs with a link. Compare only its target. */
 const PAIR = /\/\.(server|peer|client|check)-[0-9a-f]+(?=\/|$)/

@@ -8,30 +8,23 @@ import type { PartName } from './options.ts'
 import { plotsOf } from './plots.ts'
 import { NOTHING, type Results, type Run } from './results.ts'
 import { formatDuration } from './svg.ts'
-import { aimOf, TARGETS, verdict } from './targets.ts'
+import { aimOf, MEASUREMENTS, TARGETS, type Target, verdict } from './targets.ts'
 
 const begin = (name: string): string =>
   `<!-- Made from test/bench/results.json by \`npm run bench\`: ${name}. -->`
 
-const targets = ({ ratios }: Results): string => {
-  const rows = TARGETS.flatMap(target => {
-    const value = ratios[target.ratio]
-    if (value === undefined) return []
-    const unit = target.unit ? ` ${target.unit}` : ''
-    const met = verdict(target, value, [text => text, text => `**${text}**`])
-    return [
-      [
-        `\`${target.ratio}\``,
-        `${value}${unit}`,
-        aimOf(target),
-        met,
-        target.gb ? `${target.gb} GB` : 'almost empty',
-        target.means,
-      ],
-    ]
-  })
+const figures = ({ ratios }: Results, all: Target[]): string => {
+  const aim = (...cells: string[]) => (all === TARGETS ? cells : [])
+  const rows = all
+    .filter(({ ratio }) => ratio in ratios)
+    .map(target => {
+      const { ratio, unit, gb, means } = target
+      const met = verdict(target, ratios[ratio]!, [text => text, text => `**${text}**`])
+      const value = `${ratios[ratio]}${unit ? ` ${unit}` : ''}`
+      return [`\`${ratio}\``, value, ...aim(aimOf(target), met), gb ? `${gb} GB` : 'almost empty', means]
+    })
   return rows.length
-    ? markdownTable(['name', 'measured', 'target', 'result', 'database', 'meaning'], rows)
+    ? markdownTable(['name', 'measured', ...aim('target', 'result'), 'database', 'meaning'], rows)
     : 'Not measured yet.'
 }
 
@@ -87,7 +80,8 @@ const differences = ({ differs }: Results): string => {
 
 /** The generated sections of the page. */
 const MADE: Record<string, (results: Results) => string> = {
-  targets,
+  targets: results => figures(results, TARGETS),
+  measurements: results => figures(results, MEASUREMENTS),
   noop: results => `${pictures(results, 'noop')}${times(results, 'noop')}`,
   fresh: results => `${pictures(results, 'fresh')}${times(results, 'fresh')}`,
   differences,

@@ -12,7 +12,8 @@ for program in etcd etcdctl etcdutl; do ln -s "/opt/etcd/$version/$program" "/op
 chgrp etcd /etc/etcd/etcd.yaml
 chmod 600 /etc/etcd/ssl/*/tls.key
 chown etcd:etcd /etc/etcd/ssl/server/tls.key /etc/etcd/ssl/peer/tls.key
-install -d -o etcd -g etcd -m 700 /var/lib/etcd "/var/lib/etcd/$name.etcd"
+install -d -g etcd -m 710 /var/lib/etcd
+install -d -o etcd -g etcd -m 700 "/var/lib/etcd/$name.etcd"
 install -d -m 700 "/var/backups/etcd/$cluster"
 systemctl daemon-reload
 systemctl enable --quiet --now etcd.service etcd-backup.timer

@@ -1,6 +1,6 @@
 import { bytes } from '../../../lib/util/text.ts'
 import { markdownTable } from '../../docs/markdown.ts'
-import { medianOf, type Results, type Run, type Sizing } from '../results.ts'
+import { medianOf, type Results, type Run, runOf, type Sample, type Sizing } from '../results.ts'
 import { slope } from '../statistics.ts'
 import { formatDuration } from '../svg.ts'
 
@@ -22,6 +22,19 @@ export const TARGET_GB = 2.5
 /** The largest size that etcd suggests (etcd docs, "System limits"). */
 const LIMIT_GB = 8
 
+/** One measurement, with what the writers noticed. */
+export type LargeSample = Sample & { name: string; gb: number; gapMs?: number; failedWrites?: number }
+
+/** One run for each work and size. The time is the median of its rounds, and the other figures are the worst. */
+export const largeRuns = (samples: LargeSample[]): Run[] =>
+  samples.flatMap(sample => {
+    const rounds = samples.filter(({ name, gb }) => name === sample.name && gb === sample.gb)
+    const worst = (key: 'gapMs' | 'failedWrites') =>
+      sample[key] === undefined ? undefined : Math.max(...rounds.map(round => round[key]!))
+    const run = runOf('large', sample.name, rounds, sample.gb)
+    return rounds[0] === sample ? { ...run, gapMs: worst('gapMs'), failedWrites: worst('failedWrites') } : []
+  })
+
 /** The figures that have targets. Empty unless TARGET_GB was measured. */
 export const largeRatios = (all: Run[]): Record<string, number> => {
   const runs = all.filter(({ x }) => x === TARGET_GB)
@@ -39,13 +52,14 @@ export const largeRatios = (all: Run[]): Record<string, number> => {
 /** One row for each run, grouped by the work. */
 export const largeTable = (runs: Run[]): string =>
   markdownTable(
-    ['', 'database', 'time', 'longest gap', 'failed writes', 'controller peak RSS'],
+    ['', 'database', 'time', 'min – max', 'longest gap', 'failed writes', 'controller peak RSS'],
     Object.values(WORK)
       .flatMap(name => runs.filter(run => run.name === name))
-      .map(({ name, x, median, gapMs, failedWrites, peakMb }) => [
+      .map(({ name, x, median, min, max, samples, gapMs, failedWrites, peakMb }) => [
         name,
         `${x} GB`,
         formatDuration(median),
+        samples.length > 1 ? `${formatDuration(min)} – ${formatDuration(max)}` : 'one run',
         gapMs === undefined ? '' : formatDuration(gapMs),
         String(failedWrites ?? ''),
         peakMb === undefined ? '' : `${peakMb} MB`,

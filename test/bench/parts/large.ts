@@ -7,32 +7,39 @@ import { identityFor } from '../../reliability/load/endpoints.ts'
 import { chain, floorBackup, floorRestore, runbook } from '../commands.ts'
 import { type BenchCluster, benchCluster, inventoryWith, THREE_AND_ONE } from '../lab.ts'
 import { type Database, databaseOf, SNAPSHOT_COUNT } from '../large/database.ts'
-import { largeRatios, WORK } from '../large/figures.ts'
+import { type LargeSample, largeRatios, largeRuns, TARGET_GB, WORK } from '../large/figures.ts'
 import { diskUsage, evictDatabases, peakMemory, withExtraDisk } from '../large/members.ts'
 import { startWriters, type Writers } from '../large/writers.ts'
 import { type Command, type Timed, timed } from '../measure.ts'
-import { type Run, runOf, type Sizing } from '../results.ts'
+import type { Sizing } from '../results.ts'
 import type { Bench, Part } from '../rounds.ts'
 
-/** One cluster grows from size to size. At each size, the work that depends on the data runs once. */
+/** The rounds at the size that has targets. */
+const ROUNDS = 3
+
+/** One cluster grows from size to size. At each size, the work that depends on the data is measured. */
 export const large: Part = bench =>
   withLab('bench-large', THREE_AND_ONE, async lab => {
     const setting = await benchCluster(lab)
-    await timed(chain(await inventoryFor(setting, 0)))
+    await timed(chain(await inventoryFor(setting)))
     const identity = (await identityFor(setting.cluster))!
     const database = databaseOf(setting.cluster, identity)
     const writers = startWriters(setting.cluster, identity)
-    const runs: Run[] = []
+    const samples: LargeSample[] = []
     const sizing: Sizing[] = []
-    const result = () => ({ runs, sizing, ratios: largeRatios(runs) })
+    const result = () => ({ runs: largeRuns(samples), sizing, ratios: largeRatios(largeRuns(samples)) })
     try {
       for (const gb of bench.sizes) {
         const started = performance.now()
         await database.growTo(gb * 1e9)
         bench.tell(`fill to ${bytes(await database.size())}`, performance.now() - started)
-        const measured = await measureSize(bench, setting, database, writers, gb)
-        runs.push(...measured.runs)
-        sizing.push(measured.sizing)
+        const rounds: Sizing[] = []
+        while (rounds.length < (gb === TARGET_GB && !bench.quick ? ROUNDS : 1)) {
+          const measured = await measureSize(bench, setting, database, writers, gb)
+          samples.push(...measured.samples)
+          rounds.push(measured.sizing)
+        }
+        sizing.push(rounds.toSorted((a, b) => a.restoreMs - b.restoreMs)[Math.floor(rounds.length / 2)]!)
         bench.save(result())
       }
       return result()
@@ -43,11 +50,13 @@ export const large: Part = bench =>
 
 const fetchDirectory = ({ scratch }: BenchCluster) => `${scratch}/backups`
 
-/** The quota differs for each size, which causes the rolling restart. No scheduled backup disturbs a measurement. */
-const inventoryFor = (setting: BenchCluster, gb: number) =>
+let inventories = 0
+
+/** The quota differs each time, which causes the rolling restart. No scheduled backup disturbs a measurement. */
+const inventoryFor = (setting: BenchCluster) =>
   inventoryWith(setting.lab, setting.scratch, cluster => {
     cluster.etcd.config = {
-      'quota-backend-bytes': 8 * 2 ** 30 - Math.round(gb * 1e6),
+      'quota-backend-bytes': 8 * 2 ** 30 - ++inventories,
       'snapshot-count': SNAPSHOT_COUNT,
     }
     cluster.backup = { fetchTo: fetchDirectory(setting), schedule: 'yearly', keepHourly: 1, keepDaily: 1 }
@@ -69,13 +78,13 @@ const measureSize = async (
 ) => {
   const { lab, cluster, sshConfig } = setting
   const fetched = fetchDirectory(setting)
-  const inventory = await inventoryFor(setting, gb)
+  const inventory = await inventoryFor(setting)
   const confirmed = ['--confirm-cluster', cluster.name]
   const ours = (name: string, ...flags: string[]) => runbook(name, inventory, '--yes', '--json', ...flags)
   const removeOnMembers = (pattern: string) =>
     Promise.all(cluster.members.map(({ name }) => lab.on(name, ['sh', '-c', `rm -rf ${pattern}`])))
 
-  const runs: Run[] = []
+  const samples: LargeSample[] = []
   /** `changed` is the number of members that the command must change. A run with nothing to do would look fast. */
   const measure = async (name: string, command: Command, changed = 0) => {
     await program('sync', ['-f', setting.scratch])
@@ -89,7 +98,7 @@ const measureSize = async (
       ms,
       `gap ${gapMs} ms, ${failedWrites} failed, controller ${peakMb} MB, disk +${bytes(extraDisk)}`,
     )
-    runs.push({ ...runOf('large', name, [sample], gb), gapMs, failedWrites })
+    samples.push({ ...sample, name, gb })
     return sample
   }
 
@@ -131,13 +140,13 @@ const measureSize = async (
   const restore = await measure(WORK.restore, ours('09-restore', '--snapshot', snapshot, ...confirmed), 3)
   const ms = untilStep(restore, 'Stop all members')
   bench.tell(WORK.preparation, ms)
-  runs.push(runOf('large', WORK.preparation, [{ ms }], gb))
+  samples.push({ name: WORK.preparation, gb, ms })
   await Promise.all([rm(fetched, { recursive: true }), removeOnMembers('/var/lib/etcd/*.before-*')])
 
   bench.say(`each member: data directory ${bytes(data)}, peak RSS ${bytes(memory)}`)
   const extraDisk = Math.max(backup.extraDisk, restore.extraDisk)
   return {
-    runs,
+    samples,
     sizing: { gb, data, extraDisk, memory, restoreMs: Math.round(restore.ms), outageMs: restore.gapMs },
   }
 }

@@ -49,7 +49,7 @@
       ansible.builtin.shell: |
         mkdir -p /opt/etcd/{{ etcd_version }} /opt/etcd/bin /etc/etcd/ssl/server /etc/etcd/ssl/peer /etc/etcd/ssl/client
         rm -rf /var/lib/etcd && mkdir -p /var/lib/etcd/{{ inventory_hostname }}.etcd
-        chown -R etcd:etcd /var/lib/etcd && chmod -R 700 /var/lib/etcd
+        chown -R etcd:etcd /var/lib/etcd && chmod -R 700 /var/lib/etcd && chown root /var/lib/etcd && chmod 710 /var/lib/etcd
 
     - name: Download etcd
       ansible.builtin.shell: curl -fsSL {{ etcd_url }} -o /tmp/etcd.tar.gz && echo '{{ etcd_sha256 }}  /tmp/etcd.tar.gz' | sha256sum -c
@@ -73,6 +73,9 @@
     - name: Copy the CAs
       ansible.builtin.copy: { src: '{{ pki }}/{{ item }}-ca.crt', dest: /etc/etcd/ssl/, mode: '0644' }
       loop: [client, peer]
+
+    - name: Copy the CRL
+      ansible.builtin.copy: { src: '{{ own }}/etc/etcd/ssl/revoked.crl', dest: /etc/etcd/ssl/, mode: '0644' }
 
     - name: Copy the certificates
       ansible.builtin.copy: { src: '{{ pki }}/{{ item.from }}.crt', dest: '/etc/etcd/ssl/{{ item.to }}/tls.crt', mode: '0644' }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { largeRatios, largeTable, sizingTable, WORK } from '../../../bench/large/figures.ts'
+import { largeRatios, largeRuns, largeTable, sizingTable, WORK } from '../../../bench/large/figures.ts'
 import { disruption } from '../../../bench/large/writers.ts'
 import { merged, NOTHING, runOf } from '../../../bench/results.ts'
 import type { Operation } from '../../../reliability/checker/history.ts'
@@ -41,12 +41,24 @@ test('only the size of the targets gives ratios, and a restore counts up to the 
   })
 })
 
+test('several rounds give the median time and the worst gap', () => {
+  const round = (ms: number, gapMs: number, gb = 2.5) => ({ name: WORK.backup, gb, ms, gapMs })
+  const runs = largeRuns([round(1, 1, 1), round(9, 20), round(4, 10), round(5, 70)])
+  assert.deepEqual(
+    runs.map(({ x, median, gapMs }) => [x, median, gapMs]),
+    [
+      [1, 1, 1],
+      [2.5, 5, 70],
+    ],
+  )
+})
+
 test('each row names its database size', () => {
   assert.equal(
     largeTable([run(WORK.backup, 5000)])
       .split('\n')
       .at(-1),
-    '| backup | 2.5 GB | 5.00 s | 0.50 s | 0 | 50 MB |',
+    '| backup | 2.5 GB | 5.00 s | one run | 0.50 s | 0 | 50 MB |',
   )
 })
 

@@ -16,15 +16,15 @@
     state: directory
     mode: "{{ item.mode | default('0755') }}"
     owner: "{{ item.owner | default('root') }}"
-    group: "{{ item.owner | default('root') }}"
+    group: "{{ item.group | default('root') }}"
   loop:
     - { path: '/opt/etcd/{{ etcd_version }}' }
     - { path: /opt/etcd/bin }
     - { path: /etc/etcd/ssl/server }
     - { path: /etc/etcd/ssl/peer }
     - { path: /etc/etcd/ssl/client }
-    - { path: /var/lib/etcd, mode: '0700', owner: etcd }
-    - { path: '/var/lib/etcd/{{ inventory_hostname }}.etcd', mode: '0700', owner: etcd }
+    - { path: /var/lib/etcd, mode: '0710', group: etcd }
+    - { path: '/var/lib/etcd/{{ inventory_hostname }}.etcd', mode: '0700', owner: etcd, group: etcd }
 
 - name: Look for this version of etcd
   ansible.builtin.stat: { path: '/opt/etcd/{{ etcd_version }}/etcd', get_checksum: false }
@@ -82,11 +82,12 @@
   loop_control: { label: '{{ item.to }}' }
   notify: Restart etcd
 
-- name: Copy the programs of our own
+- name: Copy the scripts and the CRL
   ansible.builtin.copy: { src: '{{ own }}{{ item.path }}', dest: '{{ item.path }}', mode: '{{ item.mode }}' }
   loop:
     - { path: /etc/profile.d/etcd.sh, mode: '0644' }
     - { path: /opt/etcd/bin/etcdctls, mode: '0755' }
+    - { path: /etc/etcd/ssl/revoked.crl, mode: '0644' }
   loop_control: { label: '{{ item.path }}' }
 
 - name: Copy the unit
