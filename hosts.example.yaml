@@ -62,7 +62,7 @@ clusters:
     etcd:
       # Full etcd version. A new patch release is rolled out one member at a time. For a new minor
       # version, use 10-upgrade.
-      version: 3.6.14
+      version: 3.6.17
       # sha256 of the release archive: one sum, or one for each of amd64, arm64, ppc64le and s390x.
       # Needed only for your own archives, and for releases without a pinned sum.
       #sha256: { amd64: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef }

@@ -3,17 +3,19 @@ import { availableParallelism } from 'node:os'
 import { $, chalk } from 'zx'
 import { wordsAfter } from '../../lib/cli/argv.ts'
 import { limiter } from '../../lib/util/functions.ts'
-import { checkVersion } from '../../runbooks/etcd/inventory/releases.ts'
+import { checkVersion, compareVersions, DEFAULT_VERSION } from '../../runbooks/etcd/inventory/releases.ts'
+import { withMade } from '../docs/generated-section.ts'
 import { versionsAtHand } from '../lab/releases.ts'
 import { IMAGES, type Image } from '../lab/settings.ts'
 import { type Result, runBats, textOf } from '../runner/bats.ts'
 import { asked, LIST, parseOptions, select } from '../runner/command-line.ts'
-import { cellsOf, matrixPage, merged, type Row, rowsIn } from './page.ts'
+import { commitTried } from '../runner/tested-commit.ts'
+import { cellsOf, matrixTable, merged, type Row, rowsIn } from './page.ts'
 
-const HELP = `Tests each available etcd version on each Debian release, and updates docs/matrix.md.
+const HELP = `Tests each available etcd version on Debian 12, and one version on each other release. Updates docs/matrix.md.
 
-  npm run matrix                        run all tests, about 15 minutes on an idle machine
-  npm run matrix -- --only 3.4.23       test one version (repeatable), and keep the other results
+  npm run matrix                        run all tests, about 25 minutes on an idle machine
+  npm run matrix -- --only 3.4.23       test one version on all releases (repeatable), and keep the other results
   npm run matrix -- --image trixie      test one Debian release
   npm run matrix -- --what restore      run one file of test/matrix
   KEEP_LAB=1 npm run matrix -- …        keep the labs for debugging
@@ -23,6 +25,7 @@ Debian 11 cannot run Debian's builds. With micromamba installed, it gets conda-f
 
 const root = new URL('../..', import.meta.url).pathname
 const page = `${root}docs/matrix.md`
+const BEGIN = '<!-- Made from the results of the tests by `npm run matrix`. -->'
 const results = `${root}test/results/matrix`
 const DEBIAN: Record<Image, string> = { bullseye: '11', bookworm: '12', trixie: '13', testing: 'testing' }
 const FILES = ['fresh', 'migration', 'restore', 'one-ca'] as const
@@ -58,6 +61,7 @@ const given = asked(HELP, () => parseOptions('matrix', wordsAfter(import.meta.ur
 const { only, image: images, what } = given
 const wanted = chosen(IMAGES, images)
 const runnable = await Promise.all(wanted.map(versionsAtHand))
+const onBookworm = await versionsAtHand('bookworm')
 const versions = chosen([...new Set(runnable.flat())], only).filter(version => {
   const { refuse } = checkVersion(version)
   if (refuse) console.log(`${version} is left out: ${refuse}`)
@@ -69,11 +73,16 @@ mkdirSync(results, { recursive: true })
 
 // More labs than cores only slow each other down.
 const turn = limiter(Math.max(1, Math.floor(availableParallelism() / 2) + 1))
-const on = new Date().toISOString().slice(0, 10)
+const on = `${new Date().toISOString().slice(0, 10)} ${await commitTried()}`
+/** Debian 12 gets every version. Another release gets those that Debian 12 lacks, and the nearest to the default. */
+const isPlanned = (version: string, image: Image) =>
+  image === 'bookworm' ||
+  !onBookworm.includes(version) ||
+  version === onBookworm.findLast(one => compareVersions(one, DEFAULT_VERSION) <= 0)
 const tried = await Promise.all(
   versions.flatMap(version =>
     wanted
-      .filter((_, at) => runnable[at]!.includes(version))
+      .filter((image, at) => runnable[at]!.includes(version) && (only || isPlanned(version, image)))
       .map(async image => {
         const cells = await Promise.all(files.map(file => turn(() => cell(version, image, file))))
         const row: Row = {
@@ -88,7 +97,11 @@ const tried = await Promise.all(
 )
 const rows = tried.map(({ row }) => row)
 // A full run replaces all earlier results.
-writeFileSync(page, matrixPage(merged(only || images || what ? rowsIn(textOf(page)) : [], rows)))
+const table = matrixTable(merged(only || images || what ? rowsIn(textOf(page)) : [], rows))
+writeFileSync(
+  page,
+  withMade(textOf(page), BEGIN, `${table}\n`, 'docs/matrix.md has no markers for its table'),
+)
 const sum = (of: 'passed' | 'failed') =>
   tried.flatMap(({ results }) => results).reduce((total, result) => total + result[of], 0)
 console.log(`\nThe table: docs/matrix.md\n${sum('passed')} passed, ${sum('failed')} failed`)

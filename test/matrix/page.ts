@@ -1,13 +1,11 @@
-import { readFileSync } from 'node:fs'
 import { compareVersions } from '../../runbooks/etcd/inventory/releases.ts'
 import { markdownTable } from '../docs/markdown.ts'
 import type { Tested } from '../runner/junit.ts'
 
-/** The results of one etcd version on one Debian release, with their date (UTC). */
+/** The results of one etcd version on one Debian release, with their date (UTC) and commit. */
 export type Row = { version: string; debian: string; on: string; cells: Record<string, string> }
 
-const SOURCE_BUILDS = readFileSync(new URL('source-builds.md', import.meta.url), 'utf8')
-const FIXED = ['etcd', 'Debian', 'date']
+const FIXED = ['etcd', 'Debian', 'date and commit']
 
 const columnOf = (name: string) => name.split(':')[0]!
 
@@ -38,8 +36,8 @@ export const merged = (before: Row[], now: Row[]): Row[] => {
   )
 }
 
-/** Renders docs/matrix.md. */
-export const matrixPage = (rows: Row[]): string => {
+/** Renders the table of docs/matrix.md. */
+export const matrixTable = (rows: Row[]): string => {
   const columns = [...new Set(rows.flatMap(({ cells }) => Object.keys(cells)))]
   const lines = rows.map(({ version, debian, on, cells }) => [
     version,
@@ -47,32 +45,10 @@ export const matrixPage = (rows: Row[]): string => {
     on,
     ...columns.map(column => cells[column] ?? ''),
   ])
-  return `# Tested etcd versions and distributions
-
-<!-- Made from the results of the tests and test/matrix/source-builds.md by \`npm run matrix\`. -->
-
-Each row tests one etcd version on one Debian release, with three members and a load balancer. The columns are the tests in
-[test/matrix](../test/matrix). The 3.4 and 3.5 binaries are Debian's builds, but 3.4.16 is from conda-forge.
-To test another version, put its release archive
-into \`test/lab/mirror\`. All databases were almost empty.
-
-Debian testing has Rust's coreutils and sudo-rs, like Ubuntu since 25.10. There the runbooks log in as a user with sudo.
-
-${markdownTable([...FIXED, ...columns], lines)}
-
-## Distributions
-All test hosts are amd64 containers with a real systemd and sshd, not VMs or physical machines.
-
-[The requirements](hosts.md#requirements) list each distribution. **Ubuntu and the RHEL family were never run.**
-The package commands ran once with dnf 4.14 on Debian. HAProxy ran once in a Debian VM with the SELinux policy of CentOS Stream 9.
-
-On RHEL, expect to install tar, open ports in firewalld, and allow HAProxy's ports in SELinux. Preflight prints the commands.
-RHEL 9 has no etcd package, so \`install.from: package\` needs another repository.
-
-${SOURCE_BUILDS}`
+  return markdownTable([...FIXED, ...columns], lines)
 }
 
-/** Parses the rows from the output of `matrixPage`. */
+/** Parses the rows from the first section of the page. */
 export const rowsIn = (page: string): Row[] => {
   const [heading, , ...lines] = page
     .split('\n## ')[0]!

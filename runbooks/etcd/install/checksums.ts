@@ -88,6 +88,7 @@ fa1b80565ee6fc2df1ae6f57a508b221f3ecc7d591c317c581cd8281b0842b3e  etcd-v3.6.14-l
 cb49ad3c3a722957c8ddfd77870539f7db89d00c2a970c014dead2cb62792814  etcd-v3.6.17-linux-arm64.tar.gz
 e8cd3fa8064c98137c5dbd78b76f969417ace84efb83c481041d7a52ffdd8fb9  etcd-v3.7.1-linux-amd64.tar.gz
 d7e25e08f694b6ed7792fc7b7a891fe2c3f3d3dccfe2f3bfdb1547b0eb75b6da  etcd-v3.7.1-linux-arm64.tar.gz
+a0d47d07d081c12611fe69dc81a16ae8dd758401c0fe3a83d508823a1dac558e  etcd-v3.7.4-linux-amd64.tar.gz
 `
 
 /**

@@ -1,8 +1,9 @@
 import { count } from '../../../lib/util/text.ts'
-/** The newest tested release of the previous minor version: see docs/matrix.md. */
-export const DEFAULT_VERSION = '3.6.14'
+
+/** The newest patch release of 3.6 with a confirmed checksum: see docs/matrix.md. */
+export const DEFAULT_VERSION = '3.6.17'
 /** The newest known patch release of each minor version. */
-const NEWEST = ['3.4.45', '3.5.33', '3.6.17', '3.7.4']
+const NEWEST = ['3.4.45', '3.5.36', '3.6.17', '3.7.4']
 
 /** Features, with the first release of each minor version that has them (etcd's CHANGELOG-3.4 to -3.7). */
 const SINCE = {

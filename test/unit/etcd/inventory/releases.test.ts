@@ -20,15 +20,15 @@ test('the newest patch releases have no warning', () => {
 })
 
 test('versions that are too old, too new, corrupting or no version are refused with a version to use', () => {
-  assert.match(checkVersion('3.3.27').refuse ?? '', /too old.*3\.4 to 3\.7.*use 3\.6\.14/)
+  assert.match(checkVersion('3.3.27').refuse ?? '', /too old.*3\.4 to 3\.7.*use 3\.6\.17/)
   assert.match(checkVersion('2.3.8').refuse ?? '', /too old/)
-  assert.match(checkVersion('3.8.0').refuse ?? '', /newer than these runbooks.*use 3\.6\.14/)
+  assert.match(checkVersion('3.8.0').refuse ?? '', /newer than these runbooks.*use 3\.6\.17/)
   assert.match(checkVersion('4.0.0').refuse ?? '', /newer/)
   for (const version of ['3.5.0', '3.5.1', '3.5.2'])
-    assert.match(checkVersion(version).refuse ?? '', /corrupt data.*fixed in 3\.5\.3.*use 3\.5\.33/)
+    assert.match(checkVersion(version).refuse ?? '', /corrupt data.*fixed in 3\.5\.3.*use 3\.5\.36/)
   assert.equal(checkVersion('3.5.3').refuse, undefined)
   assert.match(checkVersion('v3.5.16').refuse ?? '', /without the v: 3\.5\.16/)
-  assert.match(checkVersion('3.5').refuse ?? '', /all three numbers, such as 3\.5\.33/)
+  assert.match(checkVersion('3.5').refuse ?? '', /all three numbers, such as 3\.5\.36/)
   for (const version of [
     '',
     'latest',
@@ -45,7 +45,7 @@ test('versions that are too old, too new, corrupting or no version are refused w
 test('old patch releases get a warning that names their bugs', () => {
   assert.match(
     checkVersion('3.5.30').warn ?? '',
-    /use 3\.5\.33\. Before 3\.5\.33, watches can skip.*GHSA-xg4h-6gfc-h4m8/,
+    /use 3\.5\.36\. Before 3\.5\.33, watches can skip.*GHSA-xg4h-6gfc-h4m8/,
   )
   assert.match(checkVersion('3.5.16').warn ?? '', /defrag while a member catches up.*CVE-2026-33413/)
   assert.match(checkVersion('3.6.4').warn ?? '', /Before 3\.6\.5/)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { cellsOf, matrixPage, merged, type Row, rowsIn } from '../../../matrix/page.ts'
+import { cellsOf, matrixTable, merged, type Row, rowsIn } from '../../../matrix/page.ts'
 
 const rows: Row[] = [
   { version: '3.4.23', debian: '12', on: '2026-11-20', cells: { chain: 'passed', migration: 'failed' } },
@@ -30,11 +30,11 @@ test('a note does not hide a failure', () => {
 
 test('any cell survives a round trip through the page', () => {
   const odd = [{ ...rows[0]!, cells: { chain: 'passed', migration: 'refused: a | b' } }]
-  assert.deepEqual(rowsIn(matrixPage(odd)), odd)
+  assert.deepEqual(rowsIn(matrixTable(odd)), odd)
 })
 
 test('a column without a test in some row is empty there', () => {
-  const page = matrixPage(rows)
+  const page = matrixTable(rows)
   assert.match(page, /\| 3\.5\.16 \| 13 \| 2026-11-20 \| passed \| {2}\|/)
   assert.deepEqual(rowsIn(page), rows)
 })
