@@ -20,7 +20,7 @@ job "etcd-drift" {
         image   = "registry.example.com/etcd-runbooks"
         command = "sh"
         args    = ["-c", "zx runbooks/all.ts --dry-run --hosts /srv/etcd/hosts.yaml --cluster \"$((NOMAD_ALLOC_INDEX + 1))/20\""]
-        volumes = ["/srv/etcd:/srv/etcd", "/srv/etcd/ssh:/root/.ssh:ro"]
+        volumes = ["/srv/etcd:/srv/etcd", "/srv/etcd/ssh:/home/node/.ssh:ro"]
       }
       resources {
         cpu    = 500

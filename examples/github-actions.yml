@@ -9,11 +9,12 @@ jobs:
   nightly:
     runs-on: [self-hosted, etcd]
     container:
+      # Build the image with the user ID of the runner. Otherwise the checkout fails.
       image: registry.example.com/etcd-runbooks
       volumes:
         - /srv/etcd/pki:/srv/etcd/pki
         - /srv/etcd/secrets:/srv/etcd/secrets:ro
-        - /srv/etcd/ssh:/root/.ssh:ro
+        - /srv/etcd/ssh:/home/node/.ssh:ro
     steps:
       - uses: actions/checkout@v5
       - run: install -m 644 hosts.yaml /srv/etcd/hosts.yaml

@@ -1,5 +1,5 @@
 # Schedule this pipeline for 02:00 UTC. The runner needs this in its config.toml:
-#   volumes = ["/srv/etcd/pki:/srv/etcd/pki", "/srv/etcd/secrets:/srv/etcd/secrets:ro", "/srv/etcd/ssh:/root/.ssh:ro"]
+#   volumes = ["/srv/etcd/pki:/srv/etcd/pki", "/srv/etcd/secrets:/srv/etcd/secrets:ro", "/srv/etcd/ssh:/home/node/.ssh:ro"]
 workflow:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"

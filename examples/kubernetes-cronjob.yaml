@@ -15,6 +15,8 @@ spec:
       template:
         spec:
           restartPolicy: Never
+          # Do not set fsGroup. It lets the group read the CA keys, and the runbooks then refuse them.
+          securityContext: { runAsNonRoot: true }
           containers:
             - name: runbooks
               image: registry.example.com/etcd-runbooks
@@ -25,9 +27,10 @@ spec:
                 requests: { cpu: 500m, memory: 512Mi }
               volumeMounts:
                 - { name: clusters, mountPath: /srv/etcd }
-                - { name: ssh, mountPath: /root/.ssh, readOnly: true }
+                - { name: ssh, mountPath: /home/node/.ssh, readOnly: true }
           volumes:
             - name: clusters
               persistentVolumeClaim: { claimName: etcd-clusters }
             - name: ssh
-              secret: { secretName: etcd-ssh, defaultMode: 0400 }
+              # The files belong to root. ssh accepts this mode for the key of another user.
+              secret: { secretName: etcd-ssh, defaultMode: 0444 }

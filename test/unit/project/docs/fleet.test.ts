@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { parse } from 'yaml'
 import { ROOT } from '../../../lab/paths.ts'
+import { needs } from '../../simulation/needs.ts'
 
 const example = (name: string) => readFileSync(`${ROOT}examples/${name}`, 'utf8')
 const folderOf = (t: TestContext) => {
@@ -24,11 +25,11 @@ const folderOf = (t: TestContext) => {
   return folder
 }
 const run = (command: string, ...words: string[]) => {
-  const { status, stdout, stderr, error } = spawnSync(command, words, { encoding: 'utf8' })
-  return { code: status, output: `${stdout}${stderr}`, isInstalled: !error }
+  const { status, stdout, stderr } = spawnSync(command, words, { encoding: 'utf8' })
+  return { code: status, output: `${stdout}${stderr}` }
 }
 
-test('systemd accepts the example units', t => {
+test('systemd accepts the example units', needs('systemd-analyze'), t => {
   const folder = folderOf(t)
   const units = readdirSync(`${ROOT}examples`).filter(name => /\.(service|timer)$/.test(name))
   // systemd-analyze also checks that the program exists.
@@ -37,12 +38,7 @@ test('systemd accepts the example units', t => {
       `${folder}/${name}`,
       example(name).replaceAll('/opt/etcd-runbooks', ROOT.replace(/\/$/, '')),
     )
-  const { isInstalled, code, output } = run(
-    'systemd-analyze',
-    'verify',
-    ...units.map(name => `${folder}/${name}`),
-  )
-  if (!isInstalled) return t.skip('systemd is not installed')
+  const { code, output } = run('systemd-analyze', 'verify', ...units.map(name => `${folder}/${name}`))
   assert.deepEqual([code, output.split('\n').filter(line => line.includes('etcd-'))], [0, []])
 })
 
@@ -87,6 +83,17 @@ test('The example pipelines and the CronJob are valid YAML, and every mount has 
 test('The pipelines mount the CAs and the credentials of restic', () => {
   for (const name of ['gitlab-ci.yml', 'github-actions.yml'])
     assert.match(example(name), /:\/srv\/etcd\/pki.*:\/srv\/etcd\/secrets/s)
+})
+
+test('The image does not run as root, and the examples mount the files of ssh for its user', () => {
+  assert.match(readFileSync(`${ROOT}Dockerfile`, 'utf8'), /^ARG USER_ID=1000$.*^USER \$USER_ID$/ms)
+  for (const name of [
+    'gitlab-ci.yml',
+    'github-actions.yml',
+    'kubernetes-cronjob.yaml',
+    'etcd-drift.nomad.hcl',
+  ])
+    assert.match(example(name), /\/home\/node\/\.ssh/, name)
 })
 
 test('The image has all that its runbooks need', t => {
