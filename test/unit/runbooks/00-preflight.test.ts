@@ -11,8 +11,11 @@ import {
   ROOM,
   rooms,
 } from '../etcd/health/preflight/machines.ts'
+import { inventory, simulateServices } from '../etcd/network/fixture.ts'
 import { adviceText, remarkText } from '../simulation/advice.ts'
-import { simulate } from '../simulation/simulation.ts'
+import { assertResumes } from '../simulation/kill.ts'
+import { put } from '../simulation/machine.ts'
+import { type More, simulate } from '../simulation/simulation.ts'
 
 const hosts = (given: Record<string, Machine>) =>
   simulate(cluster({ hostsFile: false }), { query: answersOf(given) })
@@ -157,4 +160,17 @@ test('an unmanaged haproxy.cfg is refused before any change, unless --adopt is g
   const lb1: Machine = { texts: { [path]: 'listen web\n' }, files: { [path]: true } }
   assert.match(String((await run({ lb1 })).error), /haproxy.cfg was not written by these runbooks/)
   assert.equal((await run({ lb1 }, '--adopt')).error, undefined)
+})
+
+test('names and firewall rules are complete after a kill at any command', async () => {
+  const guarded = inventory('firewall: nftables')
+  guarded.members[0]!.hostname = 'first'
+  const prepare = () => {
+    const functions: More['functions'] = {
+      hostname: (m, [name]) => put(m, '/proc/sys/kernel/hostname', [], { text: name }),
+      put_block: (m, [path = ''], _, text) => put(m, path, [], { text }),
+    }
+    return simulateServices(guarded, {}, { functions })
+  }
+  await assertResumes(11, prepare, w => w.run(preflight))
 })

@@ -4,7 +4,7 @@ import type { Problem } from '../../../lib/errors/problem.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import { emptyCluster } from '../etcd/pki/running-cluster.ts'
 import { adviceText } from '../simulation/advice.ts'
-import { killedRuns, rewinding } from '../simulation/kill.ts'
+import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
 import { CHAIN, PLAINTEXT, started, withConfig } from '../simulation/started.ts'
 
@@ -69,7 +69,7 @@ test('killed after any command, a bootstrap resumes with one token', async () =>
   const whole = simulate(before)
   const bootstrap = (w: typeof whole) => w.run(CHAIN, PLAINTEXT)
   await bootstrap(whole)
-  for await (const { w, at } of killedRuns(whole.log.keys(), () => simulate(before), bootstrap)) {
+  for await (const { w, at } of killedRuns(moments(whole.log.length, 4), () => simulate(before), bootstrap)) {
     await bootstrap(w)
     const tokens = new Set([...w.machines.values()].map(({ loaded }) => /token: .*/.exec(loaded!)![0]))
     assert.deepEqual([w.asked, tokens.size, w.state()], [[], 1, whole.state()], `killed after ${at}`)
@@ -81,7 +81,7 @@ test('killed after any command, a rolling restart resumes and never loses quorum
   const whole = await started()
   const roll = (w: typeof whole) => w.run(CHAIN, PLAINTEXT, after)
   await roll(whole)
-  for await (const { w, at } of killedRuns(whole.log.keys(), rewinding(await started()), roll)) {
+  for await (const { w, at } of killedRuns(moments(whole.log.length, 4), rewinding(await started()), roll)) {
     await roll(w)
     assert.equal(w.state(), whole.state(), `killed after ${at}`)
     assert.ok(w.counts.leastUp >= 2, `killed after ${at}`)

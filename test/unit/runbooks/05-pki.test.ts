@@ -9,7 +9,7 @@ import { caPaths } from '../../../runbooks/etcd/pki/ca.ts'
 import { ensureCa } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { cluster } from '../etcd/pki/fixtures.ts'
 import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
-import { killed } from '../simulation/kill.ts'
+import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
 
 const filesOn = (host: string, changes: string[]) =>
   changes.flatMap(line => (line.startsWith(host) ? line.split(' ')[2] : [])).join(' ')
@@ -111,12 +111,26 @@ test('all members load a new CA before it issues certificates, and the old CA is
 })
 
 test('a killed run resumes, and issues nothing before all members have loaded the new CA', async () => {
-  for (let commands = 2; ; commands += 7) {
+  const prepare = async () => {
     const { w, both } = await withAnotherCa()
-    if (!(await killed(w, commands, () => w.run(pki, [], both)))) break
-    await w.run(pki, [], both)
-    assert.doesNotMatch(w.log.join(), /put_pair.*systemctl restart/s)
-    assert.equal(await w.run(pki, [], both), 0)
+    return { ...w, addCa: () => w.run(pki, [], both) }
+  }
+  const points = moments(await commandsOf(await prepare(), w => w.addCa()), 7)
+  for await (const { w, at } of killedRuns(points, prepare, w => w.addCa())) {
+    await w.addCa()
+    assert.doesNotMatch(w.log.join(), /put_pair.*systemctl restart/s, `killed after ${at} commands`)
+    assert.equal(await w.addCa(), 0, `killed after ${at} commands`)
+  }
+})
+
+test('a killed first run resumes, and installs the same files', async () => {
+  const whole = emptyCluster({ loadBalancer: true }).w
+  await whole.run(pki)
+  const paths = (w: typeof whole) => [...w.machines.values()].map(({ files }) => [...files.keys()].sort())
+  const prepare = () => emptyCluster({ loadBalancer: true }).w
+  for await (const { w, at } of killedRuns(moments(whole.log.length, 13), prepare, w => w.run(pki))) {
+    await w.run(pki)
+    assert.deepEqual([paths(w), await w.run(pki)], [paths(whole), 0], `killed after ${at} commands`)
   }
 })
 

@@ -7,7 +7,7 @@ import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { TLS_PHASES } from '../../../runbooks/etcd/config/etcd-yaml.ts'
 import { configFile, haproxyConfig, pair } from '../../../runbooks/etcd/inventory/paths.ts'
 import { emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
-import { killed } from '../simulation/kill.ts'
+import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
 
 const plainCluster = (setup?: Parameters<typeof runningCluster>[0]) =>
   runningCluster({ phase: 'plain', ...setup })
@@ -28,9 +28,10 @@ for (const style of ['file', 'env', 'flags'] as const)
   })
 
 test('a killed migration resumes, and members are never two phases apart', async () => {
-  for (let commands = 2; ; commands += 9) {
-    const { w } = await plainCluster()
-    if (!(await killed(w, commands, () => w.run(tls)))) break
+  const prepare = async () => (await plainCluster()).w
+  const migrate = (w: Site['w']) => w.run(tls)
+  const points = moments(await commandsOf(await prepare(), migrate), 13)
+  for await (const { w } of killedRuns(points, prepare, migrate)) {
     let unverified: string | undefined
     await w.run(async ({ cluster }) => {
       const { members } = await inspect(cluster)

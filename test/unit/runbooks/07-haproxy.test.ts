@@ -16,7 +16,7 @@ import {
 } from '../etcd/network/fixture.ts'
 import { authority, NOW, spec } from '../etcd/pki/fixtures.ts'
 import { adviceText } from '../simulation/advice.ts'
-import { killedRuns, rewinding } from '../simulation/kill.ts'
+import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
 import { planOf } from '../simulation/plan.ts'
 import { sandbox } from '../simulation/sandbox.ts'
 
@@ -50,7 +50,7 @@ for (const [name, before, after] of [
     assert.equal(whole.log.length, 0)
     await whole.run(haproxy, [], after)
     assert.equal(await whole.run(haproxy, [], after), 0)
-    for await (const { w } of killedRuns(whole.log.keys(), rewinding(await prepared()), w =>
+    for await (const { w } of killedRuns(moments(whole.log.length, 3), rewinding(await prepared()), w =>
       w.run(haproxy, [], after),
     )) {
       await w.run(haproxy, [], after)

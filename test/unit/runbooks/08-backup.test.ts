@@ -8,7 +8,7 @@ import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/mani
 import { binary } from '../../../runbooks/etcd/inventory/paths.ts'
 import { manifestAt, withChecksum } from '../etcd/backup/fixture.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
-import { killedRuns } from '../simulation/kill.ts'
+import { killedRuns, moments } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
 
 const demo = cluster()
@@ -37,7 +37,7 @@ test('08 takes one first backup on a follower, also after a kill at any command'
   const reference = running()
   await reference.run(backup)
   assert.equal(await reference.run(backup), 0)
-  for await (const { w } of killedRuns(reference.log.keys(), running, w => w.run(backup))) {
+  for await (const { w } of killedRuns(moments(reference.log.length, 2), running, w => w.run(backup))) {
     await w.run(backup)
     assert.deepEqual([w.state(), w.saves()], [reference.state(), [SCHEDULED]])
   }

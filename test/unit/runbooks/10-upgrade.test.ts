@@ -19,7 +19,8 @@ import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
 import { runningEtcd } from '../simulation/etcd.ts'
 import { asked, serving } from '../simulation/fake-members.ts'
-import { killedRuns, rewinding } from '../simulation/kill.ts'
+import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
+import { put } from '../simulation/machine.ts'
 import { simulate } from '../simulation/simulation.ts'
 
 const membersOn = (versions: string, outputs = {}) =>
@@ -107,7 +108,9 @@ const started = async (spec = cluster(), backup?: Manifest) => {
     functions: { 'systemctl start etcd-backup.service': () => {} },
     output: (m, script): string | undefined => {
       if (script === listManifests(spec)) return backup && JSON.stringify(backup)
-      if (script.startsWith('has_raft_snapshot') && m.loaded?.includes('snapshot-count: 1\n')) return '1.snap'
+      // The snapshot stays after a restart with other settings.
+      if (m.loaded?.includes('snapshot-count: 1\n')) put(m, '1.snap', [])
+      if (script.startsWith('has_raft_snapshot') && m.files.has('1.snap')) return '1.snap'
       if (script.includes('endpoint status') && w.log.some(line => line.includes('downgrade enable')))
         return `"enabled":true,"storageVersion":"${++polls > 4 ? '3.5.0' : '3.6.0'}"`
     },
@@ -153,8 +156,7 @@ test('members are upgraded one at a time after a backup and raft snapshots, also
   )
   assert.equal(whole.ran('systemctl restart'), 'etcd2 etcd3 etcd1 etcd1 etcd3 etcd2')
   assert.equal(whole.counts.leastUp, 2)
-  const backup = whole.log.findIndex(line => line.includes('systemctl start etcd-backup'))
-  const points = [...whole.log.keys()].slice(backup).filter((_, index) => index % 3 === 0)
+  const points = moments(whole.log.length, 7)
   for await (const { w, at } of killedRuns(points, rewinding(await started()), w =>
     w.run(runbook, [], NEXT),
   )) {

@@ -11,7 +11,7 @@ import { certificatesIn } from '../../../runbooks/etcd/pki/certificate.ts'
 import { CLIENTS } from '../etcd/clients/programs.ts'
 import { DAY } from '../etcd/pki/fixtures.ts'
 import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
-import { killed } from '../simulation/kill.ts'
+import { commandsOf, killed, killedRuns, moments } from '../simulation/kill.ts'
 import type { simulate } from '../simulation/simulation.ts'
 
 const onEtcd1 = ({ machines }: ReturnType<typeof simulate>, path: string) =>
@@ -45,12 +45,15 @@ test('a new CA signs only after all members trust it, and the old CA is removed 
 })
 
 test('a killed rotation resumes with the same new CA', async () => {
-  for (let commands = 2; ; commands += 7) {
+  const prepare = async () => {
     const { w, demo } = await runningCluster()
-    if (!(await killed(w, commands, () => w.run(rotate, ['--ca', 'peer'])))) break
-    await w.run(rotate, ['--ca', 'peer'])
-    const oldKeys = readdirSync(demo.pki.directory).filter(name => name.includes('.before-'))
-    assert.deepEqual([oldKeys.length, onEtcd1(w, peerCaFile).length], [1, 1], `after ${commands} commands`)
+    return { ...w, demo, rotate: () => w.run(rotate, ['--ca', 'peer']) }
+  }
+  const points = moments(await commandsOf(await prepare(), w => w.rotate()), 11)
+  for await (const { w, at } of killedRuns(points, prepare, w => w.rotate())) {
+    await w.rotate()
+    const oldKeys = readdirSync(w.demo.pki.directory).filter(name => name.includes('.before-'))
+    assert.deepEqual([oldKeys.length, onEtcd1(w, peerCaFile).length], [1, 1], `after ${at} commands`)
     assert.equal(w.counts.leastUp, 2)
   }
 })

@@ -4,10 +4,15 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { parse, stringify } from 'yaml'
+import preflight from '../../../runbooks/00-preflight.ts'
 import monitoring from '../../../runbooks/15-monitoring.ts'
 import { dashboard } from '../../../runbooks/tasks/15-monitoring/grafana.ts'
+import { inventory, simulateServices } from '../etcd/network/fixture.ts'
 import { clusterOf } from '../simulation/cluster-spec.ts'
+import { commandsOf, killedRuns, moments, rewinding } from '../simulation/kill.ts'
+import { needs } from '../simulation/needs.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { CHAIN, PLAINTEXT } from '../simulation/started.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
 /** Runs 15 without the runbooks that it includes, and returns its changes. */
@@ -178,9 +183,7 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
   ['the leader changes each minute', { [on(ELECTIONS, 1)]: '0+1x60' }, 30, ['EtcdLeaderChanges']],
 ]
 
-test('alerts fire only when an operator must act', {
-  skip: spawnSync('promtool', ['--version']).error ? 'promtool is not installed (Debian: prometheus)' : false,
-}, async () => {
+test('alerts fire only when an operator must act', needs('promtool'), async () => {
   const folder = temporaryFolder()
   await written(folder)
   const file = join(folder, 'tests.yml')
@@ -199,4 +202,38 @@ test('alerts fire only when an operator must act', {
   writeFileSync(file, stringify({ rule_files: ['monitoring/demo/alerts.yml'], tests }))
   const { stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' })
   assert.match(stdout, /SUCCESS/, stderr + stdout)
+})
+
+test('the metrics port opens on every member after a kill at any command, and quorum stays', async () => {
+  const [closed, open] = ['', 'monitoring: { from: 10.0.0.5 }'].map(line =>
+    inventory(`firewall: nftables\n    hostsFile: false\n    ${line}`),
+  )
+  const w = simulateServices(closed!)
+  await w.run([preflight, ...CHAIN], PLAINTEXT)
+  const rewind = rewinding(w)
+  // 08-backup has its own test.
+  const withoutBackup: typeof monitoring = {
+    ...monitoring,
+    options: Object.assign({}, ...CHAIN.map(({ options }) => options)),
+    script: run =>
+      monitoring.script({
+        ...run,
+        include: async part => (part.number === '08' ? undefined : run.include(part)),
+      }),
+  }
+  const run = (directory = temporaryFolder()) =>
+    w.run(withoutBackup, PLAINTEXT, { ...open!, inventory: { directory, file: '/srv/prod.yaml' } })
+  const count = await commandsOf(w, () => run())
+  const state = w.state()
+  assert.match(state, /10\.0\.0\.5 tcp dport 2381 accept/)
+  for await (const { at } of killedRuns(moments(count, 11), rewind, () => run())) {
+    const folder = temporaryFolder()
+    await run(folder)
+    assert.deepEqual(
+      [w.state(), w.counts.leastUp, await run(folder)],
+      [state, 2, 0],
+      `killed after ${at} commands`,
+    )
+    assert.match(read(folder, 'targets.json'), /10\.0\.0\.13:2381/)
+  }
 })

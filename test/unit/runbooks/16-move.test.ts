@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { zx } from '../../../lib/errors/problem.ts'
+import move from '../../../runbooks/16-move.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { unfinishedMove } from '../../../runbooks/etcd/cluster/unfinished-move.ts'
 import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-restore.ts'
@@ -9,6 +10,8 @@ import { cannotMove, requireUrl } from '../../../runbooks/tasks/16-move/checks.t
 import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
 import { asked, listOf, serving, withData } from '../simulation/fake-members.ts'
+import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
+import { restorable } from './09-restore/restorable.ts'
 
 const demo = cluster()
 const FROM = 'https://10.0.0.1:2379'
@@ -92,3 +95,51 @@ test('a join that would fail, or harm the old cluster, is refused', async () => 
   ] as const)
     assert.match(await refusal(old), message)
 })
+
+/** etcd1 is the only old member. The inventory lists three prepared machines, so the included runbooks are left out. */
+const beforeMove = () => {
+  const w: ReturnType<typeof restorable> = restorable(4, undefined, {
+    output: (_, script) => {
+      const list = w.memberList(w.cluster.members[0]!)
+      const Status = { header: JSON.parse(list).header, version: demo.etcd.version, leader: '1' }
+      if (/^etcdctl_over .* member list/.test(script)) return list
+      if (/^etcdctl_over .* endpoint status/.test(script)) return JSON.stringify([{ Status }])
+      if (script.startsWith('quota_at')) return '2e9'
+    },
+  })
+  const members = w.cluster.members.slice(1)
+  for (const host of members) {
+    w.wipe(host.name)
+    w.furnish(host, false)
+    w.listed.get('old')!.delete(host.name)
+  }
+  const pki = { ...w.cluster.pki, guardPeers: false }
+  const inventory = { ...w.cluster, members, pki, movingFrom: 'https://10.0.0.11:2379' }
+  const alone: typeof move = { ...move, script: run => move.script({ ...run, include: async () => {} }) }
+  return { ...w, move: (words: string[]) => w.run(alone, words, inventory) }
+}
+
+const afterMove = async () => {
+  const w = beforeMove()
+  await w.move([])
+  return w
+}
+
+for (const [name, prepare, words, voters] of [
+  ['a move', beforeMove, [], 'etcd1 etcd2 etcd3 etcd4'],
+  ['--back', afterMove, ['--back'], 'etcd1'],
+] as const)
+  test(`${name} resumes after a kill at any command, also after a reboot`, async () => {
+    const whole = await prepare()
+    const run = (w: typeof whole) => w.move([...words])
+    const points = moments(await commandsOf(whole, run), 7)
+    for await (const { w, at } of killedRuns(points, async () => prepare(), run)) {
+      if (at % 3 === 0) w.reboot()
+      await run(w)
+      assert.deepEqual(
+        [w.wrong, [...w.listed.get('old')!].sort().join(' '), w.learners.size, w.left(), await run(w)],
+        [[], voters, 0, whole.left(), 0],
+        `killed after ${at} commands`,
+      )
+    }
+  })

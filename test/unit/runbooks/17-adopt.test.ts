@@ -14,7 +14,7 @@ import { clusterAt } from '../../../runbooks/tasks/17-adopt/inventory.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../simulation/fake-members.ts'
-import { killedRuns } from '../simulation/kill.ts'
+import { killedRuns, moments } from '../simulation/kill.ts'
 import { planOf } from '../simulation/plan.ts'
 import { simulate } from '../simulation/simulation.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
@@ -224,11 +224,7 @@ test('members are adopted one at a time with the leader last, also after a kill'
   )
   assert.equal(whole.counts.leastUp, 2)
 
-  const indexOf = (part: string) => whole.log.findIndex(line => line.includes(part))
-  const points = [...whole.log.keys()].slice(
-    indexOf('require_snapshot_space'),
-    indexOf('etcd3: prepare_move'),
-  )
+  const points = moments(whole.log.length, 5)
   for await (const { w, at } of killedRuns(points, unmanaged, w => w.run(adopt))) {
     if (w.state().includes('.etcd.restoring"')) await assert.rejects(w.run(install), /17-adopt/)
     await w.run(adopt)

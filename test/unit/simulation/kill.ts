@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { Killed } from './simulation.ts'
+import { Killed, type simulate } from './simulation.ts'
 
 type Killable = { killAfter: (commands: number) => void }
 
@@ -8,6 +8,16 @@ export const moments = (count: number, every: number): number[] => {
   const step = process.env['KILL_AT'] === 'all' ? 1 : every
   const first = Math.floor(Math.random() * Math.min(step, count))
   return Array.from({ length: Math.ceil((count - first) / step) }, (_, at) => first + at * step)
+}
+
+/** The number of commands in an undisturbed run. */
+export const commandsOf = async <World extends { counts: { commands: number } }>(
+  w: World,
+  run: (w: World) => Promise<unknown>,
+) => {
+  const before = w.counts.commands
+  await run(w)
+  return w.counts.commands - before
 }
 
 /** Kills a run after so many commands. Returns false if the run finished before. */
@@ -34,6 +44,22 @@ export async function* killedRuns<World extends Killable>(
     const w = await prepare()
     assert.ok(await killed(w, at, () => run(w)), `the run finished within ${at} commands`)
     yield { w, at }
+  }
+}
+
+/** Kills `run` at a sample of its commands. A second run must leave the hosts as an undisturbed run does, and a third must change nothing. */
+export const assertResumes = async <World extends ReturnType<typeof simulate>>(
+  every: number,
+  prepare: () => World | Promise<World>,
+  run: (w: World) => Promise<number>,
+) => {
+  const whole = await prepare()
+  const count = await commandsOf(whole, run)
+  assert.ok(count, 'the run changes no host')
+  for await (const { w, at } of killedRuns(moments(count, every), prepare, run)) {
+    await run(w)
+    assert.equal(w.state(), whole.state(), `killed after ${at} commands`)
+    assert.equal(await run(w), 0, `killed after ${at} commands`)
   }
 }
 

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import access from '../../../../runbooks/13-client-access.ts'
 import { clientCaFile, configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
-import { killed } from '../../simulation/kill.ts'
+import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { CLIENTS } from './programs.ts'
 import { site } from './site.ts'
 
@@ -35,17 +35,22 @@ test('each program gets the user, role and certificate that it needs, and no pas
 })
 
 test('an existing user has the password of its folder once authentication is on, after a kill at any point', async () => {
-  for (let commands = 0; ; commands++) {
-    const { w, etcd, passwords, fileOf } = await siteWith(PATRONI)
-    etcd.users.set('pg', [])
-    const wasKilled = await killed(w, commands, () => w.run(access))
-    await w.run(access)
+  const prepare = async () => {
+    const { w, ...rest } = await siteWith(PATRONI)
+    rest.etcd.users.set('pg', [])
+    return { ...w, ...rest }
+  }
+  const assertPassword = async ({ run, etcd, passwords, fileOf }: Awaited<ReturnType<typeof prepare>>) => {
+    await run(access)
     assert.deepEqual(
       [etcd.on, etcd.users.get('pg'), passwords.get('pg')],
       [true, ['pg'], fileOf('pg', 'password')],
     )
-    if (!wasKilled) return
   }
+  const whole = await prepare()
+  const points = moments(await commandsOf(whole, w => w.run(access)), 2)
+  await assertPassword(whole)
+  for await (const { w } of killedRuns(points, prepare, w => w.run(access))) await assertPassword(w)
 })
 
 test('a password that works is replaced only with --clients-updated', async () => {

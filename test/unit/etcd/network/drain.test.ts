@@ -4,7 +4,7 @@ import { HEADER } from '../../../../lib/resources/files.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { killedRuns, rewinding } from '../../simulation/kill.ts'
+import { killedRuns, moments, rewinding } from '../../simulation/kill.ts'
 import { started } from '../../simulation/started.ts'
 import { inventory } from './fixture.ts'
 
@@ -96,7 +96,9 @@ test('a drain ends after a rollback', async () => {
 test('the next run ends the drain of a run that was killed at any command', async () => {
   const whole = await balanced()
   await whole.roll()
-  for await (const { w, at } of killedRuns(whole.log.keys(), rewinding(await balanced()), w => w.roll())) {
+  for await (const { w, at } of killedRuns(moments(whole.log.length, 3), rewinding(await balanced()), w =>
+    w.roll(),
+  )) {
     await w.roll()
     assert.deepEqual([...w.drained], [], `killed after ${at} commands`)
   }

@@ -13,7 +13,7 @@ import { configFile, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
 import { remarkText } from '../../simulation/advice.ts'
 import { runningEtcd } from '../../simulation/etcd.ts'
-import { killedRuns } from '../../simulation/kill.ts'
+import { killedRuns, moments } from '../../simulation/kill.ts'
 import { simulate } from '../../simulation/simulation.ts'
 
 const demo = loaded(
@@ -191,7 +191,9 @@ test('the service can block each restart, also with --confirm', async () => {
 test('a rolling restart resumes after a kill at any command', async () => {
   const whole = await deployed()
   await whole.run(deploy('two'))
-  for await (const { w, at } of killedRuns(whole.log.keys(), deployed, w => w.run(deploy('two')))) {
+  for await (const { w, at } of killedRuns(moments(whole.log.length, 1), deployed, w =>
+    w.run(deploy('two')),
+  )) {
     await w.run(deploy('two'))
     assert.equal(w.state(), whole.state(), `killed after ${at} commands`)
   }

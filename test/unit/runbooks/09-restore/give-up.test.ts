@@ -44,7 +44,7 @@ test('giving up resumes after a kill or a reboot, and never turns back into a re
   const whole = await prepare()
   const before = whole.log.length
   await whole.restore(GIVE_UP)
-  const points = whole.log.slice(before).keys()
+  const points = moments(whole.log.length - before, 3)
   for await (const { w, at } of killedRuns(points, rewinding(await prepare()), w => w.restore(GIVE_UP))) {
     if (at % 2) w.reboot()
     if (w.left().join().includes('giving-up'))

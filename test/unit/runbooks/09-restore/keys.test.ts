@@ -13,7 +13,9 @@ import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
+import type { More } from '../../simulation/simulation.ts'
 import { restorable } from './restorable.ts'
 
 const KEYS = ['--keys', '/a/']
@@ -33,9 +35,9 @@ const COMMANDS = [
 ]
 
 /** A cluster with backups of revisions 3, 4 (empty), 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
-const comparing = (found: Record<string, number>) => {
+const comparing = (found: Record<string, number>, functions: More['functions'] = {}) => {
   const w = restorable(3, undefined, {
-    functions: Object.fromEntries(COMMANDS.map(name => [name, () => {}])),
+    functions: { ...Object.fromEntries(COMMANDS.map(name => [name, () => {}])), ...functions },
     query: (_, query) => {
       const [, list] = /\.scratch\/([\w-]+)/.exec(query) ?? []
       return list && String(found[list] ?? 0)
@@ -46,7 +48,7 @@ const comparing = (found: Record<string, number>) => {
   return w
 }
 type World = ReturnType<typeof comparing>
-const ran = (w: World, command: string) => w.log.some(line => line.includes(`: ${command}`))
+const ran = (w: Pick<World, 'log'>, command: string) => w.log.some(line => line.includes(`: ${command}`))
 
 const stop = (w: World) => {
   for (const machine of w.machines.values()) machine.runs = false
@@ -192,3 +194,32 @@ test('a truncated page is an error, and an error of etcdctl shows no value', asy
   assert.match((await run('read_page page --limit=1 a b echo')).stderr, /too full/)
   assert.deepEqual(await run('commit_batch batch repeat'), { code: 1, stderr: 'invalid txn request: \n' })
 })
+
+for (const [source, words] of [
+  ['a backup', KEYS],
+  ['a revision', [...KEYS, '--revision', '1']],
+] as const)
+  test(`keys of ${source} are written once after a kill at any command, and no member stops`, async () => {
+    const prepare = () => {
+      const cluster = { missing: 2, written: 0 }
+      const found = { deleted: 0 }
+      const w = comparing(found, {
+        // The lists of a killed run stay until the next comparison.
+        compare_keys: () =>
+          Object.assign(found, { deleted: cluster.missing, unchanged: 2 - cluster.missing }),
+        for_each_batch: () =>
+          Object.assign(cluster, { missing: 0, written: cluster.written + found.deleted }),
+      })
+      return { ...w, written: () => cluster.written, before: w.state() }
+    }
+    const run = (w: Pick<World, 'restore'>) => w.restore([...words])
+    for await (const { w, at } of killedRuns(moments(await commandsOf(prepare(), run), 3), prepare, run)) {
+      await run(w)
+      assert.deepEqual(
+        [w.written(), ran(w, 'systemctl stop etcd.service'), w.state()],
+        [2, false, w.before],
+        `killed after ${at} commands`,
+      )
+      assert.match(w.log.at(-1)!, /systemctl stop etcd-scratch-cleanup$/)
+    }
+  })

@@ -270,6 +270,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     learners,
     named,
     keysOf,
+    memberList,
     furnish,
     /** The state of each member as text, without settings and timestamps. */
     left: () =>

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { killed, moments } from '../../simulation/kill.ts'
+import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
 import { Killed } from '../../simulation/simulation.ts'
 import { restorable } from './restorable.ts'
@@ -22,18 +22,17 @@ const killedAnywhere = async (
   most = Number.POSITIVE_INFINITY,
 ) => {
   const whole = await make()
-  const before = whole.counts.commands
-  await whole.restore(words)
-  for (const at of moments(Math.min(most, whole.counts.commands - before), 3))
-    for (const isRebooted of at % 4 ? [false] : [false, true]) {
-      const w = await make()
-      assert.ok(await killed(w, at, () => w.restore(words)))
+  const restore = (w: World) => w.restore(words)
+  const count = Math.min(most, await commandsOf(whole, restore))
+  for (const isRebooted of [false, true]) {
+    for await (const { w, at } of killedRuns(moments(count, isRebooted ? 12 : 3), make, restore)) {
       if (isRebooted) w.reboot()
       meanwhile(w)
-      await w.restore(words)
+      await restore(w)
       assert.deepEqual(w.wrong, [], `killed after ${at} commands`)
       assert.deepEqual(w.left(), whole.left(), `killed after ${at} commands`)
     }
+  }
 }
 
 test('all members get the keys of the snapshot in a new cluster, and keep their old data', async () => {

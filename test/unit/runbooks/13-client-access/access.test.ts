@@ -12,7 +12,7 @@ import { revokeSerials } from '../../../../runbooks/etcd/pki/revocation.ts'
 import { site, TEAMS } from '../../etcd/clients/site.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked } from '../../simulation/fake-members.ts'
-import { killed } from '../../simulation/kill.ts'
+import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 
 test('each client gets a user, a role and a folder, and a rerun changes nothing', async () => {
   const { w, etcd, directory } = await site()
@@ -59,21 +59,27 @@ test('permissions follow the inventory, and unmanaged users stay', async () => {
 })
 
 test('a removed client is revoked on every member, after a kill at any point', async () => {
-  for (let commands = 0; ; commands++) {
-    const { w, demo, etcd, directory, revoked } = await site()
+  const prepare = async () => {
+    const { w, demo, ...rest } = await site()
     await w.run(access)
-    const file = join(directory, 'access', 'team-a', 'team-a.crt')
-    const serial = inspectCertificate(readFileSync(file, 'utf8'))!.serial
-    assert.deepEqual(revoked(), [[], [], []])
-    const without = { ...demo, access: { reports: TEAMS.reports } }
-    const wasKilled = await killed(w, commands, () => w.run(access, [], without))
-    await w.run(access, [], without)
+    const file = join(rest.directory, 'access', 'team-a', 'team-a.crt')
+    const { serial } = inspectCertificate(readFileSync(file, 'utf8'))!
+    assert.deepEqual(rest.revoked(), [[], [], []])
+    const remove = () => w.run(access, [], { ...demo, access: { reports: TEAMS.reports } })
+    return { ...w, ...rest, file, serial, remove }
+  }
+  const assertRemoved = async (w: Awaited<ReturnType<typeof prepare>>) => {
+    const { etcd, directory, revoked, file, serial } = w
+    await w.remove()
     assert.deepEqual(revoked(), [[serial], [serial], [serial]])
     assert.deepEqual([[...etcd.users.keys()], [...etcd.roles.keys()]], [['root', 'reports'], ['reports']])
     assert.deepEqual(readdirSync(join(directory, 'access')), ['reports'])
     assert.equal(existsSync(file), false)
-    if (!wasKilled) return
   }
+  const whole = await prepare()
+  const points = moments(await commandsOf(whole, w => w.remove()), 2)
+  await assertRemoved(whole)
+  for await (const { w } of killedRuns(points, prepare, w => w.remove())) await assertRemoved(w)
 })
 
 test('authentication stays off while a valid certificate has no user', async () => {

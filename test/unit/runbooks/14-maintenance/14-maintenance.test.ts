@@ -7,7 +7,7 @@ import { binary } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster, loadBalancer } from '../../simulation/cluster-spec.ts'
 import { runningEtcd } from '../../simulation/etcd.ts'
-import { killed } from '../../simulation/kill.ts'
+import { killedRuns, moments } from '../../simulation/kill.ts'
 import { sandbox, sent } from '../../simulation/sandbox.ts'
 import { type More, simulate } from '../../simulation/simulation.ts'
 
@@ -57,10 +57,12 @@ test('a full cluster is compacted, defragmented with its leader last, and takes 
     'All old revisions are discarded. Defragment etcd2, etcd3, etcd1, one at a time?',
   ])
   assert.equal(await whole.run(maintenance), 0)
-  for (let at = 0; at < log.length; at++) {
+  const full = async () => {
     const w = await serving()
     w.fill()
-    assert.ok(await killed(w, at, () => w.run(maintenance)))
+    return w
+  }
+  for await (const { w, at } of killedRuns(moments(log.length, 1), full, w => w.run(maintenance))) {
     await w.run(maintenance)
     assert.equal(await w.run(maintenance), 0, `killed after ${at} commands`)
   }

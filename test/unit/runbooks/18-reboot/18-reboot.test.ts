@@ -33,8 +33,8 @@ const site = async (changed: Answers = {}, spec = TWO) => {
         if (!answers[`${name} text ${BOOT_ID}`]) starting.add(name)
       },
       until_ok: (_, __, { name }) => void starting.delete(name),
-      'systemctl restart keepalived.service': () => {
-        holder = 'lb2'
+      'systemctl restart keepalived.service': (_, __, { name }) => {
+        holder = name === 'lb1' ? 'lb2' : 'lb1'
       },
       haproxy_command: (_, [, command = '']) =>
         void drained[command.endsWith('drain') ? 'add' : 'delete'](/etcd\d/.exec(command)![0]),
@@ -82,10 +82,16 @@ test('clients, leadership and the virtual IP move before a reboot', async () => 
 test('after a kill at any command, each machine has rebooted once and no member stays drained', async () => {
   const whole = await site()
   await whole.run(reboot)
-  const points = moments(whole.log.findIndex(line => line.includes('remove_file')) + 1, 8)
+  const points = moments(whole.log.length, 8)
   for await (const { w, at } of killedRuns(points, site, w => w.run(reboot))) {
+    // The last step removes the marker files. A machine without one reboots again, as after a finished run.
+    const again = w.log.flatMap(line => /^(\w+): remove_file/.exec(line)?.[1] ?? [])
     await w.run(reboot)
-    assert.deepEqual([w.boots.toSorted(), w.drained.size], [ORDER.toSorted(), 0], `killed at ${at}`)
+    assert.deepEqual(
+      [w.boots.toSorted(), w.drained.size],
+      [[...ORDER, ...again].sort(), 0],
+      `killed at ${at}`,
+    )
   }
 })
 
