@@ -30,7 +30,7 @@ export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string
     '# Scenarios',
     '<!-- Made from the names of the end-to-end tests by `npm run docs`. -->',
     'Sections A to E cover five kinds of published etcd guides, and F covers later operations. Each row names a result, its\n' +
-      'runbook and its end-to-end tests. `npm test` runs the quick tests, and `npm run reliability` runs all of them.',
+      'runbook and its end-to-end tests. `npm test` runs the quick tests, and `npm test -- thorough` runs all of them.',
     ...sections,
   ]
     .join('\n\n')

@@ -10,16 +10,18 @@ import { patroniDisk } from '../reliability/clients/patroni-packages.ts'
 import { hashOf } from '../reliability/random.ts'
 import { endToEndTests, fromJunit, type Result, runEndToEnd, textOf } from './bats.ts'
 import { asked } from './command-line.ts'
-import { unitFailures } from './failures.ts'
 import { HELP, partOf } from './selection.ts'
 import { codeTried } from './tested-commit.ts'
+import { runUnitTests } from './unit-tests.ts'
 
-// `npm test`: types, lint, unit tests and end-to-end tests. The last line has the totals.
+// `npm test`: types, lint, unit tests, end-to-end tests and a reliability sample. The last line has the totals.
 
 const results = `${ROOT}test/results`
 const tests = endToEndTests()
 const files = [...new Set(tests.map(({ file }) => file))]
 const part = asked(HELP, () => partOf(wordsAfter(import.meta.url), files))
+/** All end-to-end files, without their thorough tests. */
+const isAll = part === 'all' || part === 'e2e'
 const began = performance.now()
 const cores = availableParallelism()
 const all: Result[] = []
@@ -55,33 +57,7 @@ const check = (name: string, ...command: string[]) =>
     return { passed: 1 - failed, failed, output, notes: [], tests: [] }
   })
 
-/** The number of unit test processes. Each takes seconds to load the code, but a large process forks slowly. */
-const SHARES = 4
-/** The timeout of the unit tests, in seconds. */
-const LONGEST = 400
-
-/** Interleave the files, because files of one subject take a similar time. */
-const unit = () =>
-  told('unit tests', 'npm test -- unit', async () => {
-    const paths = (await $`find test/unit -name *.test.ts`).lines().sort()
-    const turn = limiter(cores)
-    const ended = await Promise.all(
-      Array.from({ length: SHARES }, (_, share) =>
-        turn(async () => {
-          const report = `${results}/unit-${share + 1}.xml`
-          const mine = paths.filter((_, index) => index % SHARES === share)
-          const { exitCode, stdout } =
-            await $`timeout ${LONGEST} node --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${mine}`
-          return { xml: textOf(report), exitCode, stdout }
-        }),
-      ),
-    )
-    const failed = ended.some(({ xml, exitCode }) => exitCode !== 0 || !xml) ? 1 : 0
-    const output = ended
-      .flatMap(({ exitCode, stdout }) => unitFailures(stdout, exitCode === 124 ? LONGEST : undefined))
-      .slice(0, 3)
-    return fromJunit(ended.map(({ xml }) => xml).join(''), failed, output.join('\n'))
-  })
+const unit = () => told('unit tests', 'npm test -- unit', () => runUnitTests({ reports: results }))
 
 /** Builds the host images during the unit tests, unless they are cached. */
 const furnished = () => Promise.all([release(), image('bookworm'), patroniDisk()])
@@ -97,10 +73,10 @@ const reliability = () =>
     return fromJunit(textOf(`${results}/reliability.xml`), exitCode, output)
   })
 
-/** Runs an end-to-end file. Its thorough tests run only if the command line names the file. */
+/** Runs an end-to-end file. Its thorough tests run only if the command line asks for them. */
 const endToEnd = (file: string, variables = {}) =>
   told(`e2e/${file}`, `npm test -- e2e/${file}`, () =>
-    runEndToEnd(file, variables, part === `e2e/${file}` ? [] : ['--filter-tags', '!thorough']),
+    runEndToEnd(file, variables, isAll ? ['--filter-tags', '!thorough'] : []),
   )
 
 /** Each file reuses the previous file's cluster (`cluster_up` in lab.bash). */
@@ -117,20 +93,20 @@ if (part === 'all') {
   await check('types', 'npm', 'run', '--silent', 'types')
   await check('lint', 'npm', 'run', '--silent', 'lint')
 }
+if (part === 'thorough') await furnished()
 if (part === 'all' || part === 'unit') await Promise.all([unit(), part === 'all' ? furnished() : undefined])
-const isAll = part === 'all' || part === 'e2e'
 const onLabs = files
   .filter(file =>
     isAll
       ? tests.some(test => test.file === file && !test.thorough) && !ONE_CLUSTER.includes(file)
-      : part === `e2e/${file}`,
+      : part === 'thorough' || part === `e2e/${file}`,
   )
   .reverse()
   .map(file => () => endToEnd(file))
 if (isAll) onLabs.unshift(inOneCluster)
-if (part === 'reliability') onLabs.push(reliability)
+if (part === 'all' || part === 'reliability') onLabs.push(reliability)
 // More parallel labs only slow each other down.
-const turn = limiter(Math.floor(cores / 2) + 1)
+const turn = limiter(part === 'thorough' ? 2 : Math.floor(cores / 2) + 1)
 await Promise.all(onLabs.map(turn))
 
 const slowest = all

@@ -37,5 +37,14 @@ const failedTests = (tap: string): string[] =>
 export const unitFailures = (tap: string, killedAfter?: number): string[] => {
   const last = tap.split('# Subtest: ').at(-1)!.split('\n')[0]
   const timeout = killedAfter ? [`The tests did not exit within ${killedAfter} s. Last test: ${last}`] : []
-  return [...timeout, ...failedTests(tap)]
+  const uncaught = tap.match(/(?<=^# )(Error|Warning): .*asynchronous activity.*/gm) ?? []
+  return [...timeout, ...failedTests(tap), ...uncaught]
+}
+
+/** The number of skipped tests for each reason. */
+export const unitSkips = (tap: string): Map<string, number> => {
+  const skips = new Map<string, number>()
+  for (const [, reason = 'has no reason'] of tap.matchAll(/^ *ok \d+ - .* # SKIP(?: (.+))?$/gm))
+    skips.set(reason, (skips.get(reason) ?? 0) + 1)
+  return skips
 }

@@ -2,22 +2,24 @@ import { didYouMean } from '../../lib/errors/did-you-mean.ts'
 import { usage } from '../../lib/errors/problem.ts'
 
 /** What `npm test -- --help` shows. */
-export const HELP = `npm test                             run types, lint, unit tests and end-to-end tests
+export const HELP = `npm test                             run types, lint, unit tests, end-to-end tests and a reliability sample
 npm test -- unit                     run the unit tests
 npm test -- e2e                      run the end-to-end tests
 npm test -- e2e/serving.bats         run one file, with its thorough tests
+npm test -- thorough                 run every end-to-end file with its thorough tests, two at a time
 npm test -- reliability              run the reliability sample
 
 The last line is: N passed, N failed. The exit code is 0 only if no test failed.
+Without root: npm run test:unit
 Longer suites: npm run matrix (every etcd version and Debian release), npm run reliability`
 
 /** A part of the tests: all of them, one kind, or one end-to-end file. */
-export type Part = 'all' | 'unit' | 'e2e' | 'reliability' | `e2e/${string}.bats`
+export type Part = 'all' | 'unit' | 'e2e' | 'thorough' | 'reliability' | `e2e/${string}.bats`
 
 /** Parses the arguments of `npm test`. `files` are the end-to-end files. @throws Problem exit 2 for an unknown part */
 export const partOf = (words: readonly string[], files: readonly string[]): Part | 'help' => {
   if (words.some(word => word === '--help' || word === '-h' || word === 'help')) return 'help'
-  const parts: string[] = ['unit', 'e2e', 'reliability', ...files.map(file => `e2e/${file}`)]
+  const parts: string[] = ['unit', 'e2e', 'thorough', 'reliability', ...files.map(file => `e2e/${file}`)]
   const [word = 'all', ...others] = words
   if (others.length)
     throw usage(`npm test takes one part, not ${words.length}: ${words.join(' ')}`, {

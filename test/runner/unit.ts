@@ -1,7 +1,41 @@
-import { resolve } from 'node:path'
-import { describe } from 'node:test'
+import asyncHooks, { type AsyncHook } from 'node:async_hooks'
+import { mkdirSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 
 // `node --import tsx test/runner/unit.ts FILE…` runs test files in one process, because loading the modules takes most
-// of the time.
+// of the time. Processes with the same folder in UNIT_CLAIMS share the files: the first that is free takes the next.
 
-for (const file of process.argv.slice(2)) describe(file, async () => void (await import(resolve(file))))
+const { emitWarning } = process
+process.emitWarning = (warning, ...rest) => {
+  if (!String(warning).includes('MockTimers')) Reflect.apply(emitWarning, process, [warning, ...rest])
+}
+
+// node:test tracks every promise with an async hook, which takes a third of a simulation's time. It needs the hook only to
+// find the suite of a test, so the hook is on only while a file loads. An uncaught error still fails the run.
+let tracking: AsyncHook | undefined
+const { createHook } = asyncHooks
+asyncHooks.createHook = callbacks => {
+  asyncHooks.createHook = createHook
+  tracking = createHook(callbacks)
+  return tracking
+}
+const { after, describe } = await import('node:test')
+
+const claims = process.env['UNIT_CLAIMS']
+delete process.env['UNIT_CLAIMS']
+
+for (const [index, file] of process.argv.slice(2).entries()) {
+  // mkdirSync returns undefined if the folder exists.
+  if (claims && !mkdirSync(join(claims, String(index)), { recursive: true })) continue
+  tracking?.enable()
+  await new Promise<void>(done =>
+    describe(file, async () => {
+      after(() => done())
+      await import(resolve(file)).catch(error => {
+        done()
+        throw error
+      })
+      tracking?.disable()
+    }),
+  )
+}

@@ -12,6 +12,7 @@ import { profileValues, wrapperValues } from '../../../runbooks/etcd/install/etc
 import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
 import { filesIn, textOf } from '../project/docs/files.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
+import { needs } from '../simulation/needs.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
 const FOLDER = 'runbooks/templates'
@@ -53,9 +54,7 @@ test('the fixed paths and units in the templates are those of paths.ts', () => {
     assert.ok(source('etcd.service').includes(`\n${line}\n`), line)
 })
 
-test('shellcheck finds nothing in any branch of the filled shell templates', {
-  skip: spawnSync('shellcheck', ['--version']).error ? 'shellcheck is not installed' : false,
-}, () => {
+test('shellcheck finds nothing in any branch of the filled shell templates', needs('shellcheck'), () => {
   const [old, recent] = [cluster(), cluster({ version: '3.6.14' })]
   const member = old.members[0]!
   old.backup.copy = `printf '%s' "it's" && cp "$SNAPSHOT" /mnt`

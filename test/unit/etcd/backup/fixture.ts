@@ -48,9 +48,7 @@ export const snapshotOf = (minute: number, more: Partial<Manifest> = {}, directo
   return { path, bytes, manifest }
 }
 
-export const SHELLS = [['dash'], ['busybox', 'sh'], ['bash', '--posix']].filter(
-  ([program, ...words]) => spawnSync(program!, [...words, '-c', ':']).status === 0,
-)
+export const SHELLS = ['dash', 'busybox sh', 'bash --posix']
 
 const executable = (path: string, text: string) => {
   mkdirSync(join(path, '..'), { recursive: true })

@@ -18,6 +18,7 @@ import { parseManifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { installed } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { openssl } from '../pki/openssl.ts'
 import { host, SHELLS } from './fixture.ts'
@@ -27,7 +28,7 @@ const manifestIn = (directory: string, files: string[]) =>
   parseManifest(readFileSync(join(directory, files.find(name => name.endsWith('.json'))!), 'utf8'))
 const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 
-for (const shell of SHELLS)
+for (const shell of installed(...SHELLS))
   test(`in ${shell.join(' ')}, a snapshot is saved, verified, described and readable by its owner alone`, () => {
     const { run, files, directory, bin, has } = host()
     const result = run([], shell)

@@ -6,12 +6,13 @@ import { test } from 'node:test'
 import { backupServiceValues, backupTimerValues } from '../../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const directory = temporaryFolder()
 const analyze = (...words: string[]) =>
   spawnSync('systemd-analyze', words, { encoding: 'utf8', cwd: directory })
-const skip = analyze('--version').error ? 'systemd-analyze is not installed' : false
+const { skip } = needs('systemd-analyze')
 
 const service = (copy?: string, of = cluster()) => {
   of.backup.copy = copy

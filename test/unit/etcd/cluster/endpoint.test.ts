@@ -6,6 +6,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../../lib/steps/script.ts'
 import { queryEndpoint } from '../../../../runbooks/etcd/cluster/endpoint.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { needs } from '../../simulation/needs.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 
 const server = createServer().listen(0, '127.0.0.1')
@@ -35,18 +36,18 @@ const STATUS = 'endpoint status -w json'
 const LIST = 'member list -w json'
 const HEALTH = 'endpoint health -w json'
 
-test('from etcd 3.5 on, the member list is the health check', async t => {
+test('from etcd 3.5 on, the member list is the health check', needs('ss'), async t => {
   const { answer, calls } = await asked(t, '3.5.30')
   assert.deepEqual(calls, [STATUS, LIST])
   assert.deepEqual([answer.scheme, answer.healthy, answer.members?.[0]?.name], ['http', true, 'etcd1'])
 })
 
-test('etcd 3.4 needs a separate health check', async t => {
+test('etcd 3.4 needs a separate health check', needs('ss'), async t => {
   const { answer, calls } = await asked(t, '3.4.45')
   assert.deepEqual(calls, [STATUS, LIST, HEALTH])
   assert.equal(answer.healthy, false)
 })
 
-test('a member without a leader gets no linearizable read', async t => {
+test('a member without a leader gets no linearizable read', needs('ss'), async t => {
   assert.deepEqual((await asked(t, '3.4.45', ['etcdserver: no leader'])).calls, [STATUS])
 })

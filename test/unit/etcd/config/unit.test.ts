@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { STYLES } from '../../../../runbooks/etcd/config/styles.ts'
 import { effectiveUnit, renderUnit } from '../../../../runbooks/etcd/config/unit.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const unit = (of = cluster()) => renderUnit(of, of.members[0]!)
@@ -13,7 +14,7 @@ const lines = (text: string) => text.split('\n')
 
 const directory = temporaryFolder()
 const analyze = (...words: string[]) => spawnSync('systemd-analyze', words, { encoding: 'utf8' })
-const skip = analyze('--version').error ? 'systemd-analyze is not installed' : false
+const { skip } = needs('systemd-analyze')
 
 test('the unit starts the versioned binary with the configuration file, and may write its own data alone', () => {
   const text = lines(unit(cluster({ walBase: '/mnt/wal' })))

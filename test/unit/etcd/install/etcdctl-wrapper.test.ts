@@ -7,9 +7,10 @@ import type { TlsPhase } from '../../../../runbooks/etcd/config/etcd-yaml.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { profileValues, wrapperValues } from '../../../../runbooks/etcd/install/etcdctl-wrapper.ts'
 import { cluster, member } from '../../simulation/cluster-spec.ts'
+import { installed } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
-const SHELLS = ['dash', 'bash'].filter(shell => !spawnSync(shell, ['-c', ':']).error)
+const SHELLS = installed('dash', 'bash').flat()
 
 const script = (path: string, text: string) => {
   mkdirSync(join(path, '..'), { recursive: true })

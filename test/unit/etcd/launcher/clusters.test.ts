@@ -8,9 +8,10 @@ import { selectClusters } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { localSsh } from '../../lib/ssh/local-ssh.ts'
+import { needs } from '../../simulation/needs.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
-const skip = process.getuid?.() !== 0
+const { skip } = needs('root')
 
 const INVENTORY = `clusters:
   away: { members: { etcd1: 10.0.9.1 } }

@@ -10,8 +10,12 @@ const folder = temporaryFolder()
 for (const name of ['lib', 'tmp']) mkdirSync(join(folder, name))
 const place = (name: string, text: string) => writeFileSync(join(folder, name), text)
 const zx = fileURLToPath(new URL('../../../../bin/zx', import.meta.url))
+/** Newer versions of Node run TypeScript themselves. These tests are about the compiler for the older versions. */
+const flags = process.allowedNodeEnvironmentFlags.has('--experimental-strip-types')
+  ? ['--no-experimental-strip-types']
+  : []
 const run = (...words: string[]) =>
-  spawnSync(process.execPath, [zx, ...words], {
+  spawnSync(process.execPath, [...flags, zx, ...words], {
     cwd: folder,
     encoding: 'utf8',
     env: { ...process.env, TMPDIR: join(folder, 'tmp') },

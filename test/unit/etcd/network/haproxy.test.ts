@@ -91,7 +91,7 @@ for (const [name, settings, answers] of [
   ['for leastconn, without IPv6', { balance: 'leastconn' }, {}],
 ] as const)
   test(`HAProxy accepts the configuration ${name}`, {
-    skip: !HAPROXY && 'haproxy is not installed',
+    skip: !HAPROXY && 'needs haproxy',
   }, async () => {
     const text = await configured({ ...answers, ...withoutTls('etcd1') }, withSettings(settings))
     const directory = temporaryFolder()

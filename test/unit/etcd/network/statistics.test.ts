@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { $ } from 'zx'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
+import { needs } from '../../simulation/needs.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
 
 const run = (shell: string, input: string) => $({ input, nothrow: true, quiet: true })`${shell}`
@@ -55,7 +56,7 @@ test('the keepalived check passes only if HAProxy sees a member up', async t => 
   assert.equal(await isAlive(1), false)
 })
 
-test('without a statistics page, the keepalived check tests the client port', async t => {
+test('without a statistics page, the keepalived check tests the client port', needs('ss'), async t => {
   assert.equal(await isAlive(0, await listening(t)), true)
   assert.equal(await isAlive(0), false)
 })

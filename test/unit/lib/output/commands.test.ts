@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { type Event, emitter } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { commandLine, quote } from '../../../../lib/util/quote.ts'
-import { installed } from '../ssh/far-shell.ts'
+import { installed } from '../../simulation/needs.ts'
 
 const shells = installed('dash', 'bash --posix', 'bash', 'busybox sh')
 /** The arguments that a shell passes on, separated by NUL. */

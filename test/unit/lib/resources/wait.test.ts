@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
+import { needs } from '../../simulation/needs.ts'
 import { call, sandbox, shellFunctions } from '../../simulation/sandbox.ts'
 
 const ready = [call(['wait_joined', 'etcd.service'])]
@@ -62,7 +63,7 @@ test('the wait ends when the connection is gone', async t => {
 
 const until = (port: number) => [call(['until_answering', 'etcd', String(port)])]
 
-test('a member that listens is waited for no longer', async t => {
+test('a member that listens is waited for no longer', needs('ss'), async t => {
   const { run, stub } = sandbox(t)
   stub('systemctl', 'echo ActiveState=activating SubState=start NRestarts=0')
   const server = createServer().listen(0, '127.0.0.1')
@@ -72,7 +73,7 @@ test('a member that listens is waited for no longer', async t => {
   assert.deepEqual(await run(until(port)), { code: 0, stderr: '' })
 })
 
-test('a member whose start has failed is not waited for', async t => {
+test('a member whose start has failed is not waited for', needs('ss'), async t => {
   const { run, stub } = sandbox(t)
   stub('systemctl', 'echo ActiveState=failed SubState=failed NRestarts=0')
   // Port 1 (tcpmux) is never in use.

@@ -12,12 +12,13 @@ import { Secret } from '../../../../lib/util/secret.ts'
 import { sudoLogProblem } from '../../../../runbooks/etcd/health/preflight/sudo-log.ts'
 import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
+import { needs } from '../../simulation/needs.ts'
 import { localSsh } from './local-ssh.ts'
 
 const demo = loaded('clusters: { demo: { members: { etcd1: 10.0.0.11 } } }')[0]!
 const library = { files: SHELL_FILES, variables: { CLIENT_PORT: 2379 } }
 const ssh = sshConnector(library, {}, () => {})
-const skip = process.getuid?.() !== 0
+const { skip } = needs('root')
 
 test('a host answers queries, gets uploads, and stops a script at the first failure', { skip }, async t => {
   localSsh(t)

@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { TestContext } from 'node:test'
@@ -6,10 +6,6 @@ import { type Incoming, type Result, resultReader } from '../../../../lib/ssh/pr
 
 const NONCE = 'c0ffee'
 const program = readFileSync(new URL('../../../../lib/ssh/session.sh', import.meta.url), 'utf8')
-
-/** The shells that this machine has, as commands. */
-export const installed = (...shells: string[]): string[][] =>
-  shells.map(shell => shell.split(' ')).filter(([program]) => !spawnSync(program!, ['-c', ':']).error)
 
 /** The session program with its head, as the controller sends it. */
 const sessionProgram = (folder: string, beat: number): string =>

@@ -3,8 +3,9 @@ import { createHash, randomBytes } from 'node:crypto'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { installed } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
-import { farShell, installed } from './far-shell.ts'
+import { farShell } from './far-shell.ts'
 
 const shells = installed('dash', 'bash')
 

@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { controlPath, sshArguments } from '../../../../lib/ssh/arguments.ts'
 import { loginError } from '../../../../lib/ssh/login-errors.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const folder = temporaryFolder()
@@ -50,7 +51,7 @@ for (const [said, because, next] of MEANINGS)
     assert.match(adviceText(details.next), next)
   })
 
-test('an encrypted key without an agent gets advice, in both key formats', () => {
+test('an encrypted key without an agent gets advice, in both key formats', needs('ssh-keygen'), () => {
   const made = (name: string, passphrase: string, ...form: string[]) => {
     const path = join(folder, name)
     execFileSync('ssh-keygen', ['-q', '-t', 'rsa', '-b', '2048', '-N', passphrase, '-f', path, ...form])
@@ -96,7 +97,7 @@ const LINE =
 const KNOWN = 'SHA256:uFB0C2Kx+9q/V1yAluaFDSUJmP0lVg706GYt96pyOTg'
 const NEW = 'SHA256:AlRTuiqHyQttRAKvWpWITzVt+Ma9r85XFCtZgrr9L30'
 
-test('a changed host key is reported with both fingerprints and advice', () => {
+test('a changed host key is reported with both fingerprints and advice', needs('ssh-keygen'), () => {
   const known = written('known hosts', `\n\n${LINE}\n`)
   const strict = { host: '10.0.0.11', port: 2222, user: 'ops', knownHostsFile: known }
   const changed = (where: string) =>
@@ -119,7 +120,7 @@ test('sockets of open connections go to the first directory that is there and sh
   assert.equal(controlPath(['/none', long]), 'none')
 })
 
-test('LogLevel QUIET is overridden, and ssh accepts quotes in a path', () => {
+test('LogLevel QUIET is overridden, and ssh accepts quotes in a path', needs('ssh'), () => {
   const words = sshArguments({ host: 'etcd1', knownHostsFile: "/Ann's  files/hosts" }, ':')
   const settings = String(execFileSync('ssh', ['-G', '-F', written('config', 'LogLevel QUIET'), ...words]))
   assert.match(settings, /^loglevel INFO$/m)

@@ -7,6 +7,7 @@ import { Problem } from '../../../../lib/errors/problem.ts'
 import { type ConnectOptions, connect } from '../../../../lib/ssh/session.ts'
 import { Secret } from '../../../../lib/util/secret.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { localSsh } from './local-ssh.ts'
 
@@ -21,7 +22,7 @@ const refusal = async (options: ConnectOptions = {}): Promise<Problem> => {
   }
   throw new Error('expected a Problem')
 }
-const asRoot = { skip: process.getuid?.() !== 0 }
+const asRoot = needs('root')
 const notRoot = { user: 'nobody' }
 
 test('a session runs scripts with uploads, counts round trips, and cleans up', asRoot, async t => {

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { installed } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
-import { farShell, installed } from './far-shell.ts'
+import { farShell } from './far-shell.ts'
 
 const exists = async (path: string) => {
   while (!existsSync(path)) await new Promise(resolve => setTimeout(resolve, 5))

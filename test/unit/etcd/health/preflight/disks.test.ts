@@ -129,13 +129,14 @@ test('a failed write is refused with its error', async () => {
 test('a mount without a line in fstab or a unit is manual, except in a container', async t => {
   const { run, read, write, at, stub } = sandbox(t)
   write('fstab', 'none /dev tmpfs defaults 0 0\n')
+  stub('findmnt', `[ $1 != --fstab ] || set -- "$@" --tab-file ${at('fstab')}\nexec /bin/findmnt "$@"`)
   stub('systemctl', '[ "$5" != /sys ] || echo /etc/systemd/system/sys.mount')
   for (const [inContainer, expected] of [
     ['false', '/proc\n'],
     ['true', ''],
   ] as const) {
     stub('systemd-detect-virt', inContainer)
-    await run([sh`manual_mounts / /proc/a/b /proc/c /sys /dev`], { LIBMOUNT_FSTAB: at('fstab') })
+    await run([sh`manual_mounts / /proc/a/b /proc/c /sys /dev`])
     assert.equal(read('printed'), expected)
   }
 })

@@ -1,0 +1,21 @@
+import { existsSync } from 'node:fs'
+import { usage } from '../../lib/errors/problem.ts'
+import { asked } from './command-line.ts'
+import { runUnitTests } from './unit-tests.ts'
+
+const HELP = `npm run test:unit                       run all unit tests. This needs no root and no lab
+npm run test:unit -- test/unit/lib      run the tests in these folders and files
+KILL_AT=all npm run test:unit           kill each runbook after every command, not only after a sample`
+
+const paths = asked(HELP, () => {
+  const words = process.argv.slice(2)
+  if (words.some(word => ['--help', '-h', 'help'].includes(word))) return 'help'
+  const missing = words.find(word => !existsSync(word))
+  if (missing) throw usage(`${missing} does not exist`, { next: 'npm run test:unit -- --help' })
+  return words.length ? words : undefined
+})
+
+if (!paths) console.log('Running all unit tests. This takes about two minutes on two cores.')
+const { passed, failed, output, notes } = await runUnitTests({ paths, maySkip: true })
+console.log([output, ...notes, `${passed} passed, ${failed} failed`].filter(Boolean).join('\n'))
+process.exitCode = failed ? 1 : 0

@@ -1,0 +1,59 @@
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { availableParallelism, tmpdir } from 'node:os'
+import { join, relative, resolve } from 'node:path'
+import { $ } from 'zx'
+import { ROOT } from '../lab/paths.ts'
+import { fromJunit, type Result, textOf } from './bats.ts'
+import { unitFailures, unitSkips } from './failures.ts'
+
+/** The timeout of a process, in seconds. */
+const LONGEST = process.env['KILL_AT'] === 'all' ? 3600 : 900
+/** bootstrap.sh does not install these programs, because their packages start a service. */
+const OPTIONAL = ['needs haproxy', 'needs promtool']
+
+const testFiles = (path: string): string[] =>
+  (statSync(path).isFile() ? [''] : readdirSync(path, { recursive: true }))
+    .map(name => relative(ROOT, resolve(path, String(name))))
+    .filter(file => file.endsWith('.test.ts'))
+    .sort()
+
+/** Runs the unit tests in these files and folders. Unless `maySkip`, a test that lacks root or a program fails. `reports` is a folder for JUnit files. */
+export const runUnitTests = async ({
+  paths = [`${ROOT}test/unit`],
+  maySkip = false,
+  reports = '',
+} = {}): Promise<Result> => {
+  const files = paths.flatMap(testFiles)
+  const folder = mkdtempSync(join(tmpdir(), 'unit-'))
+  const run = $({ cwd: ROOT, nothrow: true, quiet: true, env: { ...process.env, UNIT_CLAIMS: folder } })
+  // One more process than cores, because many tests wait for a shell. Each process takes seconds to load the code.
+  const processes = Math.min(availableParallelism() + 1, 6, files.length)
+  const ended = await Promise.all(
+    Array.from({ length: processes }, async (_, index) => {
+      const report = join(folder, `${index}.xml`)
+      const { exitCode, stdout, stderr } =
+        await run`timeout ${LONGEST} ${process.execPath} --max-semi-space-size=32 --enable-source-maps --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
+      const failures = unitFailures(stdout, exitCode === 124 ? LONGEST : undefined)
+      if (exitCode !== 0 && !failures.length) failures.push(`Exit code ${exitCode}: ${stderr.slice(-1000)}`)
+      const xml = textOf(report)
+      if (reports) writeFileSync(`${reports}/unit-${index + 1}.xml`, xml)
+      return { xml, failures, stdout }
+    }),
+  )
+  rmSync(folder, { recursive: true })
+
+  const skips = [...unitSkips(ended.map(({ stdout }) => stdout).join(''))]
+  const forbidden = skips.filter(([reason]) => !maySkip && !OPTIONAL.includes(reason))
+  const failures = [
+    ...ended.flatMap(({ failures }) => failures),
+    ...forbidden.map(
+      ([reason]) => `npm test must not skip a test that ${reason}. See test/lab/bootstrap.sh.`,
+    ),
+  ]
+  const result = fromJunit(
+    ended.map(({ xml }) => xml).join(''),
+    failures.length,
+    failures.slice(0, 20).join('\n'),
+  )
+  return { ...result, notes: skips.map(([reason, count]) => `${count} skipped: ${reason}`) }
+}
