@@ -74,7 +74,7 @@ test('clients, leadership and the virtual IP move before a reboot', async () => 
       .match(/drain|move-leader|systemctl reboot|is healthy|state ready|restart keepalived/g)
       ?.slice(-7)
       .join(),
-    'restart keepalived,systemctl reboot,drain,move-leader,systemctl reboot,is healthy,state ready',
+    'restart keepalived,systemctl reboot,move-leader,drain,systemctl reboot,is healthy,state ready',
   )
   assert.ok(!w.state().includes(rebootMarker))
 })
