@@ -30,6 +30,7 @@ import {
   firewallUnit,
   firewallUnitFile,
   haproxyConfig,
+  moveMarker,
 } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallSettings } from './etcd/network/firewall/firewall.ts'
@@ -101,9 +102,9 @@ export async function lacksNamesOrFirewall(host: Host) {
   return firewall.tool !== 'off' && !(await host.file(firewallRules[firewall.tool]))
 }
 
-/** Caches the files that the last steps compare. This saves two round trips. */
+/** Caches the files that later checks and steps read. This saves two round trips. */
 function prefetch(host: Host) {
-  const texts = ['/etc/hosts', ...firewallFiles(host.cluster)].map(host.text)
+  const texts = ['/etc/hosts', moveMarker, ...firewallFiles(host.cluster)].map(host.text)
   return Promise.all([...texts, host.file('/etc/hosts'), hasUnverifiedChange(host, firewallUnit)])
 }
 
