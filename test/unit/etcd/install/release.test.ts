@@ -90,7 +90,10 @@ const scene = (t: TestContext, version = '3.5.30', links: Record<string, string>
   const folder = box.at(FOLDER)
   mkdirSync(folder)
   // Only root can give the files to root.
-  if (process.getuid?.() !== 0) box.stub('chown', ':')
+  if (process.getuid?.() !== 0) {
+    box.stub('chown', ':')
+    box.stub('install', `exec /usr/bin/install $(echo "$@" | sed -E 's/ -[og] root//g')`)
+  }
   for (const name of ['etcd', 'etcdctl', 'etcdutl', 'README.md'].filter(name => !links[name]))
     box.stub(name, `echo 'etcd Version: ${version}'\necho Git SHA: none`, FOLDER)
   for (const [name, target] of Object.entries(links)) symlinkSync(target, join(folder, name))
