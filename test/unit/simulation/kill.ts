@@ -10,16 +10,6 @@ export const moments = (count: number, every: number): number[] => {
   return Array.from({ length: Math.ceil((count - first) / step) }, (_, at) => first + at * step)
 }
 
-/** The number of commands in an undisturbed run. */
-export const commandsOf = async <World extends { counts: { commands: number } }>(
-  w: World,
-  run: (w: World) => Promise<unknown>,
-) => {
-  const before = w.counts.commands
-  await run(w)
-  return w.counts.commands - before
-}
-
 /** Kills a run after so many commands. Returns false if the run finished before. */
 export const killed = async (w: Killable, commands: number, run: () => Promise<unknown>) => {
   w.killAfter(commands)
@@ -45,6 +35,16 @@ export async function* killedRuns<World extends Killable>(
     assert.ok(await killed(w, at, () => run(w)), `the run finished within ${at} commands`)
     yield { w, at }
   }
+}
+
+/** The number of commands in an undisturbed run. */
+export const commandsOf = async <World extends { counts: { commands: number } }>(
+  w: World,
+  run: (w: World) => Promise<unknown>,
+) => {
+  const before = w.counts.commands
+  await run(w)
+  return w.counts.commands - before
 }
 
 /** Kills `run` at a sample of its commands. A second run must leave the hosts as an undisturbed run does, and a third must change nothing. */
