@@ -8,8 +8,9 @@ load cluster/checks.bash
 
 setup_file() {
   lab_up e2e-choose --lbs 0
+  # A scheduled backup would change what `latest` means in the middle of a test.
+  sed -i 's/^    etcd:/    backup: { schedule: yearly }\n&/' "$INVENTORY"
   runbook all --yes
-  each systemctl disable --now etcd-backup.timer
 }
 
 teardown_file() { lab_down; }

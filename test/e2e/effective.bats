@@ -20,6 +20,7 @@ teardown_file() {
   run -0 runbook 02-unit
   [[ $output == *'the flags depend on the certificates, so 04-cluster writes the unit'* ]]
   run ! on etcd1 test -e /etc/systemd/system/etcd.service
+  runbook 03-datadir
   run -10 runbook 04-cluster --dry-run
   [[ $output == *'no certificates yet, so 05-pki runs first'* ]]
   runbook all --yes

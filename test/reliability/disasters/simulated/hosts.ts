@@ -158,7 +158,7 @@ export const simulateHosts = async (size: number) => {
     if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)
     if (script.startsWith(`ls -d ${paths.backupDirectory(spec)}`)) return own[0]?.file
     if (script === listManifests(spec)) return own.map(manifest => JSON.stringify(manifest)).join('\n')
-    if (/^head -c \d+ \S+\.db$/.test(script))
+    if (/^dd if=\S+\.db /.test(script))
       return snapshots.get(/[0-9a-f]{64}/.exec(`${script} ${survivor}`)![0])!.bytes.toString('latin1')
     if (raft.runs(node)) return etcdOutput(raft, node, script, spec.etcd.version)
     if (script.startsWith('probe_commit')) return 'unknown'
