@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs'
 import { relative } from 'node:path'
 import { type Advice, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
@@ -31,6 +32,18 @@ const isBehind = (cluster: Cluster, because: string, next = howToUpdate(cluster)
     next,
   })
 
+/** Without this check, the CAs would look lost. */
+const unreadableDirectory = (cluster: Cluster, kind: CaKind) => {
+  try {
+    statSync(caPaths(cluster, kind).certificate, { throwIfNoEntry: false })
+  } catch (error) {
+    return refused(`Cannot read ${cluster.pki.directory}`, {
+      because: (error as Error).message,
+      next: 'run this as the owner of that directory, or give the directory to this user',
+    })
+  }
+}
+
 /** A host trusts a CA that this directory neither has nor has retired, or trusts none of its CAs. */
 const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   const retired = retiredCas(cluster).map(({ serial }) => serial)
@@ -43,6 +56,8 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   )
   const [first] = files.flat()
   if (!first) return
+  const denied = unreadableDirectory(cluster, kind)
+  if (denied) return denied
   const { name, path, wanted, isForeign, unknown } = first
   const source = readProvided(cluster)?.cas[kind]?.shown ?? caPaths(cluster, kind).certificate
   const next = isExternalCa(cluster, kind)

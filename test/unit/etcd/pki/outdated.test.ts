@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
@@ -234,4 +234,13 @@ test('a replaced load balancer is revoked, but not one that was renewed or is un
   await w.run(pki)
   await revoke()
   assert.deepEqual(revoked(), old.sort())
+})
+
+test('a pki/ that cannot be read is not reported as lost', async () => {
+  const { w, demo } = await runningCluster()
+  const copy = clone(demo)
+  // Root ignores permissions, but not a link to itself.
+  rmSync(copy.pki.directory, { recursive: true })
+  symlinkSync(copy.pki.directory, copy.pki.directory)
+  await assert.rejects(w.run(pki, [], copy), { exit: 5, message: /^Cannot read .*pki.demo$/ })
 })
