@@ -43,6 +43,13 @@ test('a first run creates the CAs and all certificates, and a second run changes
   assert.deepEqual(readdirSync(join(folder, 'pki')), [])
 })
 
+test('a renamed cluster is reported as renamed, and not as a missing PKI directory', async () => {
+  const { w, demo, folder } = await runningCluster()
+  demo.etcd.token = 'other'
+  demo.pki.directory = join(folder, 'pki', 'other')
+  await assert.rejects(w.run(pki), /etcd1 was set up as a member of demo, not of other/)
+})
+
 test('no CA is created while a member is unreachable, but an existing CA works with --limit', async () => {
   const { w, demo } = emptyCluster()
   w.switchOff(demo.members[1]!.machine)

@@ -6,6 +6,8 @@ import { backupPath, replaceFile, sync, textOf } from '../../../../lib/resources
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { makeUntracked } from '../../../../lib/util/untracked.ts'
+import { renamedCluster } from '../../cluster/identity.ts'
+import { inspect } from '../../cluster/state.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { LOCAL_RECORD } from '../../pki/local-record.ts'
@@ -132,5 +134,9 @@ export const checkPki = async (run: Run): Promise<void> => {
   if (checked.has(run.cluster)) return
   checked.add(run.cluster)
   await restorePki(run)
-  await run.check('Check that pki/ is not older than the cluster', outdatedPki(run.cluster))
+  // A new cluster name also selects another directory.
+  const cause = outdatedPki(run.cluster).then(
+    async outdated => outdated && (renamedCluster(await inspect(run.cluster)) ?? outdated),
+  )
+  await run.check('Check that pki/ is not older than the cluster', cause)
 }
