@@ -22,6 +22,8 @@ export type Outcome = {
   said?: string
   seen?: Seen
   measured?: Measured
+  /** The boundaries of a reference run, or the kills of a unit test file. */
+  count?: number
 }
 
 /** What a case returns when it passes. */
@@ -30,8 +32,10 @@ export type Passed = Omit<Outcome, 'ok'>
 export const PARTS = {
   clients: 'Patroni and Kubernetes',
   checker: 'The checker finds planted faults',
+  references: 'Runs without a kill',
   boundaries: 'Kills at boundaries',
   inside: 'Kills inside remote commands',
+  'simulated kills': 'Kills on simulated hosts',
   'power cuts': 'Power cuts',
   nemeses: 'Nemeses',
   disasters: 'Disasters on lab hosts',
@@ -39,15 +43,14 @@ export const PARTS = {
   'simulated disasters': 'Disasters on simulated hosts',
   inputs: 'Bad input',
   security: 'Security',
-  'end to end': 'End-to-end tests that take too long for npm test',
 } as const
 
 export type PartName = keyof typeof PARTS
 
-/** A test case. Its id is stable, so the results of shards can be merged. */
+/** A test case. Its id is stable, so that a run can be resumed. */
 export type Case<Context = void> = {
   part: PartName
-  /** `N2`; `chain · process · 17`. */
+  /** `N2`; `chain · 17`. */
   id: string
   /** A sentence without a full stop. */
   title: string
@@ -58,10 +61,10 @@ export type Case<Context = void> = {
 /** What was asked for on the command line. */
 export type Options = {
   quick: boolean
-  /** Shard `i` of `n`, from 1. */
-  shard: { i: number; n: number }
   /** Run only cases that have not passed yet. */
-  rest: boolean
+  resume: boolean
+  /** Kill at every boundary on lab hosts, instead of a fixed share. */
+  allBoundaries: boolean
   /** The seed for all random choices. */
   seed: number
   /** Only lanes, or ids of cases, that have one of these words in them. */
@@ -70,10 +73,12 @@ export type Options = {
 
 /** Registers and runs cases. */
 export type Suite = Options & {
-  /** Registers all cases, and runs those of this shard in order. */
+  /** Registers all cases, and runs the selected cases in order. */
   run: (cases: Case[]) => Promise<void>
   /** Whether any of these would be run here: a lane without work needs no lab. */
-  mine: (ids: string[]) => boolean
+  mine: (keys: string[]) => boolean
+  /** The last outcome of a case. */
+  outcomeOf: (key: string) => Outcome | undefined
 }
 
 /** Cases that share a lab and run in order. Lanes run in parallel. */
@@ -81,5 +86,6 @@ export type Lane = {
   name: string
   /** Part of the quick run. The lane must not need a lab. */
   quick: boolean
+  /** Must register all its cases, also if none is selected. */
   run: (suite: Suite) => Promise<void>
 }

@@ -1,10 +1,11 @@
-import { endToEndTests, runEndToEnd } from '../runner/bats.ts'
 import { boundaryLanes } from './boundaries/lane.ts'
+import { simulatedKills } from './boundaries/simulated.ts'
 import type { Lane } from './case.ts'
 import { madeUp, recorded } from './checker/lane.ts'
 import { realClients } from './clients/lane.ts'
 import { disasterLanes } from './disasters/lab/lane.ts'
 import { simulatedDisasters } from './disasters/simulated/lane.ts'
+import { hostInputs } from './inputs/hosts.ts'
 import { inputLanes } from './inputs/lane.ts'
 import { certificates } from './nemeses/certificates.ts'
 import { clocks } from './nemeses/clocks.ts'
@@ -26,31 +27,9 @@ import { operators } from './operators/lane.ts'
 import { powerCuts } from './power/lane.ts'
 import { security } from './security/lane.ts'
 
-/** The end-to-end tests, with what `npm test` leaves out: thorough ones, and all moments at which a run can be killed. */
-const subjectLanes: Lane[] = [...new Set(endToEndTests().map(({ file }) => file))].map(file => ({
-  name: `end to end ${file}`,
-  quick: false,
-  run: suite =>
-    suite.run([
-      {
-        part: 'end to end',
-        id: file,
-        title: 'All tests of this file',
-        run: async () => {
-          const result = await runEndToEnd(file, { KILL_AT: 'all' })
-          if (result.failed) throw new Error(result.output)
-          return { note: result.notes.join('\n') || undefined }
-        },
-      },
-    ]),
-}))
-
-/** All lanes. Add a new runbook or fault to the table of an existing lane. */
-export const lanes: Lane[] = [
-  // The longest lanes start first.
+/** Lanes that need a lab. The longest lanes start first. */
+const onLabs: Lane[] = [
   ...boundaryLanes,
-  madeUp,
-  recorded,
   nemesisLane('crashes', [...crashes, ...connections, ...partitions, ...recovery]),
   nemesisLane('files', [...certificates, ...clocks, ...downloads, ...snapshots('rel-files')]),
   nemesisLane('services', [...services, ...memory, ...quota, ...disks, ...restores('rel-services')]),
@@ -58,12 +37,20 @@ export const lanes: Lane[] = [
     flags: ['--members', '3', '--lbs', '2', '--etcd', '3.5.16', '--image', 'trixie'],
     inventory: withVirtualAddress,
   }),
-  realClients,
+  ...disasterLanes,
+  hostInputs,
   operators,
   powerCuts,
-  ...disasterLanes,
   security,
-  simulatedDisasters,
-  ...inputLanes,
-  ...subjectLanes,
+  recorded,
+]
+
+/**
+ * All lanes. A stage starts when the previous stage has finished. The first stage computes in this process, which would
+ * stall the clients of a lab. The pauses of real clients are published, so that lane runs alone.
+ */
+export const stages: Lane[][] = [
+  [simulatedKills, madeUp, ...inputLanes, simulatedDisasters],
+  [realClients],
+  onLabs,
 ]

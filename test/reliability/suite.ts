@@ -1,10 +1,5 @@
-import { chalk } from 'zx'
 import type { Case, Lane, Options, Outcome, Suite } from './case.ts'
-import { hashOf } from './random.ts'
-import { type CaseResult, keyOf, type Tried } from './results.ts'
-
-/** A case's shard depends only on its name, so new cases do not move other cases. */
-export const shardOf = (key: string, n: number): number => (hashOf(key) % n) + 1
+import { type CaseResult, keyOf } from './results.ts'
 
 /** Whether --only selects a case. N2 does not match N20. */
 export const wanted = (text: string, only: string[]): boolean =>
@@ -14,15 +9,6 @@ export const wanted = (text: string, only: string[]): boolean =>
     return behind.some(rest => !/\d$/.test(word) || !/^\d/.test(rest))
   })
 
-const triedNow = ({ seed }: Options, commit: string): Tried => ({
-  at: new Date().toISOString(),
-  commit,
-  seed,
-})
-
-/** Seconds of a whole run, in words. */
-const since = (started: number): string => `${((performance.now() - started) / 1000).toFixed(1)} s`
-
 const tried = async ({ run }: Case): Promise<Outcome> => {
   try {
     return { ok: true, ...(await run()) }
@@ -31,56 +17,78 @@ const tried = async ({ run }: Case): Promise<Outcome> => {
   }
 }
 
-/** One run of the suite: what it was asked for, at which commit, and all cases so far. */
-type Round = {
+/** One run of the suite. */
+export type Round = {
   options: Options
   commit: string
-  /** Cases to skip, because they have passed before. */
-  done: Set<string>
+  /** All cases by their key, with the outcomes so far. */
   kept: Map<string, CaseResult>
+  /** Called with each new result. */
+  onResult: (result: Required<CaseResult>) => void
+  /** After Ctrl-C, cases fail because their programs and labs are gone. Those are not results. */
+  isInterrupted?: boolean
 }
 
-/** The suite for one lane. It records all cases, and prints each result. */
-export const suiteFor = (lane: Lane, { options, commit, done, kept }: Round): Suite => {
-  const ours = (key: string) =>
-    shardOf(key, options.shard.n) === options.shard.i &&
-    wanted(`${lane.name} ${key}`, options.only) &&
-    !done.has(key)
-  return {
-    ...options,
-    mine: ids => ids.some(ours),
-    run: async cases => {
-      for (const each of cases)
-        kept.set(keyOf(each), { part: each.part, id: each.id, title: each.title, ...kept.get(keyOf(each)) })
-      for (const each of cases) {
-        if (!ours(keyOf(each))) continue
-        const started = performance.now()
-        const outcome = await tried(each)
-        Object.assign(kept.get(keyOf(each))!, { outcome, tried: triedNow(options, commit) })
-        tell(each, outcome, since(started))
-      }
-    },
-  }
-}
-
-const tell = ({ part, id, title }: Case, { ok, note }: Outcome, time: string): void => {
-  console.log(`${ok ? chalk.green('✓') : chalk.red('✗')} ${part} · ${id}: ${title}   ${time}`)
-  if (note) console.log(note.replace(/^/gm, '    '))
-}
-
-/** Runs a lane. A failure outside its cases is recorded as a failed case. */
-export const runLane = async (lane: Lane, round: Round): Promise<void> => {
-  try {
-    await lane.run(suiteFor(lane, round))
-  } catch (error) {
-    const note = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    console.log(`${chalk.red('✗')} ${lane.name}: ended early\n${note.replace(/^/gm, '    ')}`)
-    round.kept.set(`lane ${lane.name}`, {
-      part: 'checker',
-      id: `lane ${lane.name}`,
-      title: `The lane ${lane.name} finishes`,
-      outcome: { ok: false, note },
-      tried: triedNow(round.options, round.commit),
+/** Lists the cases of all lanes, with their saved outcomes. It runs no case, and drops cases that no longer exist. */
+export const planOf = async (
+  lanes: Lane[],
+  options: Options,
+  saved: CaseResult[],
+): Promise<Round['kept']> => {
+  const before = new Map(saved.filter(({ outcome }) => outcome).map(each => [keyOf(each), each]))
+  const kept: Round['kept'] = new Map()
+  for (const lane of lanes)
+    await lane.run({
+      ...options,
+      mine: () => false,
+      outcomeOf: key => before.get(key)?.outcome,
+      run: async cases => {
+        for (const { part, id, title } of cases) {
+          const key = keyOf({ part, id })
+          kept.set(key, before.get(key) ?? { part, id, title })
+        }
+      },
     })
+  return kept
+}
+
+/** Runs the selected cases of a lane. A failure outside the cases counts for the nearest case, which --resume repeats. */
+export const runLane = async (lane: Lane, round: Round): Promise<void> => {
+  const { options, commit, kept } = round
+  const own = [...(await planOf([lane], options, [...kept.values()])).values()]
+  const passed = new Set(own.filter(({ outcome }) => options.resume && outcome?.ok).map(keyOf))
+  const isSelected = (key: string) =>
+    !round.isInterrupted && !passed.has(key) && wanted(`${lane.name} ${key}`, options.only)
+  const finished = new Set<string>()
+  let since = performance.now()
+
+  const record = ({ part, id, title }: CaseResult, outcome: Outcome) => {
+    if (round.isInterrupted) return
+    const seconds = Math.round((performance.now() - since) / 100) / 10
+    since = performance.now()
+    const at = new Date().toISOString().slice(0, 10)
+    const result = { part, id, title, outcome, tried: { at, commit, seed: options.seed, seconds } }
+    kept.set(keyOf(result), result)
+    finished.add(keyOf(result))
+    round.onResult(result)
+  }
+  const run: Suite['run'] = async cases => {
+    for (const { part, id, title } of cases)
+      if (!kept.has(keyOf({ part, id }))) kept.set(keyOf({ part, id }), { part, id, title })
+    for (const each of cases) if (isSelected(keyOf(each))) record(each, await tried(each))
+  }
+
+  try {
+    await lane.run({
+      ...options,
+      run,
+      mine: keys => keys.some(isSelected),
+      outcomeOf: key => kept.get(key)?.outcome,
+    })
+  } catch (error) {
+    const selected = own.filter(each => isSelected(keyOf(each)))
+    const nearest = selected.find(each => !finished.has(keyOf(each))) ?? selected.at(-1) ?? own[0]!
+    const cause = error instanceof Error ? (error.stack ?? error.message) : String(error)
+    record(nearest, { ok: false, note: `the lane ${lane.name} ended early: ${cause}` })
   }
 }

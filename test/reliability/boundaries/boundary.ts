@@ -1,4 +1,5 @@
 import type { Event } from '../../../lib/output/events.ts'
+import { hashOf } from '../random.ts'
 
 /**
  * The moment right before or right after a change. Step numbers and the order of hosts differ from run to run, so a
@@ -61,14 +62,40 @@ export const boundariesOf = (events: readonly Event[]): Boundary[] => {
   return all.filter(({ isLocal, phase }, at) => !isLocal || phase === 'end' || all[at + 1]?.phase === 'end')
 }
 
-const RUNBOOKS = Array.from({ length: 18 }, (_, number) => String(number).padStart(2, '0'))
-const MAX_CHANGES = 60
+/** What is killed: the runbook itself, its connections, or the host that it is changing. */
+const TARGETS = ['process', 'ssh', 'host'] as const
+export type Target = (typeof TARGETS)[number]
 
-/** All possible names. They show whether --only or --shard needs a lab, before a run reveals the real boundaries. */
-export const NAMES: readonly string[] = RUNBOOKS.flatMap(runbook =>
-  [false, true].flatMap(isLocal =>
-    (['begin', 'end'] as const).flatMap(phase =>
-      Array.from({ length: MAX_CHANGES }, (_, at) => nameOf({ runbook, isLocal, phase, k: at + 1 })),
-    ),
-  ),
-)
+export type Kill = { boundary: Boundary; target: Target }
+
+/** Each target at each boundary. A local change has no host. */
+export const allKills = (boundaries: Boundary[]): Kill[] =>
+  boundaries.flatMap(boundary =>
+    TARGETS.filter(target => target !== 'host' || !boundary.isLocal).map(target => ({ boundary, target })),
+  )
+
+type Share = { name: string; share: number; books: string[] }
+
+/**
+ * `share` kills at even distances, with the targets in turn. If that misses one of `books`, the nearest spare kill moves
+ * there. @throws Error if one of `books` has no boundary
+ */
+export const shareOf = (boundaries: Boundary[], { name, share, books }: Share): Kill[] => {
+  const places = Array.from({ length: share }, (_, n) => Math.floor(((n + 0.5) * boundaries.length) / share))
+  const bookAt = (at: number) => books.find(book => book.startsWith(boundaries[at]!.runbook))
+  const isSpare = (at: number) =>
+    !bookAt(at) || places.filter(other => bookAt(other) === bookAt(at)).length > 1
+  for (const book of books) {
+    if (places.some(at => bookAt(at) === book)) continue
+    const own = [...boundaries.keys()].filter(at => bookAt(at) === book)
+    const middle = own[Math.floor(own.length / 2)]
+    if (middle === undefined) throw new Error(`${book} changed nothing in the scenario ${name}`)
+    const [nearest] = places.filter(isSpare).sort((a, b) => Math.abs(a - middle) - Math.abs(b - middle))
+    places[places.indexOf(nearest!)] = middle
+  }
+  return places.map((at, n) => {
+    const boundary = boundaries[at]!
+    const target = TARGETS[(hashOf(name) + n) % TARGETS.length]!
+    return { boundary, target: target === 'host' && boundary.isLocal ? 'process' : target }
+  })
+}

@@ -1,23 +1,22 @@
 import type { ChildProcess } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { attempt } from '../../../lib/util/functions.ts'
-import type { Case, Passed, Suite } from '../case.ts'
+import type { Case, Outcome, Passed, Suite } from '../case.ts'
 import type { TestLab } from '../lab.ts'
-import { underLoad } from '../load/load.ts'
 import { signal } from '../operators/lock-holder.ts'
 import { keyOf } from '../results.ts'
-import { endOf, errorOf, outputOf } from '../run.ts'
-import { type Boundary, boundariesOf, boundaryReader, isAt, NAMES, nameOf } from './boundary.ts'
-import { type Command, converge, loadFor, type Reference, type Scenario, start } from './reference-run.ts'
-
-/** What is killed: the runbook itself, its connections, or the host that it is changing. */
-type Target = 'process' | 'ssh' | 'host'
-
-const TARGETS: Record<Target, string> = {
-  process: 'The runbook is killed',
-  ssh: 'Its connections are killed',
-  host: 'The host it works on loses its power',
-}
+import { endOf, outputOf } from '../run.ts'
+import {
+  allKills,
+  boundariesOf,
+  boundaryReader,
+  isAt,
+  type Kill,
+  nameOf,
+  shareOf,
+  type Target,
+} from './boundary.ts'
+import { type Command, converge, type Reference, type Scenario, start, withClients } from './reference-run.ts'
 
 const procFile = (path: string): string => attempt(() => readFileSync(path, 'utf8')) ?? ''
 
@@ -40,48 +39,55 @@ const strike = async (
   else if (host) await lab.faults.off(host)
 }
 
-const idOf = (scenario: Scenario, target: Target, name: string): string =>
-  `${scenario.name} · ${target} · ${name}`
+/** Runs the scenario without a kill, and counts its possible kills. */
+export const referenceCase = (scenario: Scenario, reference: () => Promise<Reference>): Case => ({
+  part: 'references',
+  id: `${scenario.name} · no kill`,
+  title: scenario.title,
+  run: async () => ({ count: allKills(boundariesOf((await reference()).events)).length }),
+})
 
-const targets = Object.keys(TARGETS) as Target[]
-
-/** The possible case ids, before the boundaries are known. */
-export const boundaryKeys = (scenario: Scenario): string[] =>
-  targets.flatMap(target =>
-    NAMES.map(name => keyOf({ part: 'boundaries', id: idOf(scenario, target, name) })),
-  )
-
-/** A case for each boundary of a scenario and each target. */
-export const boundaryCases = (reference: Reference, suite: Pick<Suite, 'seed'>): Case[] => {
-  const { lab, scenario, events, expected, prepare } = reference
-  const boundaries = boundariesOf(events)
-  const of = (target: Target): Boundary[] => boundaries.filter(({ isLocal }) => target !== 'host' || !isLocal)
-  return targets.flatMap(target =>
-    of(target).map(boundary => ({
-      part: 'boundaries' as const,
-      id: idOf(scenario, target, nameOf(boundary)),
-      title: `${TARGETS[target]} at the ${boundary.phase} of “${boundary.title}” while ${scenario.says}`,
-      run: async () => {
-        const command = await prepare()
-        return underLoad(lab, loadFor(scenario, suite.seed), async () => {
-          const came = await killed(lab, command, target, boundary)
-          await converge(lab, command, expected)
-          return came
-        })
-      },
-    })),
-  )
+/** The kills of a scenario. With --all-boundaries, their number is known after `referenceCase`. */
+export const boundaryCases = (
+  scenario: Scenario,
+  reference: () => Promise<Reference>,
+  suite: Suite,
+): Case[] => {
+  const possible = suite.outcomeOf(keyOf(referenceCase(scenario, reference)))?.count ?? 0
+  return Array.from({ length: suite.allBoundaries ? possible : scenario.share }, (_, at) => ({
+    part: 'boundaries',
+    id: `${scenario.name} · ${at + 1}`,
+    title: scenario.title,
+    run: async () => {
+      const recorded = await reference()
+      const boundaries = boundariesOf(recorded.events)
+      const kills = suite.allBoundaries ? allKills(boundaries) : shareOf(boundaries, scenario)
+      // The number of boundaries can differ between runs, for example with another leader.
+      return killAndConverge(recorded, kills[at % kills.length]!, suite.seed)
+    },
+  }))
 }
 
-/** The allowed exit codes after a lost connection or host. */
-const SENSIBLE = [0, 1, 3]
+const killAndConverge = async (reference: Reference, kill: Kill, seed: number): Promise<Outcome> => {
+  const { lab, expected, prepare } = reference
+  const where = `${kill.target} at ${nameOf(kill.boundary)}, “${kill.boundary.title}”`
+  try {
+    const command = await prepare()
+    const { exit, seen } = await withClients(reference, command, seed, async () => {
+      const end = await killed(lab, command, kill)
+      await converge(lab, command, expected)
+      return end
+    })
+    return { ok: true, note: where, exit, seen }
+  } catch (error) {
+    return { ok: false, note: `${where}: ${(error as Error).message}` }
+  }
+}
 
-const killed = async (
-  lab: TestLab,
-  command: Command,
-  target: Target,
-  boundary: Boundary,
-): Promise<Passed> => {
+/** The allowed exit codes after a lost connection or host. Without that host, the next step may be refused. */
+const SENSIBLE = [0, 1, 3, 5]
+
+const killed = async (lab: TestLab, command: Command, { target, boundary }: Kill): Promise<Passed> => {
   const read = boundaryReader()
   let host: string | undefined
   let blow: Promise<void> | undefined
@@ -100,5 +106,5 @@ const killed = async (
   if (!blow) throw new Error(`the run never came there; it ended with ${end.exit}: ${outputOf(end)}`)
   if (end.exit === null) return {}
   if (!SENSIBLE.includes(end.exit)) throw new Error(`it ended with ${end.exit}: ${outputOf(end)}`)
-  return { exit: end.exit, said: errorOf(end) }
+  return { exit: end.exit }
 }

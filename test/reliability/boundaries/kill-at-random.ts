@@ -1,10 +1,9 @@
 import type { Stamped } from '../../../lib/output/events.ts'
 import type { Case, Passed, Seen, Suite } from '../case.ts'
-import { underLoad } from '../load/load.ts'
 import { hashOf, randomFrom } from '../random.ts'
 import { keyOf, sumOf } from '../results.ts'
 import { beginsChange, endOf } from '../run.ts'
-import { type Command, converge, loadFor, type Reference, type Scenario, start } from './reference-run.ts'
+import { type Command, converge, type Reference, type Scenario, start, withClients } from './reference-run.ts'
 
 /** When a run is killed: `delay` ms after its `nth` change of a host began, counted from 1. */
 type Moment = { nth: number; delay: number }
@@ -26,27 +25,29 @@ export const momentOf = (events: readonly Stamped[], random: () => number, of = 
 const IN_A_ROW = 5
 
 const idsOf = ({ name, kills = 0 }: Scenario): string[] =>
-  Array.from({ length: kills }, (_, at) => `${name} · ${String(at + 1).padStart(3, '0')}`)
+  Array.from({ length: kills }, (_, at) => `${name} · random ${at + 1}`)
 
 const keyFor = (id: string): string => keyOf({ part: 'inside', id })
-
-export const insideKeys = (scenario: Scenario): string[] => idsOf(scenario).map(keyFor)
 
 /**
  * Kills the runbook at random times during remote commands. A series of kills passes only if the same command then
  * converges.
  */
-export const insideCases = (reference: Reference, suite: Suite): Case[] => {
-  const { scenario, events } = reference
+export const insideCases = (
+  scenario: Scenario,
+  reference: () => Promise<Reference>,
+  suite: Suite,
+): Case[] => {
   const ids = idsOf(scenario)
   const mine = ids.filter(id => suite.mine([keyFor(id)]))
-  const momentFor = (id: string): Moment =>
-    momentOf(events, randomFrom(suite.seed ^ hashOf(id)), scenario.onTheWay ? IN_A_ROW : 1)
   const groups = new Map<string, Promise<Passed>>()
   const run = async (id: string): Promise<Passed> => {
+    const recorded = await reference()
+    const momentFor = (id: string): Moment =>
+      momentOf(recorded.events, randomFrom(suite.seed ^ hashOf(id)), scenario.onTheWay ? IN_A_ROW : 1)
     const first = Math.floor(mine.indexOf(id) / IN_A_ROW) * IN_A_ROW
     const [name = id, ...others] = mine.slice(first, first + IN_A_ROW)
-    const group = groups.get(name) ?? killInARow(reference, [name, ...others].map(momentFor), suite)
+    const group = groups.get(name) ?? killInARow(recorded, [name, ...others].map(momentFor), suite)
     groups.set(name, group)
     if (name === id) return group
     // Count the clients' totals only once.
@@ -55,11 +56,7 @@ export const insideCases = (reference: Reference, suite: Suite): Case[] => {
     })
     return {}
   }
-  return ids.map(id => {
-    const { nth, delay } = momentFor(id)
-    const title = `The runbook is killed ${delay} ms after change ${nth} began while ${scenario.says}`
-    return { part: 'inside', id, title, run: () => run(id) }
-  })
+  return ids.map(id => ({ part: 'inside', id, title: scenario.title, run: () => run(id) }))
 }
 
 /** Runs the kills in as few series as possible. Each series has new clients, because a reset discards their writes. */
@@ -68,15 +65,14 @@ const killInARow = async (
   moments: Moment[],
   suite: Pick<Suite, 'seed'>,
 ): Promise<Passed> => {
-  const { lab, scenario, prepare } = reference
   const seen: Seen[] = []
   for (let left = moments; left.length; ) {
-    const command = await prepare()
-    const result = await underLoad(lab, loadFor(scenario, suite.seed), async () => ({
+    const command = await reference.prepare()
+    const result = await withClients(reference, command, suite.seed, async () => ({
       left: await killOnTheWay(reference, command, left),
     }))
     left = result.left
-    seen.push(result.seen)
+    if (result.seen) seen.push(result.seen)
   }
   return { seen: sumOf(seen) }
 }

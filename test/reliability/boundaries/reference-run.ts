@@ -1,6 +1,8 @@
 import type { Stamped } from '../../../lib/output/events.ts'
+import type { Seen } from '../case.ts'
 import { difference, type Fingerprint, fingerprintOf } from '../fingerprint.ts'
 import type { TestLab } from '../lab.ts'
+import { underLoad } from '../load/load.ts'
 import {
   changesOf,
   endOf,
@@ -12,14 +14,21 @@ import {
   startRun,
   WAIT,
 } from '../run.ts'
+import type { Testbed } from '../testbed.ts'
 
 /** A command, and the values that are unique to this run. */
 export type Command = {
   book: string
   flags: string[]
   masked?: string[]
-  /** The flags for the final no-op run, if the normal flags always cause a change. */
-  resting?: string[]
+  /** Lines of the fingerprint that differ between uninterrupted runs. */
+  ignored?: RegExp
+  /** The final no-op run, if this command always causes a change. */
+  resting?: { book?: string; flags: string[] }
+  /** Checks a result that the fingerprint does not have. @throws Error */
+  verify?: () => Promise<unknown>
+  /** Another inventory for the clients, or false if the command ends their access. */
+  clients?: string | false
   /** The refusal that a rerun gets once the work is finished and clients have written since. */
   refusedWhenDone?: string
 }
@@ -27,10 +36,15 @@ export type Command = {
 /** A runbook that changes hosts, and its setup. */
 export type Scenario = {
   name: string
-  /** What it does, for titles. */
-  says: string
-  /** Resets the lab after the previous run. `turn` counts the runs. */
-  prepare: (lab: TestLab, turn: number) => Promise<Command>
+  title: string
+  /** The runbooks that get at least one of its kills. */
+  books: string[]
+  /** The number of kills at boundaries, without --all-boundaries. */
+  share: number
+  /** Every run starts from the lab's checkpoint. Otherwise only the first run does. */
+  rollsBack?: boolean
+  /** Creates work for the next run. `turn` counts the runs. */
+  prepare: (testbed: Testbed, turn: number) => Promise<Command>
   /** The scenario discards writes after a snapshot. */
   restores?: boolean
   /** How often it is killed at random times. */
@@ -62,13 +76,17 @@ export const converge = async (lab: TestLab, command: Command, expected: Fingerp
 
 /** @throws Error when one more run changes anything */
 const mustRest = async (lab: TestLab, command: Command): Promise<void> => {
-  const { resting = command.flags } = command
-  const changes = changesOf(await must(lab, { ...command, flags: resting }, command.refusedWhenDone))
+  const changes = changesOf(await must(lab, { ...command, ...command.resting }, command.refusedWhenDone))
   if (changes !== 0) throw new Error(`one more run changed ${changes}`)
 }
 
-const mustEqual = async (lab: TestLab, { masked = [] }: Command, expected: Fingerprint): Promise<void> => {
-  const other = difference(expected, await fingerprintOf(lab, masked))
+const resultOf = async (lab: TestLab, { masked = [], ignored, verify }: Command): Promise<Fingerprint> => {
+  await verify?.()
+  return (await fingerprintOf(lab, masked)).filter(line => !ignored?.test(line))
+}
+
+const mustEqual = async (lab: TestLab, command: Command, expected: Fingerprint): Promise<void> => {
+  const other = difference(expected, await resultOf(lab, command))
   if (other.length)
     throw new Error(`${other.length} lines differ from an undisturbed run:\n${other.slice(0, 12).join('\n')}`)
 }
@@ -84,18 +102,32 @@ export type Reference = {
 }
 
 /** Records the reference run. */
-export const referenceOf = async (lab: TestLab, scenario: Scenario): Promise<Reference> => {
+export const referenceOf = async (
+  testbed: Testbed,
+  scenario: Scenario,
+  rollBack: () => Promise<void>,
+): Promise<Reference> => {
+  const { lab } = testbed
   let turn = 0
-  const prepare = () => scenario.prepare(lab, turn++)
+  const prepare = async () => {
+    if (!turn || scenario.rollsBack) await rollBack()
+    return scenario.prepare(testbed, turn++)
+  }
   const command = await prepare()
   const { events } = await must(lab, command)
-  const expected = await fingerprintOf(lab, command.masked ?? [])
+  const expected = await resultOf(lab, command)
   await mustRest(lab, command)
   return { lab, scenario, events: events as Stamped[], expected, prepare }
 }
 
 /**
- * The clients during a kill. The rate leaves enough of two cores for the runs. There are no watchers, because etcd waits
+ * Runs `work` under load. The rate leaves enough of two cores for the runs. There are no watchers, because etcd waits
  * seven seconds for them before it stops. The nemeses test watches.
  */
-export const loadFor = ({ restores }: Scenario, seed: number) => ({ rate: 40, watch: false, restores, seed })
+export const withClients = <T extends object>(
+  { lab, scenario: { restores } }: Reference,
+  { clients: inventory = lab.inventory }: Command,
+  seed: number,
+  work: () => Promise<T>,
+): Promise<T & { seen?: Seen }> =>
+  inventory ? underLoad({ ...lab, inventory }, { rate: 40, watch: false, restores, seed }, work) : work()

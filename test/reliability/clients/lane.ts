@@ -20,12 +20,6 @@ type Series = {
   operations: Operation[]
 }
 
-const isInstalled = ({ name, missing }: Program) => {
-  const advice = missing?.()
-  if (advice) console.log(`${name} is not run: ${advice}`)
-  return !advice
-}
-
 /** The host etcd4 joins later. */
 const writeInventory = ({ inventory }: Testbed, programs: Program[]) => {
   const entries = [...programs.map(({ user, access }) => `${user}: ${access}`), 'billing: /billing/']
@@ -76,7 +70,7 @@ const runSeries = async (suite: Suite, { lab, flags, setUp, operations }: Series
   )
   if (!suite.mine(cases.map(keyOf))) return suite.run(cases)
 
-  const programs = PROGRAMS.filter(isInstalled)
+  const programs = PROGRAMS.filter(({ missing }) => !missing?.())
   await withLab(lab, flags, async hosts => {
     testbed = testbedOf(hosts)
     writeInventory(testbed, programs)

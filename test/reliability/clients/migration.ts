@@ -28,13 +28,16 @@ export async function setUpByHand(testbed: Testbed) {
   const start = (host: string) => `cat >/etc/systemd/system/etcd.service <<END
 [Service]
 Type=notify
+Restart=on-failure
 ExecStart=/opt/etcd/bin/etcd --name ${host} --data-dir /var/lib/by-hand \
 --listen-client-urls ${url(host, 2379)},http://127.0.0.1:2379 --advertise-client-urls ${url(host, 2379)} \
 --listen-peer-urls ${url(host, 2380)} --initial-advertise-peer-urls ${url(host, 2380)} \
 --listen-metrics-urls http://127.0.0.1:2381 --initial-cluster ${members.map(name => `${name}=${url(name, 2380)}`)}
+[Install]
+WantedBy=multi-user.target
 END
 systemctl daemon-reload
-systemctl start etcd`
+systemctl enable --now etcd`
   await mustRun(lab, '01-install')
   await Promise.all(members.map(host => shell(testbed, host, start(host))))
   return folderFor(testbed, members)

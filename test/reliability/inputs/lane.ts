@@ -5,7 +5,6 @@ import { sample } from '../random.ts'
 import { keyOf } from '../results.ts'
 import { caseOf } from './entry.ts'
 import { inventoryCases } from './fuzz.ts'
-import { hostInputs } from './hosts.ts'
 import { tryLocal } from './local.ts'
 import { stringCases } from './strings.ts'
 import { entries } from './table.ts'
@@ -39,4 +38,4 @@ const fuzz: Lane = {
   run: suite => suite.run([...inventoryCases(suite), ...stringCases(suite)]),
 }
 
-export const inputLanes: Lane[] = [hostInputs, here, fuzz]
+export const inputLanes: Lane[] = [here, fuzz]

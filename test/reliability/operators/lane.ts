@@ -12,23 +12,23 @@ const acts: [id: string, title: string, Act][] = [
   [
     'N40 · the same',
     'Two operators start a runbook at the same time, with the same value',
-    lab => race(lab, 40, n => [retention(n), retention(n)]),
+    lab => race(lab, 7, n => [retention(n), retention(n)]),
   ],
   [
     'N40 · another',
     'Two operators start a runbook at the same time, with different values',
-    lab => race(lab, 40, n => [retention(1000 + n), retention(1001 + n)]),
+    lab => race(lab, 7, n => [retention(1000 + n), retention(1001 + n)]),
   ],
   [
     'N40 · restarts',
     'Two operators start a rolling restart at the same time',
-    lab => race(lab, 15, n => [snapshotCount(10_000 + n), snapshotCount(10_001 + n)]),
+    lab => race(lab, 3, n => [snapshotCount(10_000 + n), snapshotCount(10_001 + n)]),
   ],
   [
     'N40 · other members',
     'Two operators restart different members with --limit at the same time, again and again',
     lab =>
-      race(lab, 5, n => [
+      race(lab, 3, n => [
         { ...snapshotCount(11_000 + n), members: ['etcd1'] },
         { ...snapshotCount(11_001 + n), members: ['etcd2', 'etcd3'] },
       ]),

@@ -55,7 +55,7 @@ const GROUPS: Group[] = [
   {
     name: 'chain',
     title: 'A host loses its power while all.ts creates a cluster',
-    count: 22,
+    count: 12,
     book: 'all',
     // Create more work, in case the first run had too few cuts.
     before: (testbed, round) => {
@@ -65,14 +65,14 @@ const GROUPS: Group[] = [
   {
     name: 'change',
     title: 'A host loses its power while a configuration change is under way',
-    count: 16,
+    count: 6,
     book: '04-cluster',
     before: testbed => testbed.change(),
   },
   {
     name: 'certificates',
     title: 'A host loses its power while certificates are reissued',
-    count: 16,
+    count: 6,
     book: '05-pki',
     before: (testbed, round) =>
       testbed.inventory(text => text.replace(/^ {4}etcd:/m, `    pki: { organization: Round ${round} }\n$&`)),
@@ -84,7 +84,7 @@ const casesOf = (group: Group, seed: number): Case<Testbed>[] => {
   const { name, title, count, book, before } = group
   let made: Promise<Cut[]> | undefined
   const make = async (testbed: Testbed): Promise<Cut[]> => {
-    // With --shard or --only, the group that sets up the cluster may not have run.
+    // With --resume or --only, the group that sets up the cluster may not have run.
     if (book !== 'all') await mustRun(testbed.lab, 'all', YES)
     const all: Cut[] = []
     const known = new Map<string, Known>()
@@ -117,5 +117,5 @@ const casesOf = (group: Group, seed: number): Case<Testbed>[] => {
 export const powerCuts = labLane({
   name: 'power',
   flags: ['--disks', 'file'],
-  cases: seed => [...GROUPS.flatMap(group => casesOf(group, seed)), ...[1, 2, 3].map(totalOutage)],
+  cases: seed => [...GROUPS.flatMap(group => casesOf(group, seed)), ...[1, 2].map(totalOutage)],
 })

@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs'
-import type { Lane } from '../case.ts'
+import type { Case, Lane } from '../case.ts'
 import { withLab } from '../lab.ts'
+import { keyOf } from '../results.ts'
 import { auditCase } from './audit.ts'
 import { benchmarkCases } from './cis-benchmark.ts'
 import { expectExit, expectNothing, type Fixture, fixtureFor, randomSecret } from './fixture.ts'
@@ -24,7 +25,13 @@ const runs = async (fixture: Fixture): Promise<void> => {
   expectExit(await run('05-pki', ['--yes'], { passphrase: `${fixture.passphrase}${other}` }), 2)
 }
 
-const IDS = ['S2', 'S3', 'S4', 'S5', 'S6', 'S7', 'S8', 'S9', 'S10', 'S11', 'S12']
+const casesOf = (fixture: Fixture, watched: Parameters<typeof secretCases>[1], since: number): Case[] => [
+  ...secretCases(fixture, watched, since),
+  ...tlsCases(fixture.lab),
+  ...benchmarkCases(fixture),
+  ...hostKeyCases(fixture),
+  ...exposureCases(fixture),
+]
 
 /** Tests secrets and access on a lab with a sudo password and encrypted CA keys. */
 export const security: Lane = {
@@ -32,7 +39,9 @@ export const security: Lane = {
   quick: false,
   run: async suite => {
     await suite.run([auditCase])
-    if (!suite.mine(IDS.map(id => `security · ${id}`))) return
+    // A case uses the fixture only when it runs.
+    const listed = casesOf({} as Fixture, () => Promise.reject(), 0)
+    if (!suite.mine(listed.map(keyOf))) return suite.run(listed)
     const sudoPassword = randomSecret('sudo')
     await withLab('rel-security', ['--user', 'alice', '--sudo-password', sudoPassword], async lab => {
       const fixture = await fixtureFor(lab, sudoPassword)
@@ -40,13 +49,7 @@ export const security: Lane = {
       const watch = watchProcesses()
       try {
         await runs(fixture)
-        await suite.run([
-          ...secretCases(fixture, watch.stop, since),
-          ...tlsCases(lab),
-          ...benchmarkCases(fixture),
-          ...hostKeyCases(fixture),
-          ...exposureCases(fixture),
-        ])
+        await suite.run(casesOf(fixture, watch.stop, since))
       } finally {
         await watch.stop([])
         rmSync(fixture.folder, { recursive: true })

@@ -10,6 +10,10 @@ export const moments = (count: number, every: number): number[] => {
   return Array.from({ length: Math.ceil((count - first) / step) }, (_, at) => first + at * step)
 }
 
+// The reliability suite adds up these lines.
+let kills = 0
+if (process.env['COUNT_KILLS']) process.on('exit', () => console.log(`kills: ${kills}`))
+
 /** Kills a run after so many commands. Returns false if the run finished before. */
 export const killed = async (w: Killable, commands: number, run: () => Promise<unknown>) => {
   w.killAfter(commands)
@@ -18,6 +22,7 @@ export const killed = async (w: Killable, commands: number, run: () => Promise<u
     return false
   } catch (error) {
     if (!(error instanceof Killed)) throw error
+    kills++
     return true
   } finally {
     w.killAfter(Number.POSITIVE_INFINITY)

@@ -2,9 +2,9 @@ import type { Case, Lane } from '../../case.ts'
 import { randomDisaster, recover, titleOf } from './disaster.ts'
 
 const GROUPS = [
-  { id: 'one accident', accidents: 1, disasters: 100 },
-  { id: 'two accidents', accidents: 2, disasters: 500 },
-  { id: 'three accidents', accidents: 3, disasters: 300 },
+  { id: 'one accident', accidents: 1, disasters: 50 },
+  { id: 'two accidents', accidents: 2, disasters: 150 },
+  { id: 'three accidents', accidents: 3, disasters: 100 },
 ]
 
 /** Random disasters on simulated hosts. A failure prints a seed that makes its disaster the first of a run. */

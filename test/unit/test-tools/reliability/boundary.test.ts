@@ -1,14 +1,18 @@
 import assert from 'node:assert/strict'
+import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Event, Stamped } from '../../../../lib/output/events.ts'
+import { ROOT } from '../../../lab/paths.ts'
 import {
+  allKills,
   boundariesOf,
   boundaryReader,
   isAt,
-  NAMES,
   nameOf,
+  shareOf,
 } from '../../../reliability/boundaries/boundary.ts'
 import { momentOf } from '../../../reliability/boundaries/kill-at-random.ts'
+import { GROUPS } from '../../../reliability/boundaries/labs.ts'
 import { randomFrom } from '../../../reliability/random.ts'
 
 const step = (runbook: string, n: number, hosts: string[], title = 'a step'): Event => ({
@@ -84,10 +88,50 @@ test('a boundary names its host', () => {
   assert.equal(read(mutation('begin', 'b'))?.host, 'b')
 })
 
-test('the possible names are known before a run', () => {
-  assert.ok(NAMES.includes('04 begin 2'))
-  assert.ok(NAMES.includes('16 end 6'))
-  assert.equal(new Set(NAMES).size, NAMES.length)
+test('each runbook that is not read-only has a scenario with kills on lab hosts', async () => {
+  const scenarios = GROUPS.flatMap(group => group.scenarios)
+  // all.ts changes hosts only through other runbooks.
+  const covered = ['all', ...scenarios.flatMap(({ books }) => books)]
+  for (const file of readdirSync(`${ROOT}runbooks`).filter(file => file.endsWith('.ts'))) {
+    const { readOnly } = (await import(`${ROOT}runbooks/${file}`)).default
+    assert.ok(
+      readOnly || covered.includes(file.slice(0, -3)),
+      `add ${file} to test/reliability/boundaries/labs.ts`,
+    )
+  }
+  for (const { name, share, books } of scenarios) assert.ok(share >= Math.max(2, books.length), name)
+})
+
+const changes = (runbook: string, count: number): Event[] => [
+  step(runbook, 1, ['a']),
+  ...Array.from({ length: count }, () => [mutation('begin', 'a'), mutation('end', 'a')]).flat(),
+]
+const killsOf = (events: Event[], share: number, books: string[]) =>
+  shareOf(boundariesOf(events), { name: 'chain', share, books })
+
+test('a share is spread evenly over the boundaries and the targets', () => {
+  const kills = killsOf(changes('04-cluster', 9), 3, ['04-cluster'])
+  assert.deepEqual(
+    kills.map(({ boundary }) => nameOf(boundary)),
+    ['04 end 2', '04 end 5', '04 end 8'],
+  )
+  assert.deepEqual(kills.map(({ target }) => target).sort(), ['host', 'process', 'ssh'])
+})
+
+test('a share includes a runbook with few changes, and fails for a runbook without changes', () => {
+  const events = [...changes('01-install', 20), ...changes('02-unit', 1)]
+  const kills = killsOf(events, 3, ['01-install', '02-unit'])
+  assert.deepEqual(
+    kills.map(({ boundary }) => boundary.runbook),
+    ['01', '01', '02'],
+  )
+  assert.throws(() => killsOf(events, 3, ['03-datadir']), /03-datadir changed nothing/)
+})
+
+test('a local change has no host to kill', () => {
+  const events = [step('05-pki', 2, []), ended('05-pki', 2, 'changed')]
+  assert.equal(allKills(boundariesOf(events)).length, 4)
+  assert.ok(killsOf(events, 3, []).every(({ target }) => target !== 'host'))
 })
 
 const at = (second: number) => new Date(second * 1000).toISOString()

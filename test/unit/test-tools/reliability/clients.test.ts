@@ -41,7 +41,8 @@ test('the saved results show missed goals, failures, and what was not run', () =
     [{ ok: false }, 'roll: **failed** |  |  | no result'],
     [undefined, 'roll |  |  | not run'],
   ] as const) {
-    const table = clientsTable(read(written([{ part: 'clients', id: 'G4', title: 'roll', outcome }])))
+    const cases = [{ part: 'clients' as const, id: 'G4', title: 'roll', outcome }]
+    const table = clientsTable(read(written({ seed: 1, allBoundaries: false, cases })).cases)
     assert.ok(table.includes(`| G4 | ${row} |`), table)
   }
 })

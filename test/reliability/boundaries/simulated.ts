@@ -1,0 +1,39 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { $ } from 'zx'
+import { ROOT } from '../../lab/paths.ts'
+import type { Lane, Outcome } from '../case.ts'
+
+const FOLDER = 'test/unit'
+
+/** The unit test files that kill runs. */
+const killingFiles = (): string[] =>
+  readdirSync(ROOT + FOLDER, { recursive: true, encoding: 'utf8' })
+    .filter(file => file.endsWith('.test.ts'))
+    .filter(file => /\/kill\.ts'$/m.test(readFileSync(`${ROOT}${FOLDER}/${file}`, 'utf8')))
+    .sort()
+
+const killEverywhere = async (file: string): Promise<Outcome> => {
+  const env = { ...process.env, KILL_AT: 'all', COUNT_KILLS: '1' }
+  const run = $({ cwd: ROOT, env, nothrow: true, quiet: true })
+  const { ok, stdout, stderr } =
+    await run`timeout 30m node --import tsx --test-reporter=spec ${FOLDER}/${file}`
+  const kills = /^kills: (\d+)$/m.exec(stdout)?.[1]
+  if (ok && kills) return { ok, count: Number(kills), note: `${kills} kills` }
+  const failures = stdout.split('failing tests:')[1] ?? `${stdout}${stderr}`.slice(-2000)
+  return { ok: false, note: failures.trim().slice(0, 2000) }
+}
+
+/** Runs the unit tests with a kill after every command. `npm test` takes only some of these kills. */
+export const simulatedKills: Lane = {
+  name: 'simulated kills',
+  quick: false,
+  run: suite =>
+    suite.run(
+      killingFiles().map(file => ({
+        part: 'simulated kills',
+        id: file,
+        title: 'The tests of this file pass with KILL_AT=all',
+        run: () => killEverywhere(file),
+      })),
+    ),
+}
