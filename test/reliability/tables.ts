@@ -76,9 +76,9 @@ const nemeses = (cases: CaseResult[]): string =>
     ]),
   )
 
-const disasters = (cases: CaseResult[]): string =>
+const withNotes = (column: string, cases: CaseResult[]): string =>
   markdownTable(
-    ['case', 'commands', 'result'],
+    ['case', column, 'result'],
     cases.map(each => [each.title, each.outcome?.ok ? quoted(each.outcome.said) : '', result(each)]),
   )
 
@@ -101,7 +101,8 @@ seeds    ${allOf(cases.map(({ tried }) => tried?.seed))}
     `### ${PARTS.clients}\n\n${clientsTable(casesOf(cases, 'clients'))}`,
     `### Kills\n\n${kills(results)}`,
     `### ${PARTS.nemeses}\n\n${nemeses(casesOf(cases, 'nemeses'))}`,
-    `### Disasters\n\n${disasters(casesOf(cases, 'disasters', 'simulated disasters'))}`,
+    `### Disasters\n\n${withNotes('commands', casesOf(cases, 'disasters', 'simulated disasters'))}`,
+    `### ${PARTS.security}\n\n${withNotes('note', casesOf(cases, 'security'))}`,
   ]
     .filter(Boolean)
     .join('\n\n')}\n`

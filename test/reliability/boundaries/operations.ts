@@ -91,7 +91,12 @@ export const move: Scenario = {
       writeFileSync(clients, text.replace(/^ +\w+File: .*\n/gm, ''))
       return text.replace(/^ +etcd[123]: .*\n/gm, '')
     })
-    return { book: '16-move', flags: ['--yes', '--from', `http://${address('etcd1')}:2379`], clients }
+    return {
+      book: '16-move',
+      flags: ['--yes', '--from', `http://${address('etcd1')}:2379`],
+      clients,
+      ignored: / \/var\/lib\/by-hand\//,
+    }
   },
 }
 
