@@ -73,7 +73,7 @@ export const checkRace = (
 }
 
 /** Runs that do not overlap prove nothing. This limits their retries. */
-const MISSES = 3
+const MISSES = 6
 
 /** Starts the same runbook twice at the same time. @throws Error unless exactly one run changes hosts */
 const round = async (
