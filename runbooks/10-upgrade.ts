@@ -105,8 +105,9 @@ export default runbook(
 /** Runs again before members are chosen, because a member that went down meanwhile would be left out. */
 async function checkMembers({ options, check }: Run<'back'>, state: ClusterState) {
   const back = options.own.has('back')
-  await check('Check that etcd supports this version change', unsupportedVersionChange(state, back))
+  // A member that does not answer may be the last one with the old version.
   await check('Check that every member is healthy', unhealthyMembers(state))
+  await check('Check that etcd supports this version change', unsupportedVersionChange(state, back))
   await check('Check that no member has v2 keys', state.members.map(v2Keys))
 }
 

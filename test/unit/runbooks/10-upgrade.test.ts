@@ -186,6 +186,12 @@ test('a canary is upgraded alone, and can be rolled back', async () => {
   assert.deepEqual([w.versions(), w.ran('downgrade')], ['3.5.33 3.5.33 3.5.33', ''])
 })
 
+test('a member that does not answer is named before the versions are judged', async () => {
+  const w = await started()
+  w.crash('etcd3')
+  await assert.rejects(w.run(runbook, ['--back'], cluster({ version: '3.4.45' })), /etcd3 does not serve/)
+})
+
 test('each run takes a new backup on the old version, and only the last question warns about rollback', async () => {
   const w = await started()
   await w.run(runbook, ['--canary'], NEXT)
