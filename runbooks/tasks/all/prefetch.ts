@@ -60,7 +60,7 @@ const readFiles = (host: Host) => {
   ]
   const all = ['/etc/hosts', ...texts, ...files]
   return Promise.all([
-    ...['/etc/hosts', ...firewall, ...texts].map(host.text),
+    ...['/etc/hosts', paths.moveMarker, ...firewall, ...texts].map(host.text),
     ...[...all, ...all.map(dirname)].map(host.file),
     ...units.map(host.unit),
     ...[paths.firewallUnit, ...units].map(unit => hasUnverifiedChange(host, unit)),

@@ -11,7 +11,7 @@ start_writing() {
   (cd "$ROOT" && exec node --import tsx test/reliability/load/command.ts write --hosts "$INVENTORY" --to "$WRITER" "$@") \
     3>&- >"$WRITER/said" 2>&1 &
   echo $! >"$WRITER/pid"
-  eventually 120 acknowledged_since 0
+  eventually 120 acknowledged_since 0 || { cat "$WRITER/said" && false; }
 }
 
 acknowledged() { cat "$BATS_FILE_TMPDIR/writer/acknowledged"; }
