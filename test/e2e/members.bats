@@ -97,15 +97,15 @@ members() {
   sed -i "s/^      etcd3: .*/      etcd3: $new/" "$INVENTORY"
   run -0 runbook status
   [[ $output == *"etcd3 has the new address $new"*11-members.ts* ]]
-  for name in 04-cluster 15-monitoring; do
-    run -5 runbook "$name" --yes
-    [[ $output == *'does not cover its new address'*11-members.ts* ]]
-  done
+  run -5 runbook 04-cluster --yes
+  [[ $output == *'does not cover its new address'*11-members.ts* ]]
 
   # The peers reach the new network from their second addresses, which only the operator may add to a certificate.
   run -5 runbook 11-members --yes
   [[ $output == *'addresses: [10.212.'* ]]
   sed -i -E 's/^(      etcd[12]): 10\.213\.(.*)/\1: { address: 10.213.\2, addresses: [10.212.\2] }/' "$INVENTORY"
+  run -5 runbook 15-monitoring --yes
+  [[ $output == *'does not cover its new address'*11-members.ts* ]]
   run -0 runbook 11-members --yes
   [[ $output == *'etcd3'*'moves'* ]]
   [ "$(id)" = "$before" ]
