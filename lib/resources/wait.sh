@@ -65,7 +65,7 @@ wait_ready() { # UNIT: until it is active
       *' ActiveState=active '*) break ;;
     esac
     ! has_failed || unit_failed "$1"
-    pause 0.2 # faster polling would slow down the start
+    pause 0.1 # faster polling would slow down the start
   done
   ready_unit=$1 ready_restarts=$restarts
   trap - TERM

@@ -23,6 +23,10 @@ export const readDrains = async (host: Host) => {
   return { canDrain: Boolean(client), states: isManaged ? states : new Map<string, string>() }
 }
 
+/** Reads the load balancers while `reading` reads the members, so that the next drain or its end needs no round trip. */
+export const withDrainsRead = async <T>(cluster: Cluster, reading: Promise<T>): Promise<T> =>
+  (await Promise.all([reading, Promise.allSettled(reachable(cluster.loadBalancers).map(readDrains))]))[0]
+
 const setState = (member: string, state: 'drain' | 'ready') =>
   sh`haproxy_command ${haproxySocket} ${`set server etcd/${member} state ${state}`}`
 

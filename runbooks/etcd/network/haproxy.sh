@@ -4,7 +4,7 @@
 # Prints one line for each member: `etcd1 UP`. HAProxy needs two checks to notice that a member has restarted, so this
 # waits up to 3 s for a DOWN member that accepts connections.
 haproxy_backends() { # STATS_PORT SOCKET CLIENT_PORT NAME/ADDRESS...
-  stats_port=$1 socket=$2 client_port=$3 tries=10
+  stats_port=$1 socket=$2 client_port=$3 tries=30
   shift 3
   while :; do
     # Column 18 is the status, which is UP before the first check. Column 37 is the last check (management guide, 9.1).
@@ -12,7 +12,7 @@ haproxy_backends() { # STATS_PORT SOCKET CLIENT_PORT NAME/ADDRESS...
       awk -F, '$1 == "etcd" && $2 != "BACKEND" { print $2, ($37 ~ /INI$/ ? "INI" : $18) }')
     tries=$((tries - 1))
     if [ "$tries" = 0 ] || ! down_but_listening "$@"; then break; fi
-    sleep 0.3
+    sleep 0.1
   done
   printf '%s\n' "$states"
 }

@@ -9,7 +9,7 @@ import { medianOf, type PartResult, runOf } from '../results.ts'
 import type { Bench, Part } from '../rounds.ts'
 import { median } from '../statistics.ts'
 
-const ROUNDS = { quick: 3, full: 10 }
+const ROUNDS = { quick: 3, full: 20 }
 
 /** A harmless setting that changes in each round: max-request-bytes. */
 const requestBytes = (round: number): number => 1_572_864 + 1024 * (round + 1)
