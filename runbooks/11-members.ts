@@ -133,7 +133,7 @@ export default runbook(
     await addMembers(run)
     await removeMembers(run, voting, leaving, withClients)
     const moved = await hostsInMove(await inspect(cluster))
-    if (moved.length) await run.ensure('Remove the IDs of the old members', moved, () => [noFile(moveMarker)])
+    await run.ensure('Remove the IDs of the old members', moved, () => [noFile(moveMarker)])
     if (moved.length) cluster.reminders.set('move', AFTER_MOVE)
     await retireHosts(run, leaving)
     await revokeCertificates(run)
