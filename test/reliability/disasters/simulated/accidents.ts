@@ -93,7 +93,10 @@ export const ACCIDENTS = {
 } satisfies Record<string, (node: Node, hosts: Hosts) => void>
 
 /** Repairs only what the finding names. One edit of the inventory replaces all lost machines, but only on advice. */
-export const repair = ({ nodes, spec }: Hosts, { kind, host, next }: Finding): string | undefined => {
+export const repair = (
+  { nodes, spec }: Hosts,
+  { kind, host, message, next }: Finding,
+): string | undefined => {
   const node = nodes.find(({ name }) => name === host)
   const advice = adviceText(next)
   if (advice.includes('ip address add')) {
@@ -108,6 +111,13 @@ export const repair = ({ nodes, spec }: Hosts, { kind, host, next }: Finding): s
   )
   unmounted.forEach(mount)
   if (unmounted.length) return 'mount the disks'
+  // The error shows that etcd does not stop, and says to fix the cause.
+  const stuck = nodes.find(one => one.isHung && message === `A command failed on ${one.name}`)
+  const hung = kind === 'stalled' && node?.isHung ? node : stuck
+  if (hung) {
+    hung.isHung = false
+    return `repair the disk of ${hung.name}`
+  }
   const corrupt = nodes.find(one => advice.includes(`${dataDirectory(spec, one)}/member.corrupt`))
   if (corrupt) {
     remove(corrupt, `${dataDirectory(spec, corrupt)}/member`)
@@ -132,9 +142,5 @@ export const repair = ({ nodes, spec }: Hosts, { kind, host, next }: Finding): s
   if (kind === 'clock') {
     node.skew = 0
     return `set the clock of ${host}`
-  }
-  if (kind === 'stalled' && node.isHung) {
-    node.isHung = false
-    return `repair the disk of ${host}`
   }
 }

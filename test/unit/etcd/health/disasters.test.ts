@@ -18,6 +18,7 @@ const FORMER_DEAD_ENDS: Disaster['events'][] = [
   [['hung disk', 1], ['torn log', 3]],
   [['hung disk', 3], ['gone', 1, 2]],
   [['backup', 2], ['set back', 1, 2, 3]],
+  [['hung disk', 3], ['set back', 1, 2]],
   [['full database', 1], ['off', 3]],
   [['full database', 1], ['no ssh', 3]],
   [['new address', 2], ['new address', 1]],
