@@ -48,7 +48,7 @@ const BACKUP = { book: '08-backup', flags: ['--now', '--yes', '--wait', '2m'] }
 /** Names of what was fetched, each with its SHA-256. */
 const fetched = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter(entry => entry.isFile() && entry.name !== 'filler')
+    .filter(entry => entry.isFile() && !['filler', '.gitignore'].includes(entry.name))
     .map(
       ({ parentPath, name }) =>
         `${name} ${createHash('sha256')
