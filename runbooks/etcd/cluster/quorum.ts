@@ -34,9 +34,13 @@ const blockedPeers = async (member: Member, members: Member[]): Promise<Member[]
   return peers.filter(peer => is(peer, 'filtered') || (peer.isActive && is(peer, 'refused')))
 }
 
+/** A split cluster also has only one list, while one of its parts elects a leader. */
+const isInOnlyList = ({ cluster: { lists }, status }: Member): boolean =>
+  lists.length === 1 && lists[0]!.members.some(({ id }) => id === status?.id)
+
 /** A proxy or a bad certificate leaves the port open. Only etcd's metrics show such a fault. */
 const lacksStream = (from: Member, to: Member): boolean =>
-  from.cluster.lists.length === 1 && !!from.status && !!to.status && !from.status.links.includes(to.status.id)
+  [from, to].every(isInOnlyList) && !from.status!.links.includes(to.status!.id)
 
 /** One direction is enough for raft: a member pulls a stream from its peer, and can also post messages to it. */
 const cutLinksOf = async (state: ClusterState): Promise<CutLink[]> => {

@@ -4,7 +4,7 @@ import { type CutLink, failureTolerance } from '../../../../runbooks/etcd/cluste
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import { quorumWouldBeLost } from '../../../../runbooks/etcd/service/restart-checks.ts'
 import { adviceText } from '../../simulation/advice.ts'
-import { clusterWith, NO_SSH, statusWith } from '../health/status/fixture.ts'
+import { clusterWith, entry, NO_SSH, statusWith } from '../health/status/fixture.ts'
 
 for (const [up, voters, cut, tolerance] of [
   ['abc', 3, [], 1],
@@ -43,6 +43,13 @@ test('a link works if one of its members can connect', async () => {
 test('the first finding names the isolated member', async () => {
   const hosts = { etcd1: drops('etcd3'), etcd2: drops('etcd3'), etcd3: drops('etcd1', 'etcd2') }
   assert.equal((await statusWith(hosts)).findings[0]?.message, 'etcd3 is not connected to etcd1 and etcd2')
+})
+
+test('a member of another cluster is not blamed on the network while the majority elects a leader', async () => {
+  const electing = { status: { leaderId: '9' }, links: [1, 2] }
+  const etcd3 = { status: { clusterId: '8', leaderId: '3' }, list: [entry(3)], links: [] }
+  const { findings } = await statusWith({ etcd1: electing, etcd2: electing, etcd3 })
+  assert.equal(findings[0]?.kind, 'split-clusters')
 })
 
 test('a member that came back alone lacks a leader, not certificates', async () => {
