@@ -108,7 +108,12 @@ export const partitions: Nemesis[] = [
     },
     heal: async testbed => {
       await open(testbed)
-      const list = await shell(testbed, await testbed.leader(), '/opt/etcd/bin/etcdctls member list')
+      // TCP has backed off, so the connections recover only after a while.
+      const list = await eventually(
+        'the leader answers',
+        async () => shell(testbed, await testbed.leader(), '/opt/etcd/bin/etcdctls member list'),
+        120,
+      )
       if (list.trim().split('\n').length !== 3) throw new Error(`a member is gone: ${list}`)
     },
     exits: [0, 1, 5],

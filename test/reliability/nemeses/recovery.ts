@@ -75,9 +75,9 @@ export const recovery: Nemesis[] = [
     id: 'N28',
     title: 'A joining member cannot reach its peers',
     run: REJOIN,
-    when: 'before',
+    prepare: testbed => lose(testbed, 'snap/db'),
+    // At the first change, because 00-preflight refuses a port that is already blocked.
     inject: async testbed => {
-      await lose(testbed, 'snap/db')
       for (const rule of BLOCKED) await testbed.network(LOST, 'iptables', '-I', ...rule)
     },
     check: async testbed => {
@@ -89,7 +89,7 @@ export const recovery: Nemesis[] = [
     heal: async ({ network }) => {
       for (const rule of BLOCKED) await network(LOST, 'iptables', '-D', ...rule)
     },
-    exits: [1, 5],
+    exits: [1],
     says: [new RegExp(LOST)],
     gapMs: 10_000,
   },
