@@ -1,4 +1,4 @@
-import { shell, type Testbed } from '../testbed.ts'
+import { eventually, shell, type Testbed } from '../testbed.ts'
 import { type Entry, machine, type OnHosts, onCluster } from './entry.ts'
 import { NOTHING } from './ssh-setup.ts'
 
@@ -115,7 +115,14 @@ export const requests: Entry[] = [
         testbed.change()
         await testbed.lab.faults.partition('etcd3')
       },
-      undo: ({ lab }) => lab.faults.heal('etcd3'),
+      undo: async testbed => {
+        await testbed.lab.faults.heal('etcd3')
+        await eventually(
+          'etcd3 is back',
+          () => shell(testbed, 'etcd3', '/opt/etcd/bin/etcdctls endpoint health'),
+          120,
+        )
+      },
       book: '04-cluster',
       flags: ['--yes', '--limit', 'etcd1,etcd2'],
     },
