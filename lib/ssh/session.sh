@@ -78,7 +78,7 @@ read_frame() {
 read_body() { # LENGTH COMMAND...: the command reads exactly LENGTH bytes
   seconds=$((STALL + $1 / 20000))
   shift
-  timeout "$seconds" "$@" && IFS= read -r rest && [ "$rest" = . ]
+  timeout "$seconds" "$@" && read_frame && [ "$frame" = . ]
 }
 
 take() { # NAME LENGTH

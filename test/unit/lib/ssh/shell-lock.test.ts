@@ -23,6 +23,18 @@ for (const command of shells)
     assert.equal((await farShell(t, folder).lock('next')).code, 0)
   })
 
+for (const command of shells)
+  test(`${command[0]} releases the lock if the controller hangs before the last line of a frame`, {
+    timeout: 15_000,
+  }, async t => {
+    const folder = temporaryFolder()
+    const silent = farShell(t, folder, { beat: 1, command })
+    assert.equal((await silent.lock('silent')).code, 0)
+    await silent.send('run 5 4\ntrue')
+    assert.equal(await silent.exited, 129)
+    assert.equal((await farShell(t, folder).lock('next')).code, 0)
+  })
+
 test('heartbeats keep the shell beyond its beat', async t => {
   const shell = farShell(t, temporaryFolder(), { beat: 1 })
   const heart = setInterval(() => shell.send('ping\n'), 100)
