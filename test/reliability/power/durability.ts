@@ -41,11 +41,17 @@ const whatIs = (full: string): string | undefined => {
   return content ? `file:${createHash('sha256').update(content).digest('hex')}` : undefined
 }
 
+/** `put_pair` fills a directory such as `.peer-8b4ecfb6`, and then switches the link `peer` to it. */
+const isUnusedPair = (root: string, path: string): boolean => {
+  const [, parent, version, name] = /^(.*)\/(\.([^/]+)-[0-9a-f]{8})\//.exec(path) ?? []
+  return name !== undefined && attempt(() => readlinkSync(join(root, parent!, name))) !== version
+}
+
 /** The managed files in a host's changes. */
 export const managedIn = (changes: string): Tree =>
   new Map(
     MANAGED.flatMap(path => under(changes, path))
-      .filter(path => !ASIDE.test(path))
+      .filter(path => !ASIDE.test(path) && !isUnusedPair(changes, path))
       .flatMap(path => {
         const what = whatIs(join(changes, path))
         return what ? [[path, what] as const] : []

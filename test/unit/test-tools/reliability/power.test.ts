@@ -46,6 +46,13 @@ test('temporary and unmanaged files are ignored', () => {
   assert.deepEqual([...managedIn(root)], [])
 })
 
+test('the files of a certificate count once its link points to them', () => {
+  const root = folder({ 'etc/etcd/ssl/.peer-8b4ecfb6/tls.key': '' })
+  assert.deepEqual([...managedIn(root)], [])
+  symlinkSync('.peer-8b4ecfb6', join(root, 'etc/etcd/ssl/peer'))
+  assert.equal(brokenPairs(root, managedIn(root)).length, 1)
+})
+
 test('finished changes must survive a power cut', () => {
   const done = managedIn(folder({ 'etc/etcd/a': '1', 'etc/etcd/b': '1', 'etc/etcd/c': '1' }))
   const found = managedIn(folder({ 'etc/etcd/a': '1', 'etc/etcd/b': '0' }))
