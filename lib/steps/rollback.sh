@@ -62,6 +62,8 @@ roll_back() { # UNIT
 # Shown as: discard the old files of $1
 forget_old() { # UNIT: renames first, so that a half-deleted set is never rolled back
   rm -rf "$KEPT/$1.gone"
-  [ ! -d "$KEPT/$1" ] || mv -T "$KEPT/$1" "$KEPT/$1.gone"
+  [ -d "$KEPT/$1" ] || return 0
+  mv -T "$KEPT/$1" "$KEPT/$1.gone"
+  sync "$KEPT"
   rm -rf "$KEPT/$1.gone"
 }

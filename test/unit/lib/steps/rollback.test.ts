@@ -37,6 +37,14 @@ test('a verified change stays, and the old files are removed', async t => {
   assert.equal(read('work/a'), 'good\n')
 })
 
+test('a verified change is on disk as verified, so a power cut causes no restart or rollback', async t => {
+  const { run, at, read, stub } = sandbox(t, KEPT)
+  await run([keep(at('work/a'))])
+  stub('sync', `[ -e "$1/${UNIT}" ] || echo "$1" >${at('synced')}`)
+  await run([call(['forget_old', UNIT])])
+  assert.equal(read('synced'), `${at('kept')}\n`)
+})
+
 test('the next run can roll back the unverified change of a killed run', async t => {
   const { run, at, read, write } = sandbox(t, KEPT)
   write('work/unit', 'old unit\n')
