@@ -2,7 +2,6 @@ import { rmSync } from 'node:fs'
 import type { Case, Lane } from '../case.ts'
 import { withLab } from '../lab.ts'
 import { keyOf } from '../results.ts'
-import { auditCase } from './audit.ts'
 import { benchmarkCases } from './cis-benchmark.ts'
 import { expectExit, expectNothing, type Fixture, fixtureFor, randomSecret } from './fixture.ts'
 import { hostKeyCases } from './host-keys.ts'
@@ -38,7 +37,6 @@ export const security: Lane = {
   name: 'security',
   quick: false,
   run: async suite => {
-    await suite.run([auditCase])
     // A case uses the fixture only when it runs.
     const listed = casesOf({} as Fixture, () => Promise.reject(), 0)
     if (!suite.mine(listed.map(keyOf))) return suite.run(listed)

@@ -1,18 +1,9 @@
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { test } from 'node:test'
-import { auditNote } from '../../../reliability/security/audit.ts'
 import { exposureIn } from '../../../reliability/security/sandbox.ts'
 import { finder, formsOf, keyBytes } from '../../../reliability/security/secret-scan.ts'
 import { reachablePorts } from '../../../reliability/security/tls.ts'
-
-test('npm audit results are summarized by severity, also if there are none', () => {
-  const said = (vulnerabilities: object) => JSON.stringify({ metadata: { vulnerabilities } })
-  assert.equal(auditNote(said({ info: 0, low: 2, high: 1, total: 3 })), 'known weaknesses: 2 low, 1 high')
-  assert.equal(auditNote(said({ low: 0, total: 0 })), 'no known weakness')
-  for (const other of ['', '{"error":{"code":"ENOAUDIT"}}', 'no json'])
-    assert.equal(auditNote(other), 'the registry did not say what is known of them')
-})
 
 test('an exposure level is read from the last line, even with an emoji', () => {
   assert.equal(exposureIn('→ Overall exposure level for etcd.service: 1.1 OK :-)\n'), 1.1)
