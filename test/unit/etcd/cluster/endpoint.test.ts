@@ -18,6 +18,8 @@ const asked = async (t: TestContext, version: string, errors: string[] = []) => 
   const own = cluster({ clientPort: (server.address() as AddressInfo).port })
   const { at, read, run, stub } = sandbox(t)
   const status = { header: { cluster_id: 1, member_id: 2, raft_term: 3 }, version, leader: 2, errors }
+  // Only a port of root or the etcd user is queried.
+  stub('id', `echo ${process.getuid!()}`)
   stub(
     'etcdctl',
     `while :; do case $1 in --*) shift ;; *) break ;; esac; done
