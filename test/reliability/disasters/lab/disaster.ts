@@ -7,7 +7,7 @@ import type { Passed } from '../../case.ts'
 import { endOf, errorOf, mustRun, outputOf, startRun } from '../../run.ts'
 import { eventually, shell, type Testbed } from '../../testbed.ts'
 import { followNext, MAX_COMMANDS, type Site } from '../follow-next.ts'
-import { dataOf, ETCDCTL, etcdctl, type Fault, OLD_DATA } from './faults.ts'
+import { cutOff, dataOf, ETCDCTL, etcdctl, type Fault, OLD_DATA } from './faults.ts'
 
 /** An accident on lab hosts, and the expected result. */
 export type Disaster = {
@@ -121,7 +121,8 @@ const siteOf = (testbed: Testbed, unrepaired: Map<string, Fault>, first: Finding
         await fault.repair(testbed, member)
       }
       // Unlike a runbook, a repair does not wait until the members have reconnected and elected a leader.
-      settleSeconds = 6
+      // After a cut, TCP has also backed off.
+      settleSeconds = fault === cutOff ? 30 : 6
       return `repair ${hosts}`
     },
   }
