@@ -182,6 +182,15 @@ count_keys() { # REVISION: 0 is the current one
   printf '"keys":%s,' "${keys:-0}"
 }
 
+# `auth status` would crash the members that still run etcd 3.4. This login fails only if authentication is on.
+authentication() {
+  if refusal=$(local_etcdctl 5 --user=etcd-backup-probe:none get x --consistency=s --keys-only 2>&1 >/dev/null); then
+    printf '"authentication":false,'
+  else
+    case $refusal in *'authentication failed'*) printf '"authentication":true,' ;; esac
+  fi
+}
+
 manifest() { # FILE
   sum=$(tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n')
   printf '{"format":1,"file":"%s","at":"%s","cluster":"%s","clusterId":"%x","member":"%s",' \
@@ -189,7 +198,7 @@ manifest() { # FILE
   # The revision may be compacted already. A backup without a count is still good.
   count_keys "$(field revision "$content")" || count_keys 0 || :
   [ ! -e .manual ] || printf '"manual":true,'
-  local_etcdctl 5 auth status 2>/dev/null | sed -nE 's/^Authentication Status: (true|false)$/"authentication":\1,/p' | tr -d '\n'
+  authentication
   printf '"version":"%s","revision":%s,"hash":"%x","size":%s,"sha256":"%s","restored":true}\n' \
     "$(field version "$status")" "$(field revision "$content")" "$(field hash "$content")" "$size" "$sum"
 }

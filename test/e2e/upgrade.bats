@@ -56,6 +56,9 @@ upgraded() {
   [ "$(versions | paste -sd' ')" = '3.4.23 3.5.30' ]
   run -0 runbook status
   [[ $output == *'10-upgrade.ts'*'--back'* ]]
+  # The canary's backup must send nothing that etcd 3.4 cannot apply.
+  each systemctl start etcd-backup.service
+  run -0 runbook status
   wanted 3.4.23
   runbook 10-upgrade --back --yes
   nothing_lost

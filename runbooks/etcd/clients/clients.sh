@@ -5,9 +5,15 @@ login_error() { # NAME PASSWORD_UPLOAD: prints etcdctl's error, if any
   { etcdctl --user="$1" get x <"$SESSION/$2" >/dev/null; } 2>&1 || :
 }
 
-# etcd 3.4 has no `auth status`, and prints its help instead. There, a read with a certificate that has no user shows it.
+all_newer_than_3_4() { # fails if a member does not answer
+  statuses=$(etcdctl --command-timeout=1s endpoint status --cluster -w json 2>/dev/null) || return
+  case $statuses in *'"version":"3.4.'*) return 1 ;; esac
+}
+
+# `auth status` is a raft entry, and etcd 3.4 crashes on it, also during an upgrade. A read with a certificate that has
+# no user shows the state too.
 auth_state() { # CERTIFICATE KEY: prints `on` or `off`, or fails
-  case $(etcdctl auth status 2>/dev/null) in
+  case $(all_newer_than_3_4 && etcdctl auth status 2>/dev/null) in
     'Authentication Status: true'*) echo on ;;
     'Authentication Status: false'*) echo off ;;
     *)

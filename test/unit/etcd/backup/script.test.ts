@@ -48,6 +48,7 @@ for (const shell of installed(...SHELLS))
     assert.equal(sha256, readFileSync(join(directory, file)).subarray(-32).toString('hex'))
     assert.deepEqual(rest, {
       format: 1,
+      authentication: false,
       cluster: 'demo',
       clusterId: 'cdf818194e3a8c32',
       member: 'etcd1',
@@ -239,3 +240,11 @@ for (const step of ['save', 'restore'])
     assert.deepEqual([status, files()], [7, []])
     assert.match(stderr, /^.* within 1800 s\. Raise etcd\.dataTimeoutSeconds .*\n$/)
   })
+
+test('a manifest records authentication without `auth status`, which crashes members with etcd 3.4', () => {
+  const { run, files, directory, bin } = host()
+  writeFileSync(join(bin, 'auth'), '')
+  run([])
+  assert.equal(manifestIn(directory, files())?.authentication, true)
+  assert.doesNotMatch(readFileSync(join(bin, 'calls'), 'utf8'), /auth status/)
+})

@@ -13,6 +13,19 @@ const printed = async (t: TestContext, words: string[], etcdctl: string) => {
   return code ? undefined : box.read('printed')?.trim()
 }
 
+const versions = (...all: string[]) =>
+  `echo '${JSON.stringify(all.map(version => ({ Status: { version } })))}'`
+
+test('`auth status` is never sent while a member may run etcd 3.4, which would crash', async t => {
+  for (const members of [versions('3.5.30', '3.4.23'), `${versions('3.5.30')}; false`]) {
+    const etcdctl = `case $* in
+      *'auth status') echo Authentication Status: true ;;
+      *--cluster*) ${members} ;;
+    esac`
+    assert.equal(await printed(t, ['auth_state', 'tls.crt', 'tls.key'], etcdctl), 'off')
+  }
+})
+
 test('no value of a key decides whether authentication is on', async t => {
   for (const [status, get, expected] of [
     ['echo Authentication Status: true', 'true', 'on'],
@@ -21,7 +34,7 @@ test('no value of a key decides whether authentication is on', async t => {
     ['echo NAME: auth', 'echo permission denied >&2; false', 'on'],
     ['false', 'echo context deadline exceeded >&2; false', undefined],
   ]) {
-    const etcdctl = `case $* in *'auth status') ${status} ;; *) ${get} ;; esac`
+    const etcdctl = `case $* in *'auth status') ${status} ;; *--cluster*) ${versions('3.5.30')} ;; *) ${get} ;; esac`
     assert.equal(await printed(t, ['auth_state', 'tls.crt', 'tls.key'], etcdctl), expected)
   }
 })
