@@ -111,9 +111,10 @@ export const repair = (
   )
   unmounted.forEach(mount)
   if (unmounted.length) return 'mount the disks'
-  // The error shows that etcd does not stop, and says to fix the cause.
-  const stuck = nodes.find(one => one.isHung && message === `A command failed on ${one.name}`)
-  const hung = kind === 'stalled' && node?.isHung ? node : stuck
+  // Either status names the disk, or an error shows that etcd does not stop.
+  const isNamed = (one: Node) =>
+    kind === 'stalled' ? one === node : message === `A command failed on ${one.name}`
+  const hung = nodes.find(one => one.isHung && isNamed(one))
   if (hung) {
     hung.isHung = false
     return `repair the disk of ${hung.name}`
