@@ -1,7 +1,7 @@
 // Node 20 cannot run TypeScript, so esbuild bundles the script and its imports into one JavaScript file.
 import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 
@@ -24,8 +24,10 @@ export const javascriptOf = async script => {
     entryPoints: [script],
     outfile: 'script.mjs',
     // The banner declares no name, because a name could collide with the script's names.
+    // zx sets `__filename` to the bundle, but a runbook compares it with its own file.
     banner: {
-      js: "(await import('node:fs')).rmSync(new URL('.', import.meta.url), { recursive: true });",
+      js: `(await import('node:fs')).rmSync(new URL('.', import.meta.url), { recursive: true });
+globalThis.__filename = ${JSON.stringify(resolve(script))};`,
     },
     bundle: true,
     packages: 'external',

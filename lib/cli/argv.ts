@@ -1,17 +1,18 @@
 import { realpathSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { attempt } from '../util/functions.ts'
 
-const indexOf = (url: string): number => {
-  const file = realpathSync(fileURLToPath(url))
-  return process.argv.findIndex((word, at) => at > 0 && attempt(() => realpathSync(word)) === file)
-}
+const fileOf = (word = '') => attempt(() => realpathSync(word.startsWith('file:') ? new URL(word) : word))
+
+/** zx sets `__filename` to its script. The arguments cannot show that, because a value can also be a script. */
+const mainScript = () => fileOf((globalThis as { __filename?: string }).__filename ?? process.argv[1])
+
+const indexOf = (file?: string) => process.argv.findIndex((word, at) => at > 0 && fileOf(word) === file)
 
 /** Whether zx or node was started with this script. `url` is its `import.meta.url`. */
-export const isMain = (url: string): boolean => {
-  const at = indexOf(url)
-  return at > 0 && process.argv.slice(2, at).every(word => word.startsWith('-'))
-}
+export const isMain = (url: string): boolean => fileOf(url) === mainScript()
+
+/** The position of the started script among the arguments of zx. It is above 0 if zx has taken options. */
+export const scriptPosition = (): number => indexOf(mainScript()) - 2
 
 /** The command-line arguments after the name of this script. */
-export const wordsAfter = (url: string): string[] => process.argv.slice(indexOf(url) + 1)
+export const wordsAfter = (url: string): string[] => process.argv.slice(indexOf(fileOf(url)) + 1)

@@ -23,12 +23,13 @@ const closestRunbook = (word: string) => {
   return names.find(name => name.startsWith(word)) ?? names.find(name => near && name.endsWith(near))
 }
 
-const [missing] = argv._.map(String)
-const print = missing === undefined ? console.log : console.error
-if (missing !== undefined) {
+const missing = String(argv._[0])
+const print = missing ? console.error : console.log
+if (missing) {
   process.exitCode = 2
   const meant = closestRunbook(basename(missing, '.ts'))
-  print(`There is no script ${missing}${meant ? `; did you mean: ${commandOf(meant)}` : ''} (exit 2)\n`)
+  const what = missing.startsWith('-') ? `in ${missing}` : missing
+  print(`There is no script ${what}${meant ? `; did you mean: ${commandOf(meant)}` : ''} (exit 2)\n`)
 }
 const column = Math.max(...names.map(name => commandOf(name).length)) + 2
 for (const name of names) print(commandOf(name).padEnd(column) + summaryOf(name))

@@ -1,15 +1,14 @@
+import { scriptPosition } from '../../../lib/cli/argv.ts'
 import { infoOption, type Options, parseOptions } from '../../../lib/cli/options.ts'
 import { EXIT, type ExitCode } from '../../../lib/errors/exit-codes.ts'
 import { toProblem } from '../../../lib/errors/problem.ts'
-import { emitter, jsonLines } from '../../../lib/output/events.ts'
-import { terminal } from '../../../lib/output/terminal.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import { selectClusters } from '../inventory/cluster.ts'
 import { load } from '../inventory/load.ts'
 import { help, version } from './help.ts'
-import { launcher } from './launcher.ts'
 import { prepare, runOnCluster } from './run-cluster.ts'
 import { runOnClusters } from './run-clusters.ts'
+import { optionsBeforeScript, printEarly } from './usage-error.ts'
 
 /** Runs a runbook with these command-line arguments. Returns the exit code. */
 export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode> => {
@@ -17,6 +16,8 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
   // An unexpected error must name its line in the runbook.
   Error.stackTraceLimit = 50
+  const [all, at] = [process.argv.slice(2), scriptPosition()]
+  if (at > 0) return printEarly(optionsBeforeScript(all, at), all)
   const info = infoOption(words)
   if (info) {
     console.log(info === 'help' ? help(runbook) : version())
@@ -32,11 +33,6 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
     await prepare(runbook, cluster, options)
     return (await runOnCluster(run, cluster)).exit
   } catch (error) {
-    const { exit, message, details } = toProblem(error, runbook.name)
-    const shown = words.includes('--json') ? jsonLines(process.stdout) : terminal({ stream: process.stderr })
-    const emit = emitter([shown], { ...options, launcher })
-    emit({ event: 'error', exit, message, details: { state: 'no host was contacted', ...details } })
-    emit({ event: 'end', exit, changed: 0, failed: 1, hosts: 0, ms: 0, ok: 0 })
-    return exit
+    return printEarly(toProblem(error, runbook.name), words, options)
   }
 }
