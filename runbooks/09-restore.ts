@@ -7,7 +7,6 @@ import { recheck } from '../lib/steps/wait.ts'
 import { CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
-import { staleTokens } from './etcd/clients/patroni.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { claimBases } from './etcd/cluster/directories.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
@@ -40,6 +39,7 @@ import {
   usesScratchEtcd,
   validateOptions,
 } from './tasks/09-restore/options.ts'
+import { confirmRestore, patroniUse, restartPatroni } from './tasks/09-restore/patroni.ts'
 import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
@@ -124,7 +124,7 @@ export default runbook(
 )
 
 async function restore(run: RestoreRun) {
-  const { options, check, agreeByName } = run
+  const { options, check } = run
   await reportDiagnosis(run)
   const snapshot = options.own.has('from-survivor')
     ? await snapshotOfSurvivor(run)
@@ -139,7 +139,7 @@ async function restore(run: RestoreRun) {
   const marker = await markerFor(run, newCluster, snapshot)
   await showComparison(run, snapshot, marker.revision)
   // A snapshot from a member was confirmed before it was fetched.
-  if (!snapshot.member) await agreeByName(await restoreQuestion(run, snapshot))
+  if (!snapshot.member) await confirmRestore(run, await restoreQuestion(run, snapshot))
   const notReady = () => [
     cannotRestore(run),
     versionMismatch(run, snapshot),
@@ -219,6 +219,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const notStarted = await notYet('started', members, marker.newCluster)
   const unfinished = await notYet('finished', members, marker.newCluster)
   const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
+  const earlierUse = await patroniUse(run.cluster)
 
   await stopOldCluster(run, withOldData, marker, notReady)
   await exchangeData(run, withOldData, marker)
@@ -235,7 +236,8 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
       ${enableMember(member)}`,
     QUICK,
   )
-  if (!run.options.dryRun) await run.report(staleTokens(members[0]!), missingAuth(run.cluster))
+  if (!run.options.dryRun)
+    await run.report(restartPatroni(earlierUse, await patroniUse(run.cluster)), missingAuth(run.cluster))
 }
 
 async function stopOldCluster(

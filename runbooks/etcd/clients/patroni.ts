@@ -69,7 +69,8 @@ export const readPatroni = async (member: Host, prefix: string): Promise<Patroni
   }
 }
 
-const listedNamespaces = ({ access = {} }: ClusterSpec) =>
+/** The namespaces under `access`. */
+export const listedNamespaces = ({ access = {} }: ClusterSpec) =>
   Object.values(access).flatMap(({ patroni }) => patroni ?? [])
 
 /** Reads only the inventory's namespaces and the default, so it is fast in a large database. Undefined if that fails. */
@@ -176,20 +177,6 @@ export const demotionRisk = async (
       pauseAdvice(atRisk),
       RESUME_ADVICE,
     ],
-  })
-}
-
-/** A line for the question before a restore. The cluster may be down, so only the inventory is read. */
-export const restoreDemotes = (cluster: ClusterSpec): string | false =>
-  listedNamespaces(cluster).length > 0 &&
-  'If the restored data has authentication on, PostgreSQL becomes read-only until you restart Patroni.'
-
-/** A warning after a restore, which resets the raft index. etcd waits for the index in a token before it checks the token. */
-export const staleTokens = async (member: Host): Promise<Problem | undefined> => {
-  if (!listedNamespaces(member.cluster).length || !(await isAuthEnabled(member))) return
-  return warning('Restart Patroni now, or PostgreSQL stays read-only', {
-    because: 'etcd does not answer requests with a token from before the restore',
-    next: ['on each PostgreSQL node, the last primary first:', command('systemctl restart patroni')],
   })
 }
 

@@ -43,6 +43,7 @@ import {
   usesScratchEtcd,
   wantsLatest,
 } from './options.ts'
+import { confirmRestore } from './patroni.ts'
 import { endsAuth, restoreQuestion } from './preview.ts'
 import { lastRestore } from './progress.ts'
 import { slow, snapshotCopy, staging, suspectCopy } from './staging.ts'
@@ -67,7 +68,7 @@ export async function chooseSnapshot(run: RestoreRun): Promise<Source | undefine
   await fetchFromRepository(run, snapshot)
   const { member, manifest } = snapshot
   if (!member || !manifest) return snapshot
-  await run.agreeByName(await restoreQuestion(run, snapshot))
+  await confirmRestore(run, await restoreQuestion(run, snapshot))
   await change(
     'Fetch the backup to this machine',
     [member],

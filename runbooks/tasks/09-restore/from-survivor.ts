@@ -18,7 +18,6 @@ import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import type { Manifest } from '../../etcd/backup/manifest.ts'
 import { allBackups, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import { snapshotAt } from '../../etcd/backup/snapshot.ts'
-import { restoreDemotes } from '../../etcd/clients/patroni.ts'
 import { INTEGER, parseRecord, SHA256 } from '../../etcd/cluster/answers.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
@@ -30,6 +29,7 @@ import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { fetchPinned } from './choose-snapshot.ts'
 import { type RestoreRun, restoreCommand } from './options.ts'
+import { confirmRestore } from './patroni.ts'
 import { slow, staging } from './staging.ts'
 import { oldestVersionOn } from './version.ts'
 
@@ -45,7 +45,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   const found = await findSurvivors(run)
   if (found.unsaved.length) {
     await checkCapacity(run, await expectedFrom(found.survivors))
-    await run.agreeByName(await question(run, found.survivors))
+    await confirmRestore(run, await question(run, found.survivors))
   }
   // A disk with newer data may have been mounted while the question was open.
   await checkQuorum()
@@ -185,7 +185,6 @@ async function question({ cluster, options }: RestoreRun, survivors: Host[]): Pr
     `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
     (await inspect(cluster)).lists.length &&
       'All members stop, and the highest revision is restored. Writes since the majority was set back are lost.',
-    restoreDemotes(cluster),
     absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
     ...(await onAll(survivors, async host => {
       const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}

@@ -17,7 +17,6 @@ import {
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups, copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { restoreDemotes } from '../../etcd/clients/patroni.ts'
 import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
@@ -130,7 +129,6 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
       'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
     `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
     `The cluster loses all later writes.${hasOldData ? ' They stay in the old data, which is renamed.' : ''}`,
-    restoreDemotes(run.cluster),
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]
   return lines.filter(Boolean).join('\n')

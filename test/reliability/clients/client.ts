@@ -11,7 +11,9 @@ export type Client = {
   /** Patroni's maintenance mode: PostgreSQL stays writable, and there is no failover. */
   maintenance?: {
     pause: () => Promise<unknown>
-    restart: (first: 'primary' | 'replica') => Promise<unknown>
+    restart: () => Promise<unknown>
+    /** Follows the advice of 09-restore. Returns the steps for after the restore. */
+    stopReplica: () => Promise<() => Promise<unknown>>
     resume: () => Promise<unknown>
   }
   /** Stops the processes that do not run on hosts of the lab. */

@@ -63,7 +63,7 @@ async function moveToNewMachines({ testbed, clients, edit, apply, whilePaused }:
     clients.filter(({ maintenance }) => maintenance),
     () =>
       Promise.all(
-        clients.map(({ update, maintenance }) => update(folder).then(() => maintenance?.restart('replica'))),
+        clients.map(({ update, maintenance }) => update(folder).then(() => maintenance?.restart())),
       ),
   )
   await apply('11-members', '--confirm-cluster', testbed.lab.name)
@@ -81,9 +81,7 @@ async function migrateToTls({ testbed, clients, measure, whilePaused, run }: Ope
     })
     if (result.exit !== null) throw new Error(`06-tls named no folder: ${outputOf(result)}`)
     await whilePaused(patronis, () =>
-      Promise.all(
-        patronis.map(({ update, maintenance }) => update().then(() => maintenance?.restart('replica'))),
-      ),
+      Promise.all(patronis.map(({ update, maintenance }) => update().then(() => maintenance?.restart()))),
     )
   })
   await Promise.all(clients.filter(({ maintenance }) => !maintenance).map(({ update }) => update()))

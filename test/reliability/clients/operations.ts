@@ -118,7 +118,7 @@ async function enableAuthentication({ clients, edit, measure, whilePaused, run }
     whilePaused(patronis, async () => {
       await run('13-client-access', '--yes', '--clients-updated')
       await Promise.all(
-        patronis.map(({ update, maintenance }) => update().then(() => maintenance?.restart('replica'))),
+        patronis.map(({ update, maintenance }) => update().then(() => maintenance?.restart())),
       )
     }),
   )
@@ -174,6 +174,7 @@ async function restoreKeys({ testbed, run, apply }: Operator) {
 
 async function restore({ testbed, clients, measure, run }: Operator) {
   const work = async () => {
+    const restarts = await Promise.all(clients.map(({ maintenance }) => maintenance?.stopReplica()))
     const result = await run(
       '09-restore',
       '--yes',
@@ -182,8 +183,7 @@ async function restore({ testbed, clients, measure, run }: Operator) {
       '--confirm-cluster',
       testbed.lab.name,
     )
-    if (outputOf(result).includes('Restart Patroni'))
-      await Promise.all(clients.map(({ maintenance }) => maintenance?.restart('primary')))
+    if (outputOf(result).includes('Restart Patroni')) await Promise.all(restarts.map(restart => restart?.()))
   }
   await measure(work, { restored: true })
 }

@@ -7,7 +7,7 @@ const [lab = '', verb, argument = '', suite] = process.argv.slice(2)
 const patroni = patroniCluster(lab, 'pg')
 
 if (verb === 'start') await patroni.start(argument, suite as PatroniSuite)
-else if (verb === 'update') await patroni.copy(argument).then(() => patroni.restart('replica'))
+else if (verb === 'update') await patroni.copy(argument).then(() => patroni.restart())
 else if (verb === 'impact') {
   const { demotions, errors, longestPauseMs } = await patroni.impact(argument)
   console.log(`demotions ${demotions}, errors ${errors}, longest pause ${longestPauseMs} ms`)

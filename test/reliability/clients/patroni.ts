@@ -35,6 +35,12 @@ export const patroniCluster = (lab: string, scope: string) => {
   const untilRenewed = (since = now()) =>
     until(`${scope} has a primary`, async () => count(await log(since), 'the leader with the lock') >= 2)
 
+  const systemctl = (verb: string, node: string) => on(node, ['systemctl', verb, 'patroni'])
+  const primaryFirst = async () =>
+    (await onFirst('primary').catch(() => '')).trim() === address(nodes[0])
+      ? nodes
+      : ([nodes[1], nodes[0]] as const)
+
   const copy = async (folder: string) =>
     onBoth([SCRIPT, 'receive_folder'], await program('sh', ['-c', 'tar -c -C "$0" . | base64', folder]))
 
@@ -57,12 +63,21 @@ export const patroniCluster = (lab: string, scope: string) => {
     /** Patroni reads its TLS files for each connection, and discovers new members. So new files need no restart. */
     copy,
 
-    /** Restarts Patroni on one node at a time. PostgreSQL keeps running only while Patroni is paused. */
-    restart: async (first: 'primary' | 'replica') => {
-      const isFirstPrimary = (await onFirst('primary').catch(() => '')).trim() === address(nodes[0])
-      for (const node of isFirstPrimary === (first === 'primary') ? nodes : nodes.toReversed())
-        await on(node, ['systemctl', 'restart', 'patroni'])
+    /** Restarts Patroni on one node at a time, the replica first. PostgreSQL keeps running only while Patroni is paused. */
+    restart: async () => {
+      for (const node of (await primaryFirst()).toReversed()) await systemctl('restart', node)
       await untilRenewed()
+    },
+
+    stopReplica: async () => {
+      const [primary, replica] = await primaryFirst()
+      await systemctl('stop', replica)
+      return async () => {
+        await systemctl('restart', primary)
+        await untilRenewed()
+        await systemctl('restart', replica)
+        await until(`${scope} has a primary and a replica`, () => onFirst('has_replica'))
+      }
     },
 
     patronictl: (...words: string[]) => on(nodes[0], ['patronictl', '-c', '/etc/patroni', ...words]),
@@ -108,6 +123,7 @@ export const patroni = (name: string, user: string, suite: PatroniSuite): Progra
       maintenance: {
         pause: () => cluster.patronictl('pause', '--wait'),
         restart: cluster.restart,
+        stopReplica: cluster.stopReplica,
         resume: () => cluster.patronictl('resume', '--wait'),
       },
     }

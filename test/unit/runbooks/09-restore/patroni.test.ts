@@ -11,19 +11,68 @@ const withClients = (access = CLIENTS, answer = 'on') =>
     output: (_, script) => (script.startsWith('auth_state') ? answer : undefined),
   })
 
-const advisesRestart = async (w: ReturnType<typeof restorable>, words: string[]) => {
-  w.events.length = 0
-  await w.restore(words)
-  return JSON.stringify(w.events).includes('systemctl restart patroni')
+/** A cluster without `access`. It has Patroni's keys while its data matches. */
+const adopted = (data: RegExp, end = 'complete') => {
+  const w: ReturnType<typeof restorable> = restorable(3, () => {}, {
+    output: (_, script, host) => {
+      if (script !== 'client_keys') return
+      return data.test(w.keysOf(host)!) ? `/pg/main/config\n/pg/main/initialize\n${end}` : end
+    },
+  })
+  return w
 }
 
-test('a restart of Patroni is advised only after a real restore with authentication on', async () => {
-  const w = withClients()
-  assert.equal(await advisesRestart(w, [...RESTORE, '--dry-run']), false)
-  assert.equal(await advisesRestart(w, RESTORE), true)
-  assert.equal(await advisesRestart(w, RESTORE), false, 'the snapshot is already restored')
-  assert.equal(await advisesRestart(withClients(CLIENTS, 'off'), RESTORE), false)
-  assert.equal(await advisesRestart(withClients({}), RESTORE), false)
+const eventsOf = async (w: ReturnType<typeof restorable>, words = RESTORE) => {
+  w.events.length = 0
+  await w.restore(words)
+  return JSON.stringify(w.events)
+}
+const ORDER =
+  /only on the last primary.*systemctl restart patroni.*Wait until.*leader.*patronictl list.*Only then.*systemctl restart patroni/
+const CONDITIONAL = /Ignore this if no Patroni/
+
+test('after a restore, the last primary must lead before Patroni starts on another node', async () => {
+  const clusters = {
+    'authentication on': withClients(),
+    'authentication off': withClients(CLIENTS, 'off'),
+    'keys only before the restore': adopted(/^old/),
+    'keys only in the snapshot': adopted(/^restored/),
+  }
+  for (const [name, w] of Object.entries(clusters)) {
+    const events = await eventsOf(w)
+    assert.match(events, ORDER, name)
+    assert.doesNotMatch(events, CONDITIONAL, name)
+    assert.doesNotMatch(await eventsOf(w), /patroni/i, 'the snapshot is already restored')
+  }
+})
+
+test('a restore names Patroni unless the keys show that Patroni does not use the cluster', async () => {
+  assert.doesNotMatch(await eventsOf(adopted(/none/)), /patroni/i)
+  const [down, large] = [adopted(/none/), adopted(/none/)]
+  for (const machine of down.machines.values()) machine.runs = false
+  large.used = 2e9
+  for (const w of [down, large, adopted(/none/, 'incomplete')]) {
+    assert.match(await eventsOf(w), ORDER)
+    assert.match(w.asked[0]!, CONDITIONAL)
+  }
+})
+
+test('the operator learns to stop the replicas while the old cluster still runs, also in a dry run', async () => {
+  const STOP = /Stop Patroni on every replica.*systemctl stop patroni/
+  for (const snapshot of [RESTORE, ['--snapshot', 'latest']]) {
+    const w = adopted(/^old/)
+    w.addBackup('etcd1', snapshotOf(1))
+    const plan = await eventsOf(w, [...snapshot, '--dry-run'])
+    assert.match(plan, STOP)
+    assert.doesNotMatch(plan, ORDER)
+    let before = ''
+    w.onAsked(() => {
+      before ||= JSON.stringify(w.events)
+    })
+    await eventsOf(w, snapshot)
+    assert.match(before, STOP)
+    assert.match(w.asked[0]!, /Stop Patroni on every replica/)
+  }
 })
 
 test('the first question of a restore names the effect on PostgreSQL', async () => {

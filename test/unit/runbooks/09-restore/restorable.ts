@@ -45,6 +45,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   const play = {
     keys: 3,
     writes: 0,
+    /** Bytes of the database. */
+    used: 20480,
     /** Members whose etcd exits on restored data. */
     refusing: [] as string[],
     /** The last error in the journal of every member. */
@@ -174,7 +176,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       ...peers.filter(peer => peer !== host).map(({ name }) => `link ${idOf(name)}`),
       `hasLeader ${hasLeader ? 1 : 0}`,
       'size 20480',
-      'used 20480',
+      `used ${play.used}`,
       `isLeader ${peers[0] === host ? 1 : 0}`,
       `isLearner ${learners.has(host.name) ? 1 : 0}`,
       `revision ${(keysOf(host) === 'old' ? 7 : 1e9 + 7) + play.writes}`,
