@@ -17,6 +17,7 @@ export default runbook(
   {
     title: 'Install',
     summary: 'Install and verify the etcd binaries',
+    changesOnly: 'members',
     examples: [
       'zx runbooks/01-install.ts --dry-run      # show what would change',
       'zx runbooks/01-install.ts                # install; nothing restarts',

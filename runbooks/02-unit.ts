@@ -34,6 +34,7 @@ export default runbook(
   {
     title: 'Unit',
     summary: 'Write and enable the systemd unit of etcd',
+    changesOnly: 'members',
     examples: [
       'zx runbooks/02-unit.ts --dry-run  # show what would change',
       'zx runbooks/02-unit.ts            # write the unit; nothing restarts',

@@ -20,6 +20,7 @@ export default runbook(
   {
     title: 'Data directory',
     summary: 'Create the data directories',
+    changesOnly: 'members',
     examples: [
       'zx runbooks/03-datadir.ts --dry-run      # show what would change',
       'zx runbooks/03-datadir.ts                # create them on all members',

@@ -16,6 +16,7 @@ import {
   linearizableRead,
   type Member,
   noFile,
+  notice,
   paths,
   type Resource,
   type Run,
@@ -61,6 +62,7 @@ export default runbook(
       plaintext: 'start a new cluster without TLS',
       'new-cluster': 'bootstrap an empty cluster after all data was lost',
     },
+    changesOnly: 'members',
     examples: [
       'zx runbooks/04-cluster.ts --dry-run    # show diffs and the order of restarts',
       'zx runbooks/04-cluster.ts              # apply them, one member at a time',
@@ -86,6 +88,8 @@ export default runbook(
     if (cluster.etcd.discoveryTls)
       await ensure('Install the certificates for the discovery service', members, discoveryCertificates)
     if (await isNew(cluster)) await beginBootstrap(run)
+    else if (options.own.has('new-cluster'))
+      await run.report(notice('The cluster already exists, so --new-cluster has no effect'))
 
     const wasRunning = await hostsWhere(members, isRunning)
     await ensure('Write the settings of stopped members', await membersToStart(run), async member =>

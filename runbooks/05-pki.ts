@@ -22,7 +22,7 @@ import { hasOldCa, mayRunWithOldCas } from './etcd/pki/trusted-cas.ts'
 import { trustProblems, unknownAdminUser, unlockKeys } from './tasks/05-pki/checks.ts'
 import { showCertificates } from './tasks/05-pki/table.ts'
 import { addCasToMembers, addCaToLoadBalancers, removeOldCas } from './tasks/05-pki/trust.ts'
-import { isUpdate, updatePki } from './tasks/05-pki/update.ts'
+import { isUpdate, requireCopyToFetch, updatePki } from './tasks/05-pki/update.ts'
 
 // Creates two CAs in pki/<cluster>, and installs certificates from them. The keys are generated here, and stored only on
 // their host. etcd loads a new certificate at the next handshake, but reads its CAs only at startup.
@@ -44,6 +44,10 @@ export default runbook(
       fetch: 'only replace an old pki/ with its newest copy in restic',
       'accept-record': 'only accept what an old pki/ lacks, if no newer copy exists',
     },
+    excludes: {
+      fetch: ['accept-record', 'limit', 'allow-downtime', 'adopt'],
+      'accept-record': ['limit', 'allow-downtime', 'adopt'],
+    },
     needs: run => (isUpdate(run) ? [] : run.hosts),
     examples: [
       'zx runbooks/05-pki.ts --dry-run  # show what would change',
@@ -51,7 +55,10 @@ export default runbook(
       'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -text  # on a member',
     ],
     next: zx('06-tls'),
-    prepare: unlockKeys,
+    prepare: (cluster, options, prompts) => {
+      requireCopyToFetch(cluster, options)
+      return unlockKeys(cluster, options, prompts)
+    },
   },
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run

@@ -46,6 +46,7 @@ export default runbook(
   {
     title: 'HAProxy',
     summary: 'Set up load balancers and a virtual IP',
+    changesOnly: 'loadBalancers',
     examples: [
       'zx runbooks/07-haproxy.ts --dry-run  # show what would change',
       'zx runbooks/07-haproxy.ts            # apply it; open connections continue',

@@ -32,6 +32,7 @@ export default runbook(
     title: 'Backup',
     summary: 'Schedule backups, or take a backup now',
     options: { now: 'take a backup now, and fetch it to backup.fetchTo' },
+    changesOnly: 'members',
     examples: [
       'zx runbooks/08-backup.ts        # install the backup timer',
       'zx runbooks/08-backup.ts --now  # take a backup and fetch it',

@@ -34,6 +34,7 @@ import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import type { RestoreRun } from './tasks/09-restore/options.ts'
 import {
+  COMBINATIONS,
   includedMembers,
   restoresKeys,
   usesScratchEtcd,
@@ -77,6 +78,7 @@ export default runbook(
       again: 'restore the same snapshot as the last time',
     },
     repeatable: ['keys'],
+    ...COMBINATIONS,
     examples: [
       'zx runbooks/09-restore.ts --snapshot list    # show all backups',
       'zx runbooks/09-restore.ts --keys /billing/   # bring deleted keys back',

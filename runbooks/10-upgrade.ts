@@ -52,6 +52,7 @@ export default runbook(
       canary: 'upgrade only one follower',
       back: 'roll back or downgrade to the older etcd.version',
     },
+    excludes: { rehearse: ['back', 'canary', 'dry-run'] },
     takes: ['allow-downtime'],
     wholeCluster: true,
     prepare: validateRehearsal,

@@ -1,4 +1,4 @@
-import { failed, firstFailure, refused, stopIf, usage, warning, zx } from '../lib/errors/problem.ts'
+import { failed, firstFailure, refused, stopIf, warning, zx } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
@@ -42,11 +42,8 @@ export default runbook(
     },
     needs: ({ hosts, options }) => (options.own.has('usage') ? [] : includedHosts(hosts, options)),
     ifUnfinished: ({ own }) => (own.has('usage') ? 'ignore' : undefined),
-    prepare: (cluster, options) => {
-      includedHosts(hostsOf(cluster), options)
-      if (options.own.has('usage') && options.own.has('compare'))
-        throw usage('--usage cannot be combined with --compare')
-    },
+    excludes: { usage: ['compare', 'without', 'allow-downtime', 'adopt', 'confirm'] },
+    prepare: (cluster, options) => void includedHosts(hostsOf(cluster), options),
     takes: ['allow-downtime'],
     examples: [
       'zx runbooks/14-maintenance.ts --dry-run  # show the order of the members',

@@ -48,6 +48,7 @@ export default runbook(
       back: 'remove the new members again',
       'clients-updated': 'with --back: confirm that every client has the address of an old member',
     },
+    requires: { 'clients-updated': ['back'] },
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
     wholeCluster: true,
     examples: [

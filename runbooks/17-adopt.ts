@@ -68,6 +68,7 @@ export default runbook(
       'zx runbooks/17-adopt.ts                         # adopt, one member at a time',
     ],
     options: { 'from ADDRESS': "only write an inventory for this member's cluster" },
+    excludes: { from: ['cluster', 'allow-downtime', 'adopt'] },
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     wholeCluster: true,
     ifUnfinished: ({ own }) => (own.has('from') ? 'ignore' : undefined),

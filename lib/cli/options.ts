@@ -51,6 +51,12 @@ export type OptionSpec<Declared extends string = string> = {
   options?: Record<Declared, string>
   /** Its own options that may be given several times. */
   repeatable?: string[]
+  /** For an option, the options that contradict it or have no effect with it. A key can have a value: `snapshot list`. */
+  excludes?: Record<string, string[]>
+  /** For an option, the options of which it needs one. */
+  requires?: Record<string, string[]>
+  /** It changes only these hosts, so --limit must name one of them. */
+  changesOnly?: 'members' | 'loadBalancers'
   /** Common options that only some runbooks take. See `unsupportedOptions`. */
   takes?: Common[]
   /** It needs every host, so --limit is refused. */
@@ -94,10 +100,10 @@ export const seconds = (text: string, option = 'wait'): number => {
   return Number(number) * { s: 1, m: 60, h: 3600 }[unit as 's' | 'm' | 'h']
 }
 
-/** Whether --help or --version is given. They win over all other arguments, even invalid ones. */
+/** --help wins over all other arguments, even invalid ones. --version counts only if it is alone. */
 export const infoOption = (words: string[]): Common | undefined => {
   if (words.some(word => /^(--help|-[nyvq]*h[nyvq]*)(?![a-z])/.test(word))) return 'help'
-  return minimist(words).version === true ? 'version' : undefined
+  return words.join(' ') === '--version' ? 'version' : undefined
 }
 
 /** The options that a runbook declares itself. Any other name does not compile. */
@@ -114,7 +120,46 @@ const ownOptions = (declared: string[], parsed: minimist.ParsedArgs): OwnOptions
   const has = (name: string) => declared.includes(name) && ![undefined, false].includes(parsed[name])
   const get = (name: string) => (has(name) ? String(parsed[name]) : undefined)
   const all = (name: string): string[] => (has(name) ? [parsed[name]].flat() : [])
-  return { has, get, all, list: name => get(name)?.match(/[^\s,]+/g) ?? [] }
+  return { has, get, all, list: name => wordsIn(get(name)) }
+}
+
+/** A lone comma names nothing, and must not count as a missing option. */
+const wordsIn = (list?: string): string[] => (list === undefined ? [] : (list.match(/[^\s,]+/g) ?? [list]))
+
+/** The options in a word: `--hosts=a` has one, and `-ny` has two. */
+const namesIn = (word: string): string[] => {
+  const [name = ''] = word.split('=')
+  if (name.startsWith('--')) return [name.slice(2)]
+  return [...name.slice(1)].map(letter => Object.keys(SHORT).find(long => SHORT[long] === letter) ?? '')
+}
+
+/** Refuses the forms of a flag that minimist would guess at. It reads `--yes=0` as yes, and `--yes false` as no. */
+const requirePlainFlags = (words: string[], flags: string[]): void => {
+  for (const [at, word] of words.entries()) {
+    const names = word.startsWith('-') ? namesIn(word) : []
+    const hasValue = word.includes('=') || /^(true|false)$/.test(words[at + 1] ?? '')
+    if (hasValue && names.length && names.every(name => flags.includes(name)))
+      throw usage(`--${names.at(-1)} takes no value`, { next: 'give it alone, or leave it out' })
+  }
+}
+
+const COMMON_EXCLUDES = { json: ['quiet', 'timings'] }
+
+const requireValidCombination = (parsed: minimist.ParsedArgs, { excludes, requires = {} }: OptionSpec) => {
+  const isGiven = (option: string) => {
+    const [name = '', value] = option.split(' ')
+    return value ? parsed[name] === value : ![undefined, false].includes(parsed[name])
+  }
+  const given = (rules: Record<string, string[]>) =>
+    Object.entries(rules).filter(([option]) => isGiven(option))
+  for (const [option, others] of given({ ...COMMON_EXCLUDES, ...excludes })) {
+    const other = others.find(isGiven)
+    if (other)
+      throw usage(`--${option} cannot be combined with --${other}`, { next: 'leave one out; see --help' })
+  }
+  for (const [option, others] of given(requires))
+    if (!others.some(isGiven))
+      throw usage(`--${option} applies only with --${others.join(' or --')}`, { next: 'see --help' })
 }
 
 /** Parses the command-line arguments. @throws Problem exit 2, with the most similar valid option */
@@ -123,24 +168,25 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
   const forms = new Map(
     Object.keys({ ...runbook.options, ...COMMON }).map(option => [nameOf(option), option.split(' ')[1]]),
   )
-  const unknown: string[] = []
-  const parsed = minimist(words, {
-    boolean: [...forms.keys()].filter(name => !forms.get(name)),
+  const flags = [...forms.keys()].filter(name => !forms.get(name))
+  // minimist would accept `--no-yes`, and `--constructor`.
+  const unknown = words.filter(
+    word => /^-./.test(word) && word !== '--' && !namesIn(word).every(name => forms.has(name)),
+  )
+  const parsed = minimist(unknown.length ? [] : words, {
+    boolean: flags,
     // Without this, `--hosts 10` would become a number.
     string: [...forms.keys()].filter(name => forms.get(name)),
     alias: SHORT,
-    unknown: word => {
-      unknown.push(word)
-      return false
-    },
   })
   // `--version 3.6` must not look like a successful upgrade.
   if (words.some(word => /^--version(=|$)/.test(word)))
-    throw usage('--version takes no value', {
+    throw usage('--version takes no value and no other option', {
       next: 'to choose a version of etcd, set etcd.version in the inventory',
     })
-  // minimist does not report words after `--` as unknown. A --dry-run there must not be ignored.
-  const [first] = [...unknown, ...parsed._]
+  requirePlainFlags(words, flags)
+  // `_` also has the words after `--`. A --dry-run there must not be ignored.
+  const [first] = [...unknown, ...parsed._.map(String)]
   if (first !== undefined) {
     if (!first.startsWith('-'))
       throw usage(`${first} needs an option before it`, {
@@ -149,10 +195,9 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
           : `for a cluster, use --cluster ${first}. For other options, see --help`,
       })
     const name = first.replace(/^--?/, '').replace(/=.*/, '')
-    const known = nearest(
-      name,
-      optionsOf(runbook).map(([option]) => nameOf(option)),
-    )
+    const valid = optionsOf(runbook).map(([option]) => nameOf(option))
+    // The most similar option would mean the opposite.
+    const known = name.startsWith('no-') ? undefined : nearest(name, valid)
     throw usage(`${first} is not an option of this runbook${known ? `; did you mean --${known}?` : ''}`, {
       next: 'see --help',
     })
@@ -164,20 +209,19 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
     const value = parsed[name] as string | string[] | boolean | undefined
     if (Array.isArray(value) && !runbook.repeatable?.includes(name))
       throw usage(`--${name} was given twice`, { next: 'give it once' })
-    if (form && [value].flat().some(one => one === false || (one === '' && !form.startsWith('['))))
+    if (form && [value].flat().some(one => one === '' && !form.startsWith('[')))
       throw usage(`--${name} needs a value`, { next: 'see --help' })
     if (form === 'N' && value !== undefined && !/^\d+$/.test(String(value)))
       throw usage(`--${name} ${value} is not a number`, { next: 'see --help' })
   }
+  requireValidCombination(parsed, runbook)
   const flag = (name: Common): boolean => parsed[name]
   const text = (name: Common): string | undefined => parsed[name]
   const descriptor = (name: Common) => (text(name) === undefined ? undefined : Number(text(name)))
-  const limit = text('limit')
   return {
     hosts: text('hosts') ?? 'hosts.yaml',
     cluster: text('cluster'),
-    // A lone comma names no host, and must not mean all.
-    limit: limit === undefined ? [] : (limit.match(/[^\s,]+/g) ?? [limit]),
+    limit: wordsIn(text('limit')),
     dryRun: flag('dry-run'),
     yes: flag('yes'),
     confirm: flag('confirm'),

@@ -41,7 +41,7 @@ export async function unknownAdminUser(cluster: Cluster) {
 }
 
 /** Also verifies the CAs and the certificates in pki.from. @throws Problem exit 2 */
-export const unlockKeys: Definition['prepare'] = async (cluster, options, prompts) => {
+export const unlockKeys: NonNullable<Definition['prepare']> = async (cluster, options, prompts) => {
   await prepareCertificates(cluster, options, prompts)
   requirePeerGuard(cluster)
 }

@@ -1,11 +1,23 @@
+import type { Options } from '../../../lib/cli/options.ts'
+import { usage } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { pkiRepository } from '../../etcd/backup/restic/credentials.ts'
 import { checkPki, restorePki } from '../../etcd/backup/restic/pki.ts'
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { localRecord, writeLocalRecord } from '../../etcd/pki/local-record.ts'
 import { describeEntries, missingEntries, outdatedPki } from '../../etcd/pki/outdated.ts'
 
 type PkiRun = Run<'fetch' | 'accept-record'>
 
 export const isUpdate = ({ options: { own } }: PkiRun) => own.has('fetch') || own.has('accept-record')
+
+/** @throws Problem exit 2 for --fetch without a repository */
+export const requireCopyToFetch = (cluster: ClusterSpec, { own }: Options<'fetch'>): void => {
+  if (own.has('fetch') && !pkiRepository(cluster))
+    throw usage(`--fetch needs backup.elsewhere.pki, which is not set for ${cluster.name}`, {
+      next: 'get the current inventory, or copy pki/ from the machine that last changed this cluster',
+    })
+}
 
 /** --fetch and --accept-record: two ways to update an old PKI directory. They change no host. */
 export async function updatePki(run: PkiRun) {

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import type { Options } from '../../../lib/cli/options.ts'
+import type { OptionSpec, Options } from '../../../lib/cli/options.ts'
 import { listOption, usage, zx } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
@@ -67,26 +67,24 @@ export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[]
     listOption('--without', options.own.list('without')),
   )
 
-/** A run can have only one option of each list. */
-const EXCLUSIVE: Own[][] = [
-  ['give-up', 'snapshot', 'from-survivor', 'revision'],
-  ['keys', 'all-keys', 'rehearse', 'give-up', 'from-survivor'],
-  ['keys', 'all-keys', 'rehearse', 'set-up'],
-  ['keys', 'all-keys', 'without'],
-  ['keys', 'all-keys', 'again'],
-]
+const KEYS: Own[] = ['keys', 'all-keys']
+const NOT_WITH_KEYS: Own[] = ['rehearse', 'give-up', 'from-survivor', 'set-up', 'without', 'again']
+
+/** The options that fit together. */
+export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
+  excludes: {
+    'snapshot list': [...KEYS, 'rehearse', 'without', 'set-up', 'foreign', 'again', 'adopt', 'confirm'],
+    'give-up': ['snapshot', 'from-survivor', 'revision', 'set-up'],
+    snapshot: ['from-survivor', 'revision'],
+    keys: ['all-keys', ...NOT_WITH_KEYS],
+    'all-keys': NOT_WITH_KEYS,
+    rehearse: ['give-up', 'from-survivor', 'set-up'],
+  },
+  requires: { revision: KEYS, 'only-deleted': KEYS, foreign: ['snapshot'], again: ['snapshot', 'rehearse'] },
+}
 
 /** Also verifies a snapshot file. @throws Problem exit 2 */
 export const validateOptions: NonNullable<Definition<Own>['prepare']> = (cluster, options, prompts) => {
-  for (const exclusive of EXCLUSIVE) {
-    const [first, second] = exclusive.filter(name => options.own.has(name))
-    if (second)
-      throw usage(`--${first} cannot be combined with --${second}`, { next: zx('09-restore', '--help') })
-  }
-
-  for (const name of ['revision', 'only-deleted'] as const)
-    if (options.own.has(name) && !restoresKeys(options))
-      throw usage(`--${name} applies only to keys`, { next: 'add --keys PREFIX or --all-keys' })
   const revision = options.own.get('revision')
   if (revision && !/^(list|[1-9]\d{0,14})$/.test(revision))
     throw usage(`--revision ${revision} is not a revision`, { next: 'use a number from --revision list' })

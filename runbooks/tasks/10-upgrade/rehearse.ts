@@ -22,15 +22,8 @@ import {
 } from '../../etcd/service/scratch-etcd.ts'
 
 /** @throws Problem exit 2 */
-export const validateRehearsal: NonNullable<Definition<'rehearse' | 'back'>['prepare']> = (
-  { install },
-  { own, dryRun },
-) => {
+export const validateRehearsal: NonNullable<Definition<'rehearse'>['prepare']> = ({ install }, { own }) => {
   if (!own.has('rehearse')) return
-  if (own.has('back') || dryRun)
-    throw usage(`--rehearse cannot be combined with --${dryRun ? 'dry-run' : 'back'}`, {
-      next: zx('10-upgrade', '--help'),
-    })
   if (install.from === 'package')
     throw usage('--rehearse does not work with install.from: package', {
       because: 'the new package would replace the binary of a running member',

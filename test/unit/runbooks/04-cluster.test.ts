@@ -25,6 +25,12 @@ test('one run bootstraps the cluster, and a rerun changes nothing', async () => 
   assert.ok(w.counts.probes - probes <= 3 * 3, 'at most three round trips for each member')
 })
 
+test('--new-cluster changes nothing in a running cluster, and the run reports that', async () => {
+  const w = await started()
+  assert.equal(await w.run(cluster, ['--new-cluster']), 0)
+  assert.match(JSON.stringify(w.events), /--new-cluster has no effect/)
+})
+
 test('without data directories, 04 names 03-datadir', async () => {
   await assert.rejects(simulate(before).run(CHAIN.toSpliced(2, 1), PLAINTEXT), ({ details }: Problem) =>
     /^zx runbooks\/03-datadir.ts/.test(adviceText(details.next)),

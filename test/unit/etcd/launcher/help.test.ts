@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { optionsOf, parseOptions, unsupportedOptions } from '../../../../lib/cli/options.ts'
+import { GROUPS, optionsOf, parseOptions, unsupportedOptions } from '../../../../lib/cli/options.ts'
 import { help } from '../../../../runbooks/etcd/launcher/help.ts'
 import { main } from '../../../../runbooks/etcd/launcher/main.ts'
 import status from '../../../../runbooks/status.ts'
@@ -23,11 +23,13 @@ test('--help and the docs page name exactly the options that a runbook takes', a
     const taken = optionsOf(book).map(([option]) => option.split(' ')[0])
     assert.deepEqual(help(book).match(/(?<=(?: {2}|: |-\w, )--)[\w-]+/g), taken)
     assert.deepEqual(page.match(/(?<=^\| `(?:-\w, )?--)[\w-]+/gm), taken)
-    const parse = (option?: string) => parseOptions([`--${option}=1`], book)
-    for (const option of taken.filter(option => option !== 'version'))
+    const parse = (option: string) =>
+      parseOptions(`--${option}`.replace(/ .*/, ' 1').split(' '), { ...book, requires: {} })
+    for (const [option] of optionsOf(book).filter(([option]) => option !== 'version'))
       assert.doesNotThrow(() => parse(option), `${book.name} --${option}`)
-    for (const option of Object.keys(unsupportedOptions(book)))
-      assert.throws(() => parse(option), { exit: 2 }, `${book.name} --${option}`)
+    const common = Object.values(GROUPS).flatMap(Object.keys)
+    for (const option of common.filter(option => option.split(' ')[0]! in unsupportedOptions(book)))
+      assert.throws(() => parse(option), /does not apply/, `${book.name} --${option}`)
   }
 })
 
@@ -47,14 +49,14 @@ test('status offers no option that is about changes', () => {
   })
 })
 
-test('--help and --version win over invalid arguments, and the changelog has that version', async t => {
+test('--help wins over invalid arguments, and the changelog has the version', async t => {
   const { mock } = t.mock.method(console, 'log', () => {})
   const [, newest] = /^## (\d\S+)/m.exec(readFileSync('CHANGELOG.md', 'utf8')) ?? []
   for (const [words, expected] of [
     ['--help --frobnicate', help(status)],
     ['etcd1 --hosts -yh', help(status)],
     ['--version --help', help(status)],
-    ['--yes --version', `etcd-runbooks ${newest}`],
+    ['--version', `etcd-runbooks ${newest}`],
   ] as const) {
     assert.equal(await main(status, words.split(' ')), 0)
     assert.equal(mock.calls.at(-1)?.arguments[0], expected)

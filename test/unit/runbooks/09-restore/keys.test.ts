@@ -150,14 +150,17 @@ test('options that contradict --keys or --rehearse are refused', async () => {
     [restore, '--all-keys --from-survivor', /combined/],
     [restore, '--keys /a --revision 5 --snapshot latest', /combined/],
     [restore, '--keys /a --revision 0', /not a revision/],
-    [restore, '--revision 5', /only to keys/],
-    [restore, '--snapshot latest --only-deleted', /only to keys/],
+    [restore, '--revision 5', /only with --keys/],
+    [restore, '--snapshot latest --only-deleted', /only with --keys/],
     [restore, '--rehearse --give-up', /combined/],
     [restore, '--rehearse --set-up', /combined/],
     [upgrade, '--rehearse --back', /combined/],
     [upgrade, '--rehearse', /install.from: package/],
   ] as const)
-    await assert.rejects(prepare(book, spec, parseOptions(words.split(' '), book)), { exit: 2, message })
+    await assert.rejects(async () => prepare(book, spec, parseOptions(words.split(' '), book)), {
+      exit: 2,
+      message,
+    })
 })
 
 test('the range of a prefix is counted in bytes', () => {
