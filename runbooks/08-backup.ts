@@ -61,7 +61,11 @@ export default runbook(
         directory(cluster.install.directory),
         directory(dirname(paths.backupScript(cluster))),
         // Only root may read the program, because backup.copy can hold a password.
-        file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(text) : text, { mode: '0700' }),
+        // The diff stays visible: redact.ts hides the line with that setting.
+        file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(text) : text, {
+          mode: '0700',
+          secret: false,
+        }),
       ]
     })
     await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [

@@ -5,7 +5,7 @@ import { unifiedDiff } from '../output/diff.ts'
 import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
 import { type Content, sh, upload } from '../steps/script.ts'
-import { bytesOf } from '../util/secret.ts'
+import { bytesOf, Secret } from '../util/secret.ts'
 
 /** Every managed file contains this text. */
 export const MANAGED = 'Managed by etcd-runbooks'
@@ -28,6 +28,8 @@ export const difference = (wanted: Attributes, found: Attributes): string =>
     .map(key => `${key} ${found[key]} -> ${wanted[key]}`)
     .join(', ')
 
+const isPublic = ({ mode }: { mode: string }) => /[4-7]$/.test(mode)
+
 /** In lowercase hex, as sha256sum prints it. */
 export const sha256 = (text: string | Buffer): string => createHash('sha256').update(text).digest('hex')
 
@@ -42,7 +44,7 @@ type FileOptions = Partial<Attributes> & {
   from?: string
   /** Show a new file also without --verbose. */
   shown?: boolean
-  /** Show only checksums. */
+  /** Show only checksums. It is the default for a `Secret`, which also has mode 0600 by default. */
   secret?: boolean
 }
 
@@ -66,8 +68,15 @@ export const file =
   (path: string, content: Content, options: FileOptions = {}): Resource =>
   async host => {
     const text = String(bytesOf(content))
-    const { effective, marker = MANAGED, checkedBy, from, shown, secret } = options
-    const wanted = attributes(options)
+    const {
+      effective,
+      marker = MANAGED,
+      checkedBy,
+      from,
+      shown,
+      secret = content instanceof Secret,
+    } = options
+    const wanted = attributes({ ...(content instanceof Secret && { mode: '0600' }), ...options })
     const words = [path, wanted.mode, wanted.owner, wanted.group]
     const sum = sha256(bytesOf(content))
     const resource = `file ${path}`
@@ -81,8 +90,8 @@ export const file =
       !found ||
       (found.type === 'file' && (secret ? await contains(host, path, marker) : before.includes(marker)))
     const isMasked = path.startsWith(UNITS) && found?.target === '/dev/null'
-    // An unmanaged file that is not world-readable can hold secrets in any format.
-    const isHidden = secret || (!isManaged && !/[4-7]$/.test(found.mode))
+    // The old text is known to have no secret only if it is public, or if it is an earlier version of the same private file.
+    const isHidden = secret || (found && !isPublic(found) && (!isManaged || isPublic(wanted)))
     const diff = isHidden ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
     const unmanaged =
       isManaged || (from && (await isAsPackaged(host, path, from)))
@@ -112,17 +121,19 @@ export const unmanagedFile = (host: Host, message: string, output?: string) =>
     next: 'move it away, or add --adopt to replace it and keep a copy as .before',
   })
 
-/** Removes a managed file. An unmanaged file stays. */
+/** Removes a managed file. An unmanaged file stays. The text is shown only if every user can read it. */
 export const noFile =
   (path: string, { restarts = false } = {}): Resource =>
   async host => {
     const text = await host.text(path)
     if (!text?.includes(MANAGED)) return
+    const found = await host.file(path)
+    const isPrivate = found && !isPublic(found)
     const isUnit = path.startsWith(UNITS) && path.endsWith('.service')
     return {
       resource: `file ${path}`,
       how: 'remove',
-      diff: isUnit || text.startsWith('#!/bin/') ? undefined : unifiedDiff(text, ''),
+      diff: isUnit || isPrivate || text.startsWith('#!/bin/') ? undefined : unifiedDiff(text, ''),
       script: sh`
         ${isUnit ? sh`systemctl disable --now ${basename(path)}\nflush_links` : []}
         remove_file ${path}`,

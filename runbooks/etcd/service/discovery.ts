@@ -44,7 +44,7 @@ export const discoveryCertificates = ({ cluster }: Host): Resource[] => [
   ...readDiscoveryTls(cluster).map(({ key, path, text }) =>
     file(path, key === 'key' ? new Secret(text) : text, {
       marker: '-----BEGIN',
-      ...(key === 'key' && { owner: ETCD_USER, mode: '0600', secret: true }),
+      ...(key === 'key' && { owner: ETCD_USER }),
     }),
   ),
 ]

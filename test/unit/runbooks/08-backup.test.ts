@@ -3,6 +3,7 @@ import { execSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { type Event, emitter } from '../../../lib/output/events.ts'
 import backup from '../../../runbooks/08-backup.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
 import { binary } from '../../../runbooks/etcd/inventory/paths.ts'
@@ -78,6 +79,16 @@ test('a dry run warns if the program of backup.copy is missing', async () => {
       copy,
     )
   }
+})
+
+test('the diff of the backup program is shown without backup.copy', async () => {
+  const w = running()
+  for (const copy of ['upload hunter1', 'upload hunter2', undefined])
+    await w.run(backup, [], { ...demo, backup: { ...demo.backup, copy } })
+  const shown: Event[] = []
+  w.events.forEach(emitter([event => void shown.push(event)]))
+  assert.match(JSON.stringify(shown), /\+COPY=<hidden/)
+  assert.doesNotMatch(JSON.stringify(shown), /hunter/)
 })
 
 test('08 warns if the retention does not fit, and its advice ends the warning', async () => {
