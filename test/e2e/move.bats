@@ -54,6 +54,22 @@ undisturbed() { nothing_lost && gap_within 1000; }
   [ "$(voters theirs)" = 'etcd1 etcd2 etcd3' ]
 }
 
+@test 'G8: v2 keys are refused before the join, also if only another old member serves them' {
+  local ssl=/etc/ssl/etcd/ssl
+  v2() {
+    on etcd3 curl -fsS --cacert $ssl/ca.pem --cert $ssl/admin-node1.pem --key $ssl/admin-node1-key.pem \
+      "https://$(INVENTORY=$BEFORE address etcd3):2379/v2/keys/service/pg/config" "$@"
+  }
+  on etcd3 sh -c 'echo ETCD_ENABLE_V2=true >>/etc/etcd.env && systemctl restart etcd'
+  eventually 30 v2 -X PUT -d value=x
+  run -5 runbook 16-move --from "$OLD" --yes
+  [[ $output == *'etcd3 has keys in the v2 API'*/service/pg/config*enable-v2* ]]
+  [ "$(voters theirs)" = 'etcd1 etcd2 etcd3' ]
+
+  # The next tests move this cluster, after the advice was followed.
+  on etcd3 sh -c 'sed -i /ENABLE_V2/d /etc/etcd.env && systemctl restart etcd'
+}
+
 @test 'G8: a move is killed and resumes, while clients write to the old members' {
   INVENTORY=$BEFORE start_writing
   begin 16-move --from "$OLD" --yes

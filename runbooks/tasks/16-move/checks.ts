@@ -8,6 +8,7 @@ import { type ListedMember, readEndpointStatus } from '../../etcd/cluster/etcdct
 import { hasNewPeerAddress, hostIn, listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { inventoryQuota, overQuota, quotaValue } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, etcdctlAt } from '../../etcd/cluster/state.ts'
+import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { quotaLimit } from '../../etcd/config/etcd-yaml.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { moveMarker } from '../../etcd/inventory/paths.ts'
@@ -119,7 +120,7 @@ const notServing = async (cluster: ClusterState, { id, name, clientUrls: [url] }
   })
 }
 
-/** A join would fail, change the minor version, or raise NOSPACE for the whole cluster. */
+/** A join would fail, change the minor version, cut off v2 clients, or raise NOSPACE for the whole cluster. */
 export const cannotMove = async (cluster: ClusterState): Promise<Problem | undefined> => {
   const problem = await unusableOldCluster(cluster)
   if (problem) return problem
@@ -132,11 +133,20 @@ export const cannotMove = async (cluster: ClusterState): Promise<Problem | undef
   const empty = cluster.members.filter(member => !member.hasData)
   return firstFailure(
     smallerQuota(cluster),
+    unlistedMembers(cluster).map(entry => usesV2(cluster, entry)),
     overQuota('The database is too full to add a member', dbSize, inventoryQuota(cluster)),
     empty.map(member => tooLittleSpace(member, dbSize, 'a new member')),
     onAll(empty, member => closedPeerPort(member, unlistedMembers(cluster))),
   )
 }
+
+/** All members have the same v2 keys, but each has its own enable-v2. */
+const usesV2 = async (cluster: ClusterState, { name, clientUrls }: ListedMember) =>
+  v2ApiInUse(
+    name,
+    await asker(cluster).output(sh`v2_keys_at ${clientUrls[0]!}`),
+    'the settings of the old members',
+  )
 
 const smallerQuota = async (cluster: ClusterState) => {
   const urls = unlistedMembers(cluster).map(({ clientUrls }) => clientUrls[0]!)

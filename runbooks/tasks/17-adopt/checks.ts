@@ -12,6 +12,7 @@ import { hostIn, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { isMixed } from '../../etcd/cluster/versions.ts'
 import { hasTls } from '../../etcd/config/etcd-yaml.ts'
 import { ETCD_USER, UNIT } from '../../etcd/inventory/paths.ts'
@@ -121,21 +122,10 @@ const isOn = (value = '') => /^(1|t|true)$/i.test(value)
 
 const V2_FLAGS: Record<string, string> = { cacert: 'ca-file', cert: 'cert-file', key: 'key-file' }
 
-/** A managed member has no v2 API, and a snapshot has no v2 keys. */
 const usesV2 = async ({ name, etcdctl, output }: Member, { settings, source }: UnmanagedProcess) => {
   if (!isOn(settings['enable-v2'])) return
   const flags = etcdctl.slice(1).map(flag => flag.replace(/\w+/, word => V2_FLAGS[word] ?? word))
-  const answer = await output(sh`v2_keys ${flags}`)
-  if (answer === 'none') return
-  const hasKeys = answer?.startsWith('/')
-  return refused(hasKeys ? `${name} has keys in the v2 API` : `Cannot read the v2 API of ${name}`, {
-    because: `the adoption turns that API off, and backups do not contain its keys. etcdctl printed: ${answer ?? 'nothing'}`,
-    next: [
-      'Move all clients to the v3 API. For Patroni: pause it, change etcd: to etcd3: in its settings, restart it, and resume it.',
-      `Then remove enable-v2 from the settings (${source}), and restart one member at a time.`,
-      'See “The v2 API” in docs/coming-from.md.',
-    ],
-  })
+  return v2ApiInUse(name, await output(sh`v2_keys ${flags}`), `the settings (${source})`)
 }
 
 /** A difference that would cut off clients, or start etcd without its write-ahead log. */

@@ -27,7 +27,7 @@ const READERS = [
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /restic version$/,
   /dd(?!.* of=)/,
-  /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url\/metrics$)|unshare --\w+ true$/,
+  /curl (--version|-sSI -m \d+ -o \/dev\/null|-gfsS .* \$url$)|unshare --\w+ true$/,
   // The paths of etcd and of the firewall program.
   /\$VALUE (--version|check)$/,
 ].map(({ source }) => new RegExp(`^(${source})( |$)`, 's'))

@@ -1,5 +1,9 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
+import { $ } from 'zx'
 import { zx } from '../../../lib/errors/problem.ts'
 import move from '../../../runbooks/16-move.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
@@ -11,6 +15,8 @@ import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
 import { asked, listOf, serving, withData } from '../simulation/fake-members.ts'
 import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
+import { needs } from '../simulation/needs.ts'
+import { shellFunctions } from '../simulation/sandbox.ts'
 import { restorable } from './09-restore/restorable.ts'
 
 const demo = cluster()
@@ -68,6 +74,7 @@ const refusal = ({
     }),
     'role list': login,
     quota_at: quota,
+    v2_keys_at: 'none',
     probe_ports: `10.0.0.1/2380 ${port}`,
   }
   return asked(demo, [{ outputs, ...first }, { outputs }, { outputs }], async state => {
@@ -97,9 +104,10 @@ test('a join that would fail, or harm the old cluster, is refused', async () => 
 })
 
 /** etcd1 is the only old member. The inventory lists three prepared machines, so the included runbooks are left out. */
-const beforeMove = () => {
+const beforeMove = (v2 = 'none') => {
   const w: ReturnType<typeof restorable> = restorable(4, undefined, {
     output: (_, script) => {
+      if (script === 'v2_keys_at https://10.0.0.11:2379') return v2
       const list = w.memberList(w.cluster.members[0]!)
       const Status = { header: JSON.parse(list).header, version: demo.etcd.version, leader: '1' }
       if (/^etcdctl_over .* member list/.test(script)) return list
@@ -118,6 +126,36 @@ const beforeMove = () => {
   const alone: typeof move = { ...move, script: run => move.script({ ...run, include: async () => {} }) }
   return { ...w, move: (words: string[]) => w.run(alone, words, inventory) }
 }
+
+test('v2 keys, or a v2 API that cannot be read, stop a move before a member is added', async () => {
+  for (const [answer, message] of [
+    ['/service/pg/config', 'etcd1 has keys in the v2 API'],
+    ['curl: (22) The requested URL returned error: 401', 'Cannot read the v2 API of etcd1'],
+  ]) {
+    const w = beforeMove(answer)
+    await assert.rejects(w.move(['--yes']), { exit: 5, message })
+    assert.deepEqual(w.log, [])
+  }
+})
+
+test('v2_keys_at prints a key, an error, or none for a disabled or empty v2 API', needs('curl'), async t => {
+  let [code, nodes] = [200, [{}]]
+  const server = createServer((_, response) =>
+    response.writeHead(code).end(JSON.stringify({ node: { nodes } })),
+  )
+  t.after(() => server.close())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const input = `set -eu\n${shellFunctions()}\nv2_keys_at http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const answer = async () => (await $({ input })`dash`).stdout
+  nodes = [{ key: '/empty', dir: true }]
+  assert.equal(await answer(), 'none\n')
+  nodes.push({ key: '/a', dir: true, nodes: [{ key: '/a/b', value: '' }] }, { key: '/c', value: 'secret' })
+  assert.equal(await answer(), '/a/b\n')
+  code = 404
+  assert.equal(await answer(), 'none\n')
+  code = 401
+  assert.match(await answer(), /^curl: .*401/)
+})
 
 const afterMove = async () => {
   const w = beforeMove()
