@@ -103,6 +103,17 @@ rest() {
   ended 0
 }
 
+# bats test_tags=thorough
+@test "a load balancer with other members than the inventory is urgent, until 07-haproxy has run" {
+  on lb1 sh -c 'sed -i "/ server etcd2 /d; s/ server etcd3 [^ ]*/ server etcd3 192.0.2.3:2379/
+    / server etcd1 /{p;s/etcd1/etcd9/}" /etc/haproxy/haproxy.cfg && systemctl reload haproxy'
+  run -1 runbook status
+  [[ $output == *'✗ HAProxy on lb1 '*'lacks etcd2'*'etcd3 at 192.0.2.3'*etcd9*'inventory may be old'* ]]
+  [[ $output != *Healthy* ]]
+  follow '.*07-haproxy'
+  run -0 runbook status
+}
+
 @test "C6: the table shows each member's ID, version, role and database size" {
   run -0 runbook status
   [[ $output == *'MEMBER'*'ID'*'VERSION'*'ROLE'*'DB'*'CERTIFICATE'*'LB'*'BACKUP'* ]]

@@ -17,6 +17,14 @@ export const configuredPort = async (host: Host): Promise<number | undefined> =>
   return port ? Number(port) : undefined
 }
 
+/** The address of each server in haproxy.cfg, by name. The statistics have no addresses, and may be switched off. */
+export const configuredServers = async (host: Host): Promise<Map<string, string>> => {
+  const lines = ((await host.text(haproxyConfig)) ?? '').matchAll(
+    /^[ \t]*server +(\S+) +\[?(\S+?)\]?:\d+(?!\S)/gm,
+  )
+  return new Map([...lines].map(([, name = '', address = '']) => [name, address]))
+}
+
 /** Each member's state by name: `UP`, `DOWN`, `DRAIN`, or `INI` before its first check. Empty without an answer. */
 export const backends = async (host: Host): Promise<Map<string, string>> => {
   const { haproxy, etcd, members } = host.cluster

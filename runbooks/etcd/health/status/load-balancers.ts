@@ -1,6 +1,8 @@
-import { zx } from '../../../../lib/errors/problem.ts'
-import { showLog } from '../../../../lib/ssh/arguments.ts'
+import { type Advice, zx } from '../../../../lib/errors/problem.ts'
+import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
+import { listed } from '../../../../lib/util/text.ts'
+import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../cluster/member-list.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import type { ClusterReading, LoadBalancerReading, MemberReading } from './read.ts'
 
@@ -30,6 +32,45 @@ export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
       'keepalived-down',
       `keepalived on ${name} is not running, so it cannot take over ${wanted}`,
       restart(host, 'keepalived'),
+    )
+}
+
+/** 07-haproxy writes the inventory's members. That is safe only if they are the members of a working cluster. */
+const updateServers = ({ state, move }: ClusterReading): Advice => {
+  if (move) return ['If it is current, end the move.', move.details.next]
+  if (!state.lists.length) return ['If it is current, repair the members first. Then run:', zx('status')]
+  const differs = state.members.some(member => !listEntry(member) || hasNewPeerAddress(member))
+  if (differs || unlistedMembers(state).length)
+    return ['If it is current, update the members and HAProxy:', zx('11-members')]
+  return ['If it is current, update HAProxy:', SET_UP]
+}
+
+/** HAProxy must have every serving member at its address, and no server that the inventory lacks. */
+export function* otherServers(balancer: LoadBalancerReading, cluster: ClusterReading): Findings {
+  const { host, name, isConfigured, runsHaproxy, servers, backends } = balancer
+  if (!isConfigured || !runsHaproxy) return
+  const serving = cluster.members.filter(({ isVoting }) => isVoting).map(member => member.host)
+  const isListed = (server: string) => cluster.state.members.some(member => member.name === server)
+  const differences = [
+    ...serving.flatMap(({ name, address }) => {
+      if (!servers.has(name)) return `lacks ${name}`
+      return servers.get(name) === address ? [] : `has ${name} at ${servers.get(name)} instead of ${address}`
+    }),
+    ...[...servers].flatMap(([server, address]) =>
+      isListed(server) ? [] : `has ${server} (${address}), which the inventory does not list`,
+    ),
+  ]
+  const running = [...backends.keys()]
+  if (differences.length)
+    yield fail('balancer-members', `HAProxy on ${name} ${listed(differences)}`, [
+      'your inventory may be old. Update it first, for example with git pull, and run status again.',
+      updateServers(cluster),
+    ])
+  else if (running.length && running.toSorted().join() !== [...servers.keys()].sort().join())
+    yield fail(
+      'balancer-members',
+      `HAProxy on ${name} runs with ${listed(running)}, and has not loaded its configuration`,
+      [onHost(host, 'systemctl reload haproxy')],
     )
 }
 

@@ -17,7 +17,7 @@ import { parseMarker } from '../../cluster/marker.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
-import { backends, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
+import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
 import { outdatedPki } from '../../pki/outdated.ts'
 import { diagnose } from '../diagnose.ts'
@@ -105,6 +105,7 @@ const readLoadBalancer = (host: Host, now: Date) =>
     isConfigured: hasHaproxy(host),
     runsHaproxy: runsHaproxy(host),
     backends: backends(host),
+    servers: configuredServers(host),
     keepalived: host.unit('keepalived.service'),
     virtualIp: configuredVirtualIp(host),
     holdsVirtualIp: holdsVirtualIp(host),

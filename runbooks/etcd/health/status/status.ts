@@ -6,7 +6,7 @@ import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
 import { authentication, membership, oldPki, unfinishedSetup, versions } from './drift.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
-import { backendDown, loadBalancerHealth, virtualIpHolders } from './load-balancers.ts'
+import { backendDown, loadBalancerHealth, otherServers, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
 import { loadBalancerRow, memberRow } from './rows.ts'
 import {
@@ -49,6 +49,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...clusterSetBack(cluster),
     ...each(state.loadBalancers, unreachableHost),
     ...each(loadBalancers, loadBalancerHealth),
+    ...each(loadBalancers, otherServers),
     ...cluster.closedPorts,
     ...each(members, backendDown),
     ...virtualIpHolders(cluster),

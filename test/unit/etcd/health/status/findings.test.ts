@@ -213,7 +213,7 @@ finds(
 )
 finds(
   'a member is drained',
-  { lb1: { outputs: { haproxy_backends: 'etcd2 DRAIN' } } },
+  { lb1: { outputs: { haproxy_backends: 'etcd1 UP\netcd2 DRAIN\netcd3 UP' } } },
   /^warn backend-drained etcd2.*07-haproxy/,
 )
 

@@ -51,6 +51,8 @@ quota-backend-bytes: 1000000
 client-transport-security: {${client}}
 peer-transport-security: {${peer}}
 `
+export const haproxyWith = (...members: { name: string; address: string }[]) =>
+  `# ${MANAGED}\n${members.map(({ name, address }) => `    server ${name} ${address}:2379 verifyhost a\n`).join('')}`
 const ACTIVE: Unit = { ActiveState: 'active', Result: 'success', NRestarts: '0' }
 const STATUS = {
   version: '3.5.33',
@@ -89,7 +91,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
   const managed = {
     [paths.configFile]: config(),
     [paths.unitFile]: `# ${MANAGED}`,
-    [paths.haproxyConfig]: MANAGED,
+    [paths.haproxyConfig]: haproxyWith(...demo.members),
   }
   const texts: Record<string, string> = { ...managed, ...own.texts }
   const files = {
