@@ -1,4 +1,5 @@
 import { etcdUnit } from './02-unit.ts'
+import { copyPki } from './etcd/backup/restic/pki.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
@@ -109,7 +110,9 @@ export default runbook(
     })
 
     await smokeTest(run)
-    await handOutFolders(run)
+    run.atEnd(handOutFolders)
+    // A run that created the CAs may have ended before their copy.
+    run.atEnd(copyPki)
   },
 )
 

@@ -89,8 +89,8 @@ export default runbook(
 
     if (withOldCa.length) await removeOldCas(run, withOldCa)
     await showCertificates(run)
-    await handOutFolders(run)
-    await copyPki(run)
+    run.atEnd(handOutFolders)
+    run.atEnd(copyPki)
   },
 )
 

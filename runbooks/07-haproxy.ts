@@ -65,7 +65,7 @@ export default runbook(
     if (!cluster.loadBalancers.length) {
       await report(notice('the inventory has no loadBalancers, so clients connect to the members'))
       await revokeLoadBalancers(run)
-      return handOutFolders(run)
+      return run.atEnd(handOutFolders)
     }
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
 
@@ -88,7 +88,7 @@ export default runbook(
 
     await testLoadBalancers(run, hosts)
     await revokeLoadBalancers(run)
-    await handOutFolders(run)
+    run.atEnd(handOutFolders)
   },
 )
 

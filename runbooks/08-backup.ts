@@ -89,6 +89,7 @@ export default runbook(
     if (cluster.backup.elsewhere) await copyElsewhere(run, cluster.backup.elsewhere, savedOn)
     else
       await ensure('Remove the copy service', await hostsWhere(members, noCopyService), () => [noCopyService])
-    await copyPki(run, { ifLost: options.own.has('now') })
+    if (options.own.has('now')) await copyPki(run, { ifLost: true })
+    else run.atEnd(copyPki)
   },
 )

@@ -5,6 +5,7 @@ import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
 import { recheck } from '../lib/steps/wait.ts'
 import { CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
+import { copyPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { missingAuth } from './etcd/clients/users.ts'
@@ -95,6 +96,8 @@ export default runbook(
       if (options.own.get('snapshot') === 'list') return 'ignore'
       return usesScratchEtcd(options) ? 'refuse' : undefined
     },
+    // This may be a drill, so a restore never writes to a restic repository.
+    skipsAtEnd: [copyPki],
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: async (cluster, options, prompts) => {
       validateOptions(cluster, options, prompts)
@@ -117,9 +120,8 @@ export default runbook(
       if (!options.own.has('rehearse')) await claimBases(run, includedMembers(run))
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
-      if (options.own.has('rehearse')) return
-      // This may be a drill, so a restore never writes to a restic repository.
-      return handOutFolders(run, { copiesPki: false })
+      if (!options.own.has('rehearse')) run.atEnd(handOutFolders)
+      return
     }
     await giveUp(run)
   },

@@ -99,7 +99,7 @@ export default runbook(
 
     // The new health check of HAProxy may work only with the new version.
     if (!options.own.has('canary')) await include(haproxy)
-    await handOutFolders(run)
+    run.atEnd(handOutFolders)
   },
 )
 

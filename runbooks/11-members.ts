@@ -13,7 +13,7 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
-import { checkPki, copyPki } from './etcd/backup/restic/pki.ts'
+import { checkPki } from './etcd/backup/restic/pki.ts'
 import { strandedClients } from './etcd/clients/endpoints.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
@@ -147,8 +147,7 @@ export default runbook(
     await include(tls, { keepsPhase: true })
     await include(haproxy)
     await include(backup)
-    await handOutFolders(run)
-    await copyPki(run)
+    run.atEnd(handOutFolders)
     if (cluster.backup.elsewhere && losesMachine)
       await run.report(
         notice('A lost or stolen machine can still read all copies in restic', {

@@ -140,8 +140,8 @@ export default runbook(
         isSwitching && needPasswords(cluster, clients),
       )
     }
-    await handOutFolders(run)
-    await copyPki(run)
+    run.atEnd(handOutFolders)
+    run.atEnd(copyPki)
   },
 )
 

@@ -8,7 +8,7 @@ import preflight from './00-preflight.ts'
 import startCluster from './04-cluster.ts'
 import backup from './08-backup.ts'
 import { schedulePeriod } from './etcd/backup/schedule.ts'
-import { checkPkiForFolders, handOutFolders } from './etcd/clients/hand-out.ts'
+import { checkPkiForFolders } from './etcd/clients/hand-out.ts'
 import { quorum } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
@@ -77,7 +77,6 @@ export default runbook(
         ['its dashboard.json', 'Grafana: Dashboards, New, Import'],
       ],
     }))
-    await handOutFolders(run)
   },
 )
 

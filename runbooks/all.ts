@@ -9,9 +9,8 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
-import { checkPki, copyPki } from './etcd/backup/restic/pki.ts'
+import { checkPki } from './etcd/backup/restic/pki.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
-import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isEstablished } from './etcd/cluster/state.ts'
 import { refusesWrites } from './etcd/cluster/writes.ts'
@@ -66,9 +65,7 @@ export default runbook(
     await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
     await report(isNew && !options.dryRun && firstSteps(cluster), missingAuth(cluster))
     await summary(() => memberTable(cluster))
-    await handOutFolders(run)
-    await copyPki(run)
-    if (!run.hasChanged()) run.suggest([])
+    run.atEnd(() => run.hasChanged() || run.suggest([]))
   },
 )
 

@@ -52,13 +52,12 @@ export const checkPkiForFolders = async (run: Run): Promise<void> => {
 }
 
 /**
- * Ends a run: updates the existing client folders, and names each folder that its client needs again.
- * It does nothing in an included runbook, and reads no host while the folders are up to date.
+ * For `run.atEnd`: updates the existing client folders, and names each folder that its client needs again.
+ * It reads no host while the folders are up to date.
  */
-export const handOutFolders = async (run: Run, { copiesPki = true } = {}): Promise<void> => {
-  if (run.isIncluded) return
+export const handOutFolders = async (run: Run): Promise<void> => {
   const folders = existingFolders(run.cluster)
-  if (!folders.length || !(await updateFolders(run, folders, copiesPki)) || run.options.dryRun) return
+  if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
 
   // A folder is missing if a run was killed, and --confirm then skipped its step.
   const written = folders.filter(({ path }) => existsSync(path))
@@ -75,11 +74,7 @@ export const folderNames = ({ inventory }: ClusterSpec, folders: ClientFolder[])
   listed(folders.map(({ path }) => relative(inventory.directory, path)))
 
 /** Writes the folders that differ. If they cannot be written or would not work yet, it warns and returns false. */
-export const updateFolders = async (
-  run: Run,
-  folders: ClientFolder[],
-  copiesPki = true,
-): Promise<boolean> => {
+export const updateFolders = async (run: Run, folders: ClientFolder[]): Promise<boolean> => {
   const { cluster, options, report } = run
   const { cannotIssue, outdated } = await compareFolders(cluster, folders)
   if (!outdated.length) return true
@@ -96,7 +91,7 @@ export const updateFolders = async (
   else {
     for (const folder of outdated) await ensureClientFolder(run, folder)
     await recordSerials(run)
-    if (copiesPki) await copyPki(run)
+    run.atEnd(copyPki)
   }
   return !obstacle
 }

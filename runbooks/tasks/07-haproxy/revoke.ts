@@ -48,5 +48,5 @@ export async function revokeLoadBalancers(run: Run) {
   const revoked = () => revokeSerials(former.map(({ serial }) => serial))
   await rolling('Revoke the certificates of former load balancers', members, revoked, etcdService(run))
   await recordSerials(run, { planned: due.map(asRetired) })
-  await copyPki(run)
+  run.atEnd(copyPki)
 }

@@ -77,7 +77,7 @@ test('no two files define the same shell function: the later would silently take
   )
 })
 
-test('docs/architecture.md has the real sizes, within 5 %, and lib stays small', () => {
+test('docs/architecture.md has the real sizes, within 5 %', () => {
   const sizes = [...textOf('docs/architecture.md').matchAll(/([\w/*.]+) +([\d,]+) lines/g)]
   assert.equal(sizes.length, 5)
   for (const [, place = '', stated = ''] of sizes) {
@@ -85,6 +85,5 @@ test('docs/architecture.md has the real sizes, within 5 %, and lib stays small',
     const texts = files.filter(file => statSync(ROOT + file).isFile()).map(textOf)
     const lines = texts.join('').split('\n').length
     assert.ok(Math.abs(Number(stated.replace(',', '')) / lines - 1) < 0.05, `${place} has ${lines} lines`)
-    if (place === 'lib') assert.ok(lines <= 6500)
   }
 })

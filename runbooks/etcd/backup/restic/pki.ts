@@ -76,10 +76,10 @@ const uploadAndReadBack = async (cluster: ClusterSpec): Promise<void> => {
   replaceFile(join(directory, RECORD), record, 0o600)
 }
 
-/** Ends a run that can create keys. With `ifLost`, it also checks that the repository still has a copy. */
+/** For `run.atEnd` in a run that can create keys. With `ifLost`, it also checks that the repository still has a copy. */
 export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> => {
   const { cluster } = run
-  if (run.isIncluded || !hasPkiToCopy(cluster)) return
+  if (!hasPkiToCopy(cluster)) return
   const isLost = async () =>
     ifLost && !(await resticSnapshots(cluster, pkiRepository(cluster)!, 'pki')).length
   if (!isPkiCopyOutdated(cluster) && !(await isLost())) return

@@ -56,12 +56,13 @@ test('a new CA and its --finish each name every folder once', async () => {
   }
 })
 
-test('expiring certificates are renewed, but not in a dry run or an included runbook', async t => {
+test('expiring certificates are renewed, also by an included runbook, but not in a dry run', async t => {
   const { w, demo } = await withFolders()
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + demo.pki.leafDays * 0.8 * DAY })
+  await w.run(pki, ['--dry-run'])
+  assert.equal(warnings(w), '')
   await w.run([pki])
-  assert.deepEqual([await w.run(pki, ['--dry-run']), warnings(w)], [4, ''])
-  await w.run(pki)
+  assert.equal(w.events.filter(event => event.event === 'step-end' && /folder/.test(event.title)).length, 4)
   const text = warnings(w)
   assert.deepEqual(named(text), EVERY_CLIENT)
   assert.doesNotMatch(text, /Restart kube-apiserver/)

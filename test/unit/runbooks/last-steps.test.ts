@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict'
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { failed } from '../../../lib/errors/problem.ts'
+import type { Run, Runbook } from '../../../lib/steps/run.ts'
+import startCluster from '../../../runbooks/04-cluster.ts'
+import pki from '../../../runbooks/05-pki.ts'
+import restore from '../../../runbooks/09-restore.ts'
+import move from '../../../runbooks/16-move.ts'
+import { isPkiCopyOutdated } from '../../../runbooks/etcd/backup/restic/pki.ts'
+import { emptyCluster } from '../etcd/pki/running-cluster.ts'
+import { simulate } from '../simulation/simulation.ts'
+import { CHAIN, withConfig } from '../simulation/started.ts'
+
+const part = (script: Runbook['script']): Runbook => ({ ...pki, script })
+
+test('a last step runs once, after all parts, and not after a failure', async () => {
+  const w = simulate(withConfig())
+  const calls: string[] = []
+  const last = (run: Run) => calls.push(`last step, included: ${run.isIncluded}`)
+  const adding = part(async run => [run.atEnd(last), calls.push('part')])
+  await w.run([adding, adding])
+  assert.deepEqual(calls.splice(0), ['part', 'part', 'last step, included: false'])
+
+  await assert.rejects(w.run([adding, part(() => Promise.reject(failed('no')))]))
+  assert.deepEqual(calls, ['part'])
+})
+
+/** Prepared members without certificates. Their restic keeps one copy of pki/ in `copy`. */
+const withRepository = async () => {
+  const { w, demo, folder } = emptyCluster()
+  demo.hostsFile = false
+  await w.run(CHAIN.slice(0, -1))
+  const copy = join(folder, 'copy')
+  const file = (name: string, text: string) => {
+    writeFileSync(join(folder, name), text, { mode: name === 'restic' ? 0o700 : 0o600 })
+    return join(folder, name)
+  }
+  file(
+    'restic',
+    `#!/bin/sh
+case $1 in
+  version) echo restic 0.14.0 ;;
+  snapshots) echo [] ;;
+  backup) cp -r . ${copy} ;;
+  restore) cp -r ${copy}/. ${demo.pki.directory}.part ;;
+esac`,
+  )
+  demo.backup.elsewhere = {
+    repository: 'rest:backups',
+    passwordFile: file('password', 'one'),
+    environmentFile: file('environment', `PATH=${folder}:/usr/bin:/bin`),
+    keepDaily: 30,
+    prune: true,
+    pki: { repository: 'rest:pki', passwordFile: file('pki-password', 'two') },
+  }
+  const copiedKeys = () => (existsSync(copy) ? readdirSync(copy).filter(name => name.endsWith('.key')) : [])
+  return { w, demo, copiedKeys }
+}
+const KEYS = ['client-ca.key', 'peer-ca.key']
+
+/** The runbook's definition, with a script that only includes 05-pki. */
+const onlyPki = (runbook: Runbook): Runbook => ({ ...runbook, script: run => run.include(pki) })
+
+for (const runbook of [startCluster, onlyPki(move)])
+  test(`${runbook.name} copies the CA keys that it has created`, async () => {
+    const { w, demo, copiedKeys } = await withRepository()
+    await w.run(runbook)
+    assert.deepEqual([copiedKeys(), isPkiCopyOutdated(demo)], [KEYS, false])
+  })
+
+test('04-cluster copies the CA keys of a run that was stopped', async () => {
+  const { w, copiedKeys } = await withRepository()
+  w.skip('Write the bootstrap marker files')
+  await assert.rejects(w.run(startCluster, ['--confirm']), { exit: 130 })
+  assert.deepEqual(copiedKeys(), [])
+  await w.run(startCluster)
+  assert.deepEqual(copiedKeys(), KEYS)
+})
+
+test('a restore writes nothing to restic, also if it has created CAs', async () => {
+  const { w, demo, copiedKeys } = await withRepository()
+  await w.run(onlyPki(restore))
+  assert.deepEqual([copiedKeys(), isPkiCopyOutdated(demo)], [[], true])
+})
