@@ -96,6 +96,11 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
   const off = new Set<string>()
   /** Members that crash before the next read. */
   const crashing = new Set<string>()
+  /** The records of other runs that hold a lock, by the name of the host. */
+  const lockedBy = new Map<string, string>()
+  let needsLock = true
+  let hasTerminal = true
+  let sending = (_host: HostSpec, _request: Request) => {}
 
   const of = (host: { machine: string }) => machines.get(host.machine)!
   const etcd = simulateEtcd(cluster, of)
@@ -171,12 +176,28 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     if (off.has(host.machine) || !machines.has(host.machine))
       return fakeConnection(host, unreachable(`${host.machine} is off`))
     const connection = fakeConnection(host, query => more.query?.(host, query) ?? answer(host.machine, query))
+    let isLocked = false
+    const unlock = () => {
+      isLocked = false
+    }
     return {
       ...connection,
+      lock: async () => {
+        isLocked = !lockedBy.has(host.name)
+        return lockedBy.get(host.name)
+      },
+      unlock,
+      // A lock ends with its session.
+      logInAgain: async () => unlock(),
       describe,
       sudoLogs: more.sudoLogs,
       testLogin: async () => more.testLogin?.(host),
-      run: request => (request.changes ? perform(host, request) : connection.run(request)),
+      run: async request => {
+        sending(host, request)
+        if (!request.changes) return connection.run(request)
+        if (needsLock && !isLocked) throw new Error(`${host.name} is changed without its lock`)
+        return perform(host, request)
+      },
       query: queries => {
         counts.probes++
         for (const member of cluster.members) if (crashing.delete(member.name)) of(member).runs = false
@@ -208,6 +229,8 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
       prompts,
       interrupts: { checkpoint, busy: () => {} },
     }
+    if (!hasTerminal) terminal.prompts = prompter(terminal.options, spec.name, emit, null) as typeof prompts
+    needsLock = !terminal.options.dryRun
     const progress = trackProgress(emit)
     next = await (await openRun(runbook, spec, connector, terminal, progress)).start()
     return progress.totals.changed
@@ -224,6 +247,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     events,
     asked,
     logins,
+    lockedBy,
     counts,
     killAfter: (commands: number) => {
       lastCommand = counts.commands + commands
@@ -241,6 +265,14 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     /** Runs while a question is open. */
     onAsked: (happens: () => void) => {
       answering = happens
+    },
+    /** From now on, only options answer questions. */
+    closeTerminal: () => {
+      hasTerminal = false
+    },
+    /** Runs before each script is sent. */
+    onRequest: (happens: typeof sending) => {
+      sending = happens
     },
     switchOff: (name: string) => void off.add(name),
     switchOn: (name: string) => void off.delete(name),

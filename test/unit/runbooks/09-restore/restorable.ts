@@ -150,6 +150,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       )
     },
     retry_unless: (_, words) => {
+      if (words.includes('add') && !words.includes('--learner'))
+        return 'a member without data would count towards quorum'
       if (words.includes('add')) return addLearner(words[words.indexOf('add') + 1]!)
       const name = Buffer.from(words.at(-1)!, 'hex').toString()
       if (words.includes('promote')) learners.delete(name)
