@@ -1,0 +1,58 @@
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { describe, test } from 'node:test'
+import backup from '../../../../runbooks/08-backup.ts'
+import { listManifests } from '../../../../runbooks/etcd/backup/manifest.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { backupScript, binary } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { host, manifestAt } from '../../etcd/backup/fixture.ts'
+import { simulate } from '../../simulation/simulation.ts'
+import { statusOf } from './fixture.ts'
+
+/** A member with three old backups, of which the inventory keeps one. Its program is the file that 08 installs. */
+const withProgram = async () => {
+  let spec: ClusterSpec
+  const member = host({ keepHourly: 1, keepDaily: 0 }, of => {
+    spec = of
+  })
+  const w = simulate(spec!, {
+    output: (_, script) => (script === listManifests(spec) ? JSON.stringify(manifestAt('06:00')) : undefined),
+  })
+  w.write('etcd1', binary(spec!, 'etcd'), '', '0755')
+  const machine = w.machines.get('etcd1')!
+  machine.runs = true
+  await w.run(backup)
+  const program = machine.files.get(backupScript(spec!))!.text!
+  writeFileSync(member.script, program.replaceAll('/etc/etcd', `${member.place}/etc`))
+  for (const day of [1, 2, 3]) member.seed(`2020010${day}T000000Z`)
+  return { ...member, old: member.files() }
+}
+
+describe('Every backup is verified', () => {
+  test('the program that 08 installs removes older backups only after a test restore', async () => {
+    const good = await withProgram()
+    assert.equal(good.run().status, 0)
+    assert.deepEqual(
+      good.files().map(name => good.old.includes(name)),
+      [false, false],
+    )
+
+    const bad = await withProgram()
+    bad.behave('unrestorable')
+    assert.deepEqual([bad.run().status, bad.files()], [5, bad.old])
+  })
+
+  test("on etcd's own disk, the program needs twice the room, and otherwise saves and removes nothing", async () => {
+    const member = await withProgram()
+    member.tool('df', 'echo 200000000')
+    assert.deepEqual([member.run().status, member.files()], [4, member.old])
+  })
+
+  test('status fails if the next backup does not fit', async () => {
+    const full = await statusOf({
+      texts: { '/proc/mounts': '/dev/sda / ext4 rw\n/dev/sdb /backups ext4 rw' },
+      outputs: { free_space: 'Avail\n9999999 0 0 /\n9999999 0 0 /\n100000 0 0 /backups' },
+    })
+    assert.deepEqual(full, { exit: 1, findings: ['backup-space etcd2'] })
+  })
+})
