@@ -16,7 +16,7 @@ import {
 import { frequentSnapshots } from '../../../runbooks/tasks/10-upgrade/raft-snapshot.ts'
 import { manifestAt } from '../etcd/backup/fixture.ts'
 import { adviceText } from '../simulation/advice.ts'
-import { cluster } from '../simulation/cluster-spec.ts'
+import { cluster, clusterOf } from '../simulation/cluster-spec.ts'
 import { runningEtcd } from '../simulation/etcd.ts'
 import { asked, serving } from '../simulation/fake-members.ts'
 import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
@@ -279,6 +279,13 @@ for (const [machine, message] of [
     assert.deepEqual(w.log, [])
   })
 
+test('a downgrade is not enabled if a disk is too small', async () => {
+  const w = await started(NEXT)
+  w.machines.get('etcd3')!.free = 100e6
+  await assert.rejects(w.run(runbook, ['--back'], cluster()), { exit: 5, message: /a version change needs/ })
+  assert.deepEqual(w.log, [])
+})
+
 test('another patch release restarts no member, and the run names all.ts', async () => {
   const w = await started()
   for (const machine of w.machines.values()) machine.version = '3.5.30'
@@ -288,4 +295,21 @@ test('another patch release restarts no member, and the run names all.ts', async
     JSON.stringify(w.events),
     /3.5.33 does not run on etcd1, etcd2, etcd3 yet","next":[^}]*"runbook":"all"/,
   )
+})
+
+test('no member restarts if a member goes down or an alarm is raised while the question is open', async t => {
+  const five = clusterOf(5)
+  const w = await started(five)
+  const rewind = w.savepoint()
+  let now = Date.now()
+  t.mock.method(Date, 'now', () => (now += 60_000))
+  for (const [happen, message] of [
+    [() => w.crash('etcd5'), /etcd5 does not serve/],
+    [() => Object.assign(w.database, { alarm: true }), /raised an alarm/],
+  ] as const) {
+    rewind()
+    w.onAsked(happen)
+    await assert.rejects(w.run(runbook, [], { ...five, etcd: NEXT.etcd }), { exit: 5, message })
+    assert.equal(w.ran('systemctl restart'), '')
+  }
 })

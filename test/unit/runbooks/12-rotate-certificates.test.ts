@@ -139,3 +139,18 @@ test('with one expired CA, --ca resumes after Ctrl-C between the two CAs', async
   await w.run(rotate, ['--ca'])
   assert.deepEqual([onEtcd1(w, clientCaFile).length, onEtcd1(w, peerCaFile).length], [1, 1])
 })
+
+test('a new CA does not sign while a member may not have loaded it', async () => {
+  const { w } = await runningCluster()
+  // etcd2 has the new CA in its file, but cannot restart until it gets a new key.
+  w.onRequest((_, { text }) => text.includes('forget_old') && w.killAfter(0))
+  assert.ok(await killed(w, Number.POSITIVE_INFINITY, () => w.run(rotate, ['--ca', 'peer'])))
+  w.onRequest(() => {})
+  w.write('etcd2', pair('server').key, 'damaged')
+  w.skip('Install the server, peer and admin certificates')
+  await assert.rejects(w.run(rotate, ['--ca', 'peer', '--confirm']), {
+    exit: 5,
+    message: /etcd2 has not loaded/,
+  })
+  assert.doesNotMatch(JSON.stringify(w.events), /Start signing/)
+})

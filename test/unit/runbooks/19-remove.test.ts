@@ -114,6 +114,19 @@ test('the cluster keeps serving if the last backup fails', async () => {
   assert.equal(w.state(), before)
 })
 
+test('the last member saves the writes since the first backup, after the other members have stopped', async () => {
+  const w = await running()
+  // Each simulated backup has another revision than the members.
+  await w.run(remove)
+  assert.deepEqual(
+    w.log
+      .join()
+      .match(/etcd\d(?=: timeout \d+ systemctl stop etcd)|start etcd-backup.service/g)
+      ?.slice(0, 5),
+    ['start etcd-backup.service', 'etcd2', 'etcd3', 'start etcd-backup.service', 'etcd1'],
+  )
+})
+
 test('a resumed removal warns if no member can save the last writes', async () => {
   const w = await running()
   const marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp: '20261121T100000Z' }

@@ -179,3 +179,12 @@ for (const hadData of [true, false])
       assert.ok(killed > 0)
     }
   })
+
+test('a stop waits until no process has the database open', async t => {
+  const { at, run, stub, read } = sandbox(t)
+  mkdirSync(at('work/member/snap'), { recursive: true })
+  const database = at('work/member/snap/db')
+  stub('sleep', `echo waited >${at('waited')}; flock -u 7`)
+  const { code } = await run([sh`exec 7>${database}\nflock 7`, call(['wait_closed', at('work')])])
+  assert.deepEqual([code, read('waited')], [0, 'waited\n'])
+})

@@ -95,6 +95,15 @@ test('after a kill at any command, each machine has rebooted once and no member 
   }
 })
 
+test('no machine reboots if a member goes down while the question is open', async t => {
+  const w = await site()
+  w.onAsked(() => w.crash('etcd3'))
+  let now = Date.now()
+  t.mock.method(Date, 'now', () => (now += 60_000))
+  await assert.rejects(w.run(reboot), { exit: 5, message: /etcd3 is down/ })
+  assert.deepEqual(w.log, [])
+})
+
 const STOPPED = { ActiveState: 'inactive', UnitFileState: 'enabled' }
 
 for (const [title, words, answers, expected] of [
