@@ -111,7 +111,8 @@ const beforeMove = (v2 = 'none') => {
       const list = w.memberList(w.cluster.members[0]!)
       const Status = { header: JSON.parse(list).header, version: demo.etcd.version, leader: '1' }
       if (/^etcdctl_over .* member list/.test(script)) return list
-      if (/^etcdctl_over .* endpoint status/.test(script)) return JSON.stringify([{ Status }])
+      if (/^etcdctl_over .* endpoint status/.test(script) && w.machines.get('etcd1')!.runs)
+        return JSON.stringify([{ Status }])
       if (script.startsWith('quota_at')) return '2e9'
     },
   })
@@ -181,3 +182,22 @@ for (const [name, prepare, words, voters] of [
       )
     }
   })
+
+test('a move needs --yes, and --back needs the name of the cluster', async () => {
+  const w = beforeMove()
+  w.closeTerminal()
+  await assert.rejects(w.move([]), { exit: 2 })
+  await w.move(['--yes'])
+  w.log.length = 0
+  await assert.rejects(w.move(['--back', '--yes']), { exit: 2 })
+  assert.deepEqual(w.log, [])
+  assert.ok(await w.move(['--back', '--confirm-cluster', 'demo']))
+})
+
+test('--back removes no member if the old member goes down while the question is open', async () => {
+  const w = await afterMove()
+  w.log.length = 0
+  w.onAsked(() => w.crash('etcd1'))
+  await assert.rejects(w.move(['--back']), { exit: 5 })
+  assert.deepEqual(w.log, [])
+})

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { firstFailure, type Problems } from '../../../lib/errors/problem.ts'
 import install from '../../../runbooks/01-install.ts'
@@ -16,7 +16,7 @@ import { cluster } from '../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../simulation/fake-members.ts'
 import { killedRuns, moments } from '../simulation/kill.ts'
 import { planOf } from '../simulation/plan.ts'
-import { simulate } from '../simulation/simulation.ts'
+import { type More, simulate } from '../simulation/simulation.ts'
 import { temporaryFolder } from '../simulation/temporary-folder.ts'
 
 /** The process of the nth member. */
@@ -85,10 +85,11 @@ const OLD_UNIT = '[Service]\nExecStart=/usr/bin/etcd --name=etcd1'
 const CA = '/etc/ssl/etcd/ssl/ca.pem'
 
 /** Three running unmanaged members. */
-const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}) => {
+const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}, more: More = {}) => {
   const members = cluster().members.map(member => ({ ...member, machine: `${member.address}:22` }))
   const spec = { ...cluster({}, members), adopting: true }
   const w = simulate(spec, {
+    ...more,
     functions: {
       prepare_move: (_, [marker, , from, to], { name }): void =>
         w.write(name, marker!, `{"again":"17-adopt.ts"}\n${from}\n${to}\n`),
@@ -159,8 +160,15 @@ test('--from copies the keys, but not into the folder of another cluster', async
     readFileSync(`${folder}/pki/etcd/adopted/etcd2-peer-key.pem`, 'utf8'),
     /^etcd2 .*node2-key.pem/,
   )
+  assert.equal(statSync(`${folder}/pki/etcd/adopted/etcd2-peer-key.pem`).mode & 0o777, 0o600)
   writeFileSync(`${folder}/pki/etcd/adopted/client-ca.pem`, 'CA 2\n')
   await assert.rejects(run(), /has certificates of another CA/)
+})
+
+test('--from copies no key from a host whose sudo logs its output', async () => {
+  const { run, folder } = discovery(unmanaged(KUBESPRAY, {}, { sudoLogs: { input: false, output: true } }))
+  await assert.rejects(run(), { exit: 5, message: /I\/O log/ })
+  assert.ok(!existsSync(folder))
 })
 
 test('--from keeps the Debian package, compaction by revision and a linked data directory, and warns of changes', async () => {
@@ -234,6 +242,15 @@ test('members are adopted one at a time with the leader last, also after a kill'
       assert.ok(![...files.keys()].some(path => /restoring|kept|default/.test(path)))
     }
   }
+})
+
+test('an adoption needs --yes, and records that the cluster exists', async () => {
+  const w = unmanaged()
+  w.closeTerminal()
+  await assert.rejects(w.run(adopt), { exit: 2 })
+  assert.doesNotMatch(w.log.join(), /move_data|etcd.service/)
+  await w.run(adopt, ['--yes'])
+  assert.ok(existsSync(`${w.fetchTo}/bootstrapped`))
 })
 
 test('a member that stops during the question keeps its unit and data', async () => {

@@ -102,6 +102,13 @@ test('only overwriting a key needs the name of the cluster', async () => {
   )
 })
 
+test('deleted keys are restored only with --yes if there is no terminal', async () => {
+  const w = comparing({ deleted: 2 })
+  w.closeTerminal()
+  await assert.rejects(w.restore(KEYS), { exit: 2 })
+  assert.deepEqual([ran(w, 'for_each_batch'), await w.restore([...KEYS, '--yes'])], [false, 1])
+})
+
 test('H4: a revision needs no backup and no scratch etcd, and a prefix within another is compared once', async () => {
   const w = comparing({ deleted: 1 })
   w.backups.clear()
