@@ -9,10 +9,10 @@ import { host, manifestAt } from '../../etcd/backup/fixture.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { statusOf } from './fixture.ts'
 
-/** A member with three old backups, of which the inventory keeps one. Its program is the file that 08 installs. */
-const withProgram = async () => {
+/** A member with three old backups. Its program is the file that 08 installs. */
+const withProgram = async (keepHourly = 1) => {
   let spec: ClusterSpec
-  const member = host({ keepHourly: 1, keepDaily: 0 }, of => {
+  const member = host({ keepHourly, keepDaily: 0 }, of => {
     spec = of
   })
   const w = simulate(spec!, {
@@ -46,6 +46,17 @@ describe('Every backup is verified', () => {
     const member = await withProgram()
     member.tool('df', 'echo 200000000')
     assert.deepEqual([member.run().status, member.files()], [4, member.old])
+  })
+
+  test('if the retention does not fit, the program first removes the oldest backup', async () => {
+    const member = await withProgram(24)
+    writeFileSync(`${member.directory}/demo-etcd1-20200101T000000Z.db`, Buffer.alloc(1e6))
+    member.tool('df', 'echo 255500000')
+    assert.equal(member.run().status, 0)
+    assert.deepEqual(
+      [1, 2, 3].map(day => member.has(`demo-etcd1-2020010${day}T000000Z.db`)),
+      [false, true, true],
+    )
   })
 
   test('status fails if the next backup does not fit', async () => {

@@ -4,6 +4,7 @@ import cluster from '../../../../runbooks/04-cluster.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import all from '../../../../runbooks/all.ts'
 import { loaded, withMembers } from '../../etcd/inventory/helper.ts'
+import { FILE } from '../../simulation/fake-hosts.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, lose, restarted, secured, skipWaits, smaller, statusOf } from './fixture.ts'
@@ -88,6 +89,20 @@ describe('The cluster keeps accepting writes', () => {
     w.database.alarm = false
     for (const { name } of w.demo.members) w.answers[`${name} output probe_commit`] = 'stalled'
     await assert.rejects(w.run(all), { exit: 1, message: /Cannot write/ })
+    assert.deepEqual(w.log, [])
+  })
+
+  test('a restore needs room for two copies of the snapshot, and for three on a survivor', async () => {
+    const w = restorable()
+    lose(w, 'etcd2', 'etcd3')
+    w.machines.get('etcd1')!.files.set('/var/lib/etcd/etcd1.etcd/member/snap/db', { ...FILE, size: 100e6 })
+    for (const [name, message] of [
+      ['etcd2', /^etcd2 .* needs 328 MB/],
+      ['etcd1', /^etcd1 .* needs 428 MB/],
+    ] as const) {
+      w.machines.get(name)!.free = 300e6
+      await assert.rejects(w.restore(['--from-survivor']), { exit: 5, message })
+    }
     assert.deepEqual(w.log, [])
   })
 

@@ -123,6 +123,18 @@ describe('A slow member is not a failed member', () => {
 })
 
 describe('A killed run can be repeated', () => {
+  test('all.ts writes uploads only with the functions that rename a verified file', async () => {
+    const w = emptyHosts()
+    const writers = new Set<string>()
+    w.onRequest((_, { files, changes }) => {
+      for (const command of changes?.commands ?? [])
+        if ([...files.keys()].some(name => command.split(/[ /]/).includes(name)))
+          writers.add(command.split(' ')[0]!)
+    })
+    await w.run(all)
+    assert.deepEqual([...writers].sort(), ['put_file', 'put_pair'])
+  })
+
   test('the old files stay until the next run has verified the member, which does not restart again', async () => {
     const w = await started()
     w.onRequest((_, { text }) => text.includes('forget_old') && w.killAfter(0))
