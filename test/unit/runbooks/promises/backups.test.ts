@@ -59,6 +59,18 @@ describe('Every backup is verified', () => {
     )
   })
 
+  test('the program also removes older manual backups to make room, but not the newest', async () => {
+    const member = await withProgram(24)
+    for (const day of [1, 2]) {
+      writeFileSync(`${member.directory}/demo-etcd1-2020010${day}T000000Z.json`, '{"manual":true}')
+      writeFileSync(`${member.directory}/demo-etcd1-2020010${day}T000000Z.db`, Buffer.alloc(1e6))
+    }
+    member.tool('df', 'echo 254500000')
+    assert.deepEqual([member.run().status, member.files()], [4, member.old])
+    member.tool('df', 'echo 255500000')
+    assert.deepEqual([member.run().status, member.has('demo-etcd1-20200101T000000Z.db')], [0, false])
+  })
+
   test('status fails if the next backup does not fit', async () => {
     const full = await statusOf({
       texts: { '/proc/mounts': '/dev/sda / ext4 rw\n/dev/sdb /backups ext4 rw' },
