@@ -1,4 +1,4 @@
-import { allProblems, firstFailure, stopIf, zx } from '../lib/errors/problem.ts'
+import { allProblems, stopIf, zx } from '../lib/errors/problem.ts'
 import { file } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
 import { running } from '../lib/resources/systemd.ts'
@@ -13,10 +13,8 @@ import { missingCopyProgram } from './etcd/backup/copy.ts'
 import { invalidSchedule } from './etcd/backup/schedule.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
 import { volumesOf } from './etcd/cluster/disk-space.ts'
-import { differentMembers, renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, isMember, membersOf } from './etcd/cluster/state.ts'
-import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { template } from './etcd/config/template.ts'
 import { formatOffset } from './etcd/health/preflight/clock.ts'
 import { fsyncMs } from './etcd/health/preflight/disks.ts'
@@ -39,7 +37,7 @@ import { hostname, hostsEntries } from './etcd/network/hostnames.ts'
 import { virtualIpInUse } from './etcd/network/virtual-ip.ts'
 import { firewallFiles, firewallService, noFirewall } from './etcd/service/firewall.ts'
 
-type Variables = { membersWillChange?: boolean; membersWillStart?: boolean }
+type Variables = { membersWillStart?: boolean }
 
 export default runbook(
   import.meta,
@@ -54,9 +52,9 @@ export default runbook(
       'zx runbooks/00-preflight.ts --confirm-cluster demo  # change the firewall without a question',
     ],
     next: [zx('01-install'), 'or run all runbooks in order:', zx('all')],
-    prefetch: ({ hosts }) => onAll(reachable(hosts), prefetch),
+    prefetch,
   },
-  async (run, { membersWillChange, membersWillStart }: Variables = {}) => {
+  async (run, { membersWillStart }: Variables = {}) => {
     const { cluster, check, ensure } = run
     const hosts = reachable(run.hosts)
     // A member and a load balancer can share a machine.
@@ -64,15 +62,7 @@ export default runbook(
 
     const state = await inspect(cluster)
     await checkHosts(run, reachable([...membersOf(state, run.members), ...run.loadBalancers]))
-    await check(
-      'Check that the cluster matches the inventory',
-      firstFailure(
-        renamedCluster(state),
-        membersWillChange ? severalClusters(state) : differentMembers(state),
-        otherMinorVersion(state),
-        membersWillStart && mustJoinFirst(state),
-      ),
-    )
+    await check('Check that every member has joined the cluster', membersWillStart && mustJoinFirst(state))
     await check('Check that the database fits the quota', quotaTooSmall(state))
     await stopIf(oldLocalRestic(cluster), reachable(run.members).map(oldResticOn))
     await run.report(missingCopyProgram(run.members))
@@ -102,10 +92,18 @@ export async function lacksNamesOrFirewall(host: Host) {
   return firewall.tool !== 'off' && !(await host.file(firewallRules[firewall.tool]))
 }
 
-/** Caches the files that later checks and steps read. This saves two round trips. */
-function prefetch(host: Host) {
-  const texts = ['/etc/hosts', moveMarker, ...firewallFiles(host.cluster)].map(host.text)
-  return Promise.all([...texts, host.file('/etc/hosts'), hasUnverifiedChange(host, firewallUnit)])
+/** Caches what later checks and steps read. This saves two round trips. */
+function prefetch({ cluster, hosts, members, loadBalancers }: Run) {
+  const readFiles = (host: Host) => {
+    const texts = ['/etc/hosts', moveMarker, haproxyConfig, ...firewallFiles(cluster)].map(host.text)
+    return [...texts, host.file('/etc/hosts'), hasUnverifiedChange(host, firewallUnit)]
+  }
+  // The test of the disk writes a file, so it waits for the guards.
+  const readFindings = async () => {
+    const inspected = reachable([...membersOf(await inspect(cluster), members), ...loadBalancers])
+    return Promise.all([findingsOn(inspected, { dryRun: true }), laterFailure(inspected)])
+  }
+  return Promise.allSettled([...reachable(hosts).flatMap(readFiles), readFindings()])
 }
 
 async function checkHosts({ options, check, table }: Run, hosts: Host[]) {

@@ -1,7 +1,15 @@
-import { stopIf } from '../lib/errors/problem.ts'
-import { foreignDirectories } from './etcd/cluster/directories.ts'
-import { otherMinorVersion } from './etcd/cluster/versions.ts'
-import { directory, file, type Host, inspect, link, paths, runbook, sh, template, zx } from './etcd/index.ts'
+import {
+  BEFORE_RESTORE,
+  directory,
+  file,
+  type Host,
+  link,
+  paths,
+  runbook,
+  sh,
+  template,
+  zx,
+} from './etcd/index.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { matchesManifest } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
@@ -25,14 +33,11 @@ export default runbook(
     ],
     next: zx('02-unit'),
     prepare: requireArchive,
+    exceptions: [BEFORE_RESTORE],
   },
-  async (run, { minorUpgrade = false }: { minorUpgrade?: boolean } = {}) => {
-    const { cluster, members, check, ensure } = run
+  async run => {
+    const { cluster, members, ensure } = run
     const { etcd, install } = cluster
-
-    const state = await inspect(cluster)
-    if (!minorUpgrade) await check('Check that the members can run this version', otherMinorVersion(state))
-    await stopIf(members.map(host => foreignDirectories(host)))
 
     if (install.from === 'package') await installPackages(run)
     else

@@ -1,17 +1,15 @@
-import { otherEtcdData } from './etcd/cluster/other-etcd.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { effectiveUnit, unitValues } from './etcd/config/unit.ts'
 import {
+  BEFORE_RESTORE,
   compare,
   directory,
   type Host,
-  inspect,
   inspectMember,
   isEstablished,
   type Kernel,
   MANAGED,
   type Member,
-  membersOf,
   noAutomaticRestart,
   noFile,
   notice,
@@ -41,12 +39,10 @@ export default runbook(
       'systemd-analyze security etcd.service  # on a member: about 1.1',
     ],
     next: zx('03-datadir'),
+    exceptions: [BEFORE_RESTORE],
   },
   async run => {
-    const { cluster, members, check, ensure, report } = run
-
-    const state = await inspect(cluster)
-    await check('Check for data of another etcd', otherEtcdData(membersOf(state, members)))
+    const { members, ensure, report } = run
 
     await ensure('Create the etcd system user', members, () => [etcdUser])
     await ensure('Write and enable the hardened unit', members, async host => {

@@ -1,10 +1,12 @@
 import { etcdUser } from './02-unit.ts'
 import { baseDirectory, basesOf, claimBases } from './etcd/cluster/directories.ts'
-import { unmanagedData } from './etcd/cluster/other-etcd.ts'
+import { dataWithoutSettings } from './etcd/cluster/other-etcd.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import {
+  BEFORE_RESTORE,
   type ClusterState,
   directory,
+  firstFailure,
   type Host,
   inspect,
   membersOf,
@@ -27,12 +29,16 @@ export default runbook(
       'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
     ],
     next: zx('04-cluster'),
+    exceptions: [BEFORE_RESTORE],
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run
 
     const state = await inspect(cluster)
-    await check('Check for data of another cluster', unmanagedData(membersOf(state, members)))
+    await check(
+      'Check for data of another cluster',
+      firstFailure(membersOf(state, members).map(dataWithoutSettings)),
+    )
     if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
 
     await claimBases(run, members)

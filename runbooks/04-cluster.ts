@@ -3,7 +3,6 @@ import { copyPki } from './etcd/backup/restic/pki.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
-  checkPkiForFolders,
   clearFailedStart,
   dataTimeout,
   directory,
@@ -14,6 +13,7 @@ import {
   inspect,
   inspectMember,
   inspectMembers,
+  isStopped,
   linearizableRead,
   type Member,
   noFile,
@@ -42,7 +42,6 @@ import {
   isNew,
   membersToStart,
   prepareHosts,
-  wouldBootstrap,
 } from './tasks/04-cluster/bootstrap.ts'
 import {
   checkMembers,
@@ -51,6 +50,7 @@ import {
   IF_START_FAILS,
   isRunning,
 } from './tasks/04-cluster/checks.ts'
+import { wouldBootstrap, wouldChangeSettings } from './tasks/04-cluster/unrelated-changes.ts'
 
 // Writes each member's settings, starts the stopped members together, and restarts the running members one at a time.
 export default runbook(
@@ -70,7 +70,22 @@ export default runbook(
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS, as in the tutorial',
     ],
     next: zx('05-pki'),
-    unrelatedChange: wouldBootstrap,
+    exceptions: [
+      {
+        guards: ['old-pki', 'unmounted-disk', 'unsafe-directory'],
+        when: {
+          text: 'while a member with data is stopped',
+          holds: ({ members }) => members.some(one => one.hasData && isStopped(one)),
+        },
+        reason: 'Starting a stopped member is always allowed.',
+      },
+      {
+        guards: ['removed-cluster'],
+        options: ['new-cluster'],
+        reason: 'It starts again without the old keys.',
+      },
+    ],
+    unrelatedChange: (run, parent) => [wouldBootstrap(run), wouldChangeSettings(run, parent.changesSettings)],
     prepare: cluster => {
       readDiscoveryTls(cluster)
       requirePeerGuard(cluster)
@@ -81,8 +96,6 @@ export default runbook(
     const settings = (member: Host) => memberSettings(member, { plaintext: options.own.has('plaintext') })
 
     await checkMembers(run)
-    // Starting a stopped member is always allowed.
-    if (!(await membersToStart(run)).length) await checkPkiForFolders(run)
     if (await isNew(cluster)) await prepareHosts(run)
     await checkSettings(run)
 

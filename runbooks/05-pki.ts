@@ -1,10 +1,8 @@
 import { relative } from 'node:path'
 import { etcdUser } from './02-unit.ts'
-import { copyPki } from './etcd/backup/restic/pki.ts'
 import {
-  checkPki,
+  BEFORE_RESTORE,
   type Host,
-  handOutFolders,
   hostsWhere,
   listed,
   names,
@@ -59,12 +57,20 @@ export default runbook(
       requireCopyToFetch(cluster, options)
       return unlockKeys(cluster, options, prompts)
     },
+    changesPki: run => !isUpdate(run),
+    exceptions: [
+      {
+        guards: 'all',
+        options: ['fetch', 'accept-record'],
+        reason: 'It updates `pki/`, and changes no host.',
+      },
+      { ...BEFORE_RESTORE, guards: ['split-cluster', 'pending-upgrade'] },
+    ],
   },
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
     if (isUpdate(run)) return updatePki(run)
-    await checkPki(run)
     await check('Check which CAs the hosts trust', trustProblems(run))
     if (isProvided(cluster, 'client'))
       await check('Check that the admin certificate names an etcd user', unknownAdminUser(cluster))
@@ -89,8 +95,6 @@ export default runbook(
 
     if (withOldCa.length) await removeOldCas(run, withOldCa)
     await showCertificates(run)
-    run.atEnd(handOutFolders)
-    run.atEnd(copyPki)
   },
 )
 

@@ -3,7 +3,6 @@ import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { TLS_PHASES, type TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
   type Cluster,
-  checkPkiForFolders,
   etcdService,
   file,
   type Host,
@@ -57,7 +56,6 @@ export default runbook(
 async function migrate(run: Run) {
   const { cluster, members, loadBalancers, check, rolling } = run
 
-  await checkPkiForFolders(run)
   const state = await inspect(cluster)
   await check('Check that the members are ready for TLS', notReadyForTls(state))
   await check('Check that the database fits the quota', quotaTooSmall(state))

@@ -1,6 +1,4 @@
 import {
-  checkPki,
-  checkPkiForFolders,
   file,
   type Host,
   handOutFolders,
@@ -35,6 +33,7 @@ import {
   servesNoClients,
   testLoadBalancers,
   wouldMoveEndpoint,
+  wouldSetUp,
 } from './tasks/07-haproxy/checks.ts'
 import { removeKeepalived } from './tasks/07-haproxy/remove-keepalived.ts'
 import { formerLoadBalancers, revokeLoadBalancers } from './tasks/07-haproxy/revoke.ts'
@@ -54,14 +53,14 @@ export default runbook(
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     next: zx('08-backup'),
-    unrelatedChange: wouldMoveEndpoint,
+    unrelatedChange: run => [wouldMoveEndpoint(run), wouldSetUp(run)],
+    changesPki: async run => (await formerLoadBalancers(run)).length > 0,
     // Health checks verify the names in provided certificates.
     prepare: cluster => readProvided(cluster),
   },
   async run => {
     const { cluster, check, ensure, rolling, report } = run
     const hosts = reachable(run.loadBalancers)
-    await ((await formerLoadBalancers(run)).length ? checkPki(run) : checkPkiForFolders(run))
     if (!cluster.loadBalancers.length) {
       await report(notice('the inventory has no loadBalancers, so clients connect to the members'))
       await revokeLoadBalancers(run)

@@ -1,14 +1,13 @@
 import { dirname } from 'node:path'
 import { Secret } from '../lib/util/secret.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
-import { copyPki, isPkiCopyOutdated } from './etcd/backup/restic/pki.ts'
+import { copyPki } from './etcd/backup/restic/pki.ts'
 import { credentialFiles, noCopyService } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
 import { backupProgramValues, backupServiceValues, backupTimerValues } from './etcd/backup/service.ts'
 import { backupRoom } from './etcd/backup/space.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import {
-  checkPki,
   directory,
   file,
   hostsWhere,
@@ -22,6 +21,7 @@ import {
 } from './etcd/index.ts'
 import { readProvided } from './etcd/pki/provided.ts'
 import { checkBackups } from './tasks/08-backup/checks.ts'
+import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
 import { copyElsewhere } from './tasks/08-backup/restic.ts'
 
 // Installs a timer on each member. It runs templates/etcd-backup.sh, which saves a snapshot with `etcdctl snapshot save`,
@@ -40,6 +40,15 @@ export default runbook(
       'systemctl list-timers etcd-backup.timer',
     ],
     next: ({ own }) => [zx('status'), !own.has('now') && zx('08-backup', '--now')],
+    exceptions: [
+      {
+        guards: 'all',
+        options: ['now'],
+        reason:
+          'A backup only needs a member with the data of this cluster. Where a guard would refuse, the run warns, and leaves an installed backup service as it is.',
+      },
+      { guards: ['unfinished-move'], reason: 'The new members need their backups during the move.' },
+    ],
     prepare: cluster => {
       // Provided certificates decide which address the backup program connects to.
       readProvided(cluster)
@@ -49,8 +58,7 @@ export default runbook(
   async run => {
     const { cluster, members, options, ensure } = run
 
-    // An old pki/ must not prevent a backup in an emergency. Its copy is refused at the end.
-    if (isPkiCopyOutdated(cluster) && !options.own.has('now')) await checkPki(run)
+    if (options.own.has('now') && (await backUpDespiteGuards(run))) return
     await checkBackups(run)
 
     await ensure('Install the backup program', members, async member => {

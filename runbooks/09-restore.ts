@@ -1,4 +1,4 @@
-import { type Problems, zx } from '../lib/errors/problem.ts'
+import { type Problems, stopIf, zx } from '../lib/errors/problem.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { showLog } from '../lib/ssh/arguments.ts'
 import type { Host } from '../lib/steps/host.ts'
@@ -11,11 +11,12 @@ import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { claimBases } from './etcd/cluster/directories.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
-import { inspectMember, inspectMembers } from './etcd/cluster/state.ts'
-import { resumeCommand } from './etcd/cluster/unfinished-restore.ts'
+import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
+import { resumeCommand, unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
+import { ONLY_READS } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import {
   dataPaths,
@@ -92,10 +93,20 @@ export default runbook(
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
     ],
     wholeCluster: true,
-    ifUnfinished: options => {
-      if (options.own.get('snapshot') === 'list') return 'ignore'
-      return usesScratchEtcd(options) ? 'refuse' : undefined
-    },
+    exceptions: [
+      { ...ONLY_READS, options: ['snapshot list'] },
+      { guards: ['split-cluster'], reason: 'It makes one cluster of all members, at their new addresses.' },
+      {
+        guards: ['newer-data', 'pending-upgrade', 'old-pki'],
+        reason: 'A restore uses the installed etcd, and must work without the CA keys.',
+      },
+      { guards: ['removed-cluster'], options: ['set-up'], reason: 'It brings a removed cluster back.' },
+      {
+        guards: ['other-members'],
+        options: ['keys', 'all-keys', 'give-up'],
+        reason: 'It starts no new cluster.',
+      },
+    ],
     // This may be a drill, so a restore never writes to a restic repository.
     skipsAtEnd: [copyPki],
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
@@ -111,6 +122,8 @@ export default runbook(
     const { cluster, options, check } = run
     if (options.own.get('snapshot') === 'list') return listBackups(run, await latestBackup(cluster))
 
+    // Only a whole restore can resume an interrupted restore.
+    if (usesScratchEtcd(options)) await stopIf(unfinishedRestore(await inspect(cluster)))
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
     if (!options.own.has('give-up')) {

@@ -13,7 +13,7 @@ import backup from './08-backup.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
 import { noRoomForBackup } from './etcd/backup/space.ts'
-import { checkPkiForFolders, handOutFolders } from './etcd/clients/hand-out.ts'
+import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
@@ -57,12 +57,19 @@ export default runbook(
     wholeCluster: true,
     prepare: validateRehearsal,
     includes: [install, backup, haproxy],
+    exceptions: [
+      { guards: ['pending-upgrade'], reason: 'It is the upgrade.' },
+      {
+        guards: ['newer-data'],
+        options: ['back'],
+        reason: 'It converts the data, or refuses if etcd cannot.',
+      },
+    ],
     next: zx('status'),
   },
   async run => {
     const { cluster, members, options, check, ensure, include, report } = run
 
-    await checkPkiForFolders(run)
     const state = await inspect(cluster)
     await checkMembers(run, state)
     await check('Check that the settings fit the new version', state.members.map(incompatibleSetting))
@@ -83,7 +90,7 @@ export default runbook(
     }
     if (options.own.has('rehearse')) return rehearseUpgrade(run, onOtherVersion(state))
 
-    await include(install, { minorUpgrade: true })
+    await include(install)
     await include(backup)
     if (changesVersion) {
       await reportDiagnosis(run)

@@ -1,9 +1,10 @@
-import { firstFailure, notice, stopIf, zx } from '../lib/errors/problem.ts'
+import { notice, stopIf, zx } from '../lib/errors/problem.ts'
 import { noFile } from '../lib/resources/files.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
+import { names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
@@ -13,13 +14,12 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
-import { checkPki } from './etcd/backup/restic/pki.ts'
 import { strandedClients } from './etcd/clients/endpoints.ts'
-import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
-import { newAddress, renamedCluster, severalClusters } from './etcd/cluster/identity.ts'
+import { whoLeft } from './etcd/cluster/former-members.ts'
+import { newAddress } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, writeMarker } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { inventoryQuota, largestDatabase, overQuota } from './etcd/cluster/quota.ts'
@@ -33,11 +33,10 @@ import {
   serving,
 } from './etcd/cluster/state.ts'
 import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
-import { otherMinorVersion } from './etcd/cluster/versions.ts'
 import { MIN_FREE } from './etcd/health/preflight/disks.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
-import { dataDirectory, moveMarker, UNIT } from './etcd/inventory/paths.ts'
+import { dataDirectory, leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
 import { recordSerials } from './etcd/pki/serial-record.ts'
@@ -88,17 +87,22 @@ export default runbook(
       'zx runbooks/11-members.ts --yes --confirm-cluster demo  # without a terminal',
     ],
     includes: [preflight, install, unit, datadir, pki, settings, tls, haproxy, backup],
+    changesPki: () => true,
+    // A member can move to a new address, and a new member can need a higher quota.
+    changesSettings: /^(listen|advertise)-.*-urls$|^quota-backend-bytes$/,
+    exceptions: [
+      {
+        guards: ['other-members', 'former-member'],
+        when: { text: 'while a member serves', holds: state => serving(state).length > 0 },
+        reason: 'It gives the cluster the members of the inventory, and asks first.',
+      },
+    ],
     next: zx('status'),
   },
   async run => {
     const { cluster, options, check, include } = run
 
-    await checkPki(run)
     let state = await inspect(cluster)
-    await check(
-      'Check the name and version of the cluster',
-      firstFailure(renamedCluster(state), severalClusters(state), otherMinorVersion(state)),
-    )
     await check('Check that the remaining members have quorum', noQuorumAfterRemoval(state))
     await check('Check that empty members have a cluster to join', nothingToJoin(state))
     await checkCapacity(run)
@@ -115,8 +119,14 @@ export default runbook(
       leaving.length > 0 || state.members.some(member => !member.hasData && listEntry(member))
     await checkClients(run, withClients)
 
+    const returning = state.members.filter(member => member.leftAt)
+    if (returning.length) await run.agree(`${whoLeft(returning)}. Add ${names(returning)} again?`)
+    await run.ensure('Remove the marker files of former members', returning, () => [noFile(leftMarker)], {
+      required,
+    })
+
     // Prepare the new machines.
-    await include(preflight, { membersWillChange: true })
+    await include(preflight)
     await include(install)
     await include(unit)
     await include(datadir, { membersWillJoin: true })
@@ -147,7 +157,6 @@ export default runbook(
     await include(tls, { keepsPhase: true })
     await include(haproxy)
     await include(backup)
-    run.atEnd(handOutFolders)
     if (cluster.backup.elsewhere && losesMachine)
       await run.report(
         notice('A lost or stolen machine can still read all copies in restic', {

@@ -15,7 +15,6 @@ import { type Host, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck } from '../lib/steps/wait.ts'
 import { listed, names } from '../lib/util/text.ts'
-import { checkPki, copyPki } from './etcd/backup/restic/pki.ts'
 import {
   type ClientFolder,
   certificatesOf,
@@ -28,7 +27,6 @@ import {
 } from './etcd/clients/access.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { ensureClientFolder, prepareClients } from './etcd/clients/folder.ts'
-import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
 import { certificatesWithoutUser, isAuthEnabled, readUsersAndRoles, wantsAuth } from './etcd/clients/users.ts'
@@ -70,11 +68,11 @@ export default runbook(
     options: { 'clients-updated': 'confirm that clients are prepared for authentication or a new password' },
     needs: ({ members }) => members,
     prepare: prepareClients,
+    changesPki: () => true,
   },
   async run => {
     const { cluster, hosts, members, check, agree, changeLocally, ensure, rolling } = run
 
-    await checkPki(run)
     const state = await inspect(cluster)
     await check(
       'Check that members verify client certificates',
@@ -140,8 +138,6 @@ export default runbook(
         isSwitching && needPasswords(cluster, clients),
       )
     }
-    run.atEnd(handOutFolders)
-    run.atEnd(copyPki)
   },
 )
 

@@ -18,6 +18,7 @@ import { hostsOf } from './etcd/inventory/cluster.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory } from './etcd/inventory/paths.ts'
 import { includedHosts } from './etcd/inventory/without.ts'
+import { ONLY_READS } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, whileDrained } from './etcd/network/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from './etcd/service/restart.ts'
@@ -41,10 +42,26 @@ export default runbook(
       'without NAME': 'leave out a host that is off; only during a NOSPACE alarm',
     },
     needs: ({ hosts, options }) => (options.own.has('usage') ? [] : includedHosts(hosts, options)),
-    ifUnfinished: ({ own }) => (own.has('usage') ? 'ignore' : undefined),
     excludes: { usage: ['compare', 'without', 'allow-downtime', 'adopt', 'confirm'] },
     prepare: (cluster, options) => void includedHosts(hostsOf(cluster), options),
     takes: ['allow-downtime'],
+    exceptions: [
+      { ...ONLY_READS, options: ['usage'] },
+      {
+        guards: [
+          'former-member',
+          'unmounted-data',
+          'unmounted-disk',
+          'other-members',
+          'newer-data',
+          'pending-upgrade',
+          'old-pki',
+          'unsafe-directory',
+        ],
+        when: { text: 'during a NOSPACE alarm', holds: isFull },
+        reason: 'The cluster refuses all writes, and other repairs need free space first.',
+      },
+    ],
     examples: [
       'zx runbooks/14-maintenance.ts --dry-run  # show the order of the members',
       'zx runbooks/14-maintenance.ts            # defragment, one member at a time',

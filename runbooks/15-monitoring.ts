@@ -8,7 +8,6 @@ import preflight from './00-preflight.ts'
 import startCluster from './04-cluster.ts'
 import backup from './08-backup.ts'
 import { schedulePeriod } from './etcd/backup/schedule.ts'
-import { checkPkiForFolders } from './etcd/clients/hand-out.ts'
 import { quorum } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
@@ -31,11 +30,11 @@ export default runbook(
     ],
     next: zx('status'),
     includes: [preflight, startCluster, backup],
+    changesSettings: /^listen-metrics-urls$/,
   },
   async run => {
     const { cluster, members, include, report, summary } = run
 
-    await checkPkiForFolders(run)
     await include(preflight)
     await include(startCluster)
     await include(backup)

@@ -6,6 +6,7 @@ import pki from './05-pki.ts'
 import backup from './08-backup.ts'
 import { addMembers } from './11-members.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
+import { markAsLeft } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { oldMembers } from './etcd/cluster/unfinished-move.ts'
@@ -56,6 +57,17 @@ export default runbook(
       'zx runbooks/16-move.ts --from https://10.0.0.1:2379 --back  # undo',
     ],
     includes: [preflight, install, unit, datadir, pki, backup],
+    exceptions: [
+      {
+        guards: ['unfinished-move', 'other-members', 'former-member', 'removed-cluster'],
+        reason: 'It adds empty machines to a cluster that has other members.',
+      },
+      {
+        guards: ['unmounted-disk', 'newer-data', 'pending-upgrade', 'old-pki'],
+        options: ['back'],
+        reason: 'Undoing a move installs nothing.',
+      },
+    ],
     prepare: (cluster, { own }) => {
       cluster.movingFrom = requireUrl(own.get('from'))
       if (!own.has('back')) requireMoveSettings(cluster)
@@ -68,7 +80,7 @@ export default runbook(
     const { cluster, members, options, check, ensure, include, report } = run
     if (options.own.has('back')) return moveBack(run)
 
-    await include(preflight, { membersWillChange: true })
+    await include(preflight)
     await include(install)
     await include(unit)
     await include(datadir, { membersWillJoin: true })
@@ -81,7 +93,12 @@ export default runbook(
 
     const old = unlistedMembers(state)
     const marker = file(paths.moveMarker, `# ${MANAGED}\n${old.map(({ id }) => `${id}\n`).join('')}`)
-    await ensure('Record the IDs of the old members', members, () => [marker], REQUIRED)
+    await ensure(
+      'Record the IDs of the old members',
+      members,
+      () => [marker, noFile(paths.leftMarker)],
+      REQUIRED,
+    )
     await addMembers(
       run,
       joining =>
@@ -141,6 +158,7 @@ async function leave({ cluster, members, options, change }: Run, host: Host) {
     if (host.unreachable) return
     await host.change({ timeout: 120 })`
       systemctl disable etcd-backup.timer 2>/dev/null || :
+      ${markAsLeft(host)}
       ${stopMember(host)}
       ${renameData(host, timestamp)}
       remove_file ${paths.restoreMarker(cluster, host)}`

@@ -19,7 +19,7 @@ import { settingsAndUnit } from './04-cluster.ts'
 import pki from './05-pki.ts'
 import { etcdctls } from './06-tls.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
-import { basesOf, claimBases, foreignDirectories } from './etcd/cluster/directories.ts'
+import { basesOf, claimBases, foreignBackupDirectory } from './etcd/cluster/directories.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
@@ -34,6 +34,7 @@ import {
   restoreMarker,
   walFilesDirectory,
 } from './etcd/inventory/paths.ts'
+import { ONLY_READS } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { etcdService } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
@@ -71,7 +72,13 @@ export default runbook(
     excludes: { from: ['cluster', 'allow-downtime', 'adopt'] },
     takes: ['allow-downtime', 'pki-passphrase-fd'],
     wholeCluster: true,
-    ifUnfinished: ({ own }) => (own.has('from') ? 'ignore' : undefined),
+    exceptions: [
+      { ...ONLY_READS, options: ['from'] },
+      {
+        guards: ['unmanaged-etcd', 'removed-cluster', 'other-members'],
+        reason: 'It takes over the unmanaged etcd. Its own check refuses other members, with other advice.',
+      },
+    ],
     next: ({ own }) =>
       !own.has('from') && [zx('status'), 'see what else would change:', zx('all', '--dry-run')],
     clusters: ({ own, hosts }) => (own.has('from') ? [clusterAt(own.get('from')!, hosts)] : undefined),
@@ -91,7 +98,7 @@ export default runbook(
     await check('Check that the cluster matches the inventory', differsFromInventory(state))
     await check('Check for conflicting settings', conflictingSettings(state.members))
     await check('Check that the database fits the quota', quotaTooSmall(state))
-    await stopIf(members.map(host => foreignDirectories(host)))
+    await stopIf(members.map(foreignBackupDirectory))
     await report(adoptionWarnings(state.members))
     const isResumed = state.members.some(member => member.hasUnverifiedChange)
 

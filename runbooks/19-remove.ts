@@ -23,14 +23,14 @@ import { backupTimeout, runService } from './etcd/backup/service.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { claimBases } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
-import { differentMembers, ofAnotherCluster } from './etcd/cluster/identity.ts'
+import { ofAnotherCluster } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/cluster/marker.ts'
 import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
-import { removedCluster } from './etcd/health/recovery.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { includedHosts } from './etcd/inventory/without.ts'
+import { WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { firewallService, noFirewall } from './etcd/service/firewall.ts'
 import { dataPaths, stopMember } from './etcd/service/replace-data.ts'
@@ -56,6 +56,22 @@ export default runbook(
     ],
     takes: ['confirm-cluster'],
     wholeCluster: true,
+    exceptions: [
+      {
+        guards: ['removed-cluster'],
+        when: {
+          text: 'once no member has data',
+          holds: ({ members }) => !members.some(member => member.hasData),
+        },
+        reason: 'It shows what the removal has left.',
+      },
+      {
+        guards: ['removed-cluster', 'former-member'],
+        options: ['skip-backup'],
+        when: WITHOUT_QUORUM,
+        reason: 'It cleans up machines that no longer serve.',
+      },
+    ],
     prepare: (cluster, options) => void includedHosts(hostsOf(cluster), options),
     needs: ({ hosts, options }) => includedHosts(hosts, options),
   },
@@ -72,7 +88,6 @@ export default runbook(
       firstFailure(
         hosts.map(ofAnotherCluster),
         members.map(notThisMember),
-        differentMembers(state),
         options.own.list('without').map(name => notGone(state, name)),
       ),
     )
@@ -83,8 +98,7 @@ export default runbook(
     const timestamp = interrupted?.timestamp ?? timestampFor(options)
     const needsBackup = !options.own.has('skip-backup') && members.some(member => member.hasData)
     await check('Check that the data can be renamed', members.map(dataIsMountPoint))
-    if (needsBackup && !interrupted)
-      await check('Check that a last backup is possible', (await removedCluster(state)) ?? cannotBackUp(run))
+    if (needsBackup && !interrupted) await check('Check that a last backup is possible', cannotBackUp(run))
     await confirm(run, machines)
     if (needsBackup && !interrupted) {
       await reportDiagnosis(run)

@@ -1,4 +1,4 @@
-import { notice, stopIf, zx } from '../lib/errors/problem.ts'
+import { notice, zx } from '../lib/errors/problem.ts'
 import { type Cluster, onAll } from '../lib/steps/host.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -9,12 +9,10 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
-import { checkPki } from './etcd/backup/restic/pki.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isEstablished } from './etcd/cluster/state.ts'
 import { refusesWrites } from './etcd/cluster/writes.ts'
-import { removedCluster } from './etcd/health/recovery.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
@@ -38,14 +36,21 @@ export default runbook(
     wholeCluster: true,
     prefetch: ({ cluster }) => prefetch(cluster),
     includes: [preflight, install, unit, datadir, pki, startCluster, tls, haproxy, backup],
+    changesPki: () => true,
+    exceptions: [
+      { guards: ['unrelated-change'], reason: 'Its job is to apply the whole inventory.' },
+      {
+        guards: ['removed-cluster'],
+        options: ['new-cluster'],
+        reason: 'It starts again without the old keys.',
+      },
+    ],
     next: zx('status'),
   },
   async run => {
     const { cluster, options, include, check, report, summary } = run
 
-    await checkPki(run)
     const isNew = !(await inspect(cluster)).members.some(isEstablished)
-    if (!options.own.has('new-cluster')) await stopIf(removedCluster(await inspect(cluster)))
 
     await include(preflight, { membersWillStart: true })
     await include(install)

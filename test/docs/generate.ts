@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { ROOT } from '../lab/paths.ts'
+import { SAFETY_PAGE, safetyPage } from './guards-section.ts'
 import { example, jsonSchema } from './inventory-example.ts'
 import { PICTURE, picture, saveRecording } from './readme-picture.ts'
 import { saveCommands, withCommands } from './recorded-commands.ts'
@@ -18,6 +19,7 @@ writeFileSync(`${ROOT}hosts.example.yaml`, example())
 writeFileSync(`${ROOT}docs/hosts.schema.json`, jsonSchema())
 mkdirSync(PAGES, { recursive: true })
 for (const [file, text] of await collectPages()) writeFileSync(new URL(file, PAGES), text)
+writeFileSync(SAFETY_PAGE, await safetyPage())
 writeFileSync(`${ROOT}docs/scenarios.md`, currentPage())
 
 if (newRun) saveRecording(newRun)

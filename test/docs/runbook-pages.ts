@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { optionLabel, optionsOf } from '../../lib/cli/options.ts'
-import type { Runbook } from '../../lib/steps/run.ts'
+import type { EtcdRunbook as Runbook } from '../../runbooks/etcd/launcher/runbook.ts'
 import { markdownTable } from './markdown.ts'
 import { commandsBlock, recordedRuns } from './recorded-commands.ts'
 import { stepTitles } from './step-titles.ts'
@@ -26,8 +26,8 @@ const optionsSection = (book: Runbook): string[] => {
   return ['## Options', markdownTable(['option', 'what it does'], rows)]
 }
 
-const stepsSection = ({ name }: Runbook): string[] => {
-  const titles = stepTitles(new URL(`runbooks/${name}.ts`, root))
+const stepsSection = (book: Runbook): string[] => {
+  const titles = stepTitles(new URL(`runbooks/${book.name}.ts`, root), book)
   return titles.length ? ['## Steps', 'A run leaves out the steps that do not apply.', numbered(titles)] : []
 }
 

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { type EtcdRunbook, GUARDS_STEP } from '../../runbooks/etcd/launcher/runbook.ts'
 
 // A script has no list of steps, and a dry run shows only one branch. So the docs take the titles from the source.
 // `planOf` compares the result with the steps of simulated runs.
@@ -9,6 +10,9 @@ const INCLUDE = /\binclude\((\w+)/
 /** `name(…)`, or `run.atEnd(name)`. */
 const CALL = /((?<=\batEnd\()\w+(?=[,)])|(?<![.\w])\w+(?=\())/
 const TOKEN = new RegExp([STEP, INCLUDE, CALL].map(({ source }) => source).join('|'), 'g')
+
+/** It adds steps before and after each script. */
+const LAUNCHER = new URL('../../runbooks/etcd/launcher/runbook.ts', import.meta.url)
 
 type Declaration = { text: string; file: URL }
 
@@ -43,7 +47,7 @@ const linkToRunbook = (name: string, caller: URL): string => {
  * The titles of a runbook's steps in the order of its calls. `…` stands for a value, and an included runbook is a link.
  * @throws for an import or an included runbook that it cannot follow
  */
-export const stepTitles = (runbook: URL): string[] => {
+export const stepTitles = (runbook: URL, { readOnly, changesPki }: Partial<EtcdRunbook>): string[] => {
   const visited = new Set<string>()
   const titlesIn = (name: string, caller: URL): string[] => {
     const found = declarationOf(name, caller)
@@ -53,8 +57,14 @@ export const stepTitles = (runbook: URL): string[] => {
       if (title) return title.slice(1, -1).replace(/\$\{[^}]*\}/g, '…')
       if (included) return linkToRunbook(included, found.file)
       // A function such as `planRotation` repeats the steps of an included runbook for a dry run.
-      return /^plan[A-Z]/.test(called) ? [] : titlesIn(called, found.file)
+      return /^(plan[A-Z]|runbook$)/.test(called) ? [] : titlesIn(called, found.file)
     })
   }
-  return titlesIn('default', runbook)
+  const around = (...names: string[]) => (changesPki ? names.flatMap(name => titlesIn(name, LAUNCHER)) : [])
+  return [
+    ...(readOnly ? [] : [GUARDS_STEP]),
+    ...around('checkPki'),
+    ...titlesIn('default', runbook),
+    ...around('handOutFolders', 'copyPki'),
+  ]
 }

@@ -15,7 +15,7 @@ import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { checkPki, copyPki } from '../backup/restic/pki.ts'
+import { copyPki } from '../backup/restic/pki.ts'
 import { unlistedMembers } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
@@ -43,12 +43,6 @@ const compareFolders = async (cluster: ClusterSpec, folders: ClientFolder[]) => 
   const cannotIssue = await prepareClients(cluster, {}, NO_PROMPT).then(() => undefined, toProblem)
   const differs = cannotIssue ? hasOutdatedFile : folderChange
   return { cannotIssue, outdated: folders.filter(folder => differs(cluster, folder)) }
-}
-
-/** The first step of a run that needs the PKI directory only if `handOutFolders` writes a folder. */
-export const checkPkiForFolders = async (run: Run): Promise<void> => {
-  const folders = run.isIncluded ? [] : existingFolders(run.cluster)
-  if (folders.length && (await compareFolders(run.cluster, folders)).outdated.length) await checkPki(run)
 }
 
 /**

@@ -57,11 +57,15 @@ export const foreignDirectory = async (host: Host, paths: string[], exempt: stri
   })
 }
 
-/** `foreignDirectory` for all directories of the inventory. By default the bases may still belong to etcd. */
+/** `foreignDirectory` for the binaries and the data. By default the bases may still belong to etcd. */
 export const foreignDirectories = (host: Host, exempt = basesOf(host)) => {
   const { directory, bin } = host.cluster.install
-  return foreignDirectory(host, [directory, bin, backupDirectory(host.cluster), ...basesOf(host)], exempt)
+  return foreignDirectory(host, [directory, bin, ...basesOf(host)], exempt)
 }
+
+/** Only the runbooks that write backups read this directory, because a hung mount must not block a repair. */
+export const foreignBackupDirectory = (host: Host) =>
+  foreignDirectory(host, [backupDirectory(host.cluster)], basesOf(host))
 
 /** Root did not create a marker file or the staging directory. The etcd user could do that while it owned etcd.dataBase. */
 export const plantedFiles = (host: Host) =>

@@ -1,17 +1,10 @@
 import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { quote } from '../../../lib/util/quote.ts'
-import { bytes, linesOf, names } from '../../../lib/util/text.ts'
-import {
-  backupDirectory,
-  dataDirectory,
-  etcdDirectory,
-  isInDirectory,
-  walDirectory,
-} from '../inventory/paths.ts'
-import type { Member } from './state.ts'
+import { bytes, linesOf } from '../../../lib/util/text.ts'
+import { backupDirectory, dataDirectory, etcdDirectory, walDirectory } from '../inventory/paths.ts'
 
 /** Bytes for the current and the next write-ahead log file. etcd preallocates both (wal.SegmentSizeBytes). */
 export const WAL_FILES = 128_000_000
@@ -49,41 +42,6 @@ export const readMounts = async (host: Host, path: '/proc/mounts' | '/etc/fstab'
     const mountPoint = escaped.replace(/\\(\d{3})/g, (_, octal) => String.fromCharCode(Number(`0o${octal}`)))
     return { device, mountPoint, type, options: options.split(',') }
   })
-
-/** The mount point above a path that /etc/fstab lists, if nothing is mounted there. */
-export const missingMount = async (host: Host, path: string): Promise<string | undefined> => {
-  const [fstab, mounts] = await Promise.all([
-    readMounts(host, '/etc/fstab'),
-    readMounts(host, '/proc/mounts'),
-  ])
-  const mounted = ['/', ...mounts.map(({ mountPoint }) => mountPoint)]
-  return fstab.find(({ mountPoint }) => !mounted.includes(mountPoint) && isInDirectory(path, mountPoint))
-    ?.mountPoint
-}
-
-/** Members look empty, but their data may be on disks that are not mounted. */
-export const unmountedData = async (members: Member[]): Promise<Problem | undefined> => {
-  const empty = reachable(members).filter(member => !member.hasWal)
-  const all = await onAll(empty, async member => {
-    const paths = await Promise.all(
-      directoriesOf(member)
-        .filter(isData)
-        .map(({ path }) => missingMount(member, path)),
-    )
-    return [...new Set(paths)].flatMap(path => (path ? onHost(member, `mount ${quote(path)}`) : []))
-  })
-  const affected = empty.filter((_, at) => all[at]!.length)
-  if (!affected.length) return
-  return refused(`A data disk in /etc/fstab is not mounted on ${names(affected)}`, {
-    because: 'that disk may have the newest data, and a later mount would hide new data',
-    next: [
-      'mount the data disk:',
-      all,
-      'If a disk is lost, replace it or remove its line from /etc/fstab. Then run:',
-      zx('status'),
-    ],
-  })
-}
 
 /** The file system of each directory that df(1) reports. A member's data directory comes first. */
 export const volumesOf = async (host: Host, directories = directoriesOf(host)): Promise<Volume[]> => {

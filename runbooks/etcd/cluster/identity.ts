@@ -15,7 +15,7 @@ import { readCaFiles } from '../pki/trusted-cas.ts'
 import { asWord } from './answers.ts'
 import { withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
-import { hasNewPeerAddress, hostIn, listEntry } from './member-list.ts'
+import { hasNewPeerAddress, hostIn } from './member-list.ts'
 import { type ClusterState, type Member, quorum } from './state.ts'
 
 // Checks that the cluster on the hosts is the cluster in the inventory.
@@ -95,7 +95,8 @@ export const lostPeerAddresses = async ({ members }: ClusterState): Promise<Prob
   })
 }
 
-const isIn = (list: MemberList, { status }: Member): boolean =>
+/** Whether a serving member is in this list. */
+export const isIn = (list: MemberList, { status }: Member): boolean =>
   list.members.some(({ id }) => id === status?.id)
 
 /** The members do not form one cluster: they report different cluster IDs, or lost their peer addresses. */
@@ -107,36 +108,6 @@ export const severalClusters = async (state: ClusterState): Promise<Problem | un
       .join('\n'),
     next: 'find the right cluster with etcdctl member list. Save the other cluster with etcdctl snapshot save. Only then rename its data directories',
   })
-}
-
-/** Like `severalClusters`, or the member list differs from the inventory. */
-export const differentMembers = async (state: ClusterState): Promise<Problem | undefined> => {
-  const { members } = state
-  const [list] = state.lists
-  const split = await severalClusters(state)
-  if (split || !list) return split
-  const output = list.members
-    .map(({ name, id, peerUrls }) => `${id} ${name || '(not started)'} ${peerUrls.join()}`)
-    .join('\n')
-
-  // With DNS discovery, an entry has a number as its name until the member starts.
-  const isNew = members.some(member => member.isBootstrapping)
-  const started = list.members.filter(({ name, clientUrls }) => name && (!isNew || clientUrls.length))
-  const unlisted = started.filter(({ name }) => !members.some(member => member.name === name))
-  if (unlisted.length)
-    return refused(`The cluster has a member ${names(unlisted)} that the inventory does not list`, {
-      output,
-      next: ['add it to the inventory, or remove it from the cluster:', zx('11-members')],
-    })
-
-  const outside = members.filter(member =>
-    member.status ? !isIn(list, member) : member.hasData && !member.isBootstrapping && !listEntry(member),
-  )
-  if (outside.length)
-    return refused(`${names(outside)} is not a member of the cluster that the inventory describes`, {
-      output,
-      next: ['rename its data directory, and add it as an empty member:', zx('11-members')],
-    })
 }
 
 export const CORRECT_ADDRESS = 'correct its address in the inventory, or remove the host from the inventory'

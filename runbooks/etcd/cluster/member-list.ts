@@ -1,5 +1,6 @@
 import type { Host } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
+import { command } from '../../../lib/util/quote.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
 import type { ListedMember } from './etcdctl-json.ts'
@@ -7,6 +8,9 @@ import type { ClusterState, Member } from './state.ts'
 import { serving } from './state.ts'
 
 // Matches etcd's member list with the hosts of the inventory.
+
+/** The first advice if the cluster is ahead of the inventory. */
+export const UPDATE_INVENTORY = ['if your inventory is old, update it:', command`git pull`]
 
 /** A member's client URL for `etcdctl_at`, which chooses between http and https on the host. */
 export const clientUrl = ({ address, cluster }: Host): string => url('http', address, cluster.etcd.clientPort)

@@ -1,5 +1,5 @@
 import { type Advice, zx } from '../../../lib/errors/advice.ts'
-import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Details, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -132,7 +132,8 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
   })
 }
 
-const dataWithoutSettings = async (member: Member): Promise<Problem | undefined> => {
+/** The member's own data directory does not match its settings. */
+export const dataWithoutSettings = async (member: Member): Promise<Problem | undefined> => {
   const { name, settings } = member
   const directory = dataDirectory(member.cluster, member)
   if (!member.hasData || member.isBootstrapping) return
@@ -152,10 +153,6 @@ const dataWithoutSettings = async (member: Member): Promise<Problem | undefined>
     ],
   })
 }
-
-/** Like `otherEtcdData`, or the member's own data directory does not match its settings. */
-export const unmanagedData = (members: Member[]): Promise<Problem | undefined> =>
-  firstFailure(otherEtcdData(members), members.map(dataWithoutSettings))
 
 /** Paths that reveal the etcd of a Kubernetes distribution. */
 export const KUBERNETES_ETCD_PATHS: Record<string, string> = {

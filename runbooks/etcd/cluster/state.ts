@@ -35,6 +35,8 @@ type Facts = {
   /** The texts of the marker files next to the data directory. */
   bootstrapMarker?: string
   restoreMarker?: string
+  /** When 11-members or 16-move --back took this machine out of the cluster: `2026-11-21 10:00`, in UTC. */
+  leftAt?: string
   /** The texts of the configuration file, the environment file and the unit, by path. */
   settingsTexts: Record<string, string | undefined>
   /** The settings in these files, as flags. */
@@ -74,6 +76,12 @@ const UNKNOWN: Facts = {
 }
 const SETTINGS_FILES = [paths.configFile, paths.environmentFile, paths.unitFile]
 
+/** The marker file of another cluster does not count. */
+const timeOfLeaving = (text: string | undefined, cluster: string): string | undefined => {
+  const [, name, time] = /^left (\S+) on (\d{4}-\d\d-\d\d \d\d:\d\d) UTC$/m.exec(text ?? '') ?? []
+  return name === cluster ? time : undefined
+}
+
 const readFacts = async (host: Host): Promise<Facts> => {
   const { cluster } = host
   const unmanaged = await unmanagedProcess(host)
@@ -86,6 +94,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
     wal: host.file(paths.walFilesDirectory(cluster, host)),
     bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
     restoreMarker: host.text(paths.restoreMarker(cluster, host)),
+    leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, cluster.name)),
     texts: Promise.all(SETTINGS_FILES.map(host.text)),
     status: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),
   })

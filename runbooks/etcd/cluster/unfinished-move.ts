@@ -59,9 +59,8 @@ const withoutQuorum = async (state: ClusterState) => {
   })
 }
 
-/** Refuses during a move, with its next step. `running` (`run.name`) may be a backup, or a step of the move. */
+/** Refuses during a move, with its next step. If `running` (`run.name`) is that step, it passes. */
 export const unfinishedMove = async (state: ClusterState, running?: string): Promise<Problem | undefined> => {
-  if (running === '16-move' || running === '08-backup') return
   if (!state.lists.length) return withoutQuorum(state)
   const old = await oldMembers(state)
   const first = beforeRemoval(state)

@@ -53,19 +53,3 @@ export const wouldEndUpgrade = (state: ClusterState, members: Member[]): Problem
     next: upgrade.next,
   })
 }
-
-/** The inventory names a minor version that no member runs. Only 10-upgrade may apply it. */
-export const otherMinorVersion = (state: ClusterState): Problem | undefined => {
-  const wanted = state.etcd.version
-  const allowed = suggestedVersions(state)
-  const [member] = serving(state)
-  if (!allowed || !member) return
-  const running = member.status!.version
-  const isUpgrade = compareVersions(running, wanted) < 0
-  return refused(`${member.name} runs etcd ${running}; ${wanted} is another minor version`, {
-    because: isUpgrade
-      ? 'a minor upgrade needs its own checks'
-      : `once all members run ${minor(running)}, an older minor version does not start with their data`,
-    next: [zx('10-upgrade', !isUpgrade && '--back'), `or set etcd.version to ${allowed} in the inventory`],
-  })
-}

@@ -2,6 +2,7 @@ import { type Advice, type Problem, refused, zx } from '../../../lib/errors/prob
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
@@ -136,5 +137,6 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
       ],
     })
   const fault = canJoin && (await dataFault(member))
-  if (fault) return refused(`${name} cannot start: it has ${fault}`, details)
+  if (!fault) return
+  return (await unmountedData([member])) ?? refused(`${name} cannot start: it has ${fault}`, details)
 }

@@ -1,12 +1,14 @@
+import { firstFailure } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
 import type { EndpointStatus } from '../cluster/etcdctl-json.ts'
+import { formerMembers } from '../cluster/former-members.ts'
 import { lostPeerAddresses, newAddress } from '../cluster/identity.ts'
 import { clientUrl, listEntry } from '../cluster/member-list.ts'
 import { readQuorum } from '../cluster/quorum.ts'
-import { type ClusterState, type Member, startupTask } from '../cluster/state.ts'
+import { type ClusterState, type Member, serving, startupTask } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
 import { isStalled } from '../cluster/writes.ts'
 import * as paths from '../inventory/paths.ts'
@@ -88,7 +90,8 @@ export const diagnose = (state: ClusterState) =>
     state,
     members: onAll(reachable(state.members), diagnoseMember),
     quorum: readQuorum(state),
-    removed: removedCluster(state),
+    /** The whole cluster has left these machines on purpose. */
+    removed: firstFailure(!serving(state).length && formerMembers(state), removedCluster(state)),
     lostAddresses: lostPeerAddresses(state),
     survivors: survivorsOf(state),
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),

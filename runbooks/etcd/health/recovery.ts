@@ -11,8 +11,9 @@ import { names } from '../../../lib/util/text.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
 import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
-import { unmountedData } from '../cluster/disk-space.ts'
+import { formerMembers } from '../cluster/former-members.ts'
 import { listEntry } from '../cluster/member-list.ts'
+import { unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
@@ -191,6 +192,7 @@ export const lostData = async (
   done?: string,
 ): Promise<Problem | undefined> => {
   const empty = members.filter(isEmpty)
+  if (empty.some(member => member.leftAt)) return formerMembers(state)
   if (!empty.length) return unusableData(state, members, done)
   const withData = state.members.filter(member => member.hasData && !member.isBootstrapping)
   const traces = withData.length || canResumeBootstrap(state) ? [] : await tracesOf(state)
@@ -201,6 +203,7 @@ export const lostData = async (
       next: zx('11-members'),
     })
   const what = empty.every(member => member.hasData) ? 'write-ahead log' : 'data'
+  const areAllNew = state.members.every(member => isEmpty(member) && !member.hasData && !member.settings)
   const survivors = withData.filter(member => !empty.includes(member))
   const evidence = survivors.length
     ? `already exists on ${names(survivors)}`
@@ -211,6 +214,8 @@ export const lostData = async (
       because: traces.join('; ') || 'starting an empty member could lose acknowledged writes',
       state: 'no empty member was started',
       next: [
+        areAllNew &&
+          'If the old members still run, list one of them in the inventory again. 11-members then adds the new machines.',
         !(await unmountedData(state.members)) &&
           'if the data was only moved or its disk is not mounted, put it back. Otherwise:',
         await recovery(state, done),

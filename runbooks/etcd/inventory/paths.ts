@@ -141,5 +141,7 @@ export const startedLink = `/run/systemd/units/invocation:${UNIT}`
 
 /** Exists from a machine's turn in 18-reboot until the end of that run. */
 export const rebootMarker = `${stateDirectory}/reboot`
+/** Exists from when a machine leaves the cluster on purpose until it is added again. */
+export const leftMarker = `${stateDirectory}/left`
 /** The IDs of the members that the cluster had before 16-move. */
 export const moveMarker = `${stateDirectory}/move`

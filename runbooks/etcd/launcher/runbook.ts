@@ -1,42 +1,55 @@
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isMain, wordsAfter } from '../../../lib/cli/argv.ts'
-import type { Name, Options } from '../../../lib/cli/options.ts'
-import { stopIf } from '../../../lib/errors/problem.ts'
-import { reachable } from '../../../lib/steps/host.ts'
+import type { Name } from '../../../lib/cli/options.ts'
+import type { Problems } from '../../../lib/errors/problem.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
-import { plantedFiles } from '../cluster/directories.ts'
-import { inspect } from '../cluster/state.ts'
-import { unfinishedMove } from '../cluster/unfinished-move.ts'
-import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
+import { checkPki, copyPki } from '../backup/restic/pki.ts'
+import { handOutFolders } from '../clients/hand-out.ts'
+import { checkGuards, type Exception, ONLY_READS } from './exceptions.ts'
+import type { Guarded } from './guards.ts'
 
-type EtcdDefinition<Declared extends string> = Definition<Declared> & {
+/** What a runbook declares for the guards. `Own` has the names of its options. */
+type Safety<Own extends string = string> = Pick<Guarded, 'changesSettings'> & {
+  includes?: EtcdRunbook[]
+  /** A runbook has every guard of guards.ts that is not named here. Its included runbooks do not repeat them. */
+  exceptions?: Exception<Own>[]
+  /** Refuses a change that this runbook must not make as a part of `parent`, which has another purpose. */
+  unrelatedChange?: (run: Run, parent: Guarded) => Problems
   /**
-   * While an interrupted runbook has not finished replacing a member's data, every other runbook refuses to start.
-   * `refuse` also refuses if it was this runbook. `ignore` is for options that touch no member.
+   * Whether it issues or revokes certificates. It then fetches a missing `pki/`, and refuses an old one, also as a part of
+   * a runbook with an exception. The run ends with the client folders and the copy of `pki/`.
    */
-  ifUnfinished?: (options: Options<NoInfer<Name<Declared>>>) => 'refuse' | 'ignore' | undefined
-  /** Fills the cache of facts in the round trip of the first check. */
+  changesPki?: (run: Run<Own>) => boolean | Promise<boolean>
+  /** Fills the cache of facts in the round trips of the guards. */
   prefetch?: (run: Run) => Promise<unknown>
 }
+
+export type EtcdRunbook<Variables = never> = Safety & Omit<Runbook<Variables>, 'includes'>
+
+export const GUARDS_STEP = 'Check that the run can start'
 
 /** Defines a runbook. It runs if its file is the script that was started, and not if another runbook imports it. */
 export const runbook = <Declared extends string = never, Variables = never>(
   { url }: { url: string },
-  definition: EtcdDefinition<Declared>,
+  definition: Omit<Definition<Declared>, 'includes'> & Safety<NoInfer<Name<Declared>>>,
   script: (run: Run<NoInfer<Name<Declared>>>, variables?: Variables) => Promise<unknown>,
-): Runbook<Variables> => {
+): EtcdRunbook<Variables> => {
   const name = basename(fileURLToPath(url), '.ts')
 
+  const exceptions = definition.readOnly ? [ONLY_READS] : definition.exceptions
+
+  const passGuards = async (run: Run<string>) => {
+    const problems = await checkGuards(run, { ...definition, exceptions })
+    await run.check(GUARDS_STEP, problems)
+  }
+
   const guarded: Runbook<Variables>['script'] = async (run, variables) => {
-    const rule = definition.readOnly ? 'ignore' : definition.ifUnfinished?.(run.options)
-    if (rule !== 'ignore') {
-      const planted = stopIf(reachable(run.cluster.members).map(plantedFiles))
-      const [state] = await Promise.all([inspect(run.cluster), planted, definition.prefetch?.(run)])
-      await stopIf(unfinishedRestore(state, rule === 'refuse' ? undefined : run.name))
-      if (!run.isIncluded) await stopIf(unfinishedMove(state, run.name))
-      // Only the purpose of all.ts covers everything that its parts do.
-      if (name !== 'all') await stopIf(definition.includes?.map(part => part.unrelatedChange?.(run)))
+    await Promise.all([definition.prefetch?.(run), !run.isIncluded && passGuards(run)])
+    if (await definition.changesPki?.(run)) {
+      await checkPki(run)
+      run.atEnd(handOutFolders)
+      run.atEnd(copyPki)
     }
     return script(run, variables)
   }
@@ -44,9 +57,10 @@ export const runbook = <Declared extends string = never, Variables = never>(
   const defined = {
     ...definition,
     name,
+    exceptions,
     number: name.match(/^\d+/)?.[0] ?? '',
     script: guarded,
-  } as Runbook<Variables>
+  } as EtcdRunbook<Variables>
   // The import also delays the start until the rest of the runbook's file is evaluated.
   if (isMain(url))
     void import('./main.ts').then(async ({ main }) => {

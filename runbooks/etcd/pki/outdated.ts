@@ -1,7 +1,8 @@
-import { statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { relative } from 'node:path'
 import { type Advice, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, type CaKind, caPaths, isExternalCa } from './ca.ts'
@@ -131,3 +132,9 @@ export const outdatedPki = (cluster: Cluster): Promise<Problem | undefined> =>
     CA_KINDS.map(kind => signsWithOldCa(cluster, kind)),
     lacksEntries(cluster),
   )
+
+/** Like `outdatedPki`, for a run that needs no key. Its user may have no PKI directory, or no access to the CA files. */
+export const outdatedCopyOfPki = async (cluster: Cluster): Promise<Problem | undefined> => {
+  const isReadable = attempt(() => readdirSync(cluster.pki.directory).length > 0 && currentCas(cluster))
+  return isReadable ? outdatedPki(cluster) : undefined
+}

@@ -5,7 +5,7 @@ import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
-import { otherEtcdData, otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
+import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { packagedEtcd, readPackages } from '../../etcd/install/packages.ts'
 import { program, unitFile } from '../../etcd/inventory/paths.ts'
@@ -15,7 +15,7 @@ import { releaseOf } from '../../etcd/inventory/releases.ts'
 
 export async function installPackages({ cluster, members, check, change, ensure, report }: Run) {
   const { version } = cluster.etcd
-  await check('Check for an unmanaged etcd', unmanagedEtcd(await inspectMembers(members)))
+  await check('Check for an unmanaged etcd', members.map(otherEtcdProcess))
 
   const outdated = await hostsWhere(members, needsRefresh)
   await change('Refresh the package lists', outdated, refreshPackageLists, { timeout: 300 })
@@ -48,10 +48,6 @@ async function refreshPackageLists(member: Host) {
     // A broken package source does not matter if another source has the version.
     if (await needsRefresh(member)) throw error
   }
-}
-
-async function unmanagedEtcd(members: Member[]) {
-  return (await otherEtcdData(members)) ?? members.map(otherEtcdProcess)
 }
 
 async function runsFromPackage(member: Member) {

@@ -1,5 +1,5 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { failed, NO_CHANGE, notice, refused } from '../../../lib/errors/problem.ts'
+import { failed, notice, refused } from '../../../lib/errors/problem.ts'
 import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
@@ -10,7 +10,6 @@ import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import preflight, { lacksNamesOrFirewall } from '../../00-preflight.ts'
 import pki from '../../05-pki.ts'
-import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import {
   bootstrapToken,
   isDiscoveryDone,
@@ -41,27 +40,11 @@ export async function isNew(cluster: Cluster) {
   return !(await inspect(cluster)).members.some(isEstablished)
 }
 
-/** Only 04-cluster and all.ts start a new cluster. The refusal for lost data comes first, because it names the restore. */
-export async function wouldBootstrap({ name, cluster }: Run) {
-  if (!(await isNew(cluster)) || cluster.members.some(member => member.unreachable)) return
-  return (
-    (await lostData(await inspect(cluster))) ??
-    refused(`No member of ${cluster.name} has run yet, and ${name} does not start a new cluster`, {
-      state: NO_CHANGE,
-      next: [
-        'to take over the keys of another etcd, see docs/coming-from.md. To start an empty cluster:',
-        zx('all'),
-      ],
-    })
-  )
-}
-
 /** Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start. */
 export async function prepareHosts(run: Run<'plaintext'>) {
   if (run.isIncluded || run.options.own.has('plaintext')) return
   if (!(await missingCertificates(await inspectMembers(run.members)))) return
   await run.prepare(pki)
-  await checkPki(run)
   if ((await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) {
     await run.report(notice('The hosts lack their names or firewall rules, so 00-preflight runs first.'))
     await run.include(preflight)

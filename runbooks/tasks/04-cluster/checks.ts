@@ -4,13 +4,12 @@ import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
-import { unmountedData } from '../../etcd/cluster/disk-space.ts'
-import { differentMembers, uncoveredAddress } from '../../etcd/cluster/identity.ts'
-import { unmanagedData } from '../../etcd/cluster/other-etcd.ts'
+import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
+import { dataWithoutSettings } from '../../etcd/cluster/other-etcd.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { inspect, inspectMember, isEstablished, isStopped, membersOf } from '../../etcd/cluster/state.ts'
-import { otherMinorVersion, wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
+import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/recovery.ts'
 import { unguardedMetricsPort } from '../../etcd/network/firewall/firewall.ts'
@@ -23,14 +22,11 @@ export async function checkMembers(run: Run<'new-cluster'>) {
   const state = await inspect(cluster)
   const members = membersOf(state, run.members)
 
-  await check('Check that the members can run this version', otherMinorVersion(state))
   await check(
     'Check the members and their data',
     firstFailure(
-      unmanagedData(members),
-      unmountedData(members),
+      members.map(dataWithoutSettings),
       members.map(mustBeReplaced),
-      differentMembers(state),
       emptyMembers(state, members, options.own.has('new-cluster')),
       !options.own.has('new-cluster') && uncheckedRepository(state),
       members.map(notReady),

@@ -17,10 +17,11 @@ import { listed, names } from '../../../lib/util/text.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { refusal } from '../../etcd/health/preflight/findings.ts'
 import { oldPackages } from '../../etcd/health/preflight/packages.ts'
+import { isEmpty } from '../../etcd/health/recovery.ts'
 import { bracket, url } from '../../etcd/inventory/formats.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
-import { configuredPort } from '../../etcd/network/haproxy.ts'
+import { configuredPort, hasHaproxy } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
 import { configuredVirtualIp, notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
@@ -53,6 +54,21 @@ export async function wouldMoveEndpoint(run: Run) {
     because: 'haproxy.port or virtualAddress was changed in the inventory',
     state: NO_CHANGE,
     next: ['undo that edit, and run the same command again. Afterwards, repeat the edit and run:', zx('all')],
+  })
+}
+
+/** A new load balancer opens a port to the cluster. But a machine that gets a new member may also get its HAProxy. */
+export async function wouldSetUp({ name, cluster, loadBalancers }: Run) {
+  const fresh = await hostsWhere(reachable(loadBalancers), async host => !(await hasHaproxy(host)))
+  const empty = (await inspect(cluster)).members.filter(isEmpty)
+  const added = fresh.filter(host => !empty.some(({ machine }) => machine === host.machine))
+  if (!added.length) return
+  return refused(`${name} would also set up HAProxy on ${names(added)}`, {
+    because: 'that opens a new port to the cluster',
+    next: [
+      `remove ${names(added)} from loadBalancers, and run the same command again. Afterwards, undo that edit and run:`,
+      zx('all'),
+    ],
   })
 }
 

@@ -1,7 +1,6 @@
 import { warning } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { copyPki } from '../../etcd/backup/restic/pki.ts'
 import { asRetired, retire } from '../../etcd/pki/local-record.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { readSerialRecord, recordSerials, unusedCertificates } from '../../etcd/pki/serial-record.ts'
@@ -48,5 +47,4 @@ export async function revokeLoadBalancers(run: Run) {
   const revoked = () => revokeSerials(former.map(({ serial }) => serial))
   await rolling('Revoke the certificates of former load balancers', members, revoked, etcdService(run))
   await recordSerials(run, { planned: due.map(asRetired) })
-  run.atEnd(copyPki)
 }

@@ -3,10 +3,9 @@ import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.t
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { dataIsMountPoint, unmountedData } from '../../etcd/cluster/disk-space.ts'
+import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
 import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
-import { markerOf, type NewCluster } from '../../etcd/cluster/marker.ts'
-import { otherEtcdData } from '../../etcd/cluster/other-etcd.ts'
+import type { NewCluster } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { resumeCommand } from '../../etcd/cluster/unfinished-restore.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
@@ -29,8 +28,6 @@ export const cannotRestore = async (run: RestoreRun) => {
     })
   const members = await inspectMembers(includedMembers(run))
   return firstFailure(
-    otherEtcdData(members.filter(member => !markerOf(member))),
-    unmountedData(members),
     members.map(cannotStart),
     members.map(dataIsMountPoint),
     missingCertificates(members),

@@ -5,7 +5,6 @@ import install from '../../01-install.ts'
 import unit from '../../02-unit.ts'
 import datadir, { dataDirectories } from '../../03-datadir.ts'
 import pki from '../../05-pki.ts'
-import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import { newAddress } from '../../etcd/cluster/identity.ts'
 import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
@@ -24,9 +23,8 @@ export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   if (!empty.length) return
   const usesTls = empty.some(member => tlsPhaseFor(member) !== 'plain')
 
-  if (usesTls) await checkPki(run)
   await checkCapacity(run, (await findSnapshot(run)) ?? (await expectedFrom(await survivorsOf(state))))
-  await include(install, {}, empty)
+  await include(install, undefined, empty)
   await include(unit, undefined, empty)
   await include(datadir, { membersWillJoin: true }, empty)
   if (usesTls) await include(pki, {}, empty)

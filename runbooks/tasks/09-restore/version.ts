@@ -3,7 +3,8 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { inspect, serving } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers, serving } from '../../etcd/cluster/state.ts'
+import { setDataAside } from '../../etcd/health/data.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { compareVersions, minor, minorNumber, newestOf, supports } from '../../etcd/inventory/releases.ts'
 import { dataVersion } from './data-version.ts'
@@ -21,15 +22,20 @@ export const canBumpRevision = async (members: Host[]): Promise<boolean> =>
 const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Promise<Advice> => {
   const members = includedMembers(run)
   const limit = run.options.own.list('without').length > 0 && listOption('--limit', members)
+  const distance = minorNumber(to) - minorNumber(from)
+  const withData = (await inspectMembers(members)).filter(member => member.hasData)
   if (!serving(await inspect(run.cluster)).length)
     return [
-      'stop etcd:',
-      members.map(member => onHost(member, 'systemctl stop etcd')),
+      distance < 0
+        ? [
+            'stop etcd, and rename the data that the older version cannot start:',
+            withData.map(member => setDataAside(member, 'newer')),
+          ]
+        : ['stop etcd:', members.map(member => onHost(member, 'systemctl stop etcd'))],
       `set etcd.version to ${to} in the inventory, then:`,
       ['01-install', '02-unit'].map(runbook => zx(runbook, limit)),
     ]
 
-  const distance = minorNumber(to) - minorNumber(from)
   const next = Math.abs(distance) > 1 ? newestOf(`3.${minorNumber(from) + Math.sign(distance)}`) : to
   const upgrade = [
     `set etcd.version to ${next} in the inventory, then:`,

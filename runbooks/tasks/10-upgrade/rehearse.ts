@@ -1,5 +1,5 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { failed, notice, refused, stopIf, usage } from '../../../lib/errors/problem.ts'
+import { failed, notice, refused, usage } from '../../../lib/errors/problem.ts'
 import { directory } from '../../../lib/resources/files.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -8,7 +8,6 @@ import { sh } from '../../../lib/steps/script.ts'
 import { count, duration, names } from '../../../lib/util/text.ts'
 import { release } from '../../01-install.ts'
 import { memberBackups, pickLatest, sourceOf } from '../../etcd/backup/catalog.ts'
-import { foreignDirectories } from '../../etcd/cluster/directories.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { binary } from '../../etcd/inventory/paths.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
@@ -44,7 +43,6 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
     !backup && refused(`There is no good backup on ${names(planned)}`, { next: zx('08-backup', '--now') }),
   )
   if (!backup) return
-  await stopIf(planned.map(host => foreignDirectories(host)))
   await ensure(
     `Install etcd ${version} next to the running version`,
     planned,

@@ -6,6 +6,7 @@ import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { noCopyService } from '../../etcd/backup/restic/service.ts'
 import { noMetrics } from '../../etcd/backup/service.ts'
+import { markAsLeft } from '../../etcd/cluster/former-members.ts'
 import { timestampFor } from '../../etcd/cluster/marker.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
@@ -26,7 +27,7 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
     await stopIf(waitFor(cluster, async () => cannotRemove(await inspect(cluster))))
   const removed = await hostsWhere(await inspectMembers(reachable(leaving)), async host => {
     if (!options.dryRun && !isRemoved(host.cluster, host)) return false
-    return host.isActive || host.hasData
+    return host.isActive || host.hasData || !host.leftAt
   })
   const timestamp = timestampFor(options)
 
@@ -38,6 +39,7 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
     await host.change`
       systemctl disable etcd.service
       flush_links
+      ${markAsLeft(host)}
       ${stopMember(host)}
       ${renameData(host, timestamp)}`
     if (host.hasData) await report(keptData(host, timestamp))

@@ -7,7 +7,6 @@ import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
-import { severalClusters } from '../../etcd/cluster/identity.ts'
 import { hostIn, unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
@@ -154,11 +153,9 @@ export const differsFromInventory = (state: ClusterState): Problems => {
         zx('17-adopt', '--from', state.members[0]!.address, '--hosts', 'adopted/hosts.yaml'),
       ],
     })
-  return [
-    severalClusters(state),
-    isMixed(state) &&
-      refused('The members run several minor versions', { next: 'finish that upgrade first' }),
-  ]
+  return (
+    isMixed(state) && refused('The members run several minor versions', { next: 'finish that upgrade first' })
+  )
 }
 
 const warningsFor = async (member: Member): Promise<string[]> => {

@@ -126,6 +126,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
     deleted(paths.scratchDirectory(cluster, host)),
     deleted(paths.rebootMarker),
     deleted(paths.moveMarker),
+    deleted(paths.leftMarker),
     noSystemTrust,
     noHostsEntries,
   ]

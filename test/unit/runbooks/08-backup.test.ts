@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { type Event, emitter } from '../../../lib/output/events.ts'
 import backup from '../../../runbooks/08-backup.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
-import { binary } from '../../../runbooks/etcd/inventory/paths.ts'
+import { binary, dataDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { manifestAt, withChecksum } from '../etcd/backup/fixture.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
 import { killedRuns, moments } from '../simulation/kill.ts'
@@ -29,7 +29,10 @@ const running = (backups: Record<string, Manifest[]> = {}) => {
       if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
     },
   })
-  for (const { name } of demo.members) w.write(name, binary(demo, 'etcd'), '', '0755')
+  for (const member of demo.members) {
+    w.write(member.name, binary(demo, 'etcd'), '', '0755')
+    w.write(member.name, `${dataDirectory(demo, member)}/member`, '')
+  }
   for (const machine of w.machines.values()) machine.runs = true
   return { ...w, saves: () => w.log.filter(line => /start etcd-backup.service|\.manual/.test(line)) }
 }

@@ -34,13 +34,13 @@ test('--from takes one URL with a port', () => {
     assert.throws(() => requireUrl(url), { exit: 2 }, url)
 })
 
-test('only a backup and the steps of the move run while a recorded old member is left', async () => {
+test('only 11-members finishes a move while a recorded old member is left', async () => {
   const refuses = (running: string, ids: string, names = ['etcd1', 'etcd2', 'etcd3', 'cp1']) =>
     asked(demo, [serving(1, 4, { list: listOf(names), texts: { [moveMarker]: ids } })], state =>
       unfinishedMove(state, running).then(Boolean),
     )
   for (const name of ['all', '09-restore', 'own']) assert.equal(await refuses(name, '4\n'), true, name)
-  for (const name of ['08-backup', '11-members', '16-move']) assert.equal(await refuses(name, '4\n'), false)
+  assert.equal(await refuses('11-members', '4\n'), false)
   assert.equal(await refuses('all', '7\n'), false, 'the old members have left')
 })
 

@@ -185,7 +185,7 @@ for (const [message, cause, ...words] of REFUSALS)
 
 test('19 refuses a cluster with the same name and another CA', async () => {
   const [production, staging] = [await runningCluster(), await runningCluster()]
-  await assert.rejects(production.w.run(remove, [], staging.demo), { exit: 5, message: /with another CA/ })
+  await assert.rejects(production.w.run(remove, [], staging.demo), { exit: 5, message: /another client CA/ })
 })
 
 test('19 copies the last backup to restic before it removes the credentials', async () => {

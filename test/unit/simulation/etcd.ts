@@ -15,6 +15,8 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
   const counts = { leastUp: cluster.members.length }
   const database = { used: 9e6, overhead: 0, compacted: 0, alarm: false, leader: cluster.members[0]!.name }
 
+  const firstVersion = cluster.etcd.version
+
   const data = (host: HostSpec) => `${paths.dataDirectory(cluster, host)}/member`
   const up = () => cluster.members.filter(member => of(member).runs)
   const hasQuorum = () => up().length > cluster.members.length / 2
@@ -82,7 +84,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     })
     return [
       `id ${idOf(self)}`,
-      `version ${m.version ?? '3.6.17'}`,
+      `version ${m.version ?? firstVersion}`,
       'hasLeader 1',
       `isLeader ${database.leader === self.name ? 1 : 0}`,
       `size ${m.size}`,

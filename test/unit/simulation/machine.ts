@@ -57,6 +57,7 @@ export const FILE_FUNCTIONS: ShellFunctions = {
     const sums = Object.entries(texts).map(([name, text]) => {
       put(m, `${path}/${name}`, name === secret ? [mode!, owner!, group!] : [], {
         text,
+        size: text.length,
         sha256: sha256(text),
       })
       return `${sha256(text)}  ${name}\n`

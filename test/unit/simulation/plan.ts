@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import type { Event } from '../../../lib/output/events.ts'
 import type { simulate } from './simulation.ts'
 
-const filesIn = (folder: string) =>
+/** The files in a local folder, each with the time of its last change. */
+export const filesAndTimes = (folder: string) =>
   (existsSync(folder) ? readdirSync(folder, { recursive: true }) : []).map(
     name => `${name} ${statSync(join(folder, String(name))).mtimeMs}`,
   )
@@ -36,7 +37,7 @@ export const planOf = async (
   dryRun: () => Promise<unknown>,
   ...folders: string[]
 ): Promise<string[]> => {
-  const effects = () => [w.scripts.length, [w.fetchTo, ...folders].map(filesIn)]
+  const effects = () => [w.scripts.length, [w.fetchTo, ...folders].map(filesAndTimes)]
   const before = effects()
   w.events.length = 0
   await dryRun()

@@ -15,7 +15,7 @@ const titlesOf = (imports: string, body: string) => {
     'book.ts': `${imports}\nexport default runbook(run => { ${body} })`,
   }
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
-  return stepTitles(pathToFileURL(join(folder, 'book.ts')))
+  return stepTitles(pathToFileURL(join(folder, 'book.ts')), { readOnly: true })
 }
 
 for (const [imports, body] of [

@@ -6,8 +6,6 @@ import { backupPath, replaceFile, sync, textOf } from '../../../../lib/resources
 import type { Cluster } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { makeUntracked } from '../../../../lib/util/untracked.ts'
-import { renamedCluster } from '../../cluster/identity.ts'
-import { inspect } from '../../cluster/state.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { LOCAL_RECORD } from '../../pki/local-record.ts'
@@ -129,14 +127,10 @@ export const restorePki = async (run: Run, { replace = false } = {}): Promise<vo
 
 const checked = new WeakSet<Cluster>()
 
-/** The first step of a run that uses the PKI directory. An included runbook does not repeat it. @throws Problem exit 5 */
+/** Fetches a missing PKI directory, and refuses an old or a missing one. It runs once in a run. @throws Problem exit 5 */
 export const checkPki = async (run: Run): Promise<void> => {
   if (checked.has(run.cluster)) return
   checked.add(run.cluster)
   await restorePki(run)
-  // A new cluster name also selects another directory.
-  const cause = outdatedPki(run.cluster).then(
-    async outdated => outdated && (renamedCluster(await inspect(run.cluster)) ?? outdated),
-  )
-  await run.check('Check that pki/ is not older than the cluster', cause)
+  await run.check('Check that pki/ is not older than the cluster', outdatedPki(run.cluster))
 }

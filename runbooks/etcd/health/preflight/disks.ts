@@ -9,7 +9,6 @@ import {
   directoriesOf,
   isData,
   type Mount,
-  missingMount,
   readMounts,
   type Volume,
   volumesOf,
@@ -44,8 +43,8 @@ export const diskProblems = (host: Host): Problems => [
 
 const volumeProblems = async (host: Host) => {
   const [volumes, fstab] = await Promise.all([volumesOf(host), readMounts(host, '/etc/fstab')])
-  return volumes.map(async volume => {
-    const problem = wrongMountOptions(host, volume) ?? (await unsafeForData(host, volume))
+  return volumes.map(volume => {
+    const problem = wrongMountOptions(host, volume) ?? unsafeForData(host, volume)
     return problem?.level === 'fail'
       ? problem
       : [problem, wrongBootOptions(volume, fstab), lowSpace(host, volume)]
@@ -86,18 +85,11 @@ const manualMounts = async (member: Member) =>
     }),
   )
 
-const unsafeForData = async (host: Host, volume: Volume) => {
+const unsafeForData = (host: Host, volume: Volume) => {
   if (!isMember(host) || !isData(volume)) return
   const { path, content, mountPoint, type } = volume
   // A refusal would keep the operator from repairing an existing member.
   const problem = host.hasData ? warning : refused
-  const missing = await missingMount(host, path)
-  if (missing)
-    return problem(`nothing is mounted on ${missing}`, {
-      kind: NEXT_BOOT,
-      because: `/etc/fstab lists a disk there, and mounting it later would hide etcd's ${content}`,
-      next: ['mount it, or else remove its line from /etc/fstab:', onHost(host, `mount ${quote(missing)}`)],
-    })
   if (IN_MEMORY.includes(type))
     return problem(`etcd's ${content} would be in memory (${type} at ${mountPoint})`, {
       kind: NEXT_BOOT,

@@ -1,5 +1,5 @@
 import { allProblems, notice, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
-import { KUBERNETES_ETCD_PATHS, otherEtcdData, otherEtcdProcess } from '../../cluster/other-etcd.ts'
+import { KUBERNETES_ETCD_PATHS, otherEtcdProcess } from '../../cluster/other-etcd.ts'
 import type { Member } from '../../cluster/state.ts'
 import { wouldEndUpgrade } from '../../cluster/versions.ts'
 import { UNIT, unitFile } from '../../inventory/paths.ts'
@@ -18,11 +18,7 @@ export const existingEtcdProblems = (member: Member): Problems =>
   ].map(check => check(member))
 
 const refusedByLaterRunbooks = async (member: Member) => {
-  const problems = await allProblems([
-    otherEtcdData([member]),
-    otherEtcdProcess(member),
-    uncoveredSourceAddress(member),
-  ])
+  const problems = await allProblems([otherEtcdProcess(member), uncoveredSourceAddress(member)])
   return problems.map(({ message, brief = message, details }) => refused(brief, details))
 }
 

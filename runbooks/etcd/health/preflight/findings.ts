@@ -2,7 +2,7 @@ import { type Advice, adviceLines, distinct } from '../../../../lib/errors/advic
 import { allProblems, notice, type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../../lib/steps/host.ts'
 import { listed } from '../../../../lib/util/text.ts'
-import { foreignDirectories } from '../../cluster/directories.ts'
+import { foreignBackupDirectory } from '../../cluster/directories.ts'
 import { isMember } from '../../cluster/state.ts'
 import { clockSkew } from './clock.ts'
 import { diskProblems, fsyncProblem } from './disks.ts'
@@ -27,7 +27,7 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
       sudoLogProblem(host),
       networkProblems(host),
       diskProblems(host),
-      isMember(host) && foreignDirectories(host),
+      isMember(host) && foreignBackupDirectory(host),
       isMember(host) && [!dryRun && fsyncProblem(host), existingEtcdProblems(host), downloadProblem(host)],
     ])
     return problems.map(problem => ({ host: host.name, problem }))

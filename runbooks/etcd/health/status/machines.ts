@@ -1,5 +1,6 @@
 import { allProblems } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
+import { unmountedData, unmountedDisks } from '../../cluster/mounts.ts'
 import { type ClusterState, isMember } from '../../cluster/state.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { fail, warn } from '../finding.ts'
@@ -13,11 +14,26 @@ const problemsOn = async (host: Host) =>
     problem.level === 'info' ? [] : { host: host.name, problem },
   )
 
+const mountFindings = async (state: ClusterState): Promise<Finding[]> => {
+  const hosts = reachable(hostsOf(state))
+  const [data, others] = await Promise.all([unmountedData(state.members), unmountedDisks(hosts)])
+  const warnings = others.flatMap((problem, at) =>
+    problem
+      ? {
+          ...warn('mount', `${problem.message}: ${problem.details.because}`, problem.details.next),
+          host: hosts[at]!.name,
+        }
+      : [],
+  )
+  return data ? [fail('mount', data.message, data.details.next), ...warnings] : warnings
+}
+
 /** What preflight knows about clocks and disks. A disk problem is urgent only on a member that is down. */
 export const machineFindings = async (state: ClusterState): Promise<Finding[]> => {
   const hosts = reachable(hostsOf(state))
   const down = hosts.filter(host => isMember(host) && !host.status).map(({ name }) => name)
-  return merged((await onAll(hosts, problemsOn)).flat()).map(({ sentence, next, equal }) => {
+  const [problems, mounts] = await Promise.all([onAll(hosts, problemsOn), mountFindings(state)])
+  const findings = merged(problems.flat()).map(({ sentence, next, equal }) => {
     const { kind } = equal[0]!.problem
     if (kind === 'local-clock') return warn(kind, sentence, next)
     const isUrgent = equal.some(
@@ -26,4 +42,5 @@ export const machineFindings = async (state: ClusterState): Promise<Finding[]> =
     const finding = (isUrgent ? fail : warn)(kind === 'clock' ? kind : 'mount', sentence, next)
     return equal[1] ? finding : { ...finding, host: equal[0]!.host }
   })
+  return [...mounts, ...findings]
 }

@@ -1,4 +1,3 @@
-import { readdirSync } from 'node:fs'
 import { allProblems } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
@@ -11,7 +10,7 @@ import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
 import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
-import { foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
+import { foreignBackupDirectory, foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { parseMarker } from '../../cluster/marker.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
@@ -19,7 +18,7 @@ import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
-import { outdatedPki } from '../../pki/outdated.ts'
+import { outdatedCopyOfPki } from '../../pki/outdated.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
 import { REFUSE_MS } from '../preflight/clock.ts'
@@ -79,7 +78,11 @@ const readUpkeep = (host: Member, now: Date) =>
   gather({
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
-    unsafePaths: allProblems([plantedFiles(host), foreignDirectories(host, [])]),
+    unsafePaths: allProblems([
+      plantedFiles(host),
+      foreignDirectories(host, []),
+      foreignBackupDirectory(host),
+    ]),
     /** The time of the last restore on this member, or empty. */
     restoredAt: host
       .text(paths.restoredMarker(host.cluster, host))
@@ -126,10 +129,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     move: unfinishedMove(state),
     patroni: allProblems(patroniWarnings(state)),
     retentionProblem: retentionTooLong(state.members),
-    // The user who runs status may have no pki/, or no access to the keys.
-    outdatedPki:
-      attempt(() => readdirSync(cluster.pki.directory).length > 0) &&
-      outdatedPki(cluster).catch(() => undefined),
+    outdatedPki: outdatedCopyOfPki(cluster).catch(() => undefined),
     isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
     hasAuth: clusterHasAuth(cluster),
     missingAuth: missingAuth(cluster),

@@ -86,6 +86,7 @@ test('no folder is written while a member trusts another CA, or uses plain HTTP'
 test('an etcd that is too old for kubeadm causes a warning, if Kubernetes is a client', async () => {
   const { w, demo } = await site()
   const warns = async (version: string, clients = CLIENTS) => {
+    for (const machine of w.machines.values()) machine.version = version
     await w.run(access, ['--dry-run'], { ...demo, access: clients, etcd: { ...demo.etcd, version } })
     return JSON.stringify(w.events.splice(0)).includes('kubeadm may refuse')
   }

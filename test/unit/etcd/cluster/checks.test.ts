@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
+import { firstFailure } from '../../../../lib/errors/problem.ts'
 import { withTimestamp } from '../../../../runbooks/etcd/cluster/bootstrap-token.ts'
-import { differentMembers, renamedCluster } from '../../../../runbooks/etcd/cluster/identity.ts'
+import { renamedCluster, severalClusters } from '../../../../runbooks/etcd/cluster/identity.ts'
+import { differentMembers } from '../../../../runbooks/etcd/cluster/other-members.ts'
 import { unfinishedRestore } from '../../../../runbooks/etcd/cluster/unfinished-restore.ts'
-import { otherMinorVersion } from '../../../../runbooks/etcd/cluster/versions.ts'
+import { newerData, pendingUpgrade } from '../../../../runbooks/etcd/health/minor-version.ts'
 import { url } from '../../../../runbooks/etcd/inventory/formats.ts'
 import { restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { notReady } from '../../../../runbooks/etcd/service/prerequisites.ts'
@@ -29,7 +31,9 @@ test('an unfinished restore is refused with the command that resumes it', async 
 const ALL = ['etcd1', 'etcd2', 'etcd3']
 /** Three members that serve, whose leader lists these names. */
 const listing = (names: string[]) => [serving(1, 3, { list: listOf(names) }), serving(2, 3), serving(3, 3)]
-const identity = async (answers: Answers[]) => (await asked(three, answers, differentMembers))?.message ?? ''
+const identity = async (answers: Answers[]) =>
+  (await asked(three, answers, state => firstFailure(severalClusters(state), differentMembers(state))))
+    ?.message ?? ''
 
 test('a matching member list passes, also with a member that never started, as does a stopped cluster', async () => {
   for (const answers of [listing(ALL), listing([...ALL, '']), []]) assert.equal(await identity(answers), '')
@@ -58,12 +62,12 @@ test('another minor version is refused, and another patch version is not', async
         const page = outputs!.member_status!.replace('3.5.33', version)
         return serving(at + 1, 3, { outputs: { member_status: page } })
       }),
-      cluster => otherMinorVersion(cluster),
+      cluster => firstFailure(newerData(cluster), pendingUpgrade(cluster)),
     )
   assert.equal(await runs('3.5.9', '3.5.9', '3.5.9'), undefined)
   assert.equal(await runs('3.5.30', '3.6.14', '3.5.30'), undefined)
   const problem = await runs('3.4.23', '3.4.45', '3.4.23')
-  assert.equal(problem?.message, 'etcd1 runs etcd 3.4.23; 3.5.33 is another minor version')
+  assert.equal(problem?.message, 'etcd2 runs etcd 3.4.45; 3.5.33 is another minor version')
   assert.match(adviceText(problem.details.next), /10-upgrade\.ts\nor set etcd.version to 3\.4\.45 /)
 })
 
@@ -92,7 +96,7 @@ test('a majority that lost its peer addresses gets the commands that add them ag
       const stopped = { files: withData(three, n - 1), texts, outputs }
       return isServing ? serving(n, 3, stopped) : stopped
     })
-    return asked(three, answers, differentMembers)
+    return asked(three, answers, severalClusters)
   }
   const refusal = await asks('10.9.0.1', '10.0.0.1')
   assert.match(refusal?.message ?? '', /^etcd1, etcd2, etcd3 lost the peer addresses/)

@@ -4,7 +4,12 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
-import { parseOtherEtcd, unmanagedData } from '../../../../runbooks/etcd/cluster/other-etcd.ts'
+import { firstFailure } from '../../../../lib/errors/problem.ts'
+import {
+  dataWithoutSettings,
+  otherEtcdData,
+  parseOtherEtcd,
+} from '../../../../runbooks/etcd/cluster/other-etcd.ts'
 import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
@@ -96,7 +101,10 @@ const own = (at: number, rest: Answers = {}): Answers => ({
   },
   ...rest,
 })
-const check = (...answers: Answers[]) => asked(three, answers, ({ members }) => unmanagedData(members))
+const check = (...answers: Answers[]) =>
+  asked(three, answers, ({ members }) =>
+    firstFailure(otherEtcdData(members), members.map(dataWithoutSettings)),
+  )
 const refusal = async (...answers: Answers[]): Promise<Problem> => {
   const problem = await check(...answers)
   assert.ok(problem)

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { describe, test } from 'node:test'
 import { infoOption, optionsOf, parseOptions } from '../../../../lib/cli/options.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
@@ -33,9 +33,11 @@ const REFUSED: [RegExp, string[]][] = [
   ],
   [/names no host that this runbook changes/, ['07 --limit etcd1']],
 ]
-for (const [message, lines] of REFUSED)
-  for (const line of lines)
-    test(`${line} is exit 2`, () => assert.rejects(validate(line), { exit: 2, message }))
+describe('No option is ignored', () => {
+  for (const [message, lines] of REFUSED)
+    for (const line of lines)
+      test(`${line} is exit 2`, () => assert.rejects(validate(line), { exit: 2, message }))
+})
 
 test('options that have an effect, or only answer a question, are accepted', async () => {
   for (const line of [

@@ -31,9 +31,9 @@ test('A page lists the steps of local functions, of imported functions and of in
   const page = (name: string) => readFileSync(new URL(`${name}.md`, PAGES), 'utf8')
   assert.match(
     page('04-cluster'),
-    /`--plaintext`.*\n1\. Check that the members.*\. Start etcd\n.*Before: \[03 .*Next: \[05 /s,
+    /`--plaintext`.*\n2\. Check the members.*\. Start etcd\n.*Before: \[03 .*Next: \[05 /s,
   )
-  assert.match(page('all'), /Run \[05-pki\].*\n9\. Run \[04-cluster\]/)
+  assert.match(page('all'), /Run \[05-pki\].*\n\d+\. Run \[04-cluster\]/)
 })
 
 test('Every runbook shows what it runs, and each recorded command is still in the source', async () => {

@@ -176,6 +176,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       ...(hasLeader && peers[0] === host ? [memberList(host)] : []),
       `id ${idOf(host.name)}`,
       ...peers.filter(peer => peer !== host).map(({ name }) => `link ${idOf(name)}`),
+      `version ${demo.etcd.version}`,
       `hasLeader ${hasLeader ? 1 : 0}`,
       'size 20480',
       `used ${play.used}`,

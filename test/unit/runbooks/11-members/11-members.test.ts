@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { renderConfig } from '../../../../runbooks/etcd/config/formats.ts'
+import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { cannotJoin } from '../../../../runbooks/tasks/11-members/joining.ts'
 import { leavingHosts } from '../../../../runbooks/tasks/11-members/leaving.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
@@ -199,6 +201,8 @@ test('a member that serves without its data directory is not stopped while quoru
   const w = restorable()
   machine(w, 'etcd3').runs = false
   const moved = { ...w.cluster, etcd: { ...w.cluster.etcd, dataBase: '/empty' } }
+  for (const member of moved.members)
+    w.write(member.name, configFile, renderConfig({ cluster: moved, member, phase: 'tls' }))
   await assert.rejects(w.join(moved), /Not replacing etcd1: etcd3 is down/)
   assert.deepEqual(w.log, [])
 })

@@ -55,6 +55,9 @@ test('the certificates of a member that leaves are revoked, and reissued when it
   const old = serials('etcd3')
   await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
   assert.deepEqual(['etcd1', 'etcd2'].map(revoked), [old, old])
+  await assert.rejects(issue(), { exit: 5, message: /^etcd3 left the cluster demo on / })
+  await w.join()
+  assert.match(w.asked.join('\n'), /etcd3 left the cluster demo on .* UTC. Add etcd3 again\?/)
   await issue()
   assert.deepEqual(
     serials('etcd3').filter(serial => old.includes(serial)),

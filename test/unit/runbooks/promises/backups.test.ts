@@ -4,7 +4,7 @@ import { describe, test } from 'node:test'
 import backup from '../../../../runbooks/08-backup.ts'
 import { listManifests } from '../../../../runbooks/etcd/backup/manifest.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { backupScript, binary } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { backupScript, binary, dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { host, manifestAt } from '../../etcd/backup/fixture.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { statusOf } from './fixture.ts'
@@ -19,6 +19,7 @@ const withProgram = async (keepHourly = 1) => {
     output: (_, script) => (script === listManifests(spec) ? JSON.stringify(manifestAt('06:00')) : undefined),
   })
   w.write('etcd1', binary(spec!, 'etcd'), '', '0755')
+  w.write('etcd1', `${dataDirectory(spec!, spec!.members[0]!)}/member`, '')
   const machine = w.machines.get('etcd1')!
   machine.runs = true
   await w.run(backup)

@@ -24,7 +24,7 @@ export const emptyHosts = (lines: string[] = [], more: More = {}) => {
   const w = simulateServices(demo, answers, {
     ...more,
     functions: {
-      'systemctl start etcd-backup.service': () => void backups.push(manifestAt(`06:1${backups.length}`)),
+      'systemctl start etcd-backup.service': () => void backups.push(manifestAt(`06:${10 + backups.length}`)),
       ...more.functions,
     },
     output: (_, script) => {

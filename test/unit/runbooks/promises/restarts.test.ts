@@ -63,7 +63,12 @@ describe('One member at a time', () => {
 
   test('a changed bootstrap setting restarts no member', async () => {
     const w = await started()
-    await w.run(cluster, [], withEtcd(demo, { token: 'another' }))
+    const settings = w.machines.get(demo.members[0]!.machine)!.files.get('/etc/etcd/etcd.yaml')!
+    Object.assign(settings, {
+      text: settings.text!.replace('state: new', 'state: existing'),
+      sha256: 'other',
+    })
+    assert.equal(await w.run(cluster), 1)
     assert.deepEqual(restarted(w), [])
   })
 

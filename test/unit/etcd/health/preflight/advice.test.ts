@@ -23,11 +23,6 @@ const ADVICE: [string, Machine, RegExp][] = [
   ['few inodes', { prints: rooms('78377132 100000 12 /') }, /df -i/],
   ['tmpfs', { texts: mounts('none / tmpfs rw 0 0\n') }, /set etcd.dataBase/],
   [
-    'a missing mount',
-    { texts: { '/etc/fstab': 'sdb /var/lib/etcd ext4\n' } },
-    /ssh \S+ mount \/var\/lib\/etcd$/,
-  ],
-  [
     'a mounted data directory',
     mountedData,
     /fail: its data .* mount point.*disk on \/var\/lib\/etcd instead/,

@@ -87,13 +87,6 @@ test('an /etc/hosts that is a mount is refused only when it is to be written', a
   assert.deepEqual(await brief({ etcd1 }, cluster({ hostsFile: false })), [])
 })
 
-test('a data disk in fstab must be mounted', async () => {
-  const fstab =
-    'UUID=1\t/var/lib/etcd\text4 defaults 0 2\n  /dev/sdc1 /srv ext4 defaults 0 2\n#UUID=2 /opt ext4\n'
-  const texts = { '/etc/fstab': fstab }
-  assert.deepEqual(await disks({}, { texts }), ['etcd1 fail: nothing is mounted on /var/lib/etcd'])
-})
-
 test('a data directory must not be a link', async () => {
   const found = await onlyFinding({ etcd1: { files: { '/var/lib/etcd': '/mnt/big disk' } } })
   assert.equal(found.message, '/var/lib/etcd is a link to /mnt/big disk')

@@ -51,9 +51,7 @@ test('only a managed HAProxy may have its port', async () => {
 test('an etcd on its ports is not reported as a port conflict', async () => {
   const prints = listens('10.0.0.11', 2379, 'etcd', 77)
   assert.deepEqual(await on({ ...settled, prints }), [])
-  assert.deepEqual(await on({ prints, units: unit({ ActiveState: 'active' }) }), [
-    'etcd1 fail: etcd.service runs an etcd whose data is somewhere else',
-  ])
+  assert.deepEqual(await on({ prints, units: unit({ ActiveState: 'active' }) }), [])
 })
 
 test('an unmanaged etcd is refused, as a process and in Kubernetes', async () => {

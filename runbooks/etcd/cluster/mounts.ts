@@ -1,0 +1,86 @@
+import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { quote } from '../../../lib/util/quote.ts'
+import { names } from '../../../lib/util/text.ts'
+import * as paths from '../inventory/paths.ts'
+import { type Directory, directoriesOf, isData, readMounts } from './disk-space.ts'
+import { inspectMember, type Member } from './state.ts'
+
+// Disks that /etc/fstab lists, and that are not mounted. A later mount would hide whatever is written below them.
+
+/** The mount point above a path that /etc/fstab lists, if nothing is mounted there. */
+export const missingMount = async (host: Host, path: string): Promise<string | undefined> => {
+  const [fstab, mounts] = await Promise.all([
+    readMounts(host, '/etc/fstab'),
+    readMounts(host, '/proc/mounts'),
+  ])
+  const mounted = ['/', ...mounts.map(({ mountPoint }) => mountPoint)]
+  return fstab
+    .map(({ mountPoint }) => mountPoint.replace(/(?<=.)\/$/, ''))
+    .find(mountPoint => !mounted.includes(mountPoint) && paths.isInDirectory(path, mountPoint))
+}
+
+const missingMounts = async (host: Host, directories: string[]): Promise<string[]> => {
+  const found = await Promise.all(directories.map(path => missingMount(host, path)))
+  return [...new Set(found.flatMap(mountPoint => mountPoint ?? []))]
+}
+
+const mountCommand = (host: Host, mountPoint: string) => onHost(host, `mount ${quote(mountPoint)}`)
+
+/** Whether the member has the files of this data or WAL directory. */
+const isInUse = (member: Member, { content }: Directory): boolean =>
+  content === 'data' ? member.hasData : member.hasWal
+
+/** The missing mount points of a member's data and write-ahead log, where it has these files or where it lacks them. */
+const dataMounts = (member: Member, inUse: boolean) =>
+  missingMounts(
+    member,
+    directoriesOf(member).flatMap(one => (isData(one) && isInUse(member, one) === inUse ? one.path : [])),
+  )
+
+/** Members lack their data or their write-ahead log, which may be on disks that are not mounted. */
+export const unmountedData = async (members: Member[]): Promise<Problem | undefined> => {
+  const missing = (member: Member) => dataMounts(member, false)
+  const affected = await hostsWhere(reachable(members), async member => (await missing(member)).length)
+  if (!affected.length) return
+  return refused(`A data disk in /etc/fstab is not mounted on ${names(affected)}`, {
+    because: 'that disk may have the newest data, and a later mount would hide new data',
+    next: [
+      'mount the data disk:',
+      await onAll(affected, async member => (await missing(member)).map(path => mountCommand(member, path))),
+      'If a disk is lost, replace it or remove its line from /etc/fstab. Then run:',
+      zx('status'),
+    ],
+  })
+}
+
+/** All directories that the runbooks write to, except for etcd's data. */
+const otherDirectories = (host: Host): string[] => [
+  ...directoriesOf(host).flatMap(directory => (isData(directory) ? [] : directory.path)),
+  ...[paths.stateDirectory, paths.firewallDirectory, paths.unitFile, host.cluster.install.directory],
+  ...(host.role === 'member'
+    ? [host.cluster.install.bin, paths.sslDirectory, paths.copyState, host.cluster.monitoring.textfiles]
+    : [paths.balancerSsl.directory, paths.keepalivedConfig]),
+  ...(host.role === 'member' && paths.logFiles(host.cluster.etcd).length ? [paths.logDirectory] : []),
+]
+
+const unmountedDisk = async (host: Host): Promise<Problem | undefined> => {
+  const [[inUse], [other]] = await Promise.all([
+    host.role === 'member' ? inspectMember(host).then(member => dataMounts(member, true)) : [],
+    missingMounts(host, otherDirectories(host)),
+  ])
+  if (inUse)
+    return refused(`Nothing is mounted on ${inUse} of ${host.name}, but etcd has its files there`, {
+      because: '/etc/fstab lists a disk there. Mounting it, also at the next boot, would hide these files',
+      next: `do not mount it. Remove the line for ${inUse} from /etc/fstab on ${host.name}`,
+    })
+  if (!other) return
+  return refused(`Nothing is mounted on ${other} of ${host.name}`, {
+    because: '/etc/fstab lists a disk there. Mounting it later would hide the files that the runbooks write',
+    next: ['mount it:', mountCommand(host, other), 'If the disk is lost, remove its line from /etc/fstab.'],
+  })
+}
+
+/** Each host with a missing mount that `unmountedData` does not cover. */
+export const unmountedDisks = (hosts: Host[]): Promise<(Problem | undefined)[]> => onAll(hosts, unmountedDisk)

@@ -1,0 +1,117 @@
+import { type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
+import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf, listed, names } from '../../../lib/util/text.ts'
+import { haproxyConfig } from '../inventory/paths.ts'
+import { asWord, validUrls } from './answers.ts'
+import type { MemberList } from './etcdctl-json.ts'
+import { isIn } from './identity.ts'
+import { hasNewPeerAddress, hostIn, isConnected, listEntry, UPDATE_INVENTORY } from './member-list.ts'
+import { type ClusterState, isEstablished } from './state.ts'
+import { hostsInMove } from './unfinished-move.ts'
+
+// Checks that the inventory has the members that the cluster has now.
+
+const differentList = ({ members }: ClusterState, list: MemberList): Problem | undefined => {
+  const output = list.members
+    .map(({ name, id, peerUrls }) => `${id} ${name || '(not started)'} ${peerUrls.join()}`)
+    .join('\n')
+  const refuse = (message: string, otherwise: string) =>
+    refused(message, { output, next: [UPDATE_INVENTORY, otherwise, zx('11-members')] })
+
+  // With DNS discovery, an entry has a number as its name until the member starts.
+  const isNew = members.some(member => member.isBootstrapping)
+  const started = list.members.filter(({ name, clientUrls }) => name && (!isNew || clientUrls.length))
+  const unlisted = started.filter(({ name }) => !members.some(member => member.name === name))
+  if (unlisted.length)
+    return refuse(
+      `The cluster has a member ${names(unlisted)} that the inventory does not list`,
+      'Otherwise add it to the inventory, or remove it from the cluster:',
+    )
+
+  const outside = members.filter(member =>
+    member.status ? !isIn(list, member) : member.hasData && !member.isBootstrapping && !listEntry(member),
+  )
+  if (outside.length)
+    return refuse(
+      `${names(outside)} is not a member of the cluster that the inventory describes`,
+      'Otherwise remove it from the inventory, or rename its data and add it as an empty member:',
+    )
+
+  const elsewhere = members.filter(
+    member =>
+      !isNew &&
+      !member.status &&
+      hasNewPeerAddress(member) &&
+      isConnected(member.cluster, listEntry(member)!),
+  )
+  if (elsewhere.length)
+    return refuse(
+      `${names(elsewhere)} runs at another address than the inventory has`,
+      'Otherwise move it to the address in the inventory:',
+    )
+}
+
+/** A member that the files of a host name. `target` is `ADDRESS/PORT`. */
+type Peer = { name: string; target: string; seenOn: Host }
+
+const peersAt = (seenOn: Host, name: string, url: string): Peer[] =>
+  validUrls(url).map(() => ({ name: asWord(name), target: `${hostIn(url)}/${new URL(url).port}`, seenOn }))
+
+/** The members in `initial-cluster` and in haproxy.cfg. 11-members updates both. */
+const configuredPeers = async ({ members, loadBalancers }: ClusterState): Promise<Peer[]> => {
+  const inSettings = members.filter(isEstablished).flatMap(member =>
+    (member.settings?.['initial-cluster'] ?? '').split(',').flatMap(entry => {
+      const [name = '', url = ''] = entry.split('=')
+      return peersAt(member, name, url)
+    }),
+  )
+  const inHaproxy = await onAll(reachable(loadBalancers), async host => {
+    const config = (await host.text(haproxyConfig)) ?? ''
+    const servers = config.includes(MANAGED) ? [...config.matchAll(/^ +server (\S+) (\S+)/gm)] : []
+    return servers.flatMap(([, name, endpoint]) => peersAt(host, name!, `tcp://${endpoint}`))
+  })
+  return [...inSettings, ...inHaproxy.flat()]
+}
+
+const answers = async ({ seenOn, target }: Peer): Promise<boolean> =>
+  linesOf(await seenOn.output(sh`probe_ports ${target}`)).includes(`${target} open`)
+
+/** Without quorum there is no member list. A member that does not answer may be lost, so it must not block a recovery. */
+const differentSettings = async (state: ClusterState): Promise<Problem | undefined> => {
+  const addresses = state.members.flatMap(({ address, peerAddress }) => [address, peerAddress])
+  const others = (await configuredPeers(state)).filter(
+    ({ target }) => !addresses.includes(target.split('/')[0]!),
+  )
+  // A member that has got a new address may still answer at its old address.
+  const unknown = others.filter(
+    ({ name }) => !state.members.some(member => member.name === name && member.hasProcess),
+  )
+  const isRunning = await Promise.all(unknown.map(answers))
+  const describe = (peers: Peer[]) =>
+    listed([...new Set(peers.map(({ name, target }) => `${name} (${target.split('/')[0]})`))])
+
+  const running = unknown.filter((_, at) => isRunning[at])
+  if (running.length)
+    return refused(`The cluster has a member ${describe(running)} that the inventory does not list`, {
+      because: `${running[0]!.seenOn.name} is set up with that member, and its port is open`,
+      next: [UPDATE_INVENTORY, 'Otherwise add the member to the inventory again, or switch its machine off.'],
+    })
+  const silent = unknown.filter(({ name }) => !state.members.some(member => member.name === name))
+  if (!silent.length) return
+  return warning(
+    `${silent[0]!.seenOn.name} is set up with ${describe(silent)}, which the inventory does not list`,
+    {
+      because: 'a member that is only stopped can come back, and can have newer keys',
+      next: UPDATE_INVENTORY,
+    },
+  )
+}
+
+/** The cluster has other members than the inventory. A move is not checked here, because it has its old members on purpose. */
+export const differentMembers = async (state: ClusterState): Promise<Problem | undefined> => {
+  const [list] = state.lists
+  const problem = list ? differentList(state, list) : await differentSettings(state)
+  return problem && !(await hostsInMove(state)).length ? problem : undefined
+}

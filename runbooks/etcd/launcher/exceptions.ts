@@ -1,0 +1,67 @@
+import type { Options } from '../../../lib/cli/options.ts'
+import { allProblems, type Problem } from '../../../lib/errors/problem.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { type ClusterState, inspect, serving } from '../cluster/state.ts'
+import { GUARD_NAMES, GUARDS, type Guarded, type GuardName } from './guards.ts'
+
+/** A state of the cluster. `text` follows the name of a runbook in docs/safety.md. */
+export type Condition = { text: string; holds: (state: ClusterState) => boolean | Promise<boolean> }
+
+/** Guards that a runbook leaves out, because it repairs their states or must work in an emergency. */
+export type Exception<Own extends string = string> = {
+  guards: GuardName[] | 'all'
+  /** Only with one of these options, such as `now` or `snapshot list`. */
+  options?: (Own | `${Own} ${string}`)[]
+  /** Only in this state. */
+  when?: Condition
+  /** A sentence for docs/safety.md. */
+  reason: string
+}
+
+export const WITHOUT_QUORUM: Condition = {
+  text: 'while no member serves',
+  holds: state => !serving(state).length,
+}
+
+export const ONLY_READS = { guards: 'all', reason: 'It only reads the hosts.' } satisfies Exception
+
+/** For the runbooks that the advice for a restore can name first. */
+export const BEFORE_RESTORE = {
+  guards: ['split-cluster', 'pending-upgrade', 'old-pki'],
+  when: WITHOUT_QUORUM,
+  reason: 'It prepares machines for a restore.',
+} satisfies Exception
+
+/** Whether the exception names this guard. */
+export const covers = ({ guards }: Exception, guard: GuardName): boolean =>
+  guards === 'all' || guards.includes(guard)
+
+const isGiven = ({ options }: Run, option: string): boolean => {
+  const { own } = options as Options<string>
+  const [name = '', value] = option.split(' ')
+  return value ? own.get(name) === value : own.has(name)
+}
+
+/** The first refusal that no exception covers, or else the warnings. All guards share their round trips. */
+export const checkGuards = async (
+  run: Run,
+  runbook: Guarded & { exceptions?: Exception[] } = {},
+): Promise<Problem[]> => {
+  const exceptions = (runbook.exceptions ?? []).filter(
+    ({ options }) => options?.some(option => isGiven(run, option)) ?? true,
+  )
+
+  const problemsOf = async (guard: GuardName) => {
+    const own = exceptions.filter(exception => covers(exception, guard))
+    if (own.some(({ when }) => !when)) return []
+    const problems = await allProblems(GUARDS[guard].check(run, runbook))
+    // A condition can need another round trip, so it is read only for a problem.
+    for (const { when } of problems.length ? own : [])
+      if (await when!.holds(await inspect(run.cluster))) return []
+    return problems
+  }
+
+  const problems = await allProblems(GUARD_NAMES.map(problemsOf))
+  const refusal = problems.find(({ level }) => level === 'fail')
+  return refusal ? [refusal] : problems
+}

@@ -1,0 +1,110 @@
+import type { Problems } from '../../../lib/errors/problem.ts'
+import { reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { foreignDirectories, plantedFiles } from '../cluster/directories.ts'
+import { formerMembers } from '../cluster/former-members.ts'
+import { renamedCluster, severalClusters } from '../cluster/identity.ts'
+import { unmountedData, unmountedDisks } from '../cluster/mounts.ts'
+import { otherEtcdData } from '../cluster/other-etcd.ts'
+import { differentMembers } from '../cluster/other-members.ts'
+import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
+import { unfinishedMove } from '../cluster/unfinished-move.ts'
+import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
+import { newerData, pendingUpgrade } from '../health/minor-version.ts'
+import { removedCluster } from '../health/recovery.ts'
+import { outdatedCopyOfPki } from '../pki/outdated.ts'
+
+/** What the guards need to know about the runbook that the operator started. */
+export type Guarded = {
+  /** The runbooks that it includes. Each one names the changes that are its own job. */
+  includes?: { unrelatedChange?: (run: Run, parent: Guarded) => Problems }[]
+  /** The settings of etcd that it may change through 04-cluster, by their flag names. */
+  changesSettings?: RegExp
+}
+
+type Guard = {
+  /** The state that the guard refuses, as a sentence for docs/safety.md. */
+  refuses: string
+  /** Only reads. A guard about a host's files reads the hosts within --limit, and any other guard reads all members. */
+  check: (run: Run, runbook: Guarded) => Problems
+}
+
+const inspected = (check: (state: ClusterState, run: Run) => Problems) => async (run: Run) =>
+  check(await inspect(run.cluster), run)
+
+const chosenMembers = (state: ClusterState, { members }: Run) => reachable(membersOf(state, members))
+
+/** The states in which no runbook starts, unless it names an exception. Causes come before their effects. */
+export const GUARDS = {
+  'planted-file': {
+    refuses: 'A marker file next to the data belongs to another user than root.',
+    check: ({ cluster }) => reachable(cluster.members).map(plantedFiles),
+  },
+  'unfinished-run': {
+    refuses: 'Another runbook was interrupted while it replaced, moved or renamed the data of a member.',
+    check: inspected((state, run) => unfinishedRestore(state, run.name)),
+  },
+  'former-member': {
+    refuses: 'The inventory lists a machine that has left the cluster.',
+    check: inspected(formerMembers),
+  },
+  'unfinished-move': {
+    refuses: 'The cluster still has the old members from before 16-move.',
+    check: inspected((state, run) => unfinishedMove(state, run.name)),
+  },
+  'unmounted-data': {
+    refuses: "A member's data or write-ahead log is missing, and its disk in `/etc/fstab` is not mounted.",
+    check: inspected((state, run) => unmountedData(chosenMembers(state, run))),
+  },
+  'unmounted-disk': {
+    refuses: 'Any other directory that the runbooks write to is below a missing mount.',
+    check: ({ hosts }) => unmountedDisks(reachable(hosts)),
+  },
+  'unmanaged-etcd': {
+    refuses: 'The machine of an empty member has the data of another etcd.',
+    check: inspected((state, run) =>
+      otherEtcdData(chosenMembers(state, run).filter(member => !member.restoreMarker)),
+    ),
+  },
+  'removed-cluster': {
+    refuses: '19-remove has removed the cluster.',
+    check: inspected(removedCluster),
+  },
+  'other-cluster': {
+    refuses: 'The members were set up under another cluster name.',
+    check: inspected(renamedCluster),
+  },
+  'split-cluster': {
+    refuses: 'The members belong to different clusters, or a majority has lost its peer addresses.',
+    check: inspected(severalClusters),
+  },
+  'other-members': {
+    refuses: 'The cluster has other members than the inventory.',
+    check: inspected(differentMembers),
+  },
+  'newer-data': {
+    refuses:
+      'The members have the data of a newer minor version than `etcd.version`, also if they are stopped.',
+    check: inspected(newerData),
+  },
+  'pending-upgrade': {
+    refuses: '`etcd.version` is a newer minor version than the members have.',
+    check: inspected(pendingUpgrade),
+  },
+  'old-pki': {
+    refuses: 'Your `pki/` is older than the cluster.',
+    check: ({ cluster }) => outdatedCopyOfPki(cluster),
+  },
+  'unsafe-directory': {
+    refuses: 'Another user than root can change the directory of the binaries, or a parent of the data.',
+    check: ({ members }) => reachable(members).map(member => foreignDirectories(member)),
+  },
+  'unrelated-change': {
+    refuses:
+      'An included runbook would bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint.',
+    check: (run, runbook) => runbook.includes?.map(part => part.unrelatedChange?.(run, runbook)),
+  },
+} satisfies Record<string, Guard>
+
+export type GuardName = keyof typeof GUARDS
+export const GUARD_NAMES = Object.keys(GUARDS) as GuardName[]

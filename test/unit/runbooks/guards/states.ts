@@ -1,0 +1,247 @@
+import { HEADER } from '../../../../lib/resources/files.ts'
+import all from '../../../../runbooks/all.ts'
+import { markAsLeft } from '../../../../runbooks/etcd/cluster/former-members.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
+import type { GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
+import { formatRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { edited, emptyHosts, type Secured, withEtcd } from '../promises/fixture.ts'
+
+/** Three members and a load balancer after all.ts. */
+export const healthyCluster = async () => {
+  const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }', 'etcd: { walBase: /srv/wal }'])
+  w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
+  await w.run(all)
+  return w
+}
+
+/** Brings a healthy cluster into the state. Returns the operator's inventory, if that is a part of the state. */
+type State = [name: string, refusal: RegExp, cause: (w: Secured) => unknown]
+
+const ALL = ['etcd1', 'etcd2', 'etcd3']
+const dataOf = (name: string) => `/var/lib/etcd/${name}.etcd`
+
+const stop = (w: Secured, names = ALL) => {
+  for (const name of names) w.on(name).runs = false
+}
+const removeFiles = (w: Secured, name: string, ...directories: string[]) => {
+  const { files } = w.on(name)
+  for (const path of files.keys())
+    if (directories.some(directory => paths.isInDirectory(path, directory))) files.delete(path)
+}
+const loseData = (w: Secured, names: string[]) => {
+  stop(w, names)
+  for (const name of names) removeFiles(w, name, dataOf(name), '/srv/wal')
+}
+const leave = async (w: Secured, names: string[]) => {
+  loseData(w, names)
+  await w.run(({ members, change }) =>
+    change(
+      'Leave',
+      members.filter(({ name }) => names.includes(name)),
+      host => host.change`${markAsLeft(host)}`,
+    ),
+  )
+}
+const unmount = (w: Secured, name: string, path: string) =>
+  w.write(name, '/etc/fstab', `# disks\nUUID=1 / ext4 defaults 0 1\nLABEL=more\t${path}\text4 nofail 0 2\n`)
+const withoutLast = ({ demo }: Secured): ClusterSpec => ({ ...demo, members: demo.members.slice(0, -1) })
+const interrupt = (w: Secured, again: string) =>
+  w.write(
+    'etcd2',
+    `${dataOf('etcd2')}.restoring`,
+    JSON.stringify({ format: 1, again, stage: 'stopping', timestamp: '20261121T100000Z' }),
+  )
+
+/** For each guard, the states that it must refuse. */
+export const STATES: Record<GuardName, State[]> = {
+  'planted-file': [
+    [
+      'a marker file of the etcd user',
+      /restored on etcd1 belongs to etcd/,
+      w => {
+        w.write('etcd1', `${dataOf('etcd1')}.restored`, '{}')
+        w.on('etcd1').files.get(`${dataOf('etcd1')}.restored`)!.owner = 'etcd'
+      },
+    ],
+  ],
+  'unfinished-run': [
+    ['an interrupted restore', /09-restore is not finished on etcd2/, w => interrupt(w, '09-restore.ts')],
+    ['an interrupted join', /11-members is not finished on etcd2/, w => interrupt(w, '11-members.ts')],
+  ],
+  'former-member': [
+    ['one machine that left', /^etcd3 left the cluster demo on 20.* UTC/, w => leave(w, ['etcd3'])],
+    ['machines that all left', /^etcd1, etcd2, etcd3 left the cluster demo/, w => leave(w, ALL)],
+  ],
+  'unfinished-move': [
+    [
+      'a move without quorum',
+      /The move is not finished/,
+      w => {
+        w.write('etcd1', paths.moveMarker, `${HEADER}\n9\n`)
+        stop(w, ['etcd2', 'etcd3'])
+      },
+    ],
+  ],
+  'unmounted-data': [
+    ['a late disk for the write-ahead log', '/srv/wal'],
+    ['a late disk for the data', '/var/lib/etcd'],
+  ].map(([name, path]) => [
+    name!,
+    /A data disk in .etc.fstab is not mounted on etcd3/,
+    w => {
+      stop(w, ['etcd3'])
+      removeFiles(w, 'etcd3', path!)
+      unmount(w, 'etcd3', path!)
+    },
+  ]),
+  'unmounted-disk': [
+    [
+      'a missing disk for backups',
+      /Nothing is mounted on .var.backups of etcd2/,
+      w => unmount(w, 'etcd2', '/var/backups/'),
+    ],
+    ['a missing disk for binaries', /Nothing is mounted on .opt of etcd1/, w => unmount(w, 'etcd1', '/opt')],
+    [
+      'a missing disk on a load balancer',
+      /Nothing is mounted on .etc.haproxy of lb1/,
+      w => unmount(w, 'lb1', '/etc/haproxy'),
+    ],
+    [
+      'a write-ahead log below a missing mount',
+      /but etcd has its files there/,
+      w => unmount(w, 'etcd2', '/srv/wal'),
+    ],
+  ],
+  'unmanaged-etcd': [
+    [
+      'the data of another etcd',
+      /etcd3: .var.lib.etcd.default holds the data of another etcd/,
+      w => {
+        loseData(w, ['etcd3'])
+        w.answers['etcd3 output find_etcd_data'] = 'other /var/lib/etcd/default'
+      },
+    ],
+  ],
+  'removed-cluster': [
+    [
+      'a removed cluster',
+      /The cluster demo was removed from etcd1, etcd2, etcd3/,
+      w => {
+        loseData(w, ALL)
+        for (const name of ALL) {
+          removeFiles(w, name, paths.unitFile, paths.etcdDirectory)
+          w.answers[`${name} output ls -d ${dataOf(name)}.removed-`] = 'found'
+        }
+      },
+    ],
+  ],
+  'other-cluster': [
+    [
+      'another cluster name',
+      /etcd1 was set up as a member of demo, not of shop/,
+      ({ demo }) => withEtcd({ ...demo, name: 'shop' }, { token: 'shop' }),
+    ],
+  ],
+  'split-cluster': [
+    [
+      'a split cluster',
+      /The members belong to different clusters/,
+      ({ answers, demo }) => {
+        const list = {
+          header: { cluster_id: '8' },
+          members: [{ ID: '9', name: 'etcd3', peerURLs: ['https://10.0.0.13:2380'] }],
+        }
+        answers['etcd3 output member_status'] =
+          `id 9\nversion ${demo.etcd.version}\nhasLeader 1\nisLeader 1\n${JSON.stringify(list)}`
+      },
+    ],
+  ],
+  'other-members': [
+    ['a member that the inventory lacks', /has a member etcd3 that the inventory does not list/, withoutLast],
+    [
+      'such a member, while the listed members are stopped',
+      /has a member etcd3 \(10.0.0.13\) that the inventory does not list/,
+      w => {
+        stop(w, ['etcd1', 'etcd2'])
+        w.answers['etcd1 output probe_ports 10.0.0.13/2380'] = '10.0.0.13/2380 open'
+        return withoutLast(w)
+      },
+    ],
+    [
+      'a load balancer that serves other members than the empty listed machines',
+      /has a member etcd3 \(10.0.0.13\) that the inventory does not list/,
+      w => {
+        loseData(w, ['etcd1', 'etcd2'])
+        w.answers['lb1 output probe_ports 10.0.0.13/2379'] = '10.0.0.13/2379 open'
+        return withoutLast(w)
+      },
+    ],
+    [
+      'a member that has got another machine',
+      /etcd3 runs at another address/,
+      w => {
+        const old = { ...w.demo.members[2]!, address: '10.0.0.3', peerAddress: '10.0.0.3' }
+        w.answers['etcd3 output member_status'] = ''
+        return { ...w.demo, members: w.demo.members.with(2, old) }
+      },
+    ],
+  ],
+  'newer-data': [
+    [
+      'an older version',
+      /etcd1 runs etcd 3.6.* another minor/,
+      ({ demo }) => withEtcd(demo, { version: '3.5.33' }),
+    ],
+    [
+      'an older version for stopped members',
+      /etcd1 has the data of etcd 3.6.* another minor/,
+      w => {
+        stop(w)
+        return withEtcd(w.demo, { version: '3.5.33' })
+      },
+    ],
+  ],
+  'pending-upgrade': [
+    [
+      'a newer version',
+      /etcd1 runs etcd 3.6.*; 3.7.1 is another minor/,
+      ({ demo }) => withEtcd(demo, { version: '3.7.1' }),
+    ],
+    [
+      'a newer version for stopped members',
+      /etcd1 has the data of etcd 3.6.*; 3.7.1 is another minor/,
+      w => {
+        stop(w)
+        return withEtcd(w.demo, { version: '3.7.1' })
+      },
+    ],
+  ],
+  'old-pki': [
+    [
+      'a pki/ that lacks a client',
+      /pki.demo is older than the cluster/,
+      w => {
+        const record = w.on('etcd1').files.get(paths.certificateRecord.member)!
+        record.text += formatRecord([{ kind: 'client', name: 'crm', serial: '0123456789ABCDEF' }])
+      },
+    ],
+  ],
+  'unsafe-directory': [
+    [
+      'a directory for binaries that all users can change',
+      /other than root can change .opt on etcd2/,
+      w => {
+        w.write('etcd2', '/opt', '', '0777')
+        w.on('etcd2').files.get('/opt')!.type = 'directory'
+      },
+    ],
+  ],
+  'unrelated-change': [
+    [
+      'a new setting and a new load balancer port',
+      /would also (restart the members for snapshot-count|cut off the clients at 10.0.0.21:2379)/,
+      ({ demo }) => ({ ...edited(demo), haproxy: { ...demo.haproxy, port: 2479 } }),
+    ],
+  ],
+}

@@ -1,0 +1,156 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { describe, test } from 'node:test'
+import { type Problem, refused } from '../../../../lib/errors/problem.ts'
+import { memoize } from '../../../../lib/util/functions.ts'
+import backup from '../../../../runbooks/08-backup.ts'
+import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { covers } from '../../../../runbooks/etcd/launcher/exceptions.ts'
+import { GUARD_NAMES, GUARDS, type GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
+import { type EtcdRunbook, GUARDS_STEP, runbook } from '../../../../runbooks/etcd/launcher/runbook.ts'
+import status from '../../../../runbooks/status.ts'
+import { SAFETY_PAGE, safetyPage } from '../../../docs/guards-section.ts'
+import { runbooks } from '../../../docs/runbook-pages.ts'
+import { filesAndTimes } from '../../simulation/plan.ts'
+import type { Secured } from '../promises/fixture.ts'
+import { healthyCluster, STATES } from './states.ts'
+
+// The rows are the states of all guards. The columns are all runbooks, also with the options of their exceptions.
+
+const own = runbook(
+  import.meta,
+  { title: 'Own', summary: "An operator's runbook", examples: [] },
+  ({ members, change }) => change('Reload', members, member => member.change`systemctl daemon-reload`),
+)
+
+/** No option, and each option that an exception names. */
+const wordsOf = ({ options = {}, exceptions = [] }: EtcdRunbook): string[][] => [
+  [],
+  ...[...new Set(exceptions.flatMap(exception => exception.options ?? []))].map(option => {
+    const needsValue = !option.includes(' ') && !(option in options)
+    return `--${option}${needsValue ? ' value' : ''}`.split(' ')
+  }),
+]
+const COLUMNS = [...(await runbooks()), own].flatMap(book => wordsOf(book).map(words => ({ book, words })))
+type Column = (typeof COLUMNS)[number]
+
+class Passed extends Error {}
+
+/** Runs a runbook until its guards have refused or passed. Returns the refusal. */
+const refusalOf = async (w: Secured, { book, words }: Column, inventory: ClusterSpec) => {
+  const script: EtcdRunbook['script'] = run =>
+    book.script({
+      ...run,
+      check: async (title, ...problems) => {
+        await run.check(title, ...problems)
+        assert.equal(title, GUARDS_STEP)
+        throw new Passed()
+      },
+    })
+  const error = await w.run({ ...book, script, needs: () => [] }, words, inventory).catch(error => error)
+  return error instanceof Passed ? undefined : (error as Problem)
+}
+
+/** Whether docs/safety.md lists an exception for this cell. */
+const isExcepted = async (w: Secured, { book, words }: Column, inventory: ClusterSpec, guard: GuardName) => {
+  let holds = false
+  for (const exception of (book.exceptions ?? []).filter(one => covers(one, guard))) {
+    const { options, when } = exception
+    if (options && !options.some(option => `${words.join(' ')} `.startsWith(`--${option} `))) continue
+    await w.run(
+      async run => (holds ||= !when || (await when.holds(await inspect(run.cluster)))),
+      [],
+      inventory,
+    )
+  }
+  return holds
+}
+
+/** The state is not in the way of a runbook that resumes its own work, or that includes no runbook with a job of its own. */
+const doesNotApply = ({ book }: Column, guard: GuardName, refusal: RegExp) =>
+  (guard === 'unfinished-run' && refusal.source.startsWith(book.name)) ||
+  (guard === 'unrelated-change' && !book.includes?.some(part => part.unrelatedChange))
+
+/** The cells of one row that neither refuse without a change, nor are an exception. */
+const wrongCells = async (
+  w: Secured,
+  inventory: ClusterSpec,
+  guard: GuardName,
+  refusal: RegExp,
+  isFake = false,
+) => {
+  const effects = () => [w.scripts.length, w.asked.length, filesAndTimes(w.demo.inventory.directory)]
+  const before = effects()
+  const wrong: string[] = []
+  for (const column of COLUMNS) {
+    const found = await refusalOf(w, column, inventory)
+    const isRefused = found?.exit === 5 && refusal.test(found.message)
+    const mustRefuse =
+      !(await isExcepted(w, column, inventory, guard)) && (isFake || !doesNotApply(column, guard, refusal))
+    if (isRefused !== mustRefuse || (found && found.exit !== 5))
+      wrong.push(`${[column.book.name, ...column.words].join(' ')}: ${found?.message ?? 'not refused'}`)
+  }
+  assert.deepEqual(effects(), before)
+  return wrong
+}
+
+const healthy = memoize(async () => {
+  const w = await healthyCluster()
+  return { w, reset: w.savepoint() }
+})
+const freshCluster = async () => {
+  const { w, reset } = await healthy('')
+  reset()
+  for (const query of Object.keys(w.answers)) delete w.answers[query]
+  return w
+}
+const inState = async (cause: (w: Secured) => unknown) => {
+  const w = await freshCluster()
+  const given = await cause(w)
+  return { w, inventory: Object(given).members ? (given as ClusterSpec) : w.demo }
+}
+
+describe('Every runbook has every guard', () => {
+  test('no guard refuses a healthy cluster', async () => {
+    const w = await freshCluster()
+    for (const column of COLUMNS) assert.equal(await refusalOf(w, column, w.demo), undefined)
+  })
+
+  for (const guard of GUARD_NAMES) {
+    test(`${guard}: every runbook runs this guard, or names it as an exception`, async t => {
+      const w = await freshCluster()
+      for (const name of GUARD_NAMES)
+        t.mock.method(GUARDS[name], 'check', () => name === guard && refused(name))
+      assert.deepEqual(await wrongCells(w, w.demo, guard, new RegExp(`^${guard}$`), true), [])
+    })
+
+    for (const [name, refusal, cause] of STATES[guard] ?? []) {
+      test(`${guard}: every runbook refuses ${name}, or names an exception`, async () => {
+        const { w, inventory } = await inState(cause)
+        assert.deepEqual(await wrongCells(w, inventory, guard, refusal), [])
+      })
+
+      test(`${guard}: status and a backup work despite ${name}`, async () => {
+        const { w, inventory } = await inState(cause)
+        await w.run(status, [], inventory).catch(({ exit }) => assert.ok([1, 3].includes(exit)))
+        assert.ok(w.events.some(({ event }) => event === 'status'))
+
+        // Without data of this cluster there is nothing to save.
+        const hasData = inventory.members.some(({ name }) =>
+          w.on(name).files.has(`/var/lib/etcd/${name}.etcd/member`),
+        )
+        if (!hasData || guard === 'other-cluster')
+          return assert.rejects(w.run(backup, ['--now'], inventory), { exit: 5, message: refusal })
+        w.log.length = 0
+        await w.run(backup, ['--now'], inventory)
+        const commands = w.log.map(line => line.replace(/^\w+: | \/.*/g, ''))
+        assert.deepEqual(commands, ['touch', 'systemctl start etcd-backup.service'])
+      })
+    }
+  }
+
+  test('docs/safety.md lists the guards and their exceptions', async () => {
+    assert.equal(readFileSync(SAFETY_PAGE, 'utf8'), await safetyPage(), 'run: npm run docs')
+  })
+})
