@@ -78,7 +78,7 @@ export const unmanaged: Entry[] = [
       'cp -a /etc/fstab /root/kept; echo "/dev/sdz1 /var/lib/etcd ext4 defaults 0 2" >>/etc/fstab',
       'mv /root/kept /etc/fstab',
     ),
-    'etcd2: nothing is mounted on /var/lib/etcd',
+    'A data disk in /etc/fstab is not mounted on etcd2',
     'mount /var/lib/etcd',
     NOTHING,
   ),
