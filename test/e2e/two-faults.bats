@@ -45,7 +45,7 @@ teardown_file() {
   [[ $output == *'is not mounted on etcd2'*etcd3* ]]
   run -5 runbook 04-cluster --yes
   run runbook status
-  [[ $output == *'nothing is mounted on /var/lib/etcd'* && $output != *09-restore* && $output != *11-members* ]]
+  [[ $output == *'is not mounted on '*'mount /var/lib/etcd'* && $output != *09-restore* && $output != *11-members* ]]
   follow 'ssh .* mount '
   runbook 04-cluster --yes
   [ "$(ctl etcd3 get /kept --print-value-only)" = yes ]
