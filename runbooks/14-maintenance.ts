@@ -9,6 +9,7 @@ import { clientsOf } from './etcd/clients/endpoints.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { writeJson } from './etcd/cluster/marker.ts'
+import { unlistedMembers } from './etcd/cluster/member-list.ts'
 import { fullDatabase, isFragmented, raiseQuota } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member, membersOf } from './etcd/cluster/state.ts'
 import { corruptAlarm, isFull, notServing } from './etcd/cluster/writes.ts'
@@ -81,6 +82,9 @@ export default runbook(
     const members = state.members.filter(member => !absent.includes(member))
     await check('Check that every member serves', (members.length ? members : absent).map(notServing))
     await stopIf(!isOverQuota && needlessWithout(run))
+    // The run cannot log in to a member that the inventory lacks.
+    const leftOut = [...absent, ...unlistedMembers(state).filter(({ name }) => name)]
+    const keepsQuorum = !isOverQuota || !leftOut.length
     const oneMember = members.slice(0, 1)
 
     // Clients may still need old revisions, so they are compacted only in an emergency.
@@ -89,14 +93,14 @@ export default runbook(
 
     const fragmented = leaderLast(mustCompact ? members : await hostsWhere(members, isWorthDefragmenting))
     await check('Check the disk space for a copy of each database', fragmented.map(noSpaceForCopy))
-    const outage = fragmented[0] && !absent.length && neededForQuorum(run, fragmented[0])
+    const outage = fragmented[0] && keepsQuorum && neededForQuorum(run, fragmented[0])
     if (options.dryRun) await report(outage)
     else await check('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
     const offline = isOverQuota ? [] : await hostsWhere(fragmented, member => shouldGoOffline(run, member))
     const restarts = offline.length ? `${names(offline)} will restart. ` : ''
     const effect = mustCompact ? 'All old revisions are discarded. ' : restarts
-    const pause = absent.length ? `Without ${names(absent)}, reads may pause too. ` : ''
+    const pause = keepsQuorum ? '' : `Without ${names(leftOut)}, reads may pause too. `
     if (fragmented.length) await agree(`${effect}${pause}Defragment ${names(fragmented)}, one at a time?`)
 
     // An interrupted run may have left a member drained.
@@ -115,7 +119,7 @@ export default runbook(
 
     for (const member of fragmented) {
       const isOffline = offline.includes(member)
-      const work = () => defragment(run, member, isOffline, members)
+      const work = () => defragment(run, member, { isOffline, keepsQuorum, members })
       if (isOffline)
         await change(`Stop, defragment and start ${member.name}`, [member], work, dataTimeout(cluster))
       else await change(`Defragment ${member.name}`, [member], work, dataTimeout(cluster))
@@ -128,10 +132,13 @@ export default runbook(
         await recheck(cluster, async () => corruptAlarm(await inspect(cluster), 'Not disarming the alarm'))
         await member.change`etcdctl alarm disarm`
       })
-      if (absent.length)
+      if (leftOut.length)
         await report(
-          warning(`The database on ${names(absent)} is still full, and can raise the alarm again`, {
-            next: ['as soon as it serves again, run:', zx('14-maintenance')],
+          warning(`The database on ${names(leftOut)} is still full, and can raise the alarm again`, {
+            next: [
+              `as soon as it ${absent.length ? 'serves again' : 'is in the inventory'}, run:`,
+              zx('14-maintenance'),
+            ],
           }),
         )
     }
@@ -142,10 +149,14 @@ export default runbook(
   },
 )
 
+/** `members` must serve during the pause of one member. */
+type Pause = { isOffline: boolean; keepsQuorum: boolean; members: Host[] }
+
 /** Defragments one member while the other members serve its clients. */
-async function defragment(run: Run, host: Host, isOffline: boolean, members: Host[]) {
+async function defragment(run: Run, host: Host, pause: Pause) {
   const { cluster } = run
-  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host), isOffline, members)))
+  const { isOffline } = pause
+  await stopIf(waitFor(cluster, async () => cannotPause(run, await inspectMember(host), pause)))
   const member = await inspectMember(host)
   const { size, used, compacted } = member.status!
   const data = dataDirectory(cluster, host)
@@ -260,12 +271,12 @@ async function shouldGoOffline(run: Run, member: Member) {
 }
 
 /** The first checks again, because a question or the previous member can take minutes. */
-function cannotPause(run: Run, member: Member, isOffline: boolean, members: Host[]) {
+function cannotPause(run: Run, member: Member, { isOffline, keepsQuorum, members }: Pause) {
   return [
     corruptAlarm(member.cluster, `Not defragmenting ${member.name}`),
     membersOf(member.cluster, members).map(notServing),
     noSpaceForCopy(member),
-    members.length === member.cluster.members.length && neededForQuorum(run, member),
+    keepsQuorum && neededForQuorum(run, member),
     isOffline && cannotRestart(member),
   ]
 }
