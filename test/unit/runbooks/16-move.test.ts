@@ -5,7 +5,6 @@ import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { $ } from 'zx'
 import { zx } from '../../../lib/errors/problem.ts'
-import move from '../../../runbooks/16-move.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { unfinishedMove } from '../../../runbooks/etcd/cluster/unfinished-move.ts'
 import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-restore.ts'
@@ -17,7 +16,7 @@ import { asked, listOf, serving, withData } from '../simulation/fake-members.ts'
 import { commandsOf, killedRuns, moments } from '../simulation/kill.ts'
 import { needs } from '../simulation/needs.ts'
 import { shellFunctions } from '../simulation/sandbox.ts'
-import { restorable } from './09-restore/restorable.ts'
+import { afterMove, beforeMove } from './16-move-fixture.ts'
 
 const demo = cluster()
 const FROM = 'https://10.0.0.1:2379'
@@ -103,31 +102,6 @@ test('a join that would fail, or harm the old cluster, is refused', async () => 
     assert.match(await refusal(old), message)
 })
 
-/** etcd1 is the only old member. The inventory lists three prepared machines, so the included runbooks are left out. */
-const beforeMove = (v2 = 'none') => {
-  const w: ReturnType<typeof restorable> = restorable(4, undefined, {
-    output: (_, script) => {
-      if (script === 'v2_keys_at https://10.0.0.11:2379') return v2
-      const list = w.memberList(w.cluster.members[0]!)
-      const Status = { header: JSON.parse(list).header, version: demo.etcd.version, leader: '1' }
-      if (/^etcdctl_over .* member list/.test(script)) return list
-      if (/^etcdctl_over .* endpoint status/.test(script) && w.machines.get('etcd1')!.runs)
-        return JSON.stringify([{ Status }])
-      if (script.startsWith('quota_at')) return '2e9'
-    },
-  })
-  const members = w.cluster.members.slice(1)
-  for (const host of members) {
-    w.wipe(host.name)
-    w.furnish(host, false)
-    w.listed.get('old')!.delete(host.name)
-  }
-  const pki = { ...w.cluster.pki, guardPeers: false }
-  const inventory = { ...w.cluster, members, pki, movingFrom: 'https://10.0.0.11:2379' }
-  const alone: typeof move = { ...move, script: run => move.script({ ...run, include: async () => {} }) }
-  return { ...w, move: (words: string[]) => w.run(alone, words, inventory) }
-}
-
 test('v2 keys, or a v2 API that cannot be read, stop a move before a member is added', async () => {
   for (const [answer, message] of [
     ['/service/pg/config', 'etcd1 has keys in the v2 API'],
@@ -157,12 +131,6 @@ test('v2_keys_at prints a key, an error, or none for a disabled or empty v2 API'
   code = 401
   assert.match(await answer(), /^curl: .*401/)
 })
-
-const afterMove = async () => {
-  const w = beforeMove()
-  await w.move([])
-  return w
-}
 
 for (const [name, prepare, words, voters] of [
   ['a move', beforeMove, [], 'etcd1 etcd2 etcd3 etcd4'],

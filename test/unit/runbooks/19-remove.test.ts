@@ -256,3 +256,16 @@ test('managed rules and units do not count as another use of a package', async t
     `table inet other\nufw allow 80\n${box.at('crontab')}\n${box.at('run/restic')}\n`,
   )
 })
+
+test('19 --skip-backup cleans up machines that have left the cluster', async () => {
+  const w = await running()
+  for (const member of demo.members) {
+    const machine = w.machines.get(member.machine)!
+    machine.runs = false
+    move(machine, [paths.dataDirectory(demo, member)])
+    w.write(member.name, paths.leftMarker, `${HEADER}\nleft demo on 2026-11-21 10:00 UTC\n`)
+  }
+  await assert.rejects(w.run(remove), { exit: 5, message: /left the cluster demo/ })
+  await w.run(remove, ['--skip-backup'])
+  assert.deepEqual([filesOn(w).has(paths.unitFile), filesOn(w).has(paths.leftMarker)], [false, false])
+})

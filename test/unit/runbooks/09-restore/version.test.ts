@@ -1,8 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
+import install from '../../../../runbooks/01-install.ts'
+import unit from '../../../../runbooks/02-unit.ts'
+import restore from '../../../../runbooks/09-restore.ts'
+import { unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { newestOf } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { withEtcd } from '../promises/fixture.ts'
+import { rename } from './data-functions.ts'
 import { restorable } from './restorable.ts'
 
 let minute = 30
@@ -36,6 +43,26 @@ test('a cluster that is down gets advice that needs no quorum', async () => {
   const w = running('3.5.33')
   for (const machine of w.machines.values()) machine.runs = false
   assert.match(await advice(w, savedBy('3.6.1').path), /systemctl stop.*01-install.*02-unit.*09-restore/s)
+})
+
+test('a cluster that is down goes to an older version, if the operator follows the advice', async () => {
+  // The simulation has the etcdutl of its first version only.
+  const w = running(newestOf('3.6'), '3.7.1')
+  for (const member of w.cluster.members) w.furnish(member, false)
+  for (const machine of w.machines.values()) machine.runs = false
+  const { path, manifest } = savedBy('3.5.30')
+  const text = await advice(w, path)
+  const [, version = ''] = /set etcd.version to (\S+) .*01-install.*02-unit.*09-restore/s.exec(text) ?? []
+  const older = withEtcd(w.cluster, { version })
+  await assert.rejects(w.run(install, [], older), { exit: 5, message: /has the data of etcd 3.7.1/ })
+
+  for (const [, from, to] of text.matchAll(/&& mv (\S+) ([^\s"']+)/g))
+    for (const machine of w.machines.values()) rename(machine, from!, to!)
+  for (const book of [install, unit]) await w.run(book, [], older)
+  await w.run(restore, ['--snapshot', path], older)
+  assert.ok(w.holds(manifest))
+  for (const { files, runs } of w.machines.values())
+    assert.ok(runs && files.get(unitFile)!.text!.includes(`/${version}/etcd `))
 })
 
 test('the latest backup is checked too, and the advice names the fetched file', async () => {

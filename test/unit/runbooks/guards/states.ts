@@ -1,39 +1,30 @@
 import { HEADER } from '../../../../lib/resources/files.ts'
-import all from '../../../../runbooks/all.ts'
 import { markAsLeft } from '../../../../runbooks/etcd/cluster/former-members.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import type { GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
 import { formatRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
-import { edited, emptyHosts, type Secured, withEtcd } from '../promises/fixture.ts'
-
-/** Three members and a load balancer after all.ts. */
-export const healthyCluster = async () => {
-  const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }', 'etcd: { walBase: /srv/wal }'])
-  w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
-  await w.run(all)
-  return w
-}
+import { edited, type Secured, withEtcd } from '../promises/fixture.ts'
 
 /** Brings a healthy cluster into the state. Returns the operator's inventory, if that is a part of the state. */
 type State = [name: string, refusal: RegExp, cause: (w: Secured) => unknown]
 
-const ALL = ['etcd1', 'etcd2', 'etcd3']
+export const ALL = ['etcd1', 'etcd2', 'etcd3']
 const dataOf = (name: string) => `/var/lib/etcd/${name}.etcd`
 
-const stop = (w: Secured, names = ALL) => {
+export const stop = (w: Secured, names = ALL) => {
   for (const name of names) w.on(name).runs = false
 }
-const removeFiles = (w: Secured, name: string, ...directories: string[]) => {
+export const removeFiles = (w: Secured, name: string, ...directories: string[]) => {
   const { files } = w.on(name)
   for (const path of files.keys())
     if (directories.some(directory => paths.isInDirectory(path, directory))) files.delete(path)
 }
-const loseData = (w: Secured, names: string[]) => {
+export const loseData = (w: Secured, names: string[]) => {
   stop(w, names)
   for (const name of names) removeFiles(w, name, dataOf(name), '/srv/wal')
 }
-const leave = async (w: Secured, names: string[]) => {
+export const leave = async (w: Secured, names: string[]) => {
   loseData(w, names)
   await w.run(({ members, change }) =>
     change(
@@ -43,9 +34,18 @@ const leave = async (w: Secured, names: string[]) => {
     ),
   )
 }
-const unmount = (w: Secured, name: string, path: string) =>
+export const unmount = (w: Secured, name: string, path: string) =>
   w.write(name, '/etc/fstab', `# disks\nUUID=1 / ext4 defaults 0 1\nLABEL=more\t${path}\text4 nofail 0 2\n`)
-const withoutLast = ({ demo }: Secured): ClusterSpec => ({ ...demo, members: demo.members.slice(0, -1) })
+export const withoutLast = ({ demo }: Secured): ClusterSpec => ({
+  ...demo,
+  members: demo.members.slice(0, -1),
+})
+/** A colleague adds a client, so the operator's pki/ is old. Returns the line that it lacks. */
+export const addClient = (w: Secured) => {
+  const line = formatRecord([{ kind: 'client', name: 'crm', serial: '0123456789ABCDEF' }])
+  w.on('etcd1').files.get(paths.certificateRecord.member)!.text += line
+  return line
+}
 const interrupt = (w: Secured, again: string) =>
   w.write(
     'etcd2',
@@ -217,16 +217,7 @@ export const STATES: Record<GuardName, State[]> = {
       },
     ],
   ],
-  'old-pki': [
-    [
-      'a pki/ that lacks a client',
-      /pki.demo is older than the cluster/,
-      w => {
-        const record = w.on('etcd1').files.get(paths.certificateRecord.member)!
-        record.text += formatRecord([{ kind: 'client', name: 'crm', serial: '0123456789ABCDEF' }])
-      },
-    ],
-  ],
+  'old-pki': [['a pki/ that lacks a client', /pki.demo is older than the cluster/, addClient]],
   'unsafe-directory': [
     [
       'a directory for binaries that all users can change',

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { type Problem, refused } from '../../../../lib/errors/problem.ts'
-import { memoize } from '../../../../lib/util/functions.ts'
 import backup from '../../../../runbooks/08-backup.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
@@ -14,7 +13,8 @@ import { SAFETY_PAGE, safetyPage } from '../../../docs/guards-section.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 import { filesAndTimes } from '../../simulation/plan.ts'
 import type { Secured } from '../promises/fixture.ts'
-import { healthyCluster, STATES } from './states.ts'
+import { freshCluster } from './fixture.ts'
+import { STATES } from './states.ts'
 
 // The rows are the states of all guards. The columns are all runbooks, also with the options of their exceptions.
 
@@ -95,16 +95,6 @@ const wrongCells = async (
   return wrong
 }
 
-const healthy = memoize(async () => {
-  const w = await healthyCluster()
-  return { w, reset: w.savepoint() }
-})
-const freshCluster = async () => {
-  const { w, reset } = await healthy('')
-  reset()
-  for (const query of Object.keys(w.answers)) delete w.answers[query]
-  return w
-}
 const inState = async (cause: (w: Secured) => unknown) => {
   const w = await freshCluster()
   const given = await cause(w)
