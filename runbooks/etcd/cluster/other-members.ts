@@ -8,7 +8,7 @@ import { asWord, validUrls } from './answers.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { isIn } from './identity.ts'
 import { hasNewPeerAddress, hostIn, isConnected, listEntry, UPDATE_INVENTORY } from './member-list.ts'
-import { type ClusterState, isEstablished } from './state.ts'
+import type { ClusterState, Member } from './state.ts'
 import { hostsInMove } from './unfinished-move.ts'
 
 // Checks that the inventory has the members that the cluster has now.
@@ -17,8 +17,8 @@ const differentList = ({ members }: ClusterState, list: MemberList): Problem | u
   const output = list.members
     .map(({ name, id, peerUrls }) => `${id} ${name || '(not started)'} ${peerUrls.join()}`)
     .join('\n')
-  const refuse = (message: string, otherwise: string) =>
-    refused(message, { output, next: [UPDATE_INVENTORY, otherwise, zx('11-members')] })
+  const refuse = (kind: string, message: string, otherwise: string) =>
+    refused(message, { kind, output, next: [UPDATE_INVENTORY, otherwise, zx('11-members')] })
 
   // With DNS discovery, an entry has a number as its name until the member starts.
   const isNew = members.some(member => member.isBootstrapping)
@@ -26,6 +26,7 @@ const differentList = ({ members }: ClusterState, list: MemberList): Problem | u
   const unlisted = started.filter(({ name }) => !members.some(member => member.name === name))
   if (unlisted.length)
     return refuse(
+      'unknown-member',
       `The cluster has a member ${names(unlisted)} that the inventory does not list`,
       'Otherwise add it to the inventory, or remove it from the cluster:',
     )
@@ -35,6 +36,7 @@ const differentList = ({ members }: ClusterState, list: MemberList): Problem | u
   )
   if (outside.length)
     return refuse(
+      'missing-member',
       `${names(outside)} is not a member of the cluster that the inventory describes`,
       'Otherwise remove it from the inventory, or rename its data and add it as an empty member:',
     )
@@ -48,6 +50,7 @@ const differentList = ({ members }: ClusterState, list: MemberList): Problem | u
   )
   if (elsewhere.length)
     return refuse(
+      'new-address',
       `${names(elsewhere)} runs at another address than the inventory has`,
       'Otherwise move it to the address in the inventory:',
     )
@@ -59,14 +62,21 @@ type Peer = { name: string; target: string; seenOn: Host }
 const peersAt = (seenOn: Host, name: string, url: string): Peer[] =>
   validUrls(url).map(() => ({ name: asWord(name), target: `${hostIn(url)}/${new URL(url).port}`, seenOn }))
 
+const initialPeers = (member: Member): Peer[] =>
+  (member.settings?.['initial-cluster'] ?? '').split(',').flatMap(entry => {
+    const [name = '', url = ''] = entry.split('=')
+    return peersAt(member, name, url)
+  })
+
+/** Whether the member list has this member, or else the settings of a reachable member. */
+export const isKnownMember = (member: Member): boolean =>
+  member.cluster.lists.length
+    ? listEntry(member) !== undefined
+    : member.cluster.members.flatMap(initialPeers).some(({ name }) => name === member.name)
+
 /** The members in `initial-cluster` and in haproxy.cfg. 11-members updates both. */
 const configuredPeers = async ({ members, loadBalancers }: ClusterState): Promise<Peer[]> => {
-  const inSettings = members.filter(isEstablished).flatMap(member =>
-    (member.settings?.['initial-cluster'] ?? '').split(',').flatMap(entry => {
-      const [name = '', url = ''] = entry.split('=')
-      return peersAt(member, name, url)
-    }),
-  )
+  const inSettings = members.filter(member => !member.isBootstrapping).flatMap(initialPeers)
   const inHaproxy = await onAll(reachable(loadBalancers), async host => {
     const config = (await host.text(haproxyConfig)) ?? ''
     const servers = config.includes(MANAGED) ? [...config.matchAll(/^ +server (\S+) (\S+)/gm)] : []
@@ -95,6 +105,7 @@ const differentSettings = async (state: ClusterState): Promise<Problem | undefin
   const running = unknown.filter((_, at) => isRunning[at])
   if (running.length)
     return refused(`The cluster has a member ${describe(running)} that the inventory does not list`, {
+      kind: 'unknown-member',
       because: `${running[0]!.seenOn.name} is set up with that member, and its port is open`,
       next: [UPDATE_INVENTORY, 'Otherwise add the member to the inventory again, or switch its machine off.'],
     })
@@ -103,8 +114,9 @@ const differentSettings = async (state: ClusterState): Promise<Problem | undefin
   return warning(
     `${silent[0]!.seenOn.name} is set up with ${describe(silent)}, which the inventory does not list`,
     {
+      kind: 'unknown-member',
       because: 'a member that is only stopped can come back, and can have newer keys',
-      next: UPDATE_INVENTORY,
+      next: [UPDATE_INVENTORY, 'If you removed a lost member from the inventory, ignore this.'],
     },
   )
 }

@@ -9,15 +9,6 @@ export const runningVersions = ({ members }: ClusterState): string[] => {
   return all.filter((version, at) => minor(version) !== minor(all[at + 1] ?? ''))
 }
 
-/**
- * The values to suggest if no member runs the minor version of etcd.version. A mixed cluster allows both of its minor
- * versions, because it uses the older protocol until its last member is upgraded (etcd docs, "Upgrade").
- */
-export const suggestedVersions = (state: ClusterState): string | undefined => {
-  const running = runningVersions(state)
-  if (running.length && !running.map(minor).includes(minor(state.etcd.version))) return running.join(' or ')
-}
-
 /** Whether the members run more than one minor version. */
 export const isMixed = (state: ClusterState): boolean => runningVersions(state).length > 1
 

@@ -2,7 +2,8 @@ import { type Advice, listOption, warning, zx } from '../../../lib/errors/proble
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
-import { hasNewPeerAddress } from '../cluster/member-list.ts'
+import { hasNewPeerAddress, UPDATE_INVENTORY } from '../cluster/member-list.ts'
+import { isKnownMember } from '../cluster/other-members.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { inspect, type Member } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
@@ -77,7 +78,9 @@ function* unreachableMember(
         `If it is gone for good, give ${member.name} a new machine in the inventory, and run:`,
         members.some(isServing) ? zx('11-members') : STATUS,
       ]
-  yield { ...finding, next: [finding.next, ifGone] }
+  // A machine that has left cannot show its marker file while it is off.
+  const mayHaveLeft = !away.every(isKnownMember)
+  yield { ...finding, next: [finding.next, mayHaveLeft && UPDATE_INVENTORY, ifGone] }
 }
 
 function* cutLinks({ name }: MemberDiagnosis, { state, quorum, members }: Diagnosis): Findings {

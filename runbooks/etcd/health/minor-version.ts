@@ -51,8 +51,9 @@ export const pendingUpgrade = async (state: ClusterState): Promise<Problem | und
   const undo = `set etcd.version to ${found.version} in the inventory`
   return refused(difference(found), {
     because: 'a minor upgrade needs its own checks',
-    next: serving(state).length
-      ? [zx('10-upgrade'), `or ${undo}`]
-      : `${undo}, and run the same command again. Upgrade when all members serve`,
+    next:
+      serving(state).length === state.members.length
+        ? [zx('10-upgrade'), `or ${undo}`]
+        : `${undo}, and run the same command again. Upgrade when all members serve`,
   })
 }

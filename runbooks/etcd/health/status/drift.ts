@@ -1,7 +1,9 @@
-import { type Advice, zx } from '../../../../lib/errors/problem.ts'
+import { type Advice, type Problem, zx } from '../../../../lib/errors/problem.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
-import { quorum } from '../../cluster/state.ts'
-import { suggestedVersions, unfinishedUpgrade } from '../../cluster/versions.ts'
+import { renamedCluster } from '../../cluster/identity.ts'
+import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
+import { quorum, serving } from '../../cluster/state.ts'
+import { unfinishedUpgrade } from '../../cluster/versions.ts'
 import { setDataAside } from '../data.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
@@ -29,9 +31,30 @@ const endSplit = (members: MemberReading[], majority: number): Advice => {
   ]
 }
 
-/** A split cluster, or a member list that differs from the inventory. */
-export function* membership({ state, members, move }: ClusterReading): Findings {
-  const { size } = new Set(members.flatMap(({ status }) => status?.clusterId ?? []))
+const countClusters = (members: MemberReading[]): number =>
+  new Set(members.flatMap(({ status }) => status?.clusterId ?? [])).size
+
+/** What the guards refuse because the inventory does not describe the hosts. Any other advice would rely on that inventory. */
+export function* wrongInventory(cluster: ClusterReading): Findings {
+  const { state, members, formerMembers, move, otherEtcd, otherMembers, otherMinor } = cluster
+  const found = (level: typeof fail, kind: string, problem?: Problem) =>
+    problem ? [level(problem.kind ?? kind, problem.message, problem.details.next)] : []
+  yield* found(fail, 'former-member', formerMembers)
+  if (!state.lists.length) yield* found(fail, 'move', move)
+  yield* found(fail, 'unmanaged-etcd', otherEtcd)
+  yield* found(fail, 'other-cluster', renamedCluster(state))
+  // In a split cluster, each member list lacks members.
+  if (countClusters(members) < 2) {
+    const isUrgent = otherMembers?.level === 'fail' || !serving(state).length
+    yield* found(isUrgent ? fail : warn, 'unknown-member', otherMembers)
+  }
+  // No runbook starts a member with another minor version.
+  yield* found(members.some(({ host }) => !host.status) ? fail : warn, 'version', otherMinor)
+}
+
+/** A split cluster, and members that have not joined. */
+export function* membership({ state, members, move, otherMembers }: ClusterReading): Findings {
+  const size = countClusters(members)
   if (size > 1) {
     const each = members.flatMap(({ name, status }) => (status ? `${name} to ${status.clusterId}` : []))
     const next = endSplit(members, quorum(state.members.length))
@@ -39,43 +62,39 @@ export function* membership({ state, members, move }: ClusterReading): Findings 
     return
   }
 
-  if (move) return yield warn('move', move.message, move.details.next)
   const entries = state.lists[0]?.members
   if (!entries) return
+  if (move) return yield warn('move', move.message, move.details.next)
   for (const { name, peerUrls } of entries)
     if (!name)
       yield warn('unstarted-member', `A member was added at ${peerUrls} and has never started`, [
         'start it, or remove it if the inventory does not list it:',
         MEMBERS,
       ])
-    else if (!state.members.some(member => member.name === name))
-      yield fail(
-        'unknown-member',
-        `The cluster has a member ${name} (${peerUrls}) that the inventory does not list`,
-        ['add it to the inventory, or remove it from the cluster:', MEMBERS],
-      )
 
+  if (otherMembers?.kind === 'missing-member') return
   for (const { name } of state.members) {
     // An entry has no name before its first start, so it may be this member.
     if (entries.some(entry => !entry.name || entry.name === name)) continue
     const message = `${name} is in the inventory, but is not a member of the cluster`
-    const next = ['remove it from the inventory, or add it as an empty member:', MEMBERS]
+    const next = [
+      UPDATE_INVENTORY,
+      'Otherwise remove it from the inventory, or add it as an empty member:',
+      MEMBERS,
+    ]
     yield { ...fail('missing-member', message, next), host: name }
   }
 }
 
 /** Members that run another version of etcd than the inventory has. */
-export function* versions({ state, members }: ClusterReading): Findings {
+export function* versions({ state, members, otherMinor }: ClusterReading): Findings {
   const wanted = state.etcd.version
-  if (members.every(({ status }) => !status || status.version === wanted)) return
+  if (otherMinor || members.every(({ status }) => !status || status.version === wanted)) return
   const upgrade = unfinishedUpgrade(state)
-  const instead = suggestedVersions(state)
   const running = members.flatMap(({ name, status }) => (status ? `${name} runs ${status.version}` : []))
-  const next = instead
-    ? [`set etcd.version to ${instead}, or plan the change:`, zx('10-upgrade', '--dry-run')]
-    : zx('all', '--dry-run')
   if (upgrade) yield warn('version', `An upgrade is half done: ${upgrade.what}`, upgrade.next)
-  else yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, next)
+  else
+    yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, zx('all', '--dry-run'))
 }
 
 /** Authentication is off although the inventory asks for it, or its state cannot be read. */

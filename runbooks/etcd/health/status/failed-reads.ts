@@ -66,6 +66,7 @@ const withoutRecovery = (reading: ClusterReading, incomplete: string[]): Cluster
   return {
     ...reading,
     removed: undefined,
+    otherEtcd: undefined,
     survivors: [],
     recovery: reading.recovery && next,
     members: reading.members.map(member => ({

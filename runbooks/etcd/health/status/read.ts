@@ -1,4 +1,4 @@
-import { allProblems } from '../../../../lib/errors/problem.ts'
+import { allProblems, firstFailure } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
@@ -12,7 +12,10 @@ import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { foreignBackupDirectory, foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
+import { formerMembers } from '../../cluster/former-members.ts'
 import { parseMarker } from '../../cluster/marker.ts'
+import { otherEtcdData } from '../../cluster/other-etcd.ts'
+import { differentMembers } from '../../cluster/other-members.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
@@ -21,6 +24,7 @@ import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network
 import { outdatedCopyOfPki } from '../../pki/outdated.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
+import { newerData, pendingUpgrade } from '../minor-version.ts'
 import { REFUSE_MS } from '../preflight/clock.ts'
 import { readCertificates } from './certificates.ts'
 import { readProtectedFiles } from './cis-benchmark.ts'
@@ -127,6 +131,10 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     ),
     machines: machineFindings(state),
     move: unfinishedMove(state),
+    formerMembers: formerMembers(state),
+    otherEtcd: otherEtcdData(state.members.filter(member => !member.restoreMarker)),
+    otherMembers: differentMembers(state),
+    otherMinor: firstFailure(newerData(state), pendingUpgrade(state)),
     patroni: allProblems(patroniWarnings(state)),
     retentionProblem: retentionTooLong(state.members),
     outdatedPki: outdatedCopyOfPki(cluster).catch(() => undefined),

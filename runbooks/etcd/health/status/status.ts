@@ -4,7 +4,7 @@ import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
 import { memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
-import { authentication, membership, oldPki, unfinishedSetup, versions } from './drift.ts'
+import { authentication, membership, oldPki, unfinishedSetup, versions, wrongInventory } from './drift.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
 import { backendDown, loadBalancerHealth, otherServers, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
@@ -38,11 +38,14 @@ const findingsIn = (cluster: Reading): Finding[] => {
   // A full database stops all writes, so it comes before single members.
   const isFirst = ({ kind }: Finding) => kind === 'alarm-nospace' && canFreeSpace(cluster)
   const raised = [...alarms(cluster)]
+  const first = [...wrongInventory(cluster)]
+  const isRepeated = ({ message }: Finding) => first.some(finding => finding.message === message)
   const all = [
     ...failedReads(cluster),
+    ...first,
     ...raised.filter(isFirst),
     ...cluster.machines,
-    ...memberFindings(cluster),
+    ...memberFindings(cluster).filter(finding => !isRepeated(finding)),
     ...raised.filter(finding => !isFirst(finding)),
     ...differentData(cluster),
     ...membership(cluster),

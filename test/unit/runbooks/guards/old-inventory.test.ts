@@ -59,6 +59,7 @@ describe('An old inventory does no harm', () => {
     assert.match(await refusal(w, restore, LATEST, old), PULL_FIRST)
 
     port = 'filtered'
+    assert.match((await findingsOf(w, old))[0]!, /^fail unknown-member: .*etcd3.*\n.*\ngit pull/)
     await w.run(restore, LATEST, old)
     assert.match(
       JSON.stringify(w.events),
@@ -134,7 +135,15 @@ describe('An old inventory does no harm', () => {
       stop(w, stopped)
       for (const book of [unit, cluster, backup, all])
         assert.match(await refusal(w, book, [], old), SET_VERSION)
+      assert.match((await findingsOf(w, old))[0]!, SET_VERSION)
     }
+  })
+
+  test('a pending upgrade is undone first while a member is stopped', async () => {
+    const w = await freshCluster()
+    stop(w, ['etcd3'])
+    const text = await refusal(w, cluster, [], withEtcd(w.demo, { version: '3.7.1' }))
+    assert.match(text, /^.*\nset etcd.version to 3\.6/)
   })
 })
 

@@ -46,6 +46,9 @@ export const addClient = (w: Secured) => {
   w.on('etcd1').files.get(paths.certificateRecord.member)!.text += line
   return line
 }
+/** The answer of a serving member to status. */
+export const endpointStatus = ({ etcd: { version } }: ClusterSpec, clusterId = '7') =>
+  `https\n${JSON.stringify([{ Status: { header: { cluster_id: clusterId, member_id: '1' }, version, leader: '1' } }])}`
 const interrupt = (w: Secured, again: string) =>
   w.write(
     'etcd2',
@@ -146,12 +149,13 @@ export const STATES: Record<GuardName, State[]> = {
   'split-cluster': [
     [
       'a split cluster',
-      /The members belong to different clusters/,
+      /The members belong to (2 )?different clusters/,
       ({ answers, demo }) => {
         const list = {
           header: { cluster_id: '8' },
           members: [{ ID: '9', name: 'etcd3', peerURLs: ['https://10.0.0.13:2380'] }],
         }
+        answers['etcd3 output query_endpoint'] = endpointStatus(demo, '8')
         answers['etcd3 output member_status'] =
           `id 9\nversion ${demo.etcd.version}\nhasLeader 1\nisLeader 1\n${JSON.stringify(list)}`
       },

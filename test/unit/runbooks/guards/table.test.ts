@@ -8,13 +8,12 @@ import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts
 import { covers } from '../../../../runbooks/etcd/launcher/exceptions.ts'
 import { GUARD_NAMES, GUARDS, type GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
 import { type EtcdRunbook, GUARDS_STEP, runbook } from '../../../../runbooks/etcd/launcher/runbook.ts'
-import status from '../../../../runbooks/status.ts'
 import { SAFETY_PAGE, safetyPage } from '../../../docs/guards-section.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 import { filesAndTimes } from '../../simulation/plan.ts'
 import type { Secured } from '../promises/fixture.ts'
-import { freshCluster } from './fixture.ts'
-import { STATES } from './states.ts'
+import { findingsOf, freshCluster } from './fixture.ts'
+import { ALL, endpointStatus, STATES } from './states.ts'
 
 // The rows are the states of all guards. The columns are all runbooks, also with the options of their exceptions.
 
@@ -101,6 +100,17 @@ const inState = async (cause: (w: Secured) => unknown) => {
   return { w, inventory: Object(given).members ? (given as ClusterSpec) : w.demo }
 }
 
+/** status names the state, and no earlier urgent finding advises a restore or a start. */
+const assertReported = async (w: Secured, inventory: ClusterSpec, refusal: RegExp) => {
+  for (const name of ALL.filter(name => w.on(name).runs))
+    w.answers[`${name} output query_endpoint`] ??= endpointStatus(w.demo)
+  const findings = await findingsOf(w, inventory)
+  const at = findings.findIndex(finding => refusal.test(finding.replace(/^.*?: /, '')))
+  assert.ok(at >= 0, findings.join('\n'))
+  const earlier = findings.slice(0, at).filter(finding => finding.startsWith('fail'))
+  assert.doesNotMatch(earlier.join('\n'), /09-restore|04-cluster/)
+}
+
 describe('Every runbook has every guard', () => {
   test('no guard refuses a healthy cluster', async () => {
     const w = await freshCluster()
@@ -121,10 +131,10 @@ describe('Every runbook has every guard', () => {
         assert.deepEqual(await wrongCells(w, inventory, guard, refusal), [])
       })
 
-      test(`${guard}: status and a backup work despite ${name}`, async () => {
+      test(`${guard}: status reports ${name}, and a backup works`, async () => {
         const { w, inventory } = await inState(cause)
-        await w.run(status, [], inventory).catch(({ exit }) => assert.ok([1, 3].includes(exit)))
-        assert.ok(w.events.some(({ event }) => event === 'status'))
+        // An unrelated change is only a pending edit.
+        if (guard !== 'unrelated-change') await assertReported(w, inventory, refusal)
 
         // Without data of this cluster there is nothing to save.
         const hasData = inventory.members.some(({ name }) =>

@@ -157,7 +157,7 @@ const etcd2 = demo.members[1]!
 finds(
   'other members',
   { etcd1: { list: [1, 2, 9].map(entry) } },
-  /^fail unknown-member .*\n.*11-members/,
+  /^fail unknown-member .*git pull.*11-members/s,
   /^fail missing-member etcd3/,
 )
 onMember(
@@ -177,7 +177,7 @@ onMember(
   /last restore.* only on etcd1.*etcd3:\nssh 10.0.0.11 .*\nssh 10.0.0.13 .*\n.*11-members/,
 )
 onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*all.ts --dry-run$/)
-finds('other minor', onAllMembers(runs('3.6.14')), /etcd.version to 3.6.14.*\n.*10-upgrade.ts --dry-run/)
+finds('other minor', onAllMembers(runs('3.6.14')), /^warn version .* set etcd.version to 3.6.14/)
 onMember('half an upgrade', runs('3.6.14'), /half done.* → .*3.6.14.*3.5.33.*--back/s)
 onMember(
   'an unfinished restore comes first',
