@@ -83,9 +83,12 @@ export function* alarms(cluster: ClusterReading): Findings {
 
 /** Whether 14-maintenance can end a NOSPACE alarm now. A running member that it cannot defragment would raise it again. */
 export const canFreeSpace = ({ state, members, quorum, servingWithoutSsh }: ClusterReading): boolean => {
-  const up = members.filter(isServing).map(({ name }) => name)
-  const isCut = quorum.cutLinks.some(link => link.every(name => up.includes(name)))
-  return up.length > 0 && !isCut && !servingWithoutSsh.length && !state.members.some(unfinishedRunbook)
+  // A member with a hung disk still reports a leader, so 14-maintenance waits for its connections too.
+  const voting = members.filter(one => one.isVoting || isServing(one)).map(({ name }) => name)
+  const isCut = quorum.cutLinks.some(link => link.every(name => voting.includes(name)))
+  return (
+    members.some(isServing) && !isCut && !servingWithoutSsh.length && !state.members.some(unfinishedRunbook)
+  )
 }
 
 /** Fragmentation, and the fullest database. It is urgent above 95 % of the quota, as in etcd's own alerts. */
