@@ -13,13 +13,22 @@ export type Site = {
   run: (runbook: string, words: string[]) => Promise<Fault | undefined>
   /** Repairs the machine, disk or network that this finding names. Returns what it did, or undefined if nothing. */
   repair: (finding: Finding) => Promise<string | undefined>
+  /** Updates an old inventory. Returns the command, or undefined if the inventory is current. */
+  update?: () => string | undefined
 }
 
-/** The first runbook in `next` other than status, with its arguments. */
-const firstRunbook = ({ next }: Fault): string[] | undefined =>
-  adviceLines(next)
-    .flatMap(line => ('runbook' in line && line.runbook !== 'status' ? [[line.runbook, ...line.args]] : []))
-    .at(0)
+/** The runbooks in `next` other than status, with their arguments. */
+const runbooksIn = ({ next }: Fault): string[][] =>
+  adviceLines(next).flatMap(line =>
+    'runbook' in line && line.runbook !== 'status' ? [[line.runbook, ...line.args]] : [],
+  )
+
+/** Whether the advice names `git pull`, or a value for etcd.version, before its first runbook. */
+const advisesUpdate = ({ next }: Fault): boolean => {
+  const lines = adviceLines(next)
+  const end = lines.findIndex(line => 'runbook' in line)
+  return /git pull|set etcd\.version to/.test(adviceText(end < 0 ? lines : lines.slice(0, end)))
+}
 
 /** A recovery may take this many commands. Runs of status do not count. */
 export const MAX_COMMANDS = 5
@@ -36,17 +45,23 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     transcript.push(`✗ ${message}`, adviceText(next).replace(/^/gm, '    '))
   const giveUp = (why: string) => new Error([why, ...transcript].join('\n'))
 
+  const update = (fault?: Fault) => (fault && advisesUpdate(fault) ? site.update?.() : undefined)
+
   let error: Fault | undefined
+  /** The runbooks that must follow an update of the inventory. */
+  let queue: string[][] = []
   for (;;) {
-    let advised = error && firstRunbook(error)
-    let repaired =
-      error && !advised ? await site.repair({ level: 'fail', kind: 'error', next: [], ...error }) : undefined
+    let repaired = update(error)
+    if (error) queue = repaired && /inventory, then:/.test(adviceText(error.next)) ? runbooksIn(error) : []
+    let advised = repaired ? undefined : error ? runbooksIn(error)[0] : queue.shift()
+    if (error && !advised)
+      repaired ??= await site.repair({ level: 'fail', kind: 'error', next: [], ...error })
     if (!advised && !repaired) {
       const finding = (await site.status()).find(({ level }) => level === 'fail')
       if (!finding) return commands
       record(finding)
-      repaired = await site.repair(finding)
-      if (!repaired) advised = firstRunbook(finding)
+      repaired = update(finding) ?? (await site.repair(finding))
+      if (!repaired) advised = runbooksIn(finding)[0]
     }
     const command = repaired ?? advised?.join(' ')
     if (!command) throw giveUp('Dead end: the advice has no runbook, and names nothing to repair')

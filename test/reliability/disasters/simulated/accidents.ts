@@ -68,7 +68,7 @@ export const ACCIDENTS = {
   isolated: (node, { nodes }) => {
     node.blocks = new Set(nodes.filter(peer => peer !== node))
   },
-  'cut link': (node, { nodes }) => void node.blocks.add(nodes.at(nodes.indexOf(node) - 1)!),
+  'cut link': (node, { members }) => void node.blocks.add(members.at(members.indexOf(node) - 1)!),
   'hung disk': (node, { commits }) => {
     node.isHung ||= commits(node)
   },

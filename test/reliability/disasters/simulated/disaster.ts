@@ -3,15 +3,21 @@ import { Problem } from '../../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../../lib/steps/run.ts'
 import { walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { randomFrom, sample } from '../../random.ts'
-import { followNext, type Site } from '../follow-next.ts'
+import { followNext, MAX_COMMANDS, type Site } from '../follow-next.ts'
 import { ACCIDENTS, DATA_ACCIDENTS, mount, repair } from './accidents.ts'
 import { type Hosts, simulateHosts } from './hosts.ts'
+import { leavingIn, OPERATIONS, type OperationName } from './old-inventory.ts'
 
 /** An accident or a backup, and the numbers of its members: `['torn log', 1, 3]`. Clients write before each event. */
 type Event = [keyof typeof ACCIDENTS | 'backup', ...number[]]
-export type Disaster = { size: number; events: Event[] }
+export type Disaster = {
+  size: number
+  /** The operator's inventory is from before this operation. Machines that left have the numbers above `size`. */
+  before?: OperationName
+  events: Event[]
+}
 
-/** The same seed gives the same disaster. */
+/** The same seed gives the same disaster. In a third of them, the inventory is old too. */
 export const randomDisaster = (seed: number, accidents: number): Disaster => {
   const random = randomFrom(seed)
   const pick = <T>(items: T[]): T => items[Math.floor(random() * items.length)]!
@@ -23,18 +29,26 @@ export const randomDisaster = (seed: number, accidents: number): Disaster => {
     const accident: Event = [name, ...sample(numbers, count, random() * 2 ** 32)]
     return random() < 0.5 ? [['backup', pick(numbers)], accident] : [accident]
   })
-  return { size, events: events.flat() }
+  if (random() < 2 / 3) return { size, events: events.flat() }
+
+  const before = pick(Object.keys(OPERATIONS)) as OperationName
+  const left = Array.from({ length: leavingIn(before) }, (_, at) => size + at + 1)
+  const scrapped: Event[] = left.length && random() < 0.5 ? [['gone', ...left]] : []
+  return { size, before, events: [...scrapped, ...events.flat()] }
 }
 
 /** `3 members: torn log 1 3, off 2` */
-export const titleOf = ({ size, events }: Disaster): string =>
-  `${size} members: ${events.map(event => event.join(' ')).join(', ')}`
+export const titleOf = ({ size, before, events }: Disaster): string =>
+  `${size} members${before ? `, inventory from before ${before}` : ''}: ${events.map(event => event.join(' ')).join(', ')}`
 
 /** The simulated hosts have no operating system, TLS, load balancers or timers. */
 const NOT_SIMULATED = ['00', '05', '06', '07', '08']
 
-const siteOf = (hosts: Hosts): Site => {
-  const { simulation, nodes } = hosts
+/** Without `before`, the operator has the current inventory. */
+const siteOf = (hosts: Hosts, before?: OperationName): Site => {
+  const { simulation, nodes, members, spec } = hosts
+  const current = { ...spec, members: spec.members.slice(0, members.length) }
+  let inventory = before ? { ...spec, ...OPERATIONS[before].before(spec, members.length) } : current
   const run: Site['run'] = async (name, words) => {
     hosts.settle()
     for (const { away, machine } of nodes) (away ? simulation.switchOff : simulation.switchOn)(machine)
@@ -50,15 +64,23 @@ const siteOf = (hosts: Hosts): Site => {
         },
       })
     try {
-      await simulation.run({ ...runbook, script }, words)
+      await simulation.run({ ...runbook, script }, words, inventory)
     } catch (error) {
       if (!(error instanceof Problem)) throw error
       return { message: error.message, next: error.details.next }
+    } finally {
+      const serving = new Set(nodes.filter(hosts.commits).map(hosts.clusterOf))
+      assert.ok(serving.size < 2, `${[name, ...words].join(' ')} has started a second cluster`)
     }
   }
   return {
     run,
     repair: async finding => repair(hosts, finding),
+    update: () => {
+      if (inventory === current) return
+      inventory = current
+      return 'git pull'
+    },
     status: async () => {
       simulation.events.length = 0
       await run('status', [])
@@ -69,7 +91,7 @@ const siteOf = (hosts: Hosts): Site => {
 
 /** Lets the events happen, and returns the most writes that a readable database or a backup still has. */
 const strike = (hosts: Hosts, events: Event[]): number => {
-  const { nodes, backups, fetched, writesOf } = hosts
+  const { nodes, members, backups, fetched, writesOf } = hosts
   let written = fetched[0]!.revision
   for (const [name, ...numbers] of events) {
     // Writes to a cluster that was set back would fork the history, and then no copy has the most data.
@@ -84,14 +106,14 @@ const strike = (hosts: Hosts, events: Event[]): number => {
     for (const node of nodes) node.isHung &&= node.isReady && hosts.runs(node)
     hosts.settle()
   }
-  const mounted = nodes.map(node => ({ ...node, disk: structuredClone(node.disk) }))
+  const mounted = members.map(node => ({ ...node, disk: structuredClone(node.disk) }))
   mounted.forEach(mount)
   const readable = mounted.filter(node => hosts.dataOf(node)?.corrupt !== 'database')
   const intact = readable.filter(
     node => !hosts.dataOf(node)?.corrupt && node.disk.files.has(walFilesDirectory(hosts.spec, node)),
   )
   // A known limit: next to an intact majority, no runbook reads the database of a member that cannot start.
-  const sources = 2 * intact.length > nodes.length ? intact : readable
+  const sources = 2 * intact.length > members.length ? intact : readable
   return Math.max(
     ...sources.map(writesOf),
     ...[...fetched, ...[...backups.values()].flat()].map(({ revision }) => revision),
@@ -103,16 +125,15 @@ const strike = (hosts: Hosts, events: Event[]): number => {
  * @throws Error unless all members then vote in one cluster that has the most data that was left
  */
 export const recover = async (disaster: Disaster): Promise<string[]> => {
-  const hosts = await simulateHosts(disaster.size)
-  const most = strike(hosts, disaster.events)
-  const commands = await followNext(siteOf(hosts))
+  const { size, before, events } = disaster
+  const hosts = await simulateHosts(size, leavingIn(before))
+  if (leavingIn(before)) assert.equal(await siteOf(hosts).run('11-members', []), undefined)
+  const most = strike(hosts, events)
+  const commands = await followNext(siteOf(hosts, before), MAX_COMMANDS + (before ? 1 : 0))
   const after = `after: ${commands.join(', ') || 'no command'}`
-  for (const node of hosts.nodes) {
+  for (const node of hosts.members) {
     const votes = hosts.commits(node) && !hosts.entryOf(node)?.isLearner
-    assert.ok(
-      votes && hosts.peersOf(node).length === disaster.size,
-      `Status misses a fault of ${node.name} ${after}`,
-    )
+    assert.ok(votes && hosts.peersOf(node).length === size, `Status misses a fault of ${node.name} ${after}`)
     assert.ok(!hosts.clusterOf(node)!.hasAlarm, `The cluster refuses writes ${after}`)
     assert.ok(
       hosts.writesOf(node) === most,

@@ -20,8 +20,9 @@ const START = Date.now() - 2 * 86_400_000
 /** Clusters that 01 to 04 have set up, by size. Each disaster gets a copy of their files. */
 const templates = new Map<number, ReturnType<typeof started>>()
 
-/** A serving cluster without TLS, whose shell commands act on the raft model. */
-export const simulateHosts = async (size: number) => {
+/** A serving cluster without TLS, whose shell commands act on the raft model. The last `leaving` nodes are not `members`. */
+export const simulateHosts = async (staying: number, leaving = 0) => {
+  const size = staying + leaving
   const spec = loaded(
     withMembers(...Array.from({ length: size }, (_, at) => `etcd${at + 1}: 10.0.0.${at + 11}`)),
   )[0]!
@@ -191,5 +192,5 @@ export const simulateHosts = async (size: number) => {
   raft.settle()
   /** The backups of this cluster on the operator's machine. */
   const fetched = [saveSnapshot(nodes[0]!, spec.backup.fetchTo)]
-  return { ...raft, spec, simulation, backups, fetched, saveSnapshot }
+  return { ...raft, members: nodes.slice(0, staying), spec, simulation, backups, fetched, saveSnapshot }
 }

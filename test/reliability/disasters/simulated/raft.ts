@@ -1,5 +1,10 @@
 import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { configFile, dataDirectory, walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import {
+  configFile,
+  dataDirectory,
+  unitFile,
+  walFilesDirectory,
+} from '../../../../runbooks/etcd/inventory/paths.ts'
 import { type Machine, put } from '../../../unit/simulation/machine.ts'
 
 // A model of elections and replication. It shares no logic with the diagnosis that it tests.
@@ -44,11 +49,13 @@ export type Node = HostSpec & {
   journal?: string
 }
 
-// These log lines are from etcd 3.5.30.
+// These log lines are from etcd 3.5.30. The line about a downgrade is shortened.
 const FATAL = {
   wal: '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}',
   database: '{"level":"panic","msg":"failed to open database","error":"invalid database"}',
   bind: '{"level":"fatal","msg":"discovery failed","error":"bind: cannot assign requested address"}',
+  downgrade:
+    '{"level":"fatal","msg":"invalid downgrade; server version is lower than determined cluster version"}',
   setBack: 'panic: tocommit(37) is out of range [lastIndex(17)]',
 }
 
@@ -96,6 +103,7 @@ export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
     if (!node.disk.files.has(walFilesDirectory(spec, node))) return 'the unit does not start an empty member'
     const [{ corrupt }, { leader }, entry] = [dataOf(node)!, clusterOf(node)!, entryOf(node)]
     if (!listensOn(node)) return FATAL.bind
+    if (!node.disk.files.get(unitFile)?.text?.includes(`/${spec.etcd.version}/`)) return FATAL.downgrade
     if (corrupt) return FATAL[corrupt]
     if (!entry) return 'the member has been permanently removed from the cluster'
     if (leader && canTalk(node, leader) && writesOf(node) < (entry.matched ?? 0)) return FATAL.setBack

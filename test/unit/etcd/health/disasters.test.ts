@@ -29,7 +29,21 @@ const FORMER_DEAD_ENDS: Disaster['events'][] = [
   [['unmounted disk', 1, 2], ['empty disk', 3]],
 ]
 
+// biome-ignore format: one disaster on each line
+const OLD_INVENTORIES: [Disaster['before'], ...Disaster['events']][] = [
+  ['two members were added', ['stopped', 2]],
+  ['two members were added', ['empty disk', 1]],
+  ['two members were added', ['gone', 1]],
+  ['two members were removed', ['new address', 3]],
+  ['two members were removed', ['gone', 4, 5], ['gone', 1]],
+  ['all members were replaced', ['torn log', 2]],
+  ['all members were replaced', ['gone', 4, 5]],
+  ['an upgrade', ['stopped', 1, 2, 3]],
+  ['an upgrade', ['new address', 2], ['backup', 1], ['empty disk', 1, 2, 3]],
+]
+
 for (const disaster of [
+  ...OLD_INVENTORIES.map(([before, ...events]) => ({ size: 3, before, events })),
   ...FORMER_DEAD_ENDS.map(events => ({ size: 3, events })),
   {
     size: 5,
@@ -43,6 +57,14 @@ for (const disaster of [
     events: [
       ['corrupt database', 3],
       ['stopped', 1],
+    ],
+  } satisfies Disaster,
+  {
+    size: 5,
+    events: [
+      ['full database', 5],
+      ['cut link', 4],
+      ['hung disk', 4],
     ],
   } satisfies Disaster,
   ...Array.from({ length: 10 }, (_, seed) => randomDisaster(seed, 2)),
