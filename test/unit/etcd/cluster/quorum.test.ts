@@ -61,7 +61,7 @@ test('a member that came back alone lacks a leader, not certificates', async () 
   const { findings } = await statusWith({ etcd1, etcd2: NO_SSH, etcd3: NO_SSH })
   assert.match(
     adviceText(findings[0]!.next),
-    /^start it\nOnly if .*\n.*--from-survivor --without etcd2,etcd3$/,
+    /^start it\n.*\ngit pull\nOnly if .*\n.*--from-survivor --without etcd2,etcd3$/,
   )
   assert.equal(findings[2]?.kind, 'no-leader')
 })
