@@ -33,6 +33,7 @@ import { packagedEtcd } from './etcd/install/packages.ts'
 import { requirePeerGuard } from './etcd/pki/peer-guard.ts'
 import { loadedCas } from './etcd/pki/trusted-cas.ts'
 import { discoveryCertificates, readDiscoveryTls } from './etcd/service/discovery.ts'
+import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import {
   beginBootstrap,
@@ -50,7 +51,7 @@ import {
   IF_START_FAILS,
   isRunning,
 } from './tasks/04-cluster/checks.ts'
-import { wouldBootstrap, wouldChangeSettings } from './tasks/04-cluster/unrelated-changes.ts'
+import { wouldBootstrap } from './tasks/04-cluster/unrelated-changes.ts'
 
 // Writes each member's settings, starts the stopped members together, and restarts the running members one at a time.
 export default runbook(

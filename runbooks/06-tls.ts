@@ -25,7 +25,9 @@ import {
 import { wrapperValues } from './etcd/install/etcdctl-wrapper.ts'
 import { unguardedMetricsPort } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
+import { wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
 import { requirePeerGuard } from './etcd/pki/peer-guard.ts'
+import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import { notReadyForTls } from './tasks/06-tls/checks.ts'
 import { handOutFirstFolders } from './tasks/06-tls/clients.ts'
@@ -45,6 +47,12 @@ export default runbook(
     ],
     next: zx('07-haproxy'),
     prepare: requirePeerGuard,
+    // The migration leaves the unit as it is, and has its own refusal for another style.
+    sideEffects: async run =>
+      (await membersBefore(run.cluster, 'tls')).length > 0 && [
+        wouldChangeSettings(run, /^etcd\.(style|version)$/),
+        wouldMoveEndpoint(run),
+      ],
   },
   async (run, { keepsPhase = false }: { keepsPhase?: boolean } = {}) => {
     if (!keepsPhase) await migrate(run)

@@ -23,16 +23,15 @@ import { endDrains } from './etcd/network/drain.ts'
 import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { keepalivedValues } from './etcd/network/keepalived-config.ts'
+import { askBeforeMoving, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
 import { holdersLast, notOneHolder, runsKeepalived } from './etcd/network/virtual-ip.ts'
 import { readProvided } from './etcd/pki/provided.ts'
 import {
-  askBeforeMoving,
   checkLoadBalancers,
   lasting,
   readFails,
   servesNoClients,
   testLoadBalancers,
-  wouldMoveEndpoint,
   wouldSetUp,
 } from './tasks/07-haproxy/checks.ts'
 import { removeKeepalived } from './tasks/07-haproxy/remove-keepalived.ts'

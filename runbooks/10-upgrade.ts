@@ -24,6 +24,7 @@ import { reportDiagnosis } from './etcd/health/members.ts'
 import { minor, minorNumber } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { unguardedMetricsPort } from './etcd/network/firewall/firewall.ts'
+import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { etcdService, leaderLast } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import {
@@ -57,6 +58,8 @@ export default runbook(
     wholeCluster: true,
     prepare: validateRehearsal,
     includes: [install, backup, haproxy],
+    // A new version can need other settings, but never another port or style.
+    sideEffects: run => wouldChangeSettings(run, /^(?!etcd\.(style|\w+Port)$)/),
     exceptions: [
       { guards: ['pending-upgrade'], reason: 'It is the upgrade.' },
       {

@@ -20,6 +20,8 @@ export type Guarded = {
   includes?: { unrelatedChange?: (run: Run, parent: Guarded) => Problems }[]
   /** The settings of etcd that it may change through 04-cluster, by their flag names. */
   changesSettings?: RegExp
+  /** Refuses a change that its own steps would make in passing, because they write whole files. */
+  sideEffects?: (run: Run) => Problems
 }
 
 type Guard = {
@@ -101,8 +103,11 @@ export const GUARDS = {
   },
   'unrelated-change': {
     refuses:
-      'An included runbook would bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint.',
-    check: (run, runbook) => runbook.includes?.map(part => part.unrelatedChange?.(run, runbook)),
+      'The run would also bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint.',
+    check: (run, runbook) => [
+      runbook.includes?.map(part => part.unrelatedChange?.(run, runbook)),
+      runbook.sideEffects?.(run),
+    ],
   },
 } satisfies Record<string, Guard>
 

@@ -10,7 +10,7 @@ import { checkGuards, type Exception, ONLY_READS } from './exceptions.ts'
 import type { Guarded } from './guards.ts'
 
 /** What a runbook declares for the guards. `Own` has the names of its options. */
-type Safety<Own extends string = string> = Pick<Guarded, 'changesSettings'> & {
+type Safety<Own extends string = string> = Pick<Guarded, 'changesSettings' | 'sideEffects'> & {
   includes?: EtcdRunbook[]
   /** A runbook has every guard of guards.ts that is not named here. Its included runbooks do not repeat them. */
   exceptions?: Exception<Own>[]

@@ -13,55 +13,28 @@ import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
-import { listed, names } from '../../../lib/util/text.ts'
-import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
+import { names } from '../../../lib/util/text.ts'
+import { type ClusterState, inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { refusal } from '../../etcd/health/preflight/findings.ts'
 import { oldPackages } from '../../etcd/health/preflight/packages.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
-import { bracket, url } from '../../etcd/inventory/formats.ts'
-import { pair } from '../../etcd/inventory/paths.ts'
+import { url } from '../../etcd/inventory/formats.ts'
+import { backupService, pair } from '../../etcd/inventory/paths.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
-import { configuredPort, hasHaproxy } from '../../etcd/network/haproxy.ts'
+import { hasHaproxy } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
-import { configuredVirtualIp, notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
+import { notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
-
-/** The endpoints that end, because the inventory has another port or virtual IP. */
-async function oldEndpoints(
-  { cluster: { haproxy, virtualAddress }, loadBalancers }: Run,
-  withRemoval = false,
-) {
-  const endpoints = await onAll(reachable(loadBalancers), async host => {
-    const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
-    const movesVirtualIp = virtualIp && (virtualAddress ? virtualIp !== virtualAddress.address : withRemoval)
-    if (!port || (port === haproxy.port && !movesVirtualIp)) return []
-    return `${bracket(virtualIp ?? host.address)}:${port}`
-  })
-  return listed([...new Set(endpoints.flat())])
-}
-
-/** `removeKeepalived` asks before it removes the virtual IP. */
-export async function askBeforeMoving(run: Run) {
-  const old = await oldEndpoints(run)
-  if (old) await run.agree(`Clients at ${old} will get no answer. Move to the endpoint in the inventory?`)
-}
-
-/** The --yes of an upgrade, a rotation or a change of members does not agree to another endpoint. */
-export async function wouldMoveEndpoint(run: Run) {
-  const old = await oldEndpoints(run, true)
-  if (!old) return
-  return refused(`${run.name} would also cut off the clients at ${old}`, {
-    because: 'haproxy.port or virtualAddress was changed in the inventory',
-    state: NO_CHANGE,
-    next: ['undo that edit, and run the same command again. Afterwards, repeat the edit and run:', zx('all')],
-  })
-}
 
 /** A new load balancer opens a port to the cluster. But a machine that gets a new member may also get its HAProxy. */
 export async function wouldSetUp({ name, cluster, loadBalancers }: Run) {
   const fresh = await hostsWhere(reachable(loadBalancers), async host => !(await hasHaproxy(host)))
-  const empty = (await inspect(cluster)).members.filter(isEmpty)
-  const added = fresh.filter(host => !empty.some(({ machine }) => machine === host.machine))
+  // 11-members installs the backup service last, so a member without it may be from an interrupted run.
+  const isNew = async (member: Member) =>
+    isEmpty(member) || (name === '11-members' && !(await member.file(`/etc/systemd/system/${backupService}`)))
+  if (!fresh.length) return
+  const joining = await hostsWhere(reachable((await inspect(cluster)).members), isNew)
+  const added = fresh.filter(host => !joining.some(({ machine }) => machine === host.machine))
   if (!added.length) return
   return refused(`${name} would also set up HAProxy on ${names(added)}`, {
     because: 'that opens a new port to the cluster',

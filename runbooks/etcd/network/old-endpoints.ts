@@ -1,0 +1,38 @@
+import { NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { onAll, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { bracket } from '../inventory/formats.ts'
+import { configuredPort } from './haproxy.ts'
+import { configuredVirtualIp } from './virtual-ip.ts'
+
+/** The endpoints that end, because the inventory has another port or virtual IP. */
+async function oldEndpoints(
+  { cluster: { haproxy, virtualAddress }, loadBalancers }: Run,
+  withRemoval = false,
+) {
+  const endpoints = await onAll(reachable(loadBalancers), async host => {
+    const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
+    const movesVirtualIp = virtualIp && (virtualAddress ? virtualIp !== virtualAddress.address : withRemoval)
+    if (!port || (port === haproxy.port && !movesVirtualIp)) return []
+    return `${bracket(virtualIp ?? host.address)}:${port}`
+  })
+  return listed([...new Set(endpoints.flat())])
+}
+
+/** `removeKeepalived` asks before it removes the virtual IP. */
+export async function askBeforeMoving(run: Run) {
+  const old = await oldEndpoints(run)
+  if (old) await run.agree(`Clients at ${old} will get no answer. Move to the endpoint in the inventory?`)
+}
+
+/** The --yes of an upgrade, a rotation or a change of members does not agree to another endpoint. */
+export async function wouldMoveEndpoint(run: Run) {
+  const old = await oldEndpoints(run, true)
+  if (!old) return
+  return refused(`${run.name} would also cut off the clients at ${old}`, {
+    because: 'haproxy.port or virtualAddress was changed in the inventory',
+    state: NO_CHANGE,
+    next: ['undo that edit, and run the same command again. Afterwards, repeat the edit and run:', zx('all')],
+  })
+}

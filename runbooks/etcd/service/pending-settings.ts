@@ -1,0 +1,57 @@
+import { refused, zx } from '../../../lib/errors/problem.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed } from '../../../lib/util/text.ts'
+import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
+import { inspect, type Member, serving, tlsPhaseFor } from '../cluster/state.ts'
+import { BOOTSTRAP_ONLY, type Flags } from '../config/etcd-yaml.ts'
+import { flagsIn, STYLES } from '../config/styles.ts'
+
+// Settings of the inventory that a runbook with another purpose must not apply.
+
+/** A member can get another address without getting another port. */
+function withPorts(flags: Flags): Flags {
+  const ports = ['client', 'peer', 'metrics'].map(use => [
+    `etcd.${use}Port`,
+    /:(\d+)(,|$)/.exec(flags[`listen-${use}-urls`] ?? '')?.[1],
+  ])
+  return { ...flags, ...Object.fromEntries(ports) }
+}
+
+/** A member's settings now and in the inventory, each with the keys of the inventory that also need a restart. */
+function settingsOf(member: Member): { now: Flags; wanted: Flags } {
+  const { cluster, settings, style, status } = member
+  const { path, render } = STYLES.file
+  const wanted = flagsIn({ [path]: render({ cluster, member, phase: tlsPhaseFor(member) }) })
+  return {
+    now: { ...withPorts(settings!), 'etcd.style': style!, 'etcd.version': status!.version },
+    wanted: { ...withPorts(wanted!), 'etcd.style': cluster.etcd.style, 'etcd.version': cluster.etcd.version },
+  }
+}
+
+/**
+ * The inventory has a setting that no member has yet, and that is not among the `own` settings of this run.
+ * A change that some members already have was agreed earlier. No edit of the inventory could undo it, so it is not refused.
+ */
+export async function wouldChangeSettings({ name, cluster }: Run, own?: RegExp) {
+  const members = serving(await inspect(cluster)).filter(member => member.settings)
+  const all = members.map(settingsOf)
+  if (!all[0]) return
+  const { now, wanted } = all[0]
+  const pending = Object.keys({ ...now, ...wanted }).filter(
+    key => !BOOTSTRAP_ONLY.test(key) && !own?.test(key) && all.every(one => one.now[key] !== one.wanted[key]),
+  )
+  if (!pending.length) return
+  return refused(`${name} would also restart the members for ${listed(pending)}`, {
+    output: pending
+      .map(
+        key =>
+          `${key}: ${now[key] ?? 'not set'} on ${members[0]!.name}, ${wanted[key] ?? 'not set'} in the inventory`,
+      )
+      .join('\n'),
+    next: [
+      UPDATE_INVENTORY,
+      'Otherwise give the inventory the values of the members, and run the same command again. Afterwards, undo that edit and run:',
+      zx('all'),
+    ],
+  })
+}
