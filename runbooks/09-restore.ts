@@ -11,6 +11,7 @@ import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { claimBases } from './etcd/cluster/directories.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
+import { listsEveryMember } from './etcd/cluster/other-members.ts'
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand, unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
@@ -96,6 +97,16 @@ export default runbook(
     exceptions: [
       { ...ONLY_READS, options: ['snapshot list'] },
       { guards: ['split-cluster'], reason: 'It makes one cluster of all members, at their new addresses.' },
+      {
+        guards: ['other-members'],
+        when: {
+          text: 'in a split cluster or an unfinished restore, if the inventory lists every member',
+          holds: state =>
+            (state.lists.length > 1 || state.members.some(member => member.restoreMarker)) &&
+            listsEveryMember(state),
+        },
+        reason: '11-members cannot add the other listed machines in these states.',
+      },
       {
         guards: ['newer-data', 'pending-upgrade', 'old-pki'],
         reason: 'A restore uses the installed etcd, and must work without the CA keys.',

@@ -5,7 +5,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import { haproxyConfig } from '../inventory/paths.ts'
 import { asWord, validUrls } from './answers.ts'
-import type { MemberList } from './etcdctl-json.ts'
+import type { ListedMember, MemberList } from './etcdctl-json.ts'
 import { isIn } from './identity.ts'
 import { hasNewPeerAddress, hostIn, isConnected, listEntry, UPDATE_INVENTORY } from './member-list.ts'
 import type { ClusterState, Member } from './state.ts'
@@ -13,22 +13,47 @@ import { hostsInMove } from './unfinished-move.ts'
 
 // Checks that the inventory has the members that the cluster has now.
 
-const differentList = ({ members }: ClusterState, list: MemberList): Problem | undefined => {
+const lacking = (description: string, count: number) =>
+  `The cluster has ${count > 1 ? 'the members' : 'a member'} ${description} that the inventory does not list`
+
+/** The started members that the inventory lacks. A split cluster has several lists. */
+const missingEntries = ({ members, lists }: ClusterState): ListedMember[] => {
+  // With DNS discovery, an entry has a number as its name until the member starts.
+  const isNew = members.some(member => member.isBootstrapping)
+  return lists
+    .flatMap(list => list.members)
+    .filter(({ name, clientUrls }) => name && (!isNew || clientUrls.length))
+    .filter(({ name }) => !members.some(member => member.name === name))
+    .filter(({ id }, at, all) => at === all.findIndex(entry => entry.id === id))
+}
+
+/** The members that serve at another address than the inventory has. */
+const runningElsewhere = ({ members }: ClusterState): Member[] =>
+  members.some(member => member.isBootstrapping)
+    ? []
+    : members.filter(
+        member =>
+          !member.status && hasNewPeerAddress(member) && isConnected(member.cluster, listEntry(member)!),
+      )
+
+/** Whether a member list is known, and the inventory has the machine of each member. It may list more machines. */
+export const listsEveryMember = (state: ClusterState): boolean =>
+  state.lists.length > 0 && !missingEntries(state).length && !runningElsewhere(state).length
+
+const differentList = (state: ClusterState, list: MemberList): Problem | undefined => {
+  const { members } = state
   const output = list.members
     .map(({ name, id, peerUrls }) => `${id} ${name || '(not started)'} ${peerUrls.join()}`)
     .join('\n')
   const refuse = (kind: string, message: string, otherwise: string) =>
     refused(message, { kind, output, next: [UPDATE_INVENTORY, otherwise, zx('11-members')] })
 
-  // With DNS discovery, an entry has a number as its name until the member starts.
-  const isNew = members.some(member => member.isBootstrapping)
-  const started = list.members.filter(({ name, clientUrls }) => name && (!isNew || clientUrls.length))
-  const unlisted = started.filter(({ name }) => !members.some(member => member.name === name))
+  const unlisted = missingEntries(state)
   if (unlisted.length)
     return refuse(
       'unknown-member',
-      `The cluster has a member ${names(unlisted)} that the inventory does not list`,
-      'Otherwise add it to the inventory, or remove it from the cluster:',
+      lacking(names(unlisted), unlisted.length),
+      `Otherwise add ${names(unlisted)} to the inventory. Only to remove ${names(unlisted)} from the cluster:`,
     )
 
   const outside = members.filter(member =>
@@ -41,13 +66,7 @@ const differentList = ({ members }: ClusterState, list: MemberList): Problem | u
       'Otherwise remove it from the inventory, or rename its data and add it as an empty member:',
     )
 
-  const elsewhere = members.filter(
-    member =>
-      !isNew &&
-      !member.status &&
-      hasNewPeerAddress(member) &&
-      isConnected(member.cluster, listEntry(member)!),
-  )
+  const elsewhere = runningElsewhere(state)
   if (elsewhere.length)
     return refuse(
       'new-address',
@@ -104,10 +123,14 @@ const differentSettings = async (state: ClusterState): Promise<Problem | undefin
 
   const running = unknown.filter((_, at) => isRunning[at])
   if (running.length)
-    return refused(`The cluster has a member ${describe(running)} that the inventory does not list`, {
+    return refused(lacking(describe(running), new Set(running.map(({ name }) => name)).size), {
       kind: 'unknown-member',
-      because: `${running[0]!.seenOn.name} is set up with that member, and its port is open`,
-      next: [UPDATE_INVENTORY, 'Otherwise add the member to the inventory again, or switch its machine off.'],
+      because: `${running[0]!.seenOn.name} is set up with ${running[0]!.name}, whose port is open`,
+      next: [
+        UPDATE_INVENTORY,
+        `Otherwise add ${describe(running)} to the inventory.`,
+        'Switch a machine off only if it serves no clients, and you do not need its keys.',
+      ],
     })
   const silent = unknown.filter(({ name }) => !state.members.some(member => member.name === name))
   if (!silent.length) return
