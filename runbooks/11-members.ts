@@ -120,7 +120,10 @@ export default runbook(
     await checkClients(run, withClients)
 
     const returning = state.members.filter(member => member.leftAt)
-    if (returning.length) await run.agree(`${whoLeft(returning)}. Add ${names(returning)} again?`)
+    if (returning.length)
+      await run.agreeByName(
+        `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
+      )
     await run.ensure('Remove the marker files of former members', returning, () => [noFile(leftMarker)], {
       required,
     })

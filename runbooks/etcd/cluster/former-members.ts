@@ -34,10 +34,12 @@ const waysOut = async (state: ClusterState, left: Member[]): Promise<Advice> => 
       'finish undoing the move. URL is the client URL of an old member:',
       resumeCommand({ again: '16-move.ts --back' }),
     ]
-  if (serving(state).length) return [UPDATE_INVENTORY, `Or add ${names(left)} again:`, zx('11-members')]
+  const remove = [UPDATE_INVENTORY, `Otherwise remove ${names(left)} from the inventory.`]
+  if (serving(state).length) return [remove, `Only to add ${names(left)} again:`, zx('11-members')]
+  if (state.members.some(member => !member.leftAt && member.hasData)) return remove
   return [
     UPDATE_INVENTORY,
-    'After 16-move --back, the old members have the keys.',
+    'After 16-move --back, the old members have the keys. Remove this cluster from the inventory, or repeat 16-move.',
     'Only if the cluster runs nowhere else, this frees the machines for a restore:',
     left.map(member => onHost(member, `rm ${leftMarker}`)),
   ]

@@ -57,7 +57,7 @@ test('the certificates of a member that leaves are revoked, and reissued when it
   assert.deepEqual(['etcd1', 'etcd2'].map(revoked), [old, old])
   await assert.rejects(issue(), { exit: 5, message: /^etcd3 left the cluster demo on / })
   await w.join()
-  assert.match(w.asked.join('\n'), /etcd3 left the cluster demo on .* UTC. Add etcd3 again\?/)
+  assert.match(w.asked.join('\n'), /etcd3 left the cluster demo on .* UTC, .* This adds etcd3 again/)
   await issue()
   assert.deepEqual(
     serials('etcd3').filter(serial => old.includes(serial)),

@@ -1,0 +1,28 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import start from '../../../../runbooks/04-cluster.ts'
+import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { restorable } from '../09-restore/restorable.ts'
+import { smaller } from '../promises/fixture.ts'
+
+test('--yes does not add a machine again that has left, because the inventory may be old', async () => {
+  const w = restorable()
+  await w.join(smaller(w))
+  w.closeTerminal()
+  w.log.length = 0
+  await assert.rejects(w.join(w.cluster, ['--yes']), { exit: 2, message: /etcd3 left the cluster/ })
+  assert.deepEqual(w.log, [])
+  await w.join(w.cluster, ['--yes', '--confirm-cluster', 'demo'])
+  assert.ok(w.listed.get('old')!.has('etcd3'))
+})
+
+test('stopped members can start after the advice about a machine that left', async () => {
+  const w = restorable()
+  await w.join(smaller(w))
+  for (const machine of w.machines.values()) machine.runs = false
+  const { details }: Problem = await w.run(start).catch(error => error)
+  assert.match(adviceText(details.next), /git pull.*remove etcd3 from the inventory/s)
+  assert.ok(!adviceText(details.next).includes(paths.leftMarker))
+})
