@@ -95,7 +95,7 @@ export async function lacksNamesOrFirewall(host: Host) {
 /** Caches what later checks and steps read. This saves two round trips. */
 function prefetch({ cluster, hosts, members, loadBalancers }: Run) {
   const readFiles = (host: Host) => {
-    const texts = ['/etc/hosts', moveMarker, haproxyConfig, ...firewallFiles(cluster)].map(host.text)
+    const texts = ['/etc/hosts', moveMarker, ...firewallFiles(cluster)].map(host.text)
     return [...texts, host.file('/etc/hosts'), hasUnverifiedChange(host, firewallUnit)]
   }
   // The test of the disk writes a file, so it waits for the guards.
@@ -103,7 +103,11 @@ function prefetch({ cluster, hosts, members, loadBalancers }: Run) {
     const inspected = reachable([...membersOf(await inspect(cluster), members), ...loadBalancers])
     return Promise.all([findingsOn(inspected, { dryRun: true }), laterFailure(inspected)])
   }
-  return Promise.allSettled([...reachable(hosts).flatMap(readFiles), readFindings()])
+  return Promise.allSettled([
+    ...reachable(hosts).flatMap(readFiles),
+    readFindings(),
+    ...reachable(loadBalancers).map(hasHaproxy),
+  ])
 }
 
 async function checkHosts({ options, check, table }: Run, hosts: Host[]) {

@@ -40,7 +40,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   const found = (level: typeof fail, kind: string, problem?: Problem) =>
     problem ? [level(problem.kind ?? kind, problem.message, problem.details.next)] : []
   yield* found(fail, 'former-member', formerMembers)
-  if (!state.lists.length) yield* found(fail, 'move', move)
+  if (!state.lists.length && !formerMembers) yield* found(fail, 'move', move)
   yield* found(fail, 'unmanaged-etcd', otherEtcd)
   yield* found(fail, 'other-cluster', renamedCluster(state))
   // In a split cluster, each member list lacks members.

@@ -51,14 +51,15 @@ export function* otherServers(balancer: LoadBalancerReading, cluster: ClusterRea
   if (!isConfigured || !runsHaproxy) return
   const serving = cluster.members.filter(({ isVoting }) => isVoting).map(member => member.host)
   const isListed = (server: string) => cluster.state.members.some(member => member.name === server)
+  const unlisted = [...servers].flatMap(([server, address]) =>
+    isListed(server) ? [] : `${server} (${address})`,
+  )
   const differences = [
     ...serving.flatMap(({ name, address }) => {
       if (!servers.has(name)) return `lacks ${name}`
       return servers.get(name) === address ? [] : `has ${name} at ${servers.get(name)} instead of ${address}`
     }),
-    ...[...servers].flatMap(([server, address]) =>
-      isListed(server) ? [] : `has ${server} (${address}), which the inventory does not list`,
-    ),
+    ...(unlisted.length ? [`has ${listed(unlisted)}, which the inventory does not list`] : []),
   ]
   const running = [...backends.keys()]
   if (differences.length)

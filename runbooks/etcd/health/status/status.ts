@@ -39,7 +39,8 @@ const findingsIn = (cluster: Reading): Finding[] => {
   const isFirst = ({ kind }: Finding) => kind === 'alarm-nospace' && canFreeSpace(cluster)
   const raised = [...alarms(cluster)]
   const first = [...wrongInventory(cluster)]
-  const isRepeated = ({ message }: Finding) => first.some(finding => finding.message === message)
+  const isRepeated = ({ message }: Finding) =>
+    [...first, ...cluster.machines].some(finding => finding.message === message)
   const all = [
     ...failedReads(cluster),
     ...first,

@@ -39,7 +39,7 @@ describe('An old inventory does no harm', () => {
     const w = restorable()
     w.addBackup('etcd1', snapshotOf(1))
     const text = await refusal(w, restore, LATEST, only(w, 'etcd1'))
-    assert.match(text, /^The cluster has a member etcd2, etcd3 that the inventory does not list/)
+    assert.match(text, /^The cluster has the members etcd2, etcd3 that the inventory does not list/)
     assert.match(text, PULL_FIRST)
   })
 

@@ -173,6 +173,14 @@ export const STATES: Record<GuardName, State[]> = {
       },
     ],
     [
+      'a stopped majority that the inventory lacks',
+      /has the members etcd2 \(10.0.0.12\) and etcd3 \(10.0.0.13\) that the inventory does not list/,
+      w => {
+        stop(w)
+        return { ...w.demo, members: w.demo.members.slice(0, 1) }
+      },
+    ],
+    [
       'a load balancer that serves other members than the empty listed machines',
       /has a member etcd3 \(10.0.0.13\) that the inventory does not list/,
       w => {

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
 import { type Problem, refused } from '../../../../lib/errors/problem.ts'
 import backup from '../../../../runbooks/08-backup.ts'
+import all from '../../../../runbooks/all.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { covers } from '../../../../runbooks/etcd/launcher/exceptions.ts'
@@ -87,7 +88,8 @@ const wrongCells = async (
     const isRefused = found?.exit === 5 && refusal.test(found.message)
     const mustRefuse =
       !(await isExcepted(w, column, inventory, guard)) && (isFake || !doesNotApply(column, guard, refusal))
-    if (isRefused !== mustRefuse || (found && found.exit !== 5))
+    // An exception is useless if another guard refuses the same state.
+    if (mustRefuse ? !isRefused : found)
       wrong.push(`${[column.book.name, ...column.words].join(' ')}: ${found?.message ?? 'not refused'}`)
   }
   assert.deepEqual(effects(), before)
@@ -115,6 +117,16 @@ describe('Every runbook has every guard', () => {
   test('no guard refuses a healthy cluster', async () => {
     const w = await freshCluster()
     for (const column of COLUMNS) assert.equal(await refusalOf(w, column, w.demo), undefined)
+  })
+
+  test('the guards add no round trip to an idle all.ts', async () => {
+    const w = await freshCluster()
+    const { probes } = w.counts
+    assert.equal(await w.run(all), 0)
+    assert.ok(
+      w.counts.probes - probes <= 2 * w.machines.size,
+      'two for each host, and a real host needs one for the lock',
+    )
   })
 
   for (const guard of GUARD_NAMES) {

@@ -1,15 +1,21 @@
 import { type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
-import { MANAGED } from '../../../lib/resources/files.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
-import { haproxyConfig } from '../inventory/paths.ts'
-import { asWord, validUrls } from './answers.ts'
-import type { ListedMember, MemberList } from './etcdctl-json.ts'
-import { isIn } from './identity.ts'
-import { hasNewPeerAddress, hostIn, isConnected, listEntry, UPDATE_INVENTORY } from './member-list.ts'
-import type { ClusterState, Member } from './state.ts'
-import { hostsInMove } from './unfinished-move.ts'
+import { asWord, validUrls } from '../cluster/answers.ts'
+import type { ListedMember, MemberList } from '../cluster/etcdctl-json.ts'
+import { isIn } from '../cluster/identity.ts'
+import {
+  hasNewPeerAddress,
+  hostIn,
+  isConnected,
+  listEntry,
+  UPDATE_INVENTORY,
+} from '../cluster/member-list.ts'
+import type { ClusterState, Member } from '../cluster/state.ts'
+import { hostsInMove } from '../cluster/unfinished-move.ts'
+import { url } from '../inventory/formats.ts'
+import { configuredServers, hasHaproxy } from '../network/haproxy.ts'
 
 // Checks that the inventory has the members that the cluster has now.
 
@@ -78,8 +84,8 @@ const differentList = (state: ClusterState, list: MemberList): Problem | undefin
 /** A member that the files of a host name. `target` is `ADDRESS/PORT`. */
 type Peer = { name: string; target: string; seenOn: Host }
 
-const peersAt = (seenOn: Host, name: string, url: string): Peer[] =>
-  validUrls(url).map(() => ({ name: asWord(name), target: `${hostIn(url)}/${new URL(url).port}`, seenOn }))
+const peersAt = (seenOn: Host, name: string, given: string): Peer[] =>
+  validUrls(given).map(url => ({ name: asWord(name), target: `${hostIn(url)}/${new URL(url).port}`, seenOn }))
 
 const initialPeers = (member: Member): Peer[] =>
   (member.settings?.['initial-cluster'] ?? '').split(',').flatMap(entry => {
@@ -94,20 +100,21 @@ export const isKnownMember = (member: Member): boolean =>
     : member.cluster.members.flatMap(initialPeers).some(({ name }) => name === member.name)
 
 /** The members in `initial-cluster` and in haproxy.cfg. 11-members updates both. */
-const configuredPeers = async ({ members, loadBalancers }: ClusterState): Promise<Peer[]> => {
+const configuredPeers = async ({ members, loadBalancers, etcd }: ClusterState): Promise<Peer[]> => {
   const inSettings = members.filter(member => !member.isBootstrapping).flatMap(initialPeers)
   const inHaproxy = await onAll(reachable(loadBalancers), async host => {
-    const config = (await host.text(haproxyConfig)) ?? ''
-    const servers = config.includes(MANAGED) ? [...config.matchAll(/^ +server (\S+) (\S+)/gm)] : []
-    return servers.flatMap(([, name, endpoint]) => peersAt(host, name!, `tcp://${endpoint}`))
+    const servers = (await hasHaproxy(host)) ? [...(await configuredServers(host))] : []
+    return servers.flatMap(([name, address]) => peersAt(host, name, url('http', address, etcd.clientPort)))
   })
   return [...inSettings, ...inHaproxy.flat()]
 }
 
+const countOf = (peers: Peer[]): number => new Set(peers.map(({ name }) => name)).size
+
 const answers = async ({ seenOn, target }: Peer): Promise<boolean> =>
   linesOf(await seenOn.output(sh`probe_ports ${target}`)).includes(`${target} open`)
 
-/** Without quorum there is no member list. A member that does not answer may be lost, so it must not block a recovery. */
+/** Without quorum there is no member list. A minority that does not answer may be lost, so it must not block a recovery. */
 const differentSettings = async (state: ClusterState): Promise<Problem | undefined> => {
   const addresses = state.members.flatMap(({ address, peerAddress }) => [address, peerAddress])
   const others = (await configuredPeers(state)).filter(
@@ -123,7 +130,7 @@ const differentSettings = async (state: ClusterState): Promise<Problem | undefin
 
   const running = unknown.filter((_, at) => isRunning[at])
   if (running.length)
-    return refused(lacking(describe(running), new Set(running.map(({ name }) => name)).size), {
+    return refused(lacking(describe(running), countOf(running)), {
       kind: 'unknown-member',
       because: `${running[0]!.seenOn.name} is set up with ${running[0]!.name}, whose port is open`,
       next: [
@@ -134,6 +141,18 @@ const differentSettings = async (state: ClusterState): Promise<Problem | undefin
     })
   const silent = unknown.filter(({ name }) => !state.members.some(member => member.name === name))
   if (!silent.length) return
+  const absent = silent.filter(({ seenOn }) => seenOn.role === 'member')
+  if (countOf(absent) > state.members.length)
+    return refused(lacking(describe(absent), countOf(absent)), {
+      kind: 'unknown-member',
+      because:
+        'they do not answer, but they are a majority. If they come back, they serve as a second cluster',
+      next: [
+        UPDATE_INVENTORY,
+        `Otherwise add ${describe(absent)} to the inventory, even if they are lost. Then run:`,
+        zx('status'),
+      ],
+    })
   return warning(
     `${silent[0]!.seenOn.name} is set up with ${describe(silent)}, which the inventory does not list`,
     {
