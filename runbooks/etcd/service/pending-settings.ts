@@ -8,13 +8,14 @@ import { flagsIn, STYLES } from '../config/styles.ts'
 
 // Settings of the inventory that a runbook with another purpose must not apply.
 
-/** A member can get another address without getting another port. */
-function withPorts(flags: Flags): Flags {
+/** A member can get another address without getting another port, or opening its metrics to other machines. */
+function withListeners(flags: Flags): Flags {
   const ports = ['client', 'peer', 'metrics'].map(use => [
     `etcd.${use}Port`,
     /:(\d+)(,|$)/.exec(flags[`listen-${use}-urls`] ?? '')?.[1],
   ])
-  return { ...flags, ...Object.fromEntries(ports) }
+  const isMonitored = !/^http:..127\.0\.0\.1:\d+$/.test(flags['listen-metrics-urls'] ?? '')
+  return { ...flags, ...Object.fromEntries(ports), ...(isMonitored && { 'monitoring.from': 'set' }) }
 }
 
 /** A member's settings now and in the inventory, each with the keys of the inventory that also need a restart. */
@@ -23,8 +24,12 @@ function settingsOf(member: Member): { now: Flags; wanted: Flags } {
   const { path, render } = STYLES.file
   const wanted = flagsIn({ [path]: render({ cluster, member, phase: tlsPhaseFor(member) }) })
   return {
-    now: { ...withPorts(settings!), 'etcd.style': style!, 'etcd.version': status!.version },
-    wanted: { ...withPorts(wanted!), 'etcd.style': cluster.etcd.style, 'etcd.version': cluster.etcd.version },
+    now: { ...withListeners(settings!), 'etcd.style': style!, 'etcd.version': status!.version },
+    wanted: {
+      ...withListeners(wanted!),
+      'etcd.style': cluster.etcd.style,
+      'etcd.version': cluster.etcd.version,
+    },
   }
 }
 

@@ -116,6 +116,7 @@ for (const [name, revision, clusterId, usesBackup] of [
 
 test('a single member without a leader is restored from its own data', async () => {
   const etcd1 = { ...NO_LEADER, outputs: { current_revision: '7' } }
-  const [first] = (await statusWith({ etcd1 }, { ...demo, members: demo.members.slice(0, 1) })).findings
+  const single = { ...demo, members: demo.members.slice(0, 1), loadBalancers: [] }
+  const [first] = (await statusWith({ etcd1 }, single)).findings
   assert.match(adviceText(first!.next), /added by mistake.*--from-survivor$/s)
 })

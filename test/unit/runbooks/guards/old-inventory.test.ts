@@ -199,9 +199,10 @@ describe('A runbook applies only its own changes', () => {
   const configOn = (w: Awaited<ReturnType<typeof freshCluster>>) =>
     w.demo.members.map(({ name }) => w.on(name).loaded!)
 
-  test('15-monitoring applies monitoring.from', async () => {
+  test('15-monitoring applies monitoring.from, and 11-members refuses it', async () => {
     const w = await freshCluster()
     const inventory = { ...w.demo, monitoring: { ...w.demo.monitoring, from: ['10.0.0.50'] } }
+    assert.match(await refusal(w, members, ['--yes'], inventory), /restart the members for monitoring.from\n/)
     await w.run(monitoring, [], inventory)
     for (const config of configOn(w)) assert.match(config, /listen-metrics-urls: .*10.0.0.1\d:2381/)
   })
