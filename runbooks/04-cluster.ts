@@ -86,7 +86,10 @@ export default runbook(
         reason: 'It starts again without the old keys.',
       },
     ],
-    unrelatedChange: (run, parent) => [wouldBootstrap(run), wouldChangeSettings(run, parent.changesSettings)],
+    unrelatedChange: async (run, parent) => [
+      wouldBootstrap(run),
+      wouldChangeSettings(run, await parent.changesSettings?.(run)),
+    ],
     prepare: cluster => {
       readDiscoveryTls(cluster)
       requirePeerGuard(cluster)

@@ -68,6 +68,7 @@ import {
 } from './tasks/11-members/leaving.ts'
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
 import { isEnabled, keptData, retireHosts, revokeCertificates } from './tasks/11-members/retire.ts'
+import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
 
 /** Seconds to stop etcd. */
 const timeout = 120
@@ -88,8 +89,7 @@ export default runbook(
     ],
     includes: [preflight, install, unit, datadir, pki, settings, tls, haproxy, backup],
     changesPki: () => true,
-    // A member can move to a new address, and a new member can need a higher quota.
-    changesSettings: /^(listen|advertise)-.*-urls$|^quota-backend-bytes$/,
+    changesSettings: allowedSettings,
     exceptions: [
       {
         guards: ['other-members', 'former-member'],
@@ -152,7 +152,7 @@ export default runbook(
     await revokeCertificates(run)
 
     // This also restarts members at their new addresses. Until then, they need their old certificates.
-    await include(settings)
+    await include(settings, undefined, await hostsToUpdate(run))
     if (!options.dryRun) {
       await include(pki)
       await revokeCertificates(run)

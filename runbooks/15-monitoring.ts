@@ -30,7 +30,7 @@ export default runbook(
     ],
     next: zx('status'),
     includes: [preflight, startCluster, backup],
-    changesSettings: /^(listen-metrics-urls|etcd\.metricsPort|monitoring\.from)$/,
+    changesSettings: () => /^(listen-metrics-urls|etcd\.metricsPort|monitoring\.from)$/,
   },
   async run => {
     const { cluster, members, include, report, summary } = run

@@ -18,8 +18,8 @@ import { outdatedCopyOfPki } from '../pki/outdated.ts'
 export type Guarded = {
   /** The runbooks that it includes. Each one names the changes that are its own job. */
   includes?: { unrelatedChange?: (run: Run, parent: Guarded) => Problems }[]
-  /** The settings of etcd that it may change through 04-cluster, by their flag names. */
-  changesSettings?: RegExp
+  /** The new settings of etcd that it may take to 04-cluster, by their flag names. */
+  changesSettings?: (run: Run) => RegExp | Promise<RegExp>
   /** Refuses a change that its own steps would make in passing, because they write whole files. */
   sideEffects?: (run: Run) => Problems
 }

@@ -33,19 +33,25 @@ function settingsOf(member: Member): { now: Flags; wanted: Flags } {
   }
 }
 
+/** The keys in which a serving member differs from the inventory, except for the `own` settings of a run. */
+export function pendingSettings(member: Member, own?: RegExp): string[] {
+  if (!member.status || !member.settings) return []
+  const { now, wanted } = settingsOf(member)
+  return Object.keys({ ...now, ...wanted }).filter(
+    key => now[key] !== wanted[key] && !BOOTSTRAP_ONLY.test(key) && !own?.test(key),
+  )
+}
+
 /**
  * The inventory has a setting that no member has yet, and that is not among the `own` settings of this run.
  * A change that some members already have was agreed earlier. No edit of the inventory could undo it, so it is not refused.
  */
 export async function wouldChangeSettings({ name, cluster }: Run, own?: RegExp) {
   const members = serving(await inspect(cluster)).filter(member => member.settings)
-  const all = members.map(settingsOf)
-  if (!all[0]) return
-  const { now, wanted } = all[0]
-  const pending = Object.keys({ ...now, ...wanted }).filter(
-    key => !BOOTSTRAP_ONLY.test(key) && !own?.test(key) && all.every(one => one.now[key] !== one.wanted[key]),
-  )
+  const [first = [], ...others] = members.map(member => pendingSettings(member, own))
+  const pending = first.filter(key => others.every(keys => keys.includes(key)))
   if (!pending.length) return
+  const { now, wanted } = settingsOf(members[0]!)
   return refused(`${name} would also restart the members for ${listed(pending)}`, {
     output: pending
       .map(

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Runbook } from '../../../../lib/steps/run.ts'
+import memberBook from '../../../../runbooks/11-members.ts'
 import { renderConfig } from '../../../../runbooks/etcd/config/formats.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { cannotJoin } from '../../../../runbooks/tasks/11-members/joining.ts'
@@ -9,6 +11,7 @@ import { cluster, member as host } from '../../simulation/cluster-spec.ts'
 import { asked, listOf, serving, withData } from '../../simulation/fake-members.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
 import { restorable } from '../09-restore/restorable.ts'
+import { edited, withEtcd } from '../promises/fixture.ts'
 
 const { path } = snapshotOf(0)
 type World = ReturnType<typeof restorable>
@@ -52,6 +55,25 @@ test('a member that a restore left out joins empty, and its old data is kept', a
   assert.equal(w.keysOf(member(w, 2)), w.keysOf(member(w, 0)))
   assert.match(w.left()[2]!, /etcd3\.etcd\.before-TIME\/member: old$/m)
   await killedAnywhere(without)
+})
+
+test('a pending setting does not block a replacement, and restarts no other member', async () => {
+  const w = restorable()
+  lose(w, 1)
+  const limits: (string[] | undefined)[] = []
+  const script: Runbook['script'] = run =>
+    memberBook.script({
+      ...run,
+      include: async ({ number }, _, limit) =>
+        void (number === '04' && limits.push(limit?.map(({ name }) => name))),
+    })
+  await assert.rejects(
+    w.join(withEtcd(w.cluster, { clientPort: 2479 })),
+    /restart the members for etcd.clientPort/,
+  )
+  await w.run({ ...memberBook, script }, [], edited(w.cluster))
+  assert.deepEqual([w.keysOf(w.cluster.members[1]!), limits], ['old', [['etcd2']]])
+  assert.match(JSON.stringify(w.events), /does not apply them on etcd1, etcd3/)
 })
 
 test('a lost machine is replaced in one run', async () => {
