@@ -12,6 +12,9 @@ export const withTimestamp = (token: string): string =>
 /** The reverse of `withTimestamp`. */
 export const withoutTimestamp = (token: string): string => token.replace(TIMESTAMP, '')
 
+/** A discovery service has a URL or a random number as its token. The settings have it until the end of the bootstrap. */
+export const isDiscoveryToken = (token: string): boolean => /^https?:|^[0-9a-f]{32}$/.test(token)
+
 /** A member writes its write-ahead log only after it has found all its peers. */
 export const isDiscoveryDone = ({ members }: ClusterState): boolean => members.some(member => member.hasWal)
 

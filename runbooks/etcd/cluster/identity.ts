@@ -13,7 +13,7 @@ import { covers, readableCertificates, san } from '../pki/certificate.ts'
 import { advertisedAddresses } from '../pki/host-names.ts'
 import { readCaFiles } from '../pki/trusted-cas.ts'
 import { asWord } from './answers.ts'
-import { withoutTimestamp } from './bootstrap-token.ts'
+import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { hasNewPeerAddress, hostIn } from './member-list.ts'
 import { type ClusterState, type Member, quorum } from './state.ts'
@@ -25,7 +25,7 @@ export const renamedCluster = ({ members, name, etcd }: ClusterState): Problem |
   for (const member of members) {
     const isManaged = Object.values(member.settingsTexts).some(text => text?.includes(MANAGED))
     const token = asWord(withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token))
-    if (!member.hasData || !isManaged || token === etcd.token) continue
+    if (!member.hasData || !isManaged || token === etcd.token || isDiscoveryToken(token)) continue
     return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {
       host: `${member.name} (${member.address})`,
       because: 'its initial-cluster-token differs. The token is the cluster name, unless etcd.token is set',

@@ -123,5 +123,8 @@ test('another cluster token is refused, but the timestamp of a bootstrap does no
     return asked(three, [{ files: withData(three, 0), texts }], renamedCluster)
   }
   assert.equal(await check(withTimestamp('demo-1')), undefined)
+  // A run can be killed before it has removed the token of a discovery service.
+  for (const token of ['http://10.0.0.9:2379/v2/keys/discovery/c76f', 'c7'.repeat(16)])
+    assert.equal(await check(token), undefined)
   assert.match(String(await check('other')), /member of other, not of demo-1/)
 })
