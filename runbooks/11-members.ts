@@ -124,9 +124,14 @@ export default runbook(
       await run.agreeByName(
         `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
       )
-    await run.ensure('Remove the marker files of former members', returning, () => [noFile(leftMarker)], {
-      required,
-    })
+    await run.ensure(
+      'Remove the marker files of former members',
+      reachable(cluster.members),
+      () => [noFile(leftMarker)],
+      {
+        required,
+      },
+    )
 
     // Prepare the new machines.
     await include(preflight)

@@ -13,9 +13,9 @@ import { resumeCommand } from './unfinished-restore.ts'
 // A machine that leaves on purpose gets a marker file. Without it, its renamed data would look like lost data.
 
 /** Writes the marker file. `inspect` reads it as `leftAt`. */
-export const markAsLeft = ({ cluster }: Host): Script => {
+export const markAsLeft = ({ name, cluster }: Host): Script => {
   const time = new Date().toISOString().slice(0, 16).replace('T', ' ')
-  const text = `${HEADER}\nleft ${cluster.name} on ${time} UTC\n`
+  const text = `${HEADER}\n${name} left ${cluster.name} on ${time} UTC\n`
   return sh`put_file ${leftMarker} 0644 root root ${sha256(text)} ${upload(text)}`
 }
 

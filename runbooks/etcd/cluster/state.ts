@@ -76,10 +76,10 @@ const UNKNOWN: Facts = {
 }
 const SETTINGS_FILES = [paths.configFile, paths.environmentFile, paths.unitFile]
 
-/** The marker file of another cluster does not count. */
-const timeOfLeaving = (text: string | undefined, cluster: string): string | undefined => {
-  const [, name, time] = /^left (\S+) on (\d{4}-\d\d-\d\d \d\d:\d\d) UTC$/m.exec(text ?? '') ?? []
-  return name === cluster ? time : undefined
+/** A spare machine can have the marker file of another member or cluster. That file does not count. */
+const timeOfLeaving = (text: string | undefined, { name, cluster }: Host): string | undefined => {
+  const [, who, time] = /^(\S+ left \S+) on (\d{4}-\d\d-\d\d \d\d:\d\d) UTC$/m.exec(text ?? '') ?? []
+  return who === `${name} left ${cluster.name}` ? time : undefined
 }
 
 const readFacts = async (host: Host): Promise<Facts> => {
@@ -94,7 +94,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
     wal: host.file(paths.walFilesDirectory(cluster, host)),
     bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
     restoreMarker: host.text(paths.restoreMarker(cluster, host)),
-    leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, cluster.name)),
+    leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, host)),
     texts: Promise.all(SETTINGS_FILES.map(host.text)),
     status: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),
   })

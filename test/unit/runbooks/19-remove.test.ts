@@ -263,7 +263,7 @@ test('19 --skip-backup cleans up machines that have left the cluster', async () 
     const machine = w.machines.get(member.machine)!
     machine.runs = false
     move(machine, [paths.dataDirectory(demo, member)])
-    w.write(member.name, paths.leftMarker, `${HEADER}\nleft demo on 2026-11-21 10:00 UTC\n`)
+    w.write(member.name, paths.leftMarker, `${HEADER}\n${member.name} left demo on 2026-11-21 10:00 UTC\n`)
   }
   await assert.rejects(w.run(remove), { exit: 5, message: /left the cluster demo/ })
   await w.run(remove, ['--skip-backup'])

@@ -118,14 +118,16 @@ describe('An old inventory does no harm', () => {
     assert.match(await refusal(w, members), /^.*\nIf the old members still run, list one of them/)
   })
 
-  test('the marker file of another cluster is ignored', async () => {
-    const w = restorable()
-    lose(w, 'etcd3')
-    w.write('etcd3', paths.leftMarker, `${HEADER}\nleft shop on 2026-11-21 10:00 UTC\n`)
-    assert.match((await findingsOf(w))[0]!, /etcd3 has no data/)
-    await w.join()
-    assert.doesNotMatch(w.asked.join(), /left the cluster/)
-  })
+  for (const who of ['etcd3 left shop', 'etcd4 left demo'])
+    test(`a spare machine replaces etcd3, although ${who} there`, async () => {
+      const w = restorable()
+      lose(w, 'etcd3')
+      w.write('etcd3', paths.leftMarker, `${HEADER}\n${who} on 2026-11-21 10:00 UTC\n`)
+      assert.match((await findingsOf(w))[0]!, /etcd3 has no data/)
+      await w.join()
+      assert.doesNotMatch(w.asked.join(), /left the cluster/)
+      assert.ok(!w.machines.get('etcd3')!.files.has(paths.leftMarker))
+    })
 
   test('no runbook gives an older minor version to stopped members', async () => {
     const w = await freshCluster()
