@@ -109,6 +109,15 @@ describe('A new cluster is made only where there is none', () => {
       assert.match(await refusal(w, ...words), /\/srv\/data/)
   })
 
+  test('no member starts on data that these runbooks did not set up', async () => {
+    const w = await prepared()
+    w.write('etcd2', `${dataDirectory(w.demo, w.demo.members[1]!)}/member`, '')
+    assert.match(
+      await refusal(w),
+      /etcd2.etcd on etcd2 holds the data of an etcd that these runbooks did not set up/,
+    )
+  })
+
   test('missing DNS records prevent a bootstrap', async () => {
     const w = await prepared('etcd: { discovery: srv, discoveryDomain: etcd.test }')
     w.answers['etcd1 output look_up_srv'] = '{"msg":"get cluster","found-cluster":[]}'
