@@ -192,7 +192,7 @@ export const section = <K extends Keys>(keys: K): Section<K> => {
         addError(child(location, name), message, 'key')
       }
       const values = all.flatMap(([name, key]) => {
-        const one = Object.hasOwn(given, name) ? given[name] : key.default
+        const one = Object.hasOwn(given, name) ? given[name] : structuredClone(key.default)
         if (one !== undefined) return [[name, key.type.read(one, child(location, name))]]
         // Do not report a misspelled key as missing, too.
         if (key.required && !unknown.length) invalid(location, `has no \`${name}\`. Add ${key.type.expected}`)

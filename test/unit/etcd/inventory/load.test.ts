@@ -171,3 +171,8 @@ test('An inventory that other users can write gets a warning', () => {
     /open\.yaml can be changed by other users.*\nchmod go-w .*open\.yaml$/,
   )
 })
+
+test('clusters do not share the object of a default', () => {
+  const [first, second] = [1, 2].map(() => loaded(withLines('etcd: { style: file }'))[0]!)
+  assert.notEqual(first!.etcd.config, second!.etcd.config)
+})
