@@ -17,6 +17,7 @@ uses_tls() { # whether the client port uses TLS
 
 find_etcdctl() { # sets $etcdctl; prefers the binary next to the unit's etcd
   etcdctl=$(sed -nE 's,^ExecStart=(/[^ ]*/)etcd( .*)?$,\1etcdctl,p' /etc/systemd/system/etcd.service 2>/dev/null) || :
+  [ -x "$etcdctl" ] || etcdctl=$(systemctl show -p ExecStart etcd.service 2>/dev/null | sed -nE 's,^ExecStart=[{] path=(/[^ ]*/)etcd ;.*,\1etcdctl,p')
   [ -x "$etcdctl" ] || etcdctl=$(unset -f etcdctl && command -v etcdctl)
 }
 
@@ -30,7 +31,18 @@ etcdctl_with() { # OPTIONS AND WORDS...
     *' endpoint status '* | *' member list '* | *' alarm list '*) gc=off ;;
     *) gc=100 ;;
   esac
+  if is_about_users "$@"; then
+    NO_PROXY='*' GOMAXPROCS=1 timeout --foreground 15 "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@" && return
+    [ $? != 124 ] || echo 'Error: context deadline exceeded' >&2
+    return 1
+  fi
   NO_PROXY='*' GOMAXPROCS=1 GOGC=$gc "$etcdctl" --dial-timeout=3s --command-timeout=5s "$@"
+}
+
+# These commands ignore --command-timeout. They would wait for ever for a member that rejects the certificate.
+is_about_users() { # OPTIONS AND WORDS...
+  while [ "${1#-}" != "$1" ]; do shift; done
+  [ "$1" = user ] || [ "$1" = role ] || [ "$1" = auth ]
 }
 
 etcdctl_over() { # SCHEME URL WORDS...
@@ -45,11 +57,20 @@ etcdctl_at() { # URL WORDS...: replaces the scheme of the URL with the scheme of
   if uses_tls; then etcdctl_over https "$@"; else etcdctl_over http "$@"; fi
 }
 
-# By default it asks this host's member over loopback, which also works while its address changes.
-etcdctl() { # [--endpoints=ADDRESS:PORT] WORDS...
+# Loopback also works while a member's address changes. But a certificate from pki.from may not cover it.
+# Hosts may have no openssl. The patterns are the names 127.0.0.1 and localhost in DER (RFC 5280 section 4.2.1.6).
+own_address() { # prints an address of this host's member that its server certificate covers
+  case $(sed -n '/^-----END/q; /^-----/!p' /etc/etcd/ssl/server/tls.crt 2>/dev/null | base64 -d | od -An -v -tx1 | tr -d '\n') in
+    '' | *' 87 04 7f 00 00 01'*) echo 127.0.0.1 ;;
+    *' 82 09 6c 6f 63 61 6c 68 6f 73 74'*) echo localhost ;;
+    *) loaded_settings | sed -nE 's/^[^#]*advertise[-_]client[-_]urls[=: "]+https?:..([^,]*):[0-9]+.*/\1/Ip' | head -n 1 ;;
+  esac
+}
+
+etcdctl() { # [--endpoints=ADDRESS:PORT] WORDS...: asks this host's member by default
   case ${1-} in
     --endpoints=*) at=${1#*=} && shift ;;
-    *) at=127.0.0.1:${CLIENT_PORT:?} ;;
+    *) at=$(own_address):${CLIENT_PORT:?} ;;
   esac
   etcdctl_at "$at" "$@"
 }

@@ -29,11 +29,12 @@ scratch_failed() {
   die 'the scratch etcd did not start'
 }
 
+# The server certificate may not cover 127.0.0.1. No other program can listen in this network namespace.
 scratch_etcdctl() { # WORDS...
   pid=$(systemctl show -p MainPID --value etcd-scratch)
   [ "$pid" != 0 ] || print_errors=last_etcd_errors unit_failed etcd-scratch.service
   # shellcheck disable=SC2016 # for the inner shell
-  nsenter --net --target "$pid" sh -c '. "$SESSION/functions" && etcdctl_at http://127.0.0.1:2379 "$@"' sh "$@"
+  nsenter --net --target "$pid" sh -c '. "$SESSION/functions" && etcdctl_at http://127.0.0.1:2379 --insecure-skip-tls-verify "$@"' sh "$@"
 }
 
 # Leases also expire in the scratch etcd. So later reads use the revision of its start.
