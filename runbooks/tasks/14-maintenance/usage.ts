@@ -3,6 +3,7 @@ import type { Table } from '../../../lib/output/table.ts'
 import { lastLines } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { bytes, linesOf, truncate } from '../../../lib/util/text.ts'
+import { turnOnCompaction } from '../../etcd/cluster/compaction.ts'
 import { inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
@@ -27,7 +28,10 @@ export async function showUsage({ cluster, check, table, suggest }: Run) {
     usage.then(() => undefined),
   )
   table(usageTable(await usage, { size, used }))
-  suggest('to free space, see “mvcc: database space exceeded” in docs/troubleshooting.md')
+  suggest([
+    turnOnCompaction(cluster),
+    'to free space, see “mvcc: database space exceeded” in docs/troubleshooting.md',
+  ])
 }
 
 async function readUsage(member: Member): Promise<Usage[]> {

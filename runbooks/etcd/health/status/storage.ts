@@ -4,6 +4,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { commandLine } from '../../../../lib/util/quote.ts'
 import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
 import { utcMinute } from '../../backup/catalog.ts'
+import { turnOnCompaction } from '../../cluster/compaction.ts'
 import { listEntry } from '../../cluster/member-list.ts'
 import { isFragmented, quotaOf, raiseQuota } from '../../cluster/quota.ts'
 import { unfinishedRunbook } from '../../cluster/unfinished-restore.ts'
@@ -71,10 +72,10 @@ export function* alarms(cluster: ClusterReading): Findings {
       )
 
     if (type === 'NOSPACE')
-      yield alarm(
-        'the database is over its space quota. etcd accepts only reads and deletes',
+      yield alarm('the database is over its space quota. etcd accepts only reads and deletes', [
         freeSpace(cluster.state),
-      )
+        turnOnCompaction(cluster.state),
+      ])
     else if (type === 'CORRUPT')
       yield alarm('its data differs from the other members. etcd refuses writes', repair(other, suspect))
     else yield alarm('etcd has raised an alarm', etcdctlOn(other, 'alarm', 'list'))
@@ -92,7 +93,7 @@ export const canFreeSpace = ({ state, members, quorum, servingWithoutSsh }: Clus
 }
 
 /** Fragmentation, and the fullest database. It is urgent above 95 % of the quota, as in etcd's own alerts. */
-export function* databaseSize({ members, alarms }: ClusterReading): Findings {
+export function* databaseSize({ state, members, alarms }: ClusterReading): Findings {
   if (alarms.some(({ type }) => type === 'NOSPACE')) return
   const databases = members.flatMap(({ name, host, status }) =>
     status ? { name, size: status.dbSize, used: status.dbSizeInUse, quota: quotaOf(host) } : [],
@@ -102,7 +103,12 @@ export function* databaseSize({ members, alarms }: ClusterReading): Findings {
     const { name, size, quota } = fullest
     const percent = (100 * size) / quota
     const message = `The database on ${name} fills ${Math.round(percent)} % of its quota (${bytes(size)} of ${bytes(quota)}). Writes stop at 100 %`
-    const next = [MAINTENANCE, `if that frees too little, ${raiseQuota(size)}, and run:`, zx('04-cluster')]
+    const next = [
+      turnOnCompaction(state),
+      MAINTENANCE,
+      `if that frees too little, ${raiseQuota(size)}, and run:`,
+      zx('04-cluster'),
+    ]
     yield { ...(percent > 95 ? fail : warn)('quota', message, next), host: name }
   }
   const fragmented = names(databases.filter(isFragmented))

@@ -181,3 +181,14 @@ test('etcd starts again after an offline defragmentation succeeds, fails or time
     assert.match(box.read('calls')!, /^stop\n.*start\n$/s)
   }
 })
+
+test('--usage first advises a compaction if the inventory turns it off', async () => {
+  const output: More['output'] = (_, script) => (script.startsWith('prefix_sizes') ? '0 0' : undefined)
+  const adviceWith = async (retention: string) => {
+    const w = await serving({ output }, cluster({ config: { 'auto-compaction-retention': retention } }))
+    await w.run(maintenance, ['--usage'])
+    return adviceText(w.next())
+  }
+  assert.match(await adviceWith('0'), /^compaction is off.*04-cluster/s)
+  assert.match(await adviceWith('8'), /^to free space/)
+})

@@ -146,6 +146,17 @@ const raft = (raftIndex: number, raftAppliedIndex = raftIndex) => ({
 onMember('80 % of the quota', database(800_000))
 onMember('81 % of the quota', database(810_000), /^warn quota etcd2/)
 onMember('96 % of the quota', database(960_000), /^fail quota .* 96 % of its quota \(960 kB of 1.0 MB\)/)
+test('a full database without compaction gets the advice to turn it on', async () => {
+  const adopted = { ...demo, etcd: { ...demo.etcd, config: { 'auto-compaction-retention': '0' } } }
+  const adviceFor = async (kind: string, etcd2: Overrides, spec = adopted as typeof demo) =>
+    adviceText((await statusWith({ etcd2 }, spec)).findings.find(finding => finding.kind === kind)!.next)
+  assert.match(await adviceFor('quota', database(960_000)), /^compaction is off/)
+  assert.match(
+    await adviceFor('alarm-nospace', { status: { errors: ['alarm:NOSPACE '] } }),
+    /14-maint.*compaction is off/s,
+  )
+  assert.doesNotMatch(await adviceFor('quota', database(960_000), demo), /compaction/)
+})
 onMember('disk at 89 %', disk(89))
 onMember('disk at 90 %', disk(90), /^warn disk/)
 onMember('disk at 97 %', disk(97), /^fail disk/)
