@@ -40,6 +40,7 @@ import { dataDirectory, leftMarker, moveMarker, UNIT } from './etcd/inventory/pa
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
 import { recordSerials } from './etcd/pki/serial-record.ts'
+import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { disableMember, enableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from './etcd/service/restart.ts'
 import {
@@ -148,6 +149,7 @@ export default runbook(
     const voting = entries.filter(entry => votes(state, entry))
     await removeMembers(run, notVoting, leaving, withClients)
     await startVoters(run)
+    await updatePeerUrls(run)
     await addMembers(run)
     await removeMembers(run, voting, leaving, withClients)
     const moved = await hostsInMove(await inspect(cluster))

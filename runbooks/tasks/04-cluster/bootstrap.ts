@@ -16,7 +16,6 @@ import {
   tokenOn,
   withTimestamp,
 } from '../../etcd/cluster/bootstrap-token.ts'
-import { hasNewPeerAddress } from '../../etcd/cluster/member-list.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
 import {
   inspect,
@@ -29,8 +28,8 @@ import {
 import { lostData, recordBootstrap } from '../../etcd/health/recovery.ts'
 import { bootstrapMarker, unitFile, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { requestToken } from '../../etcd/service/discovery.ts'
+import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
-import { updatePeerUrl } from '../../etcd/service/restart.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
 import { checkMembers, checkSettings } from './checks.ts'
 // The first start of a cluster. Marker files let an interrupted bootstrap resume.
@@ -127,7 +126,8 @@ async function createDiscoveryToken({ cluster, members, change }: Run) {
 }
 
 /** Without the marker files, an empty member can no longer start. So they stay until every member runs. */
-export async function finishBootstrap({ cluster, options, check, change, changeLocally }: Run) {
+export async function finishBootstrap(run: Run) {
+  const { cluster, options, check, change, changeLocally } = run
   const { members } = await inspect(cluster)
   // A dry run has written no marker file, and has started no member.
   const isPreview = options.dryRun && (await isNew(cluster))
@@ -138,11 +138,7 @@ export async function finishBootstrap({ cluster, options, check, change, changeL
     !isPreview && waitFor(cluster, () => members.map(noLeader)),
   )
 
-  // DNS discovery leaves names in the member list. etcd accepts one membership change at a time.
-  for (const host of (await inspectMembers(members)).filter(hasNewPeerAddress)) {
-    const update = updatePeerUrl(await inspectMember(host))
-    await change(`Set the peer address of ${host.name}`, [host], () => host.change`${update}`)
-  }
+  await updatePeerUrls(run)
 
   const record = () => recordBootstrap(cluster)
   await changeLocally('Record on this machine that the cluster exists', record, { required: true })

@@ -52,6 +52,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     /** The last error in the journal of every member. */
     journal: '',
     loggedClusterId: '',
+    /** Members that the member list has at localhost. */
+    onLocalhost: [] as string[],
   }
   /** Safety violations. Tests expect none. */
   const wrong: string[] = []
@@ -115,6 +117,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
 
   const addLearner = (name: string) => {
     const living = keysOf(up()[0]!)!
+    if (play.onLocalhost.length) wrong.push(`${name} was added, but cannot reach its peers`)
     if (learners.size) return 'too many learner members in cluster'
     if ([...listed.get(living)!].some(voter => !w.machines.get(voter)!.runs)) return 'unhealthy cluster'
     named.delete(`${living} ${name}`)
@@ -161,6 +164,9 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       const gone = demo.members.find(member => member.name === name)
       if (gone) machineOf(gone).runs = false
     },
+    'etcdctl member update': (_, __, { name }) => {
+      play.onLocalhost = play.onLocalhost.filter(other => other !== name)
+    },
     close_connections: (m, [note = '']) => void m.files.set(note, { ...entry('closed'), modified: 1 }),
     must_print: () => {},
     until_ok: () => {},
@@ -198,7 +204,9 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     const members = [...(listed.get(keys) ?? [])].map(name => ({
       ID: id(name),
       name: named.has(`${keys} ${name}`) ? name : '',
-      peerURLs: [`https://${demo.members.find(member => member.name === name)!.peerAddress}:2380`],
+      peerURLs: [
+        `https://${play.onLocalhost.includes(name) ? 'localhost' : demo.members.find(member => member.name === name)!.peerAddress}:2380`,
+      ],
       clientURLs: [`https://${demo.members.find(member => member.name === name)!.address}:2379`],
       isLearner: learners.has(name),
     }))

@@ -310,3 +310,13 @@ test('a machine that has just lost power leaves without --clients-updated, altho
   await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
   assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
 })
+
+test('a member that the member list has at localhost gets its address, before any join', async () => {
+  for (const joins of [false, true]) {
+    const w = restorable()
+    w.onLocalhost = ['etcd1']
+    if (joins) lose(w, 2)
+    await w.join()
+    assert.deepEqual([w.onLocalhost, w.wrong], [[], []])
+  }
+})
