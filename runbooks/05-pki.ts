@@ -31,6 +31,7 @@ import { isUpdate, requireCopyToFetch, updatePki } from './tasks/05-pki/update.t
 //   /etc/etcd/ssl/client/tls.{crt,key}          from the client CA, with CN=root, for etcdctl and backups
 //   /etc/haproxy/etcd/check/tls.pem             from the client CA, for health checks
 //
+// server, peer, client and check are symbolic links, so that one rename replaces a certificate together with its key.
 // etcd/pki/profiles.ts has their exact contents. docs/certificates.md explains how to use openssl, cfssl or mkcert instead.
 export default runbook(
   import.meta,

@@ -1,5 +1,6 @@
 import { type Advice, zx } from '../../../lib/errors/advice.ts'
 import { type Details, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -61,6 +62,13 @@ const adviceIfInUse = async (members: Member[]): Promise<Advice> => {
   )
 }
 
+const adoptionAdvice = ({ address }: Member): Advice => [
+  'adopt it with its members, data and certificates:',
+  zx('17-adopt', '--from', address, '--hosts', 'adopted/hosts.yaml'),
+  'or, if 17-adopt already wrote this inventory:',
+  zx('17-adopt'),
+]
+
 /** Advice that keeps the keys of the other etcd. The safest choice is first. */
 const migrationAdvice = async (members: Member[], { directories, clientUrls, etcdctl, tls }: OtherEtcd) => {
   const first = members[0]!
@@ -69,13 +77,7 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
   const start = await startCommand(first)
   const advice: Advice[] = []
   if (first.service.ActiveState?.startsWith('activ'))
-    advice.push(
-      'adopt it with its members, data and certificates:',
-      zx('17-adopt', '--from', first.address, '--hosts', 'adopted/hosts.yaml'),
-      'or, if 17-adopt already wrote this inventory:',
-      zx('17-adopt'),
-      'or move its keys to a new cluster.',
-    )
+    advice.push(adoptionAdvice(first), 'or move its keys to a new cluster.')
   else if (start) advice.push('start it again:', onEach(start))
   else return ['if you need the data, start its etcd and run this again. Otherwise:', onEach(...rename)]
 
@@ -129,6 +131,19 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
   return refusedOn(affected, what, {
     because: `a new member must not start next to the data${owners}${version ? `, version ${version}` : ''}`,
     next: (await adviceIfInUse(affected)) || (await migrationAdvice(affected, other)),
+  })
+}
+
+/** An etcd that was set up by hand runs with the member's data directory. */
+export const unmanagedMembers = (members: Member[]): Problem | undefined => {
+  const affected = members.filter(
+    ({ hasData, isActive, settingsTexts }) =>
+      hasData && isActive && !Object.values(settingsTexts).some(text => text?.includes(MANAGED)),
+  )
+  if (!affected[0]) return
+  return refusedOn(affected, `these runbooks did not set up ${UNIT}`, {
+    because: 'neither the unit nor the settings have the header of a managed file',
+    next: adoptionAdvice(affected[0]),
   })
 }
 

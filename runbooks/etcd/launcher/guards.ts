@@ -5,7 +5,7 @@ import { foreignDirectories, plantedFiles } from '../cluster/directories.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { renamedCluster, severalClusters } from '../cluster/identity.ts'
 import { unmountedData, unmountedDisks } from '../cluster/mounts.ts'
-import { otherEtcdData } from '../cluster/other-etcd.ts'
+import { otherEtcdData, unmanagedMembers } from '../cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
 import { unfinishedMove } from '../cluster/unfinished-move.ts'
 import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
@@ -63,10 +63,11 @@ export const GUARDS = {
     check: ({ hosts }) => unmountedDisks(reachable(hosts)),
   },
   'unmanaged-etcd': {
-    refuses: 'The machine of an empty member has the data of another etcd.',
-    check: inspected((state, run) =>
-      otherEtcdData(chosenMembers(state, run).filter(member => !member.restoreMarker)),
-    ),
+    refuses: "A member's machine runs an etcd that these runbooks did not set up, or has its data.",
+    check: inspected((state, run) => {
+      const members = chosenMembers(state, run).filter(member => !member.restoreMarker)
+      return [otherEtcdData(members), unmanagedMembers(members)]
+    }),
   },
   'removed-cluster': {
     refuses: '19-remove has removed the cluster.',

@@ -1,5 +1,5 @@
 import { refused } from '../../../lib/errors/problem.ts'
-import { type Attributes, difference } from '../../../lib/resources/files.ts'
+import { type Attributes, difference, unmanagedFile } from '../../../lib/resources/files.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -130,7 +130,8 @@ export const keyPair =
     const keyName = joined ? 'tls.pem' : 'tls.key'
     const keyPath = `${directory}/${keyName}`
     const resource = `pair ${directory}`
-    const { installed, intact } = await gather({
+    const { found, installed, intact } = await gather({
+      found: host.file(directory),
       installed: host.text(`${directory}/tls.crt`),
       intact: isIntact(host, directory, keyName),
     })
@@ -148,10 +149,17 @@ export const keyPair =
     const certificate = upload(async () => (await makeOnce()).certificate)
     const key = upload(async () => new Secret(revealKey((await makeOnce()).key)))
     const version = crypto.randomUUID().slice(0, 8)
+    const put = sh`put_pair ${directory} ${version} ${mode} ${owner} ${group} ${joined ? 'joined' : 'split'} ${certificate} ${key}`
+    if (!found || found.type === 'link')
+      return { resource, how: installed === undefined ? 'create' : `replace: ${reason}`, script: put }
+    const message = `${directory} is a ${found.type} that these runbooks did not put there`
     return {
       resource,
-      how: installed === undefined ? 'create' : `replace: ${reason}`,
-      script: sh`put_pair ${directory} ${version} ${mode} ${owner} ${group} ${joined ? 'joined' : 'split'} ${certificate} ${key}`,
+      how: `replace the ${found.type} by a link, and keep it as .before`,
+      unmanaged: host.cluster.adopting ? undefined : unmanagedFile(host, message),
+      script: sh`
+        keep_before ${directory}
+        ${put}`,
     }
   }
 

@@ -40,6 +40,8 @@ test('a first run creates the CAs and all certificates, and a second run changes
   rmSync(demo.pki.directory, { recursive: true })
   for (const words of [[], ['--limit', 'lb1']])
     await assert.rejects(w.run(pki, words), /etcd1 already trusts a client CA/)
+  // Or the cluster was built by hand, with the same paths.
+  await assert.rejects(w.run(pki), ({ details }) => JSON.stringify(details.next).includes('17-adopt'))
   assert.deepEqual(readdirSync(join(folder, 'pki')), [])
 })
 

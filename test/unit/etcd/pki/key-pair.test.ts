@@ -120,3 +120,12 @@ test('killed anywhere, certificate and key always belong together, and a rerun f
   assert.equal(serial('tls.crt'), 'last')
   assert.deepEqual(readdirSync(at('work')).sort(), ['.server-last', '.server-new', 'server'])
 })
+
+test('a real directory in place of the link is kept as .before, with --adopt or in 17-adopt', async () => {
+  const changeIn = async (spec: typeof demo) =>
+    (await pair()(await memberWith(spec, { [`file ${DIRECTORY}`]: { type: 'directory' } })))!
+  const change = await changeIn(demo)
+  assert.match(render(change.script!).text, /^keep_before \S+\/server\nput_pair/)
+  assert.match(change.unmanaged!.message, /is a directory that these runbooks did not put there/)
+  assert.equal((await changeIn({ ...demo, adopting: true })).unmanaged, undefined)
+})
