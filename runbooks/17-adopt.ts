@@ -18,6 +18,7 @@ import { dataDirectories } from './03-datadir.ts'
 import { settingsAndUnit } from './04-cluster.ts'
 import pki from './05-pki.ts'
 import { etcdctls } from './06-tls.ts'
+import { neverCompacts } from './etcd/cluster/compaction.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
 import { basesOf, claimBases, foreignBackupDirectory } from './etcd/cluster/directories.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
@@ -25,7 +26,7 @@ import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
 import { flagsIn, STYLES } from './etcd/config/styles.ts'
 import { recordBootstrap } from './etcd/health/recovery.ts'
-import { packagedEtcd } from './etcd/install/packages.ts'
+import { missingPackages, packagedEtcd } from './etcd/install/packages.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
 import {
   dataDirectory,
@@ -36,10 +37,10 @@ import {
 } from './etcd/inventory/paths.ts'
 import { ONLY_READS } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { etcdService } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import {
-  adoptionWarnings,
   differsFromInventory,
   isAdopted,
   notAdoptable,
@@ -57,6 +58,7 @@ import {
   USE_OWN_FOLDER,
   withEntry,
 } from './tasks/17-adopt/inventory.ts'
+import { adoptionWarnings } from './tasks/17-adopt/warnings.ts'
 
 export default runbook(
   import.meta,
@@ -98,8 +100,10 @@ export default runbook(
     await check('Check that the cluster matches the inventory', differsFromInventory(state))
     await check('Check for conflicting settings', conflictingSettings(state.members))
     await check('Check that the database fits the quota', quotaTooSmall(state))
+    if (cluster.install.from === 'package')
+      await check('Check that the hosts have the packages of etcd', missingPackages(members))
     await stopIf(members.map(foreignBackupDirectory))
-    await report(adoptionWarnings(state.members))
+    await report(adoptionWarnings(state.members), neverCompacts(cluster))
     const isResumed = state.members.some(member => member.hasUnverifiedChange)
 
     // A package replaces the running binary, so it is installed with the restart of each member.
@@ -109,6 +113,7 @@ export default runbook(
 
     await saveSnapshot(run)
     await adoptMembers(run)
+    await updatePeerUrls(run)
     await claimBases(run, members)
     await ensure('Install the etcdctls wrapper', members, etcdctls)
     await smokeTest(run)
@@ -241,20 +246,23 @@ async function writeInventory(run: Run) {
     inspected.map(member => hasOtherMembers(member, inspected[0]!)),
   )
   if (members.length) table(overview(members))
-  await report(adoptionWarnings(inspected))
+  const nameOf = (member: Member) => members.find(({ host }) => host === member)?.name
+  await report(adoptionWarnings(inspected.filter(nameOf), member => nameOf(member)!))
   await check('Check that every member can be adopted', inspected.map(notAdoptable))
   const unreachable = hosts.find(host => host.unreachable)?.unreachable
   await check('Check that every member was found', unreachable ?? missingMembers(inspected))
   if (!members.length) return
 
-  const { name, yaml, pkiFolder } = inventoryEntry(members)
+  const { name, yaml, pkiFolder } = await inventoryEntry(members)
+  const { file } = cluster.inventory
+  const updated = () => withEntry(file, name, yaml, textOf(file))
+  // A host has chosen the name. If another cluster has it, this refuses before a file gets into that cluster's folder.
+  const isListed = updated() === textOf(file)
   if (pkiFolder) await copyCertificates(run, members, pkiFolder)
 
-  const { file } = cluster.inventory
   const review = command`less ${run.options.hosts}`
   run.suggest([review, zx('17-adopt', '--cluster', name, '--dry-run')])
-  const updated = () => withEntry(file, name, yaml, textOf(file))
-  if (updated() === textOf(file)) return
+  if (isListed) return
   await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, () => {
     mkdirSync(dirname(file), { recursive: true })
     replaceFile(file, updated(), existsSync(file) ? statSync(file).mode & 0o777 : 0o644)

@@ -23,13 +23,14 @@ export const peerEndpoint = ({ cluster, peerAddress }: Host): string =>
 export const hasPeerEndpoint = (endpoint: string, { peerUrls }: ListedMember): boolean =>
   peerUrls.some(url => url.endsWith(`//${endpoint}`))
 
-/** A member's entry. Before its first start an entry has no name, and is found by its peer URL. */
+/** A member's entry. Before its first start an entry has no name. An unmanaged member may have another name and peer URL. */
 export const listEntry = (
   member: Member,
   entries = member.cluster.lists[0]?.members ?? [],
 ): ListedMember | undefined =>
   entries.find(({ name }) => name === member.name) ??
-  entries.find(entry => hasPeerEndpoint(peerEndpoint(member), entry))
+  entries.find(entry => hasPeerEndpoint(peerEndpoint(member), entry)) ??
+  entries.find(({ id }) => member.unmanaged && id === member.status?.id)
 
 /** Members of the cluster that the inventory does not list. */
 export const unlistedMembers = ({ lists, members }: ClusterState): ListedMember[] =>

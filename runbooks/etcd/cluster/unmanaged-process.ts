@@ -1,12 +1,15 @@
 import { resolve } from 'node:path'
+import { refused } from '../../../lib/errors/problem.ts'
 import { isManaged } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import type { Flags } from '../config/etcd-yaml.ts'
-import { flagsOf, parseConfig, readEnvironment, readFlags } from '../config/formats.ts'
+import { flagOfVariable, flagsOf, parseUnmanagedConfig, readFlags } from '../config/formats.ts'
+import { isFlag, SECTION_FLAGS } from '../inventory/etcd-keys.ts'
 import { bracket } from '../inventory/formats.ts'
 import { UNIT, unitFile } from '../inventory/paths.ts'
+import { asWord } from './answers.ts'
 
 /** An etcd that these runbooks did not set up. It is read from /proc, because its unit may have changed since the start. */
 export type UnmanagedProcess = {
@@ -16,27 +19,63 @@ export type UnmanagedProcess = {
   data: string
   /** Only if the write-ahead log has its own directory. */
   wal?: string
+  /** Without empty values, which etcd treats as absent. An unknown name has the value `…`, because it may be a secret. */
   settings: Flags
   /** Where the settings come from: a path, `flags` or `variables`. */
   source: string
 }
 
-/** The process of etcd.service. Undefined outside of 17-adopt, if the unit is managed, or if it runs no etcd. */
+/** The values in /proc have no quoting. */
+const variablesIn = (lines: string[]): Flags =>
+  Object.fromEntries(
+    lines.flatMap(line => {
+      const [, name, value = ''] = /^ETCD_(\w+)=(.*)$/.exec(line) ?? []
+      return name ? [[flagOfVariable(name), value]] : []
+    }),
+  )
+
+/** A nested key without a flag is named by its path, such as `client-transport-security.allowed-cn`. */
+const readConfigFile = async (host: Host, path: string): Promise<Flags> => {
+  const text = await host.text(path)
+  const config = text === undefined ? undefined : parseUnmanagedConfig(text)
+  if (!config)
+    throw refused(`Cannot read the settings of etcd on ${host.name}`, {
+      because: `etcd was started with ${asWord(path)}, which is now ${text === undefined ? 'missing' : 'not a YAML mapping'}`,
+      next: 'repair that file, then run the same command again. etcd also needs it for its next start',
+    })
+  const withoutFlag = Object.entries(SECTION_FLAGS).flatMap(([section, flags]) =>
+    Object.entries(Object(config[section])).flatMap(([key, value]) =>
+      flags[key] ? [] : [[`${section}.${key}`, value]],
+    ),
+  )
+  // Many files have keys such as cert-file outside of their section, where etcd ignores them.
+  const nested = Object.values(SECTION_FLAGS).flatMap(Object.values)
+  const topLevel = Object.entries(config).map(([key, value]) => [
+    nested.includes(key) ? `${key} at the top level` : key,
+    value,
+  ])
+  return flagsOf(Object.fromEntries([...topLevel, ...withoutFlag]))
+}
+
+/**
+ * The process of etcd.service. Undefined outside of 17-adopt, if the unit is managed, or if it runs no etcd.
+ * @throws Problem exit 5 if its configuration file is unreadable
+ */
 export const unmanagedProcess = async (host: Host): Promise<UnmanagedProcess | undefined> => {
   if (!host.cluster.adopting || (await isManaged(host, unitFile))) return
   const output = await host.output(sh`describe_process ${UNIT}`)
   if (!output) return
   const values = (key: string) => linesAfter(output, `${key} `)
   const absolute = (path: string) => resolve(values('cwd')[0]!, path)
-  const variables = readEnvironment(values('variable').join('\n'))
+  const variables = variablesIn(values('variable'))
   const flags = readFlags(values('argument'))
 
   // With a configuration file, etcd ignores flags and variables (etcd docs, "Configuration file").
   const configFile = flags['config-file'] || variables['config-file']
-  const all = configFile
-    ? flagsOf(parseConfig((await host.text(absolute(configFile))) ?? '') ?? {})
-    : { ...variables, ...flags }
-  const settings: Flags = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''))
+  const all = configFile ? await readConfigFile(host, absolute(configFile)) : { ...variables, ...flags }
+  const settings: Flags = Object.fromEntries(
+    Object.entries(all).flatMap(([key, value]) => (value ? [[key, isFlag(key) ? value : '…']] : [])),
+  )
   const data = absolute(settings['data-dir'] ?? `${settings.name ?? 'default'}.etcd`)
   return {
     user: values('user')[0]!,
@@ -56,7 +95,8 @@ export const clientPair = ({ settings }: UnmanagedProcess): [certificate: string
 
 /** The client URL with the host's address, or else the first URL that the process listens on. */
 export const listenUrl = ({ address }: Host, { settings }: UnmanagedProcess): URL => {
-  const urls = (settings['listen-client-urls'] ?? 'http://127.0.0.1:2379').split(',').map(url => new URL(url))
+  const overTcp = settings['listen-client-urls']?.match(/https?:[^,]+/g) ?? ['http://127.0.0.1:2379']
+  const urls = overTcp.map(url => new URL(url))
   const own = urls.find(({ hostname }) => [bracket(address), '0.0.0.0', '[::]'].includes(hostname))
   if (own) own.hostname = bracket(address)
   return own ?? urls[0]!

@@ -32,9 +32,9 @@ export const nanoseconds = (text: string): number | undefined => {
     : undefined
 }
 
-const flagValue = (value: unknown): string => (Array.isArray(value) ? value.join() : String(value))
+const flagValue = (value: unknown): string => (Array.isArray(value) ? value.join() : String(value ?? ''))
 
-/** Converts the settings of etcd.yaml to flags. Nested keys without a flag are left out. */
+/** Converts the settings of etcd.yaml to flags. A key without a value is empty. Nested keys without a flag are left out. */
 export const flagsOf = (settings: Settings): Flags =>
   Object.fromEntries(
     Object.entries(settings).flatMap(([key, value]) => {
@@ -88,6 +88,13 @@ export const parseConfig = memoize((text): Readonly<Settings> | undefined => {
   return value instanceof Object && !Array.isArray(value) ? (value as Settings) : undefined
 })
 
+/** Parses a file of another tool as etcd does: YAML 1.1 with anchors, and the last of two equal keys applies. */
+export const parseUnmanagedConfig = (text: string): Settings | undefined => {
+  const options = { version: '1.1', uniqueKeys: false, logLevel: 'error' } as const
+  const value = attempt((): unknown => yaml().parse(text, options) ?? {})
+  return value instanceof Object && !Array.isArray(value) ? (value as Settings) : undefined
+}
+
 /** Quotes a value for an EnvironmentFile (systemd.exec(5)). */
 export const environmentValue = (value: string): string => `"${value.replace(/["\\`$]/g, '\\$&')}"`
 
@@ -112,12 +119,15 @@ const unquoted = (word: string, escaped: RegExp): string =>
       double?.replace(escaped, '$1') ?? single ?? character ?? rest ?? '',
   )
 
+/** The flag of a variable, without its prefix ETCD_: `DATA_DIR` → `data-dir`. */
+export const flagOfVariable = (name: string): string => name.toLowerCase().replaceAll('_', '-')
+
 /** Parses the ETCD_ variables of an EnvironmentFile. */
 export const readEnvironment = (text: string): Flags =>
   Object.fromEntries(
     text.split('\n').flatMap(line => {
       const [, name, value = ''] = /^\s*ETCD_(\w+)\s*=\s*(.*?)\s*$/.exec(line) ?? []
-      return name ? [[name.toLowerCase().replaceAll('_', '-'), unquoted(value, /\\(["\\`$])/g)]] : []
+      return name ? [[flagOfVariable(name), unquoted(value, /\\(["\\`$])/g)]] : []
     }),
   )
 
@@ -146,7 +156,7 @@ export const readFlags = (command: readonly string[]): Flags => {
     const [, flag, value] = /^--?([a-z0-9-]+)(?:=(.*))?$/s.exec(command[at]!) ?? []
     if (!flag) continue
     const next = command[at + 1]
-    const takesNext = value === undefined && next !== undefined && !next.startsWith('-')
+    const takesNext = value === undefined && next !== undefined && !/^-\D/.test(next)
     flags[flag] = value ?? (takesNext ? next : 'true')
     if (takesNext) at++
   }

@@ -4,9 +4,9 @@ import { aptInstall } from '../../../lib/resources/packages.ts'
 import { whileHeld } from '../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { linesOf } from '../../../lib/util/text.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
 import { template } from '../config/template.ts'
 import { guardDirectory, guardFile, manifestFile, program, UNIT } from '../inventory/paths.ts'
 import { releaseOf } from '../inventory/releases.ts'
@@ -23,6 +23,8 @@ type Package = {
   wanted?: string
 }
 
+export const DEBIAN_PACKAGES = ['etcd-server', 'etcd-client']
+
 /** The words of all lines that start with `prefix`, without the prefix. */
 const rows = (output: string | undefined, prefix: string): string[][] =>
   linesOf(output).flatMap(line =>
@@ -34,7 +36,7 @@ export const readPackages = async (host: Host) => {
   const { etcd, install } = host.cluster
   const matches = (version = '') =>
     install.packageVersion ? version === install.packageVersion : releaseOf(version) === etcd.version
-  const debs = install.packages.length ? install.packages : ['etcd-server', 'etcd-client']
+  const debs = install.packages.length ? install.packages : DEBIAN_PACKAGES
   const rpms = install.packages.length ? install.packages : ['etcd']
 
   const status = await host.output(sh`installed_packages ${debs.join(' ')} ${rpms.join(' ')}`)
@@ -53,6 +55,37 @@ export const readPackages = async (host: Host) => {
     isRefreshed: linesOf(status).includes('refreshed'),
     packages: manager ? await Promise.all((manager === 'apt' ? debs : rpms).map(read)) : [],
   }
+}
+
+/** The package lists of some members lack the inventory's version. */
+export async function missingPackages(members: Host[]) {
+  const lacking = (await onAll(members, readPackages)).filter(({ packages }) =>
+    packages.some(({ wanted }) => !wanted),
+  )
+  if (!lacking[0]) return
+  const { etcd, install } = lacking[0].host.cluster
+
+  const offers = new Map<string, Host[]>()
+  for (const { host, manager, packages } of lacking) {
+    const each = packages.map(
+      ({ name, versions }) => `${name} ${versions.slice(0, 3).join(' or ') || '(no such package)'}`,
+    )
+    const offer = `${manager} offers ${each.join(', ')}`
+    offers.set(offer, [...(offers.get(offer) ?? []), host])
+  }
+  const [newest] = lacking[0].packages[0]!.versions
+  const fix = !newest
+    ? 'set install.packages, or add a package source on the host'
+    : releaseOf(newest) === etcd.version
+      ? `set install.packageVersion: ${newest}, or leave it out`
+      : `set etcd.version: ${releaseOf(newest)} in the inventory`
+  const hosts = names(lacking.map(({ host }) => host))
+  return refused(`There is no package of etcd ${install.packageVersion ?? etcd.version} for ${hosts}`, {
+    output: [...offers].map(([offer, hosts]) => `${names(hosts)}: ${offer}`).join('\n'),
+    because: 'the package version must match the inventory',
+    state: 'nothing was installed',
+    next: `${fix}; or set install.from: release, which has every version`,
+  })
 }
 
 /** The package's unit would bootstrap a single-member cluster, at installation and at each boot. Write this first. */

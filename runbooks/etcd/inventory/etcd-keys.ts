@@ -150,6 +150,14 @@ export const keysOf = (version: string): string[] =>
     .flatMap(words)
     .filter(key => !key.includes('.') && isInFile(key, version))
 
+/** One setting is spelled differently as a flag. */
+export const keyOfFlag = (flag: string): string => flag.replace(/^(experimental-snapshot-catch)up/, '$1-up')
+
+/** Whether any version of etcd has this flag. */
+export const isFlag = (name: string): boolean =>
+  [KEYS, FLAG_ONLY, RESERVED].some(table => headingsOf(table, keyOfFlag(name)).length > 0) ||
+  Object.values(SECTION_FLAGS).some(flags => Object.values(flags).includes(name))
+
 /** The name that a key has from etcd 3.6 on. */
 const currentName = (key: string) => key.replace('experimental-', '').replace('catch-up', 'catchup')
 

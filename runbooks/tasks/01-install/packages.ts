@@ -1,15 +1,14 @@
-import { failed, notice, refused } from '../../../lib/errors/problem.ts'
+import { failed, notice } from '../../../lib/errors/problem.ts'
 import { APT_UPDATE, packageManager } from '../../../lib/resources/packages.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
-import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { linesOf, names } from '../../../lib/util/text.ts'
+import { linesOf } from '../../../lib/util/text.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { inspectMembers, type Member } from '../../etcd/cluster/state.ts'
-import { packagedEtcd, readPackages } from '../../etcd/install/packages.ts'
+import { missingPackages, packagedEtcd, readPackages } from '../../etcd/install/packages.ts'
 import { program, unitFile } from '../../etcd/inventory/paths.ts'
-import { releaseOf } from '../../etcd/inventory/releases.ts'
 
 // install.from: package. etcd/install/packages.ts has the commands of apt-get and dnf.
 
@@ -72,34 +71,4 @@ async function noPackageManager(member: Host) {
       next: 'set install.from to release, mirror or push in the inventory',
     })
   )
-}
-
-async function missingPackages(members: Host[]) {
-  const lacking = (await onAll(members, readPackages)).filter(({ packages }) =>
-    packages.some(({ wanted }) => !wanted),
-  )
-  if (!lacking[0]) return
-  const { etcd, install } = lacking[0].host.cluster
-
-  const offers = new Map<string, Host[]>()
-  for (const { host, manager, packages } of lacking) {
-    const each = packages.map(
-      ({ name, versions }) => `${name} ${versions.slice(0, 3).join(' or ') || '(no such package)'}`,
-    )
-    const offer = `${manager} offers ${each.join(', ')}`
-    offers.set(offer, [...(offers.get(offer) ?? []), host])
-  }
-  const [newest] = lacking[0].packages[0]!.versions
-  const fix = !newest
-    ? 'set install.packages, or add a package source on the host'
-    : releaseOf(newest) === etcd.version
-      ? `set install.packageVersion: ${newest}, or leave it out`
-      : `set etcd.version: ${releaseOf(newest)} in the inventory`
-  const hosts = names(lacking.map(({ host }) => host))
-  return refused(`There is no package of etcd ${install.packageVersion ?? etcd.version} for ${hosts}`, {
-    output: [...offers].map(([offer, hosts]) => `${names(hosts)}: ${offer}`).join('\n'),
-    because: 'the package version must match the inventory',
-    state: 'nothing was installed',
-    next: `${fix}; or set install.from: release, which has every version`,
-  })
 }

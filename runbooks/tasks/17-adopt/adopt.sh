@@ -11,6 +11,16 @@ v2_keys() { # FLAGS...: prints the first key of the v2 API, or `none`, or an err
   fi
 }
 
+package_owners() { # PATH...: prints `PATH PACKAGE VERSION` for each file that a package has installed
+  for path; do
+    if package=$(dpkg-query -S "$path" | sed -n '/^diversion /!s/[:,].*//p' | grep .); then
+      dpkg-query -W -f "$path \${Package} \${Version}\n" "$package"
+    else
+      rpm -qf --qf "$path %{NAME} %{VERSION}-%{RELEASE}\n" "$path" | grep "^$path " || :
+    fi
+  done
+} 2>/dev/null
+
 # Shown as: check that $3 can be renamed to $4, and write the marker file $1
 prepare_move() { # MARKER OWNER FROM TO [FROM TO]: the marker file records the paths for a resumed run
   marker=$1 owner=$2

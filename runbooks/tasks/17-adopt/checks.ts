@@ -1,21 +1,19 @@
-import { isIP } from 'node:net'
-import { dirname } from 'node:path'
-import { type Problem, type Problems, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, type Problems, refused, zx } from '../../../lib/errors/problem.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { gather } from '../../../lib/steps/facts.ts'
-import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
-import { linesOf, names } from '../../../lib/util/text.ts'
-import { hostIn, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { linesOf } from '../../../lib/util/text.ts'
+import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { isMixed } from '../../etcd/cluster/versions.ts'
 import { hasTls } from '../../etcd/config/etcd-yaml.ts'
-import { ETCD_USER, UNIT } from '../../etcd/inventory/paths.ts'
+import { ETCD_USER, UNIT, unitFile } from '../../etcd/inventory/paths.ts'
 import { checkVersion } from '../../etcd/inventory/releases.ts'
+import { isOn } from './settings.ts'
 
 /** The member is managed, and no interrupted adoption has left its marker file. */
 export const isAdopted = (member: Member): boolean =>
@@ -34,7 +32,8 @@ export const nothingToAdopt = async (member: Member): Promise<Problem> => {
   const { name } = member
   if (member.hasManagedUnit)
     return refused(`${name} is already managed by these runbooks`, {
-      next: 'use the inventory that it was set up with',
+      because: `${unitFile} has the line “${MANAGED}”`,
+      next: 'use the inventory that it was set up with. If you copied that unit by hand, delete that line, and run the same command again',
     })
   const [other] = await otherProcesses(member)
   let owner = other && `etcd runs as ${other.what}`
@@ -85,10 +84,11 @@ export const notAdoptable = (member: Member): Problems => {
   ]
 }
 
-/** With authentication on, only root may list the roles. `endpoint status` needs no login in older versions. */
+/** `endpoint status` prints an error of TLS. It needs no login in older versions, but only root may list the roles. */
 const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
   const { name, etcdctl, output, status } = member
-  const errors = (await output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)) ?? ''
+  const request = status ? ['role', 'list'] : ['endpoint', 'status']
+  const errors = (await output(sh`${etcdctl} ${request} 2>&1 >/dev/null || :`)) ?? ''
   if (errors.includes('no etcdctl'))
     return refused(`${name} has no etcdctl`, {
       next: ['install it. On Debian:', onHost(member, 'apt-get install -y etcd-client')],
@@ -108,16 +108,15 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
   if (tlsError)
     return refused(`Cannot connect to ${name} with its own certificate`, {
       because: tlsError,
-      next: 'give it a certificate that is valid for its address and for client authentication',
+      next: /valid for|IP SANs/.test(tlsError)
+        ? 'name the member as its certificate does, in --from and in the inventory. Or reissue the certificate with that address'
+        : 'reissue its server and peer certificates with the usages serverAuth and clientAuth, and restart one member at a time',
     })
   return refused(`${name} is not serving`, {
     because: linesOf(errors).at(-1) ?? 'it has no leader',
     next: 'repair it first: all members must be healthy',
   })
 }
-
-/** As Go's strconv.ParseBool reads it. */
-const isOn = (value = '') => /^(1|t|true)$/i.test(value)
 
 const V2_FLAGS: Record<string, string> = { cacert: 'ca-file', cert: 'cert-file', key: 'key-file' }
 
@@ -155,50 +154,5 @@ export const differsFromInventory = (state: ClusterState): Problems => {
     })
   return (
     isMixed(state) && refused('The members run several minor versions', { next: 'finish that upgrade first' })
-  )
-}
-
-const warningsFor = async (member: Member): Promise<string[]> => {
-  const { address, unmanaged } = member
-  if (!unmanaged) return []
-  const {
-    'listen-client-urls': urls,
-    'listen-metrics-urls': metrics = '',
-    'trusted-ca-file': ca,
-  } = unmanaged.settings
-  const { jobs, caKey, processes } = await gather({
-    jobs: member.output(
-      'grep -rlsE "etcdctl|etcdutl" /etc/crontab /etc/cron.* /var/spool/cron /etc/systemd/system',
-    ),
-    caKey: ca && member.output(sh`ls ${dirname(ca)}/*ca*key*`),
-    processes: otherProcesses(member),
-  })
-  const kept = [address, '127.0.0.1', 'localhost', '::1']
-  // A member whose address is a name keeps listening on all interfaces.
-  const dropped =
-    isIP(address) &&
-    urls
-      ?.split(',')
-      .filter(url => !kept.includes(hostIn(url)))
-      .join(', ')
-  return [
-    isOn(unmanaged.settings['enable-v2']) && 'the v2 API will be turned off',
-    dropped && `etcd will listen on its inventory address instead of ${dropped}`,
-    tlsUsage(unmanaged) === 'tls' &&
-      urls?.includes('http:') &&
-      'clients can use plain http now, but will need TLS',
-    /:\/\/(?!127\.|localhost)/.test(metrics) && `metrics will move from ${metrics} to loopback`,
-    caKey && `the CA key is on the host (${caKey}). Move it to a safe place.`,
-    jobs &&
-      `etcdctl is called in ${linesOf(jobs).join(', ')}. 08-backup and 14-maintenance can replace such jobs.`,
-    ...processes.map(({ what }) => `another etcd (${what}) stays unmanaged`),
-  ].flatMap(message => message || [])
-}
-
-/** Warns of what the adoption changes for clients, and of risks on the hosts. Members share equal warnings. */
-export const adoptionWarnings = async (members: Member[]): Promise<Problem[]> => {
-  const messages = await onAll(members, warningsFor)
-  return [...new Set(messages.flat())].map(message =>
-    warning(`${names(members.filter((_, at) => messages[at]!.includes(message)))}: ${message}`),
   )
 }

@@ -1,23 +1,24 @@
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { refused, usage } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { Problem, refused, usage } from '../../../lib/errors/problem.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { names } from '../../../lib/util/text.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
-import type { Settings } from '../../etcd/config/etcd-yaml.ts'
-import { asYaml, nanoseconds } from '../../etcd/config/formats.ts'
+import { asYaml } from '../../etcd/config/formats.ts'
+import { BINARIES } from '../../etcd/install/manifest.ts'
+import { DEBIAN_PACKAGES } from '../../etcd/install/packages.ts'
 import type { ClusterSpec, HostSpec } from '../../etcd/inventory/cluster.ts'
-import { configProblems } from '../../etcd/inventory/etcd-keys.ts'
-import { typeOf } from '../../etcd/inventory/etcd-values.ts'
 import { nameRule } from '../../etcd/inventory/formats.ts'
 import { read } from '../../etcd/inventory/load.ts'
 import { program } from '../../etcd/inventory/paths.ts'
-import { compareVersions } from '../../etcd/inventory/releases.ts'
+import { compareVersions, releaseOf } from '../../etcd/inventory/releases.ts'
 import { tlsUsage } from './checks.ts'
+import { importSettings } from './settings.ts'
 
 export const USE_OWN_FOLDER = 'give this cluster its own folder: --hosts adopted/hosts.yaml'
 
@@ -76,44 +77,30 @@ export const nameMembers = (hosts: Member[]) => {
     const host = hosts.find(({ status }) => status?.id === entry.id)
     if (!host?.unmanaged) return []
     const name = validNames.size === entries.length ? entry.name : `etcd${at + 1}`
-    return { ...host.status!, name, host, etcd: host.unmanaged, peerAddress: hostIn(entry.peerUrls[0]!) }
+    const peerAddress = hostIn(entry.peerUrls[0]!)
+    return { ...host.status!, name, oldName: entry.name, host, etcd: host.unmanaged, peerAddress }
   })
   return members.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 export type NamedMember = ReturnType<typeof nameMembers>[number]
 
-/** Settings that follow from other inventory keys, that only a bootstrap reads, or that a managed member does not need. */
-const DERIVED =
-  /^(name|data-dir|wal-dir|.*-urls|initial-.*|discovery.*|proxy|(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls)|logger|log-(outputs?|package-levels)|debug|enable-v2|strict-reconfig-check|force-new-cluster)$/
-
-const customSettings = ({ settings }: UnmanagedProcess) =>
-  Object.entries(settings).filter(([key]) => !DERIVED.test(key))
-
-const yamlValue = (key: string, flag: string): unknown => {
-  const type = typeOf(key)
-  if (type === 'text') return flag
-  if (type === 'boolean') return /^(1|t|true)$/i.test(flag)
-  if (type === 'list') return flag.split(',')
-  if (/^-?\d+$/.test(flag)) return Number(flag)
-  return type === 'duration' ? (nanoseconds(flag) ?? flag) : flag
-}
-
-/** `etcd.config` from the first member, and a comment for each setting that it leaves out. */
-const configOf = (members: NamedMember[], version: string) => {
-  const { etcd } = members[0]!
-  // Compaction stays off unless it was on. A client may need the history, and kube-apiserver compacts on its own.
-  const config: Settings = { 'auto-compaction-retention': '0' }
-  for (const [key, flag] of customSettings(etcd)) config[key] = yamlValue(key, flag)
-
-  const comments: string[] = []
-  for (const { key, problem } of configProblems({ version, style: 'file', config } as never)) {
-    delete config[key]
-    comments.push(`Not imported: ${key}: ${etcd.settings[key]} ${problem}`)
-  }
-  for (const member of members)
-    for (const [key, flag] of customSettings(member.etcd))
-      if (flag !== etcd.settings[key]) comments.push(`${member.name} had ${key}: ${flag}`)
-  return { config, comments }
+/** The packages that installed /usr/bin/etcd and its tools at the running version. Undefined unless each member runs that file. */
+const owningPackages = async (members: NamedMember[]): Promise<string[] | undefined> => {
+  const owners = await onAll(
+    members.map(({ host }) => host),
+    async ({ unmanaged, status, output }) => {
+      if (unmanaged!.binary !== program('etcd')) return []
+      const rows = linesOf(await output(sh`package_owners ${BINARIES.map(program)}`)).map(line =>
+        line.split(' '),
+      )
+      const current = rows.filter(([, , version = '']) => releaseOf(version) === status!.version)
+      const isOwned = (name: 'etcd' | 'etcdctl') => current.some(([path]) => path === program(name))
+      // Debian's etcdctl is in a second package, which the adoption installs.
+      if (isOwned('etcd') && current[0]![1] === DEBIAN_PACKAGES[0]) return DEBIAN_PACKAGES
+      return isOwned('etcd') && isOwned('etcdctl') ? [...new Set(current.map(([, name]) => name!))] : []
+    },
+  )
+  return owners.every(names => names.length && isDeepStrictEqual(names, owners[0])) ? owners[0] : undefined
 }
 
 /** The data must stay on its disk. So this is the data directory itself, or its parent if that belongs to etcd. */
@@ -121,12 +108,13 @@ const dataBaseOf = ({ data }: UnmanagedProcess): string =>
   /\/default$|\.etcd$/.test(data) && /etcd/.test(dirname(data)) ? dirname(data) : data
 
 /** The cluster's name, its YAML for the inventory and, with TLS, the relative folder for its certificates. */
-export const inventoryEntry = (members: NamedMember[]) => {
+export const inventoryEntry = async (members: NamedMember[]) => {
   const { etcd, host } = members[0]!
   const token = etcd.settings['initial-cluster-token'] ?? ''
   const name = nameRule(token) || token.startsWith('etcd-cluster') ? 'etcd' : token
   const { version } = members.toSorted((a, b) => compareVersions(b.version, a.version))[0]!
-  const { config, comments } = configOf(members, version)
+  const { config, comments } = importSettings(members, version)
+  const packages = await owningPackages(members)
   const pkiFolder = tlsUsage(etcd) === 'tls' ? join('pki', name, 'adopted') : undefined
   const addresses = members.map(({ name, host: { address }, peerAddress }) => [
     name,
@@ -143,12 +131,20 @@ export const inventoryEntry = (members: NamedMember[]) => {
       walBase: etcd.wal && dirname(etcd.wal),
       config,
     },
-    install: etcd.binary === program('etcd') ? { from: 'package' } : undefined,
+    install: packages && { from: 'package', packages },
     // With one CA, any client can impersonate a member. Preventing that is a separate change, after the adoption.
     pki: pkiFolder && { from: pkiFolder, guardPeers: false },
   }
-  const header = [`Found by 17-adopt on ${names(members.map(member => member.host))}.`, ...comments]
-    .map(comment => `# ${comment.replace(/\s+/g, ' ')}\n`)
+  const renamed = members.flatMap(({ name, oldName }) =>
+    name === oldName ? [] : `${name} was named ${oldName}.`,
+  )
+  const header = [
+    `Found by 17-adopt on ${names(members.map(member => member.host))}.`,
+    ...renamed,
+    ...comments,
+  ]
+    .flatMap(comment => comment.replace(/\s+/g, ' ').match(/\S.{0,74}(?= |$)|\S+/g)!)
+    .map(line => `# ${line}\n`)
     .join('')
   return { name, pkiFolder, yaml: header + asYaml(JSON.stringify({ [name]: cluster })) }
 }
@@ -171,6 +167,20 @@ export const certificateFiles = (members: NamedMember[]) => {
   ]
 }
 
+/** Another file would not help if the entry itself is invalid. */
+const requireValid = (file: string, entry: string) => {
+  try {
+    read(`clusters:\n${entry}`, file)
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error
+    throw refused('The inventory cannot describe this cluster', {
+      because: error.message,
+      output: error.details.output ?? entry,
+      next: 'change that setting with the tool that set up the cluster, then run the same command again',
+    })
+  }
+}
+
 /** The inventory's text with the entry appended, unless it is there. @throws Problem exit 5 if the result would be invalid */
 export const withEntry = (file: string, name: string, yaml: string, before = 'clusters:\n'): string => {
   const indent = /^clusters:.*\n(?:[ \t]*(?:#.*)?\n)*( +)/m.exec(before)?.[1] ?? '  '
@@ -179,10 +189,11 @@ export const withEntry = (file: string, name: string, yaml: string, before = 'cl
   const after = `${before.trimEnd()}\n${entry}`
   const isTaken = attempt(() => read(before, file))?.some(cluster => cluster.name === name)
   if (!isTaken && attempt(() => read(after, file))) return after
+  requireValid(file, entry)
   throw refused(`Cannot add the cluster ${name} to ${file}`, {
     because: isTaken
       ? 'the file has a cluster with that name'
-      : 'the file is invalid, or not in YAML block style',
+      : 'the file is invalid, is not in YAML block style, or already lists these machines',
     output: yaml,
     next: USE_OWN_FOLDER,
   })

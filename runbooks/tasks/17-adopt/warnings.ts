@@ -1,0 +1,94 @@
+import { isIP } from 'node:net'
+import { dirname } from 'node:path'
+import { type Problem, warning } from '../../../lib/errors/problem.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import { onAll } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesOf, listed, names } from '../../../lib/util/text.ts'
+import { asWord } from '../../etcd/cluster/answers.ts'
+import { hostIn } from '../../etcd/cluster/member-list.ts'
+import { otherProcesses } from '../../etcd/cluster/other-etcd.ts'
+import type { Member } from '../../etcd/cluster/state.ts'
+import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { unitLines } from '../../etcd/config/formats.ts'
+import { renderUnit } from '../../etcd/config/unit.ts'
+import { guardDirectory } from '../../etcd/inventory/paths.ts'
+import { tlsUsage } from './checks.ts'
+import { isOn } from './settings.ts'
+
+// What an adoption changes for clients and on the hosts.
+
+const LOOPBACK = ['127.0.0.1', 'localhost', '::1']
+
+const urlsIn = (list = '') => list.split(',').filter(url => /^\s*http/.test(url))
+
+const changesForClients = ({ address }: Member, etcd: UnmanagedProcess) => {
+  const { settings } = etcd
+  const listening = urlsIn(settings['listen-client-urls'])
+  const elsewhere = (urls: string[]) => urls.filter(url => ![address, ...LOOPBACK].includes(hostIn(url)))
+  // A member whose address is a name keeps listening on all interfaces.
+  const dropped = isIP(address) ? elsewhere(listening) : []
+  const advertised = elsewhere(urlsIn(settings['advertise-client-urls']))
+  const { 'listen-metrics-urls': metrics = '', 'listen-client-http-urls': httpPort } = settings
+  return [
+    isOn(settings['enable-v2']) && 'the v2 API will be turned off',
+    dropped.length > 0 && `etcd will listen on its inventory address instead of ${dropped.join(', ')}`,
+    listening.every(url => LOOPBACK.includes(hostIn(url))) &&
+      'etcd serves clients only on loopback now. It will also serve them on its inventory address',
+    advertised.length > 0 && `etcd will advertise its inventory address instead of ${advertised.join(', ')}`,
+    settings['listen-client-urls']?.includes('unix') && 'etcd will no longer listen on a Unix socket',
+    httpPort && `etcd will serve HTTP requests on its client port instead of ${httpPort}`,
+    tlsUsage(etcd) === 'tls' &&
+      listening.some(url => url.includes('http:')) &&
+      'clients can use plain http now, but will need TLS',
+    /:\/\/(?!127\.|localhost)/.test(metrics) && `metrics will move from ${metrics} to loopback`,
+  ]
+}
+
+/** Lines of a unit that only start etcd with its settings. The managed unit does that in its own way. */
+const STARTS_ETCD =
+  /^(\[|(Description|Documentation|After|Wants|WantedBy|Alias|Type|NotifyAccess|User|Group|WorkingDirectory|PermissionsStartOnly|EnvironmentFile|ExecStart|Restart\w*|StartLimit\w*|Timeout\w*)=|Environment="?(ETCD_|DAEMON_ARGS))/
+
+/** The lines of the old unit that the managed unit lacks. A long value is left out, because it may be a secret. */
+const droppedDirectives = async (member: Member): Promise<string[]> => {
+  const { FragmentPath } = member.service
+  const managed = unitLines(renderUnit(member.cluster, member))
+  return unitLines((FragmentPath && (await member.text(FragmentPath))) || '')
+    .filter(line => !STARTS_ETCD.test(line) && !managed.includes(line))
+    .map(line => (/^\w+=[\w.%-]{0,24}$/.test(line) ? line : `${asWord(line.split('=')[0])}=…`))
+}
+
+const warningsFor = async (member: Member, name: string): Promise<string[]> => {
+  const { unmanaged } = member
+  if (!unmanaged) return []
+  const { 'trusted-ca-file': ca, name: oldName = 'default' } = unmanaged.settings
+  const { jobs, caKey, processes, directives } = await gather({
+    jobs: member.output(
+      'grep -rlsE "etcdctl|etcdutl" /etc/crontab /etc/cron.* /var/spool/cron /etc/systemd/system',
+    ),
+    caKey: ca && member.output(sh`ls ${dirname(ca)}/*ca*key*`),
+    processes: otherProcesses(member),
+    directives: droppedDirectives(member),
+  })
+  return [
+    oldName !== name && `the member ${asWord(oldName)} will be renamed to ${name}`,
+    ...changesForClients(member, unmanaged),
+    directives.length > 0 &&
+      `the new unit does not have ${listed([...new Set(directives)])}. To keep a line, put it into a drop-in in ${guardDirectory}.`,
+    caKey && `the CA key is on the host (${caKey}). Move it to a safe place.`,
+    jobs &&
+      `etcdctl is called in ${linesOf(jobs).join(', ')}. 08-backup and 14-maintenance can replace such jobs.`,
+    ...processes.map(({ what }) => `another etcd (${what}) stays unmanaged`),
+  ].flatMap(message => message || [])
+}
+
+/** Members share equal warnings. `nameOf` is a member's name in the inventory, which --from has not written yet. */
+export const adoptionWarnings = async (
+  members: Member[],
+  nameOf = (member: Member) => member.name,
+): Promise<Problem[]> => {
+  const messages = await onAll(members, member => warningsFor(member, nameOf(member)))
+  return [...new Set(messages.flat())].map(message =>
+    warning(`${names(members.filter((_, at) => messages[at]!.includes(message)))}: ${message}`),
+  )
+}
