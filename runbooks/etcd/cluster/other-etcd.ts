@@ -136,10 +136,13 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
 
 /** An etcd that was set up by hand runs with the member's data directory. */
 export const unmanagedMembers = (members: Member[]): Problem | undefined => {
-  const affected = members.filter(
-    ({ hasData, isActive, settingsTexts }) =>
-      hasData && isActive && !Object.values(settingsTexts).some(text => text?.includes(MANAGED)),
-  )
+  const affected = members.filter(({ hasData, isActive, service, settingsTexts }) => {
+    // A member that has only lost its files gets them again.
+    const hasUnit = settingsTexts[unitFile] !== undefined || (service.FragmentPath || unitFile) !== unitFile
+    return (
+      hasData && isActive && hasUnit && !Object.values(settingsTexts).some(text => text?.includes(MANAGED))
+    )
+  })
   if (!affected[0]) return
   return refusedOn(affected, `these runbooks did not set up ${UNIT}`, {
     because: 'neither the unit nor the settings have the header of a managed file',
