@@ -3,7 +3,9 @@
 
 # Shown as: check that $2/etcd has the version $1
 require_version() { # VERSION DIRECTORY [HINT]
-  printed=$("$2/etcd" --version 2>&1 | head -n 1) || :
+  output=$("$2/etcd" --version 2>&1) || :
+  # On arm64, Debian's etcd 3.4 prints a warning first.
+  printed=$(printf '%s\n' "$output" | grep -m 1 '^etcd Version: ') || printed=$output
   [ "$printed" = "etcd Version: $1" ] || die "$2/etcd prints '$printed', expected 'etcd Version: $1'${3-}"
 }
 

@@ -151,14 +151,16 @@ const usesV2 = async (cluster: ClusterState, { name, clientUrls }: ListedMember)
 const smallerQuota = async (cluster: ClusterState) => {
   const urls = unlistedMembers(cluster).map(({ clientUrls }) => clientUrls[0]!)
   const answers = await Promise.all(urls.map(url => asker(cluster).output(sh`quota_at ${url} 2>&1`)))
-  const unread = answers.findIndex(answer => !answer || Number.isNaN(Number(answer)))
+  // Warnings of curl come first.
+  const quotas = answers.map(answer => linesOf(answer).at(-1))
+  const unread = quotas.findIndex(quota => !quota || Number.isNaN(Number(quota)))
   if (unread >= 0)
     return refused(`Cannot read the quota from ${urls[unread]}/metrics`, {
       output: answers[unread],
       state,
       next: `check that ${cluster.members[0]!.name} has curl, then run the same command again`,
     })
-  const [wanted, old] = [inventoryQuota(cluster), Math.max(...answers.map(quotaLimit))]
+  const [wanted, old] = [inventoryQuota(cluster), Math.max(...quotas.map(quotaLimit))]
   if (wanted >= old) return
   return refused(`The quota of ${bytes(wanted)} is smaller than the quota of the old members`, {
     because:

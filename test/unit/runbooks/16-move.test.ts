@@ -92,6 +92,7 @@ test('a join that would fail, or harm the old cluster, is refused', async () => 
     [{ version: '3.4.23' }, /another minor version/],
     [{ quota: '8.589934592e+09' }, /smaller than the quota of the old members/],
     [{ quota: '-1' }, /smaller than the quota of the old members/],
+    [{ quota: 'curl: libcurl.so.4: no version information available\n2e9' }, /^none$/],
     [{ quota: 'sh: curl: not found' }, /Cannot read the quota/],
     [{ port: 'filtered' }, /cannot connect to the peer port/],
     [{ login: 'Error: etcdserver: user name is empty' }, /has authentication on/],

@@ -40,7 +40,7 @@ unreachable_sites() { # URL...: prints curl's error if none of them answers
   for url; do
     ! error=$(curl -sSI -m 8 -o /dev/null "$url" 2>&1) || return 0
   done
-  printf '%s\n' "$error" | head -n 1
+  printf '%s\n' "$error" | grep -m 1 '^curl: (' || printf '%s\n' "$error"
 }
 
 package_version() { # NAME: prints the installed version, or else the candidate in the cached package lists

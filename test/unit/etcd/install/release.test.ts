@@ -18,7 +18,7 @@ import { command } from '../../../../lib/util/quote.ts'
 import { release } from '../../../../runbooks/01-install.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked } from '../../simulation/fake-members.ts'
-import { sandbox } from '../../simulation/sandbox.ts'
+import { call, sandbox } from '../../simulation/sandbox.ts'
 
 const SUM = 'ab'.repeat(32)
 const DIRECTORY = '/opt/etcd/3.5.33'
@@ -186,4 +186,15 @@ test('the second source is tried when the first does not answer, and both are na
   const { code, stderr } = await download('https://mirror2')
   assert.equal(code, 0, stderr)
   assert.ok(existsSync(join(release, 'etcd')))
+})
+
+test('the version may follow a warning, and any other output is shown', async t => {
+  const { run, stub, at } = sandbox(t)
+  const check = (program: string) => {
+    stub('etcd', `echo 'W | etcdmain: etcd on unsupported platform' >&2; ${program}`, 'work')
+    return run([call(['require_version', '3.4.23', at('work')])])
+  }
+  assert.deepEqual(await check('echo etcd Version: 3.4.23; echo Git SHA: none'), { code: 0, stderr: '' })
+  assert.match((await check('echo etcd Version: 3.4.230')).stderr, /prints 'etcd Version: 3.4.230', expected/)
+  assert.match((await check('echo the cause; exit 1')).stderr, /platform\nthe cause', expected/)
 })
