@@ -7,14 +7,16 @@ import { bytes, linesOf } from '../../../../lib/util/text.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { expectedSha256 } from '../../install/checksums.ts'
 import { ARCHITECTURES } from '../../install/release.ts'
-import { haproxyUnit, UNIT } from '../../inventory/paths.ts'
+import { haproxyUnit, releaseDirectory, UNIT } from '../../inventory/paths.ts'
+import { supports } from '../../inventory/releases.ts'
 
 /** Checks the distribution, its tools and its limits. */
 export const systemProblems = (host: Host): Problems => [
   [missingTools, untestedDistribution, unsupportedInit, pendingReboot, cloudInitHosts].map(check =>
     check(host),
   ),
-  isMember(host) && [lowMemory, enforcingSelinux, noReleaseArchive, lowFileLimit].map(check => check(host)),
+  isMember(host) &&
+    [lowMemory, enforcingSelinux, runningFapolicyd, noReleaseArchive, lowFileLimit].map(check => check(host)),
   !isMember(host) && confinedHaproxy(host),
 ]
 
@@ -148,6 +150,22 @@ const enforcingSelinux = async (member: Member) => {
   })
 }
 
+/** With its default rules, users other than root can start only trusted files. It trusts the files of packages. */
+const runningFapolicyd = async (member: Member) => {
+  const { cluster, hasData, isInstalled } = member
+  if ((hasData && isInstalled) || cluster.install.from === 'package') return
+  if ((await member.unit('fapolicyd.service')).ActiveState !== 'active') return
+  const directory = releaseDirectory(cluster)
+  return warning('fapolicyd is running', {
+    because: `the user etcd cannot start the binaries in ${directory} until fapolicyd trusts them`,
+    next: [
+      'after 01-install, and before etcd starts, run:',
+      onHost(member, `fapolicyd-cli --file add ${directory}/`),
+      onHost(member, 'fapolicyd-cli --update'),
+    ],
+  })
+}
+
 /** Only a warning, because the ports may have a label that HAProxy can use (haproxy_selinux(8)). */
 const confinedHaproxy = async (host: Host) => {
   const [selinux, { ActiveState }] = await Promise.all([
@@ -170,6 +188,12 @@ const noReleaseArchive = async (member: Member) => {
     return refused(`etcd is not released for ${machine}`, {
       because: `its archives are for ${Object.values(ARCHITECTURES).join(', ')}`,
       next: 'use another machine',
+    })
+  const { version } = member.cluster.etcd
+  if (!supports(version, 'allArchitectures') && !['amd64', 'ppc64le'].includes(architecture))
+    return refused(`the archive of etcd ${version} does not run on ${architecture}`, {
+      because: 'etcd 3.4 exits on this architecture',
+      next: 'set etcd.version to 3.5 or newer. If the cluster already runs 3.4, first upgrade it without this machine',
     })
   try {
     expectedSha256(member.cluster, architecture)

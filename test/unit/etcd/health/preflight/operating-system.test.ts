@@ -52,6 +52,27 @@ test('an architecture without releases is refused, on members only', async () =>
   ])
 })
 
+test('an archive of etcd 3.4 is refused on arm64, but a package is not', async () => {
+  const arm = { etcd1: { prints: { 'uname -m': 'aarch64' } } }
+  const sha256 = { amd64: 'a'.repeat(64), arm64: 'a'.repeat(64) }
+  const of = (version: string) => cluster({ etcd: { ...cluster().etcd, version, sha256 } })
+  const found = await onlyFinding(arm, of('3.4.45'))
+  assert.deepEqual([found.level, found.message], ['fail', 'the archive of etcd 3.4.45 does not run on arm64'])
+  assert.match(found.next, /3\.5/)
+  assert.deepEqual(await brief(arm, of('3.5.33')), [])
+  const install = { ...cluster().install, from: 'package' as const }
+  assert.deepEqual(await brief(arm, { ...of('3.4.23'), install }), [])
+})
+
+test('fapolicyd is a warning until this version of etcd has run', async () => {
+  const units = { 'fapolicyd.service': { ActiveState: 'active' } }
+  const installed = { '/opt/etcd/3.5.21/etcd': true } as const
+  for (const files of [{}, installed, settled])
+    assert.deepEqual(await on({ units, files }), ['etcd1 warn: fapolicyd is running'])
+  assert.match(await next({ units }), /--file add \/opt\/etcd\/3.5.21\/\n.*fapolicyd-cli --update$/)
+  assert.deepEqual(await on({ units, files: { ...installed, ...settled } }), [])
+})
+
 test('an archive without a known sha256 is refused', async () => {
   const unknown = cluster({ etcd: { ...cluster().etcd, version: '3.5.999', sha256: {} } })
   const [found] = await foundWith({}, unknown)
