@@ -92,6 +92,15 @@ test('a login that exits is reported with its output', () => {
   assert.equal(details.output, stdout.trim())
 })
 
+test('the message of a cloud image for root leads to ssh.user, also after a banner', () => {
+  const stdout = 'Please login as the user "ubuntu" rather than the user "root".\n'
+  for (const stderr of ['', 'Authorized use only\n']) {
+    const { details } = loginError('etcd1', { ...target, user: 'root' }, { stderr, stdout, code: 142 })
+    assert.match(adviceText(details.next), /^set ssh\.user/)
+    assert.doesNotMatch(adviceText(details.next), /usermod|command=/)
+  }
+})
+
 const LINE =
   '[10.0.0.11]:2222 ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5xhIc4fYD3pY9S0nIYo9wNKSg1x0Iz9mAbAx2aPpCX'
 const KNOWN = 'SHA256:uFB0C2Kx+9q/V1yAluaFDSUJmP0lVg706GYt96pyOTg'
