@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { failed, unreachable, usage } from '../lib/errors/problem.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { count } from '../lib/util/text.ts'
+import { refusesLogin } from './etcd/health/finding.ts'
 import { readStatus } from './etcd/health/status/status.ts'
 import { type Status, statusTable } from './etcd/health/status/table.ts'
 import { load } from './etcd/inventory/load.ts'
@@ -36,6 +37,8 @@ export default runbook(
 
     const state = status.summary
     const urgent = status.findings.filter(({ level }) => level === 'fail').length
+    if (cluster.members.every(refusesLogin))
+      throw unreachable(`Cannot log in to any member of ${cluster.name}`, { state })
     if (status.health === 'down') throw unreachable(`No member of ${cluster.name} answers`, { state })
     if (urgent) throw failed(`${cluster.name} is degraded: ${count(urgent, 'urgent problem')}`, { state })
   },

@@ -1,5 +1,6 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { LOGIN_REFUSED } from '../../../lib/ssh/login-errors.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Finding } from './status/table.ts'
 
@@ -21,6 +22,9 @@ export const onEach = <One extends { name: string }>(
   hosts: One[],
   find: (host: One) => Findings,
 ): Finding[] => hosts.flatMap(host => Array.from(find(host), finding => ({ ...finding, host: host.name })))
+
+/** The machine is up, but ssh or sudo has refused. So it needs no replacement. */
+export const refusesLogin = ({ unreachable }: Host): boolean => unreachable?.kind === LOGIN_REFUSED
 
 /** The login to a host failed. */
 export function* unreachableHost(host: Host): Findings {

@@ -8,7 +8,7 @@ import { inspect, type Member } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
 import { clientCaFile } from '../inventory/paths.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
-import { type Findings, fail, onEach, unreachableHost, warn } from './finding.ts'
+import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
 import { isKnownMember } from './other-members.ts'
 import type { Finding } from './status/table.ts'
 
@@ -65,8 +65,9 @@ function* unreachableMember(
     const message = `${finding.message}. Its etcd still serves`
     return yield { ...finding, message, next: [`repair ssh on ${member.name}, then run:`, STATUS] }
   }
+  if (refusesLogin(member)) return yield finding
   const away = state.members.filter(({ unreachable }) => unreachable)
-  const hasLostQuorum = !members.some(isServing) && members.length <= away.length
+  const hasLostQuorum = !members.some(isServing) && members.length <= away.length && !away.some(refusesLogin)
   // A member with a hung disk still reports a leader, and its database cannot be copied.
   const needsSurvivor = hasLostQuorum && survivors.length > 0 && !members.some(({ host }) => host.status)
   const ifGone = needsSurvivor

@@ -19,6 +19,7 @@ import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 import { dataFault, survivorsOf } from './data.ts'
+import { refusesLogin } from './finding.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
 
@@ -129,6 +130,8 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
   }
 
   const away = members.filter(member => member.unreachable)
+  const lockedOut = away.filter(refusesLogin)
+  if (lockedOut.length) return [`first repair the login to ${names(lockedOut)}, and run:`, zx('status')]
   const hasSurvivor = (await survivorsOf(state)).length > 0
   // A single runbook, such as 03 for a new disk, may work without the CA keys.
   const before = await preparation(state)

@@ -5,6 +5,7 @@ import { prompter } from '../../../lib/cli/prompts.ts'
 import { toProblem } from '../../../lib/errors/problem.ts'
 import { emitter, type Sink } from '../../../lib/output/events.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
+import { loginError, noRoot } from '../../../lib/ssh/login-errors.ts'
 import { reconnectable } from '../../../lib/ssh/reconnect.ts'
 import { trackProgress } from '../../../lib/steps/progress.ts'
 import { openRun } from '../../../lib/steps/run.ts'
@@ -20,6 +21,7 @@ import {
   onAllMembers,
   statusWith,
 } from '../etcd/health/status/fixture.ts'
+import { adviceText } from '../simulation/advice.ts'
 import { fakeConnection } from '../simulation/fake-hosts.ts'
 
 const END = { event: 'end', exit: 0, changed: 0, failed: 0, ok: 0, hosts: 4, ms: 61_000 } as const
@@ -33,13 +35,13 @@ const screen = (rewrites: boolean, ...sinks: Sink[]) => {
   }
 }
 
-/** Runs status.ts, and presses Ctrl-C after the first status. A host without ssh is lost after its login. */
+/** Runs status.ts, and presses Ctrl-C after the first status. A host with NO_SSH is lost after its login. */
 const output = async (hosts: Hosts, ...words: string[]) => {
   const ctrlC = new AbortController()
   const { emit, text } = screen(false, ({ event }) => event === 'status' && ctrlC.abort())
   const logIn = async (host: HostSpec) => ({
     ...fakeConnection(host, answerer(host, hosts[host.name])),
-    unreachable: undefined,
+    ...(hosts[host.name] === NO_SSH && { unreachable: undefined }),
   })
   const options = parseOptions(words, status)
   const interrupts = { checkpoint: () => {}, busy: () => {} }
@@ -109,4 +111,28 @@ test('roles and load balancers count as a change, sizes and indexes do not', asy
   assert.ok(await changes({ etcd2: DOWN }))
   assert.ok(await changes({ etcd2: { status: { leaderId: '2' } } }))
   assert.ok(await changes({ lb1: { outputs: { haproxy_backends: 'etcd1 DRAIN' } } }))
+})
+
+test('a machine that refuses the login is not taken for a lost machine', async () => {
+  const target = { host: '10.0.0.12', user: 'ops' }
+  const wrongPassword = noRoot('etcd2', target, 'sudo refused', 'Sorry, try again.')
+  const alone = { status: { leaderId: '0' }, list: false as const }
+  for (const refusal of [
+    wrongPassword,
+    loginError('etcd2', target, { stderr: 'Permission denied (publickey).' }),
+    loginError('etcd2', target, { stderr: 'Host key verification failed.' }),
+    loginError('etcd2', target, { stderr: '', stdout: 'Please login as the user "admin"', code: 142 }),
+  ])
+    for (const hosts of [
+      { etcd2: refusal },
+      { etcd1: DOWN, etcd2: refusal, etcd3: NO_SSH },
+      { etcd1: alone, etcd2: refusal, etcd3: refusal },
+      onAllMembers(refusal),
+    ]) {
+      const { findings } = await statusWith(hosts)
+      const own = findings.find(({ host }) => host === 'etcd2')!
+      assert.equal(adviceText(own.next), adviceText(refusal.details.next))
+      assert.doesNotMatch(adviceText(findings.map(({ next }) => next)), /--without/)
+    }
+  assert.match(await output(onAllMembers(wrongPassword)), /Cannot log in to any member of demo.*\(exit 3\)/s)
 })
