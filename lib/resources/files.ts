@@ -56,7 +56,7 @@ export const isAsPackaged = async (host: Host, path: string, name: string): Prom
   (await host.output(`if command -v dpkg-query; then
   dpkg-query -W -f '\${Conffiles}\\n' ${name} | grep "^ ${path} $(md5sum <${path} | cut -c1-32)"
 else
-  ! rpm -V ${name} | grep " ${path}$"
+  rpm -q --list ${name} | grep -xF ${path} && ! rpm -V ${name} | grep " ${path}$"
 fi`)) !== undefined
 
 /** Whether a file has this text. The content does not leave the host. */

@@ -18,10 +18,12 @@ needs_reboot() { # prints yes or no, or the error of dnf
 
 unfinished_packages() { # prints the packages of a failed or interrupted upgrade
   if command -v apt-get >/dev/null; then
+    report=$(dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n') || read_failed dpkg-query
     # The second letter is i for installed, n for not installed, and c if only configuration files are left.
-    dpkg-query -W -f '${db:Status-Abbrev} ${Package}\n' | awk '$1 !~ /^.[inc]$/ { print $2 }'
-  else
-    dnf -C --disablerepo='*' check --duplicates | sed -n 's/ is a duplicate with .*//p'
+    printf '%s\n' "$report" | awk '$1 !~ /^.[inc]$/ { print $2 }'
+  elif command -v dnf >/dev/null && ! report=$(dnf -C --disablerepo='*' check --duplicates); then
+    # Errors exit with code 1 too.
+    printf '%s\n' "$report" | sed -n 's/ is a duplicate with .*//p' | grep . || read_failed 'dnf check --duplicates'
   fi
 }
 

@@ -20,10 +20,10 @@ remove_if_empty() { # DIRECTORY...
   rmdir "$@" 2>/dev/null || :
 }
 
-other_uses() { # PACKAGE: prints unmanaged rules, jobs and caches. The copy service has no cache
+other_uses() { # PACKAGE: prints unmanaged rules, jobs and caches, or a failure. The copy service has no cache
   case $1 in
-    ufw) ufw show added | grep '^ufw ' ;;
-    nftables) systemctl is-enabled nftables | grep -x enabled || nft list tables ;;
+    ufw) { ufw show added || echo 'ufw failed'; } | grep '^ufw ' ;;
+    nftables) systemctl is-enabled nftables | grep -x enabled || nft list tables || echo 'nft failed' ;;
     restic) grep -rlw --exclude='etcd-backup*' restic /etc/cron* /var/spool/cron /etc/systemd/system ||
       ls -d /root/.cache/restic /home/*/.cache/restic ;;
   esac 2>/dev/null | grep -v 'etcd[-_]runbooks'

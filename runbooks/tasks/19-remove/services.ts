@@ -63,7 +63,7 @@ const purged =
     const stays = await hasOtherUse(host, name)
     return {
       resource: `package ${name}`,
-      how: stays ? 'keep: it has unmanaged settings' : 'purge',
+      how: stays ? 'keep: it may have another use' : 'purge',
       script: sh`
         ${stays ? [] : PURGE[await packageManager(host)](name)}
         remove_file ${record}`,

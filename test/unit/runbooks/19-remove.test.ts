@@ -257,6 +257,13 @@ test('managed rules and units do not count as another use of a package', async t
   )
 })
 
+test('a firewall whose rules cannot be read may have another use', async t => {
+  const box = sandbox(t)
+  for (const program of ['systemctl', 'nft', 'ufw']) box.stub(program, 'exit 1')
+  for (const name of ['nftables', 'ufw'])
+    assert.equal((await box.run([sh`other_uses ${name}`])).code, 0, name)
+})
+
 test('19 --skip-backup cleans up machines that have left the cluster', async () => {
   const w = await running()
   for (const member of demo.members) {

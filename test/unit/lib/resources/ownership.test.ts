@@ -2,10 +2,13 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { file, link } from '../../../../lib/resources/files.ts'
+import { file, isAsPackaged, link } from '../../../../lib/resources/files.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { sh } from '../../../../lib/steps/script.ts'
 import { ensureLocalFiles } from '../../../../runbooks/tasks/15-monitoring/local-files.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { put } from '../../simulation/machine.ts'
+import { sandbox } from '../../simulation/sandbox.ts'
 import { simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
@@ -30,4 +33,20 @@ test('an unmanaged local file is not replaced', async () => {
   )
   await assert.rejects(replaced, { exit: 5 })
   assert.equal(readFileSync(join(folder, 'alerts.yaml'), 'utf8'), 'mine')
+})
+
+test('with rpm, a file is as packaged only if the installed package has it unchanged', async t => {
+  const { run, stub } = sandbox(t)
+  const output = async (script: string) =>
+    (await run([sh`command() { false; }`, { parts: [script] }])).code ? undefined : ''
+  for (const [rpm, expected] of [
+    ['[ $1 = -V ] || echo /etc/a.cfg', true],
+    ['[ $1 = -q ] || { echo "S.5....T.  c /etc/other.cfg"; exit 1; }; echo /etc/a.cfg', true],
+    ['[ $1 = -q ] || { echo "S.5....T.  c /etc/a.cfg"; exit 1; }; echo /etc/a.cfg', false],
+    ['[ $1 = -V ] || echo /usr/sbin/a', false],
+    ['echo package a is not installed; exit 1', false],
+  ] as const) {
+    stub('rpm', rpm)
+    assert.equal(await isAsPackaged({ output } as Host, '/etc/a.cfg', 'a'), expected, rpm)
+  }
 })
