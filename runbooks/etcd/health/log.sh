@@ -10,8 +10,8 @@ etcd_errors() { # prints the errors of etcd and of the Go runtime in the log on 
     /setting up serving from embedded etcd failed/ { next }
     /^Usage:/ { exit }
     { print }
-    # Only stack traces follow.
-    /^(panic|fatal error): |^[{]"level":"panic"/ { exit }' |
+    # Only stack traces and registers follow.
+    /^(panic|fatal error|SIG[A-Z]+): |^[{]"level":"panic"/ { exit }' |
     sed -E "/^\\{.*\"msg\":/ {
       s/.*\"msg\":$json_string.*\"(error|panic)\":$json_string.*/\\1: \\4/
       s/^\\{.*\"msg\":$json_string.*/\\1/

@@ -21,6 +21,7 @@ const CASES: [title: string, journal: (string | string[])[], errors: string][] =
   ['an automatic restart', [REFUSED, EXIT, RESTART], 'failed to verify flags: bad "x"'],
   ['another cause after a restart', [REFUSED, EXIT, RESTART, NO_BINARY, EXIT], NO_BINARY],
   ['a logged panic', [log('panic', 'job failed', { panic: 'unmarshal' }), TRACE], 'job failed: unmarshal'],
+  ['a signal', ['SIGABRT: abort', 'PC=0x46 m=0', 'cs 0x33', 'fs 0x0', 'gs 0x0', EXIT], 'SIGABRT: abort'],
   ['a panic of the runtime', [TRACE, EXIT], 'panic: again'],
 ]
 for (const [title, journal, errors] of CASES)
