@@ -28,7 +28,14 @@ export const isPrivate = (path: string): boolean => (statSync(path).mode & 0o077
 export const requirePrivate = (path: string, because: string): void => {
   if (isPrivate(path)) return
   const mode = (statSync(path).mode & 0o777).toString(8).padStart(4, '0')
-  throw usage(`${path} can be read by others (mode ${mode})`, { because, next: command`chmod 600 ${path}` })
+  throw usage(`${path} can be read by others (mode ${mode})`, {
+    because,
+    next: [
+      command`chmod 600 ${path}`,
+      mode === '0777' &&
+        'In WSL, that has no effect on a Windows drive. Move the directory to your Linux home.',
+    ],
+  })
 }
 
 /** Undefined if the file does not exist. */

@@ -92,7 +92,10 @@ test('all failures become one error with exit 5', async () => {
 test('a wrong clock of this machine is one sentence about all hosts', async () => {
   const behind = { clock: { offsetMs: -4000, uncertaintyMs: 1 } }
   const { warnings } = await run({ etcd1: behind, etcd2: behind, etcd3: behind, lb1: behind })
-  assert.match(warnings.join('\n'), /^This machine's clock differs by \+4\.0 s .*\n.*\ntimedatectl .*$/)
+  assert.match(
+    warnings.join('\n'),
+    /^This machine's clock differs by \+4\.0 s .*\n.*On Linux.*\ntimedatectl .*$/,
+  )
 })
 
 test('hosts outside --limit are not checked, and may be unreachable', async () => {

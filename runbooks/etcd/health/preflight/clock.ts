@@ -35,7 +35,7 @@ export const clockSkew = async (host: Host): Promise<Problem | undefined> => {
     return problem(`This machine's clock differs by ${formatOffset(-offsets[0]!)} from all hosts`, {
       kind: 'local-clock',
       because: 'new certificates get their dates from this machine',
-      next: ['install chrony on this machine, or run:', command(SET_CLOCK)],
+      next: ['synchronize the clock of this machine. On Linux, install chrony, or run:', command(SET_CLOCK)],
     })
   return problem(`its clock differs by ${formatOffset(own.offsetMs)} from this machine`, {
     kind: 'clock',

@@ -82,6 +82,8 @@ test('an expired CA and an exposed or wrong key are refused with advice', async 
   refused(/is not valid before 2026/, /date/, later(-1))
   chmodSync(files.key, 0o640)
   refused(/client-ca.key can be read by others \(mode 0640\)/, /^chmod 600 .*client-ca.key$/)
+  chmodSync(files.key, 0o777)
+  refused(/mode 0777/, /^chmod 600 .*\n.*WSL/)
   chmodSync(files.key, 0o600)
   writeFileSync(files.key, 'garbage')
   refused(/client-ca.key contains no readable private key/, /openssl pkey/)

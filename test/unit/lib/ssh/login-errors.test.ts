@@ -129,6 +129,11 @@ test('sockets of open connections go to the first directory that is there and sh
   assert.equal(controlPath(['/none', long]), 'none')
 })
 
+test('the path of a socket also fits the 104 bytes of macOS', () => {
+  assert.notEqual(controlPath(['/'.repeat(31)]), 'none')
+  assert.equal(controlPath(['/'.repeat(32)]), 'none')
+})
+
 test('LogLevel QUIET is overridden, and ssh accepts quotes in a path', needs('ssh'), () => {
   const words = sshArguments({ host: 'etcd1', knownHostsFile: "/Ann's  files/hosts" }, ':')
   const settings = String(execFileSync('ssh', ['-G', '-F', written('config', 'LogLevel QUIET'), ...words]))
