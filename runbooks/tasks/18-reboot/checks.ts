@@ -33,6 +33,7 @@ import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import { firewallUnit, haproxyUnit, keepalivedUnit, UNIT } from '../../etcd/inventory/paths.ts'
 import { backendsDown } from '../../etcd/network/haproxy.ts'
 import { cannotRestart, quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
+import { bootProblems, brokenBootFile } from './boot.ts'
 import { hostsOn, rolesOf } from './machine.ts'
 
 const STATUS = zx('status')
@@ -48,6 +49,7 @@ export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<
     member && quorumWouldBeLost(member, allowDowntime, `Not rebooting ${machine.name}`),
     otherHostDown(run, machine),
     hostsOn(machine).map(wouldNotStart),
+    asRefusals(machine, bootProblems(machine)),
     member && [cannotRestart(member, allowDowntime), own.has('upgrade') && etcdNotHeld(member)],
     !allowDowntime && [hasPatroniPrimary(run, machine), loadBalancer && cutsOffClients(loadBalancer)],
   )
@@ -63,7 +65,7 @@ export const unfinishedUpgrade = async (machine: Host): Promise<Problem | undefi
     return notRebooting(machine, `${manager} is changing packages`, {
       next: 'wait until it has finished, then run the same command again',
     })
-  if (!packages) return
+  if (!packages) return firstFailure(asRefusals(machine, brokenBootFile(machine)))
   const isApt = (await packageManager(machine)) === 'apt'
   return notRebooting(machine, `these packages are not fully installed: ${listed(linesOf(packages))}`, {
     because: 'the machine may not boot after a failed upgrade',
@@ -119,6 +121,9 @@ const unitsOf = ({ role, cluster }: Host) =>
 
 const notRebooting = ({ name }: Host, reason: string, details: Details) =>
   refused(`Not rebooting ${name}: ${reason}.`, { ...details, state: `${name} was not rebooted` })
+
+const asRefusals = async (host: Host, problems: Problems) =>
+  (await allProblems(problems)).map(({ message, details }) => notRebooting(host, message, details))
 
 const otherHosts = ({ hosts }: Run, { machine }: Host) => hosts.filter(host => host.machine !== machine)
 
@@ -176,7 +181,7 @@ const preflightFindings = async (host: Host) => {
   const inspected = host.role === 'member' ? await inspectMember(host) : host
   const services = (await allProblems(serviceProblems(inspected))).filter(({ level }) => level !== 'info')
   const disks = (await allProblems(diskProblems(inspected))).filter(({ kind }) => kind === NEXT_BOOT)
-  return [...services, ...disks].map(({ message, details }) => notRebooting(host, message, details))
+  return asRefusals(host, [services, disks])
 }
 
 const etcdNotHeld = async (member: Host) => {

@@ -27,6 +27,28 @@ unfinished_packages() { # prints the packages of a failed or interrupted upgrade
   fi
 }
 
+broken_boot_files() { # prints the files of the newest kernel and of GRUB that are missing or damaged
+  for file in /boot/grub*/grub.cfg; do [ ! -e "$file" ] || [ -s "$file" ] || echo "$file"; done
+  kernel=$(find /boot/ -maxdepth 1 -type f -name 'vmlinu[xz]-*' | sort -V | tail -n 1)
+  [ "$kernel" ] || return 0
+  [ -s "$kernel" ] || echo "$kernel"
+  # Some machines boot without an initramfs.
+  case $(ls /boot/) in
+    *initrd.img-*) initramfs=/boot/initrd.img-${kernel##*/vmlinu?-} ;;
+    *initramfs-*) initramfs=/boot/initramfs-${kernel##*/vmlinu?-}.img ;;
+    *) return 0 ;;
+  esac
+  if [ ! -s "$initramfs" ]; then
+    echo "$initramfs"
+  elif [ "$(find "$initramfs" -newerct "@$(sed -n 's/^btime //p' /proc/stat)")" ]; then # unpacking takes seconds
+    lsinitramfs "$initramfs" >/dev/null || [ $? = 127 ] || echo "$initramfs"
+  fi
+}
+
+sshd_errors() { # prints why sshd would not start
+  errors=$(sshd -t 2>&1) || [ $? = 127 ] || printf '%s\n' "$errors"
+}
+
 running_package_manager() { # prints the program that has the lock of dpkg or rpm open for writing
   lock=$(find /proc/[0-9]*/fd -perm -200 \( -lname '/var/lib/dpkg/lock*' -o -lname '/usr/*/.rpm.lock' \
     -o -lname /var/lib/rpm/.rpm.lock \) | head -n 1)

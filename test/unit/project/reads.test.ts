@@ -16,13 +16,13 @@ const functions = functionsOf(
 const READERS = [
   /:|\[|break|cd|command -v|continue|echo|exit|false|printf|read|return|set|shift|test|true|unset|wait/,
   /base64|cat|cut|df|du|fold|grep|head|ls|md5sum|readlink|sha256sum|sleep|stat|tail|tr|uname|uniq$|wc/,
-  /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -u|ss -H[elntp]+|sshd -T|systemd-detect-virt/,
+  /findmnt|getenforce|getconf|getent|getsebool|mountpoint|id -u|ss -H[elntp]+|sshd -[tT]|systemd-detect-virt/,
   /awk(?!.*(system\(|print[^}\n]*[>|]))/,
   /find(?!.* -(delete|exec|fprint|ok))/,
   /sed(?!.* (-\w*i|--in-place))/,
   /sort(?!.* (-\w*o|--output))/,
   /journalctl(?!.* --(vacuum|rotate|flush))/,
-  /systemctl (-q )?(show|is-active|is-enabled)|systemd-analyze calendar|systemd-sysctl --cat-config/,
+  /systemctl (-q )?(show|is-active|is-enabled|get-default)|systemd-analyze calendar|systemd-sysctl --cat-config/,
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /restic version$/,
@@ -48,6 +48,7 @@ const EXCEPTIONS = [
   /^test_fsync /, // unlinks its file before the first write
   /^look_up_srv /, // starts an etcd that exits before it opens its data
   /^\$etcdctl --no-sync \$@ ls /, // lists the keys of the v2 API
+  /^lsinitramfs /, // removes its temporary file
   /^page_sizes /, // its transaction has one get
   /^haproxy_command \S+ show /,
 ]

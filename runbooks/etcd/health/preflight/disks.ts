@@ -19,7 +19,7 @@ import { dataDirectory } from '../../inventory/paths.ts'
 const MB = 1_000_000
 const MIN_INODES = 1000
 const IN_MEMORY = ['tmpfs', 'ramfs']
-const REMOTE = ['nfs', 'nfs4', 'cifs', 'smb3', '9p', 'ceph', 'fuse.sshfs', 'fuse.glusterfs']
+export const REMOTE = ['nfs', 'nfs4', 'cifs', 'smb3', '9p', 'ceph', 'fuse.sshfs', 'fuse.glusterfs']
 
 /** Free bytes for a new installation. etcd keeps six WAL files of 64 MB (max-wals, SegmentSizeBytes). */
 export const MIN_FREE = {

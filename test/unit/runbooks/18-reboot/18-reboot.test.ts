@@ -105,9 +105,56 @@ test('no machine reboots if a member goes down while the question is open', asyn
 })
 
 const STOPPED = { ActiveState: 'inactive', UnitFileState: 'enabled' }
+const DISABLED = { ActiveState: 'active', UnitFileState: 'disabled' }
+const FULL_BOOT = {
+  'lb2 output free_space /boot': 'Avail\n0 100 90 /boot',
+  'lb2 text /proc/mounts': '/dev/sda1 /boot ext4 rw',
+  'lb2 output pending_upgrades': 'curl',
+}
+const fstab = (...lines: string[]) => ({ 'lb2 text /etc/fstab': lines.join('\n') })
+/** /srv is mounted, and findmnt has this finding. */
+const mounted = (finding: string) => ({
+  ...fstab('UUID=old /srv ext4 defaults 0 2'),
+  'lb2 output mountpoint -q /srv': '',
+  'lb2 output findmnt --verify --mountpoint /srv': `/srv\n   ${finding}`,
+})
 
 for (const [title, words, answers, expected] of [
   ['--if-needed selects machines', '--if-needed', { 'lb2 output needs_reboot': 'yes' }, 'lb2'],
+  [
+    'the boot does not need optional mounts, network mounts or swap',
+    '--limit=lb2',
+    fstab(
+      '/dev/a /a ext4 nofail',
+      '/dev/b /b ext4 noauto',
+      'nas:/c /c nfs4 rw',
+      '/dev/d /d xfs _netdev',
+      '/e /e swap sw',
+    ),
+    'lb2',
+  ],
+  [
+    'a ZFS dataset needs no device',
+    '--limit=lb2',
+    mounted('[W] unreachable source: tank/srv: No such'),
+    'lb2',
+  ],
+  [
+    'a container does not mount its root',
+    '--limit=lb2',
+    {
+      ...fstab('LABEL=cloudimg-rootfs / ext4 defaults'),
+      'lb2 output systemd-detect-virt': 'lxc',
+      'lb2 output findmnt': '[E] unreachable on boot required source: LABEL=cloudimg-rootfs',
+    },
+    'lb2',
+  ],
+  [
+    'a socket may start sshd',
+    '--limit=etcd2',
+    { 'etcd2 unit ssh.service': DISABLED, 'etcd2 unit ssh.socket': STOPPED },
+    'etcd2',
+  ],
   ['--limit leaves out a host that is down', '--limit=etcd3', { 'lb2 unit haproxy': STOPPED }, 'etcd3'],
   [
     'an old marker file is ignored',
@@ -134,6 +181,15 @@ for (const [message, answers, words = []] of [
   [/disabled at the next boot/, { 'etcd1 output disabled_namespaces': 'user boot' }],
   [/lb1: these packages are not fully installed: grub-pc/, { 'lb1 output unfinished_packages': 'grub-pc' }],
   [/etcd1: apt-get is changing packages/, { 'etcd1 output running_package_manager': 'apt-get' }],
+  [/lb2: the boot needs .mnt.data, which is not mounted/, fstab('tmpfs /mnt/data ext5 defaults 0 2')],
+  [/lb2: .etc.fstab is wrong for .srv/, mounted('[E] unreachable on boot required source: UUID=old')],
+  [/lb2: .etc.fstab is wrong for .srv/, mounted('[W] unreachable source: /dev/sdb1: No such file')],
+  [/lb2: .etc.fstab is wrong for .srv/, mounted('[W] ext4 does not match with on-disk xfs')],
+  [/lb2: .boot is full/, FULL_BOOT, ['--upgrade', '--if-needed', '--dry-run']],
+  [/lb2: .boot.initrd.img-6 is missing or damaged/, { 'lb2 output broken_boot_files': '/boot/initrd.img-6' }],
+  [/lb2: it would boot into rescue.target/, { 'lb2 output systemctl get-default': 'rescue.target' }],
+  [/lb2: sshd rejects its settings/, { 'lb2 output sshd_errors': 'line 3: Bad configuration option' }],
+  [/etcd1: ssh.service is not enabled/, { 'etcd1 unit ssh.service': DISABLED }],
   [/runs the PostgreSQL primary/, { 'etcd1 output runs_patroni_primary': '' }],
 ] as [RegExp, Answers, string[]?][])
   test(`refused before any change: ${message.source}`, async () => {

@@ -91,3 +91,37 @@ test('a process that has the lock of dpkg open for writing is a running package 
     assert.match(box.read('printed')!, printed)
   }
 })
+
+test('the newest kernel needs an intact initramfs, if an older kernel has one', async t => {
+  for (const [files, broken] of [
+    [{}, ''],
+    [{ 'vmlinuz-6.9': 'x' }, ''],
+    [{ 'vmlinuz-6.9': '' }, 'vmlinuz-6.9'],
+    [{ 'vmlinuz-6.9': '', 'vmlinuz-6.10': 'x', 'initrd.img-6.10': 'x', 'vmlinuz-0-rescue': 'x' }, ''],
+    [{ 'vmlinuz-6.9': 'x', 'initrd.img-6.9': 'x', 'vmlinuz-6.10': 'x' }, 'initrd.img-6.10'],
+    [{ 'vmlinuz-6.9': 'x', 'initrd.img-6.9': 'cut' }, 'initrd.img-6.9'],
+    [{ 'vmlinuz-6.9': 'x', 'initramfs-6.9.img': '' }, 'initramfs-6.9.img'],
+    [{ 'grub/grub.cfg': '' }, 'grub/grub.cfg'],
+  ] as const) {
+    const box = sandbox(t, { '/boot': 'work', '/proc/stat': 'stat' })
+    box.write('stat', 'btime 1\n')
+    box.stub('lsinitramfs', 'grep -qx x "$1"')
+    mkdirSync(box.at('work/grub'))
+    for (const [name, text] of Object.entries(files)) box.write(`work/${name}`, text)
+    assert.equal((await box.run([sh`broken_boot_files`])).code, 0)
+    assert.equal(box.read('printed'), broken && `${box.at(`work/${broken}`)}\n`)
+  }
+})
+
+test('only a failed test of sshd counts, and not its warnings', async t => {
+  const box = sandbox(t)
+  for (const [code, printed] of [
+    [0, ''],
+    [127, ''],
+    [255, 'line 3\n'],
+  ] as const) {
+    box.stub('sshd', `echo line 3 >&2; exit ${code}`)
+    await box.run([sh`sshd_errors`])
+    assert.equal(box.read('printed'), printed)
+  }
+})
