@@ -55,7 +55,9 @@ export const takeLocks = async (
     const limit = Math.max(timeouts.run, killed ? timeouts.orphan : 0, locked ? RACE_TIMEOUT : 0)
     if (Date.now() >= startedAt + limit * 1000) {
       for (const { unlock } of sorted.slice(0, locked)) unlock()
-      const advice = `Wait with --wait ${killed ? '30m' : '5m'}, or try later.`
+      const advice = timeouts.run
+        ? 'Try later, or wait longer.'
+        : `Wait with --wait ${killed ? '30m' : '5m'}, or try later.`
       throw new Problem(EXIT.locked, `${reason}. ${advice}`, { state: NO_CHANGE })
     }
     const key = killed ? name : holder

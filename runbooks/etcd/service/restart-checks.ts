@@ -2,6 +2,7 @@ import { type Details, firstFailure, type Problem, refused, zx } from '../../../
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
+import { UPDATE_INVENTORY, unlistedMembers } from '../cluster/member-list.ts'
 import { formQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
 import { corruptAlarm, isStalled } from '../cluster/writes.ts'
@@ -52,12 +53,17 @@ export const quorumWouldBeLost = async (
   }
   const stalled = found.stalled.filter(other => other !== member)
   const down = cluster.members.filter(other => !up.includes(other))
+  const unlisted = unlistedMembers(cluster).filter(({ name, isLearner }) => name && !isLearner)
   const causes = [
+    unlisted.length && `the inventory does not list ${names(unlisted)}`,
     down.length && `${names(down)} ${down.length > 1 ? 'are' : 'is'} down`,
     stalled.length && `${names(stalled)} cannot commit writes`,
     `without ${member.name} only ${left} of ${size} members would be left (${quorum(size)} needed)`,
   ]
-  const otherwise = stalled.length ? STATUS : 'accept the interruption: --allow-downtime'
+  const otherwise =
+    size <= 2 && !stalled.length
+      ? 'accept the interruption: --allow-downtime'
+      : [unlisted.length > 0 && [UPDATE_INVENTORY, 'Otherwise:'], STATUS]
   return refused(`${doing}: ${causes.filter(Boolean).join(', and ')}.`, {
     state: `${member.name} is unchanged`,
     next: down[0] ? [`bring ${down[0].name} back first. To see why it is down:`, STATUS] : otherwise,

@@ -50,6 +50,13 @@ test('a clock that is ahead gives no negative time', async () => {
   )
 })
 
+test('--wait is not advised after it has run out', async () => {
+  await assert.rejects(
+    takeLocks(fleet({ a: 9 }).fleet, record, { ...NO_WAIT, run: 0.001 }, () => {}),
+    { exit: 4, message: /\. Try later, or wait longer\.$/ },
+  )
+})
+
 test('--wait waits for the lock, and names the holder once', async () => {
   const { fleet: some, taken } = fleet({ a: 2 })
   const said: string[] = []

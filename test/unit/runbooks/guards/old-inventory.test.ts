@@ -9,6 +9,7 @@ import backup from '../../../../runbooks/08-backup.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
 import members from '../../../../runbooks/11-members.ts'
+import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import monitoring from '../../../../runbooks/15-monitoring.ts'
 import all from '../../../../runbooks/all.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
@@ -46,6 +47,11 @@ describe('An old inventory does no harm', () => {
   test('07-haproxy does not remove members that the inventory lacks', async () => {
     const w = await freshCluster()
     assert.match(await refusal(w, haproxy, [], withoutLast(w)), PULL_FIRST)
+  })
+
+  test('12-rotate-certificates creates no CA for a part of the members', async () => {
+    const w = await freshCluster()
+    assert.match(await refusal(w, rotate, ['--ca', '--allow-downtime'], withoutLast(w)), PULL_FIRST)
   })
 
   test('without quorum, an unlisted member blocks a restore only while it answers', async () => {
