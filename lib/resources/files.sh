@@ -66,7 +66,7 @@ END
 
 # Finds the markers again, because another program may have changed the file since it was read.
 # Shown as: write the block "$2" in $1
-put_block() { # PATH BEGIN END UPLOAD: replaces the lines from BEGIN to END, or appends the upload
+put_block() { # PATH BEGIN END [UPLOAD]: replaces the lines from BEGIN to END, or appends the upload
   split "$1"
   staged=$place/.$name.new old=$SESSION/old
   [ -e "$1" ] || install -T -m 644 /dev/null "$1"
@@ -80,10 +80,15 @@ put_block() { # PATH BEGIN END UPLOAD: replaces the lines from BEGIN to END, or 
     head -n "${range% *}" "$old"
     # The last line may lack its newline.
     [ -z "$(head -n "${range% *}" "$old" | tail -c 1)" ] || echo
-    cat "$SESSION/$4"
+    [ $# = 3 ] || cat "$SESSION/$4"
     tail -n "+${range#* }" "$old"
   } >"$staged"
   switch_in "$staged" "$1"
+}
+
+# Shown as: remove the block "$2" from $1
+remove_block() { # PATH BEGIN END
+  put_block "$@"
 }
 
 # Shown as: set $1 to $2 $3:$4

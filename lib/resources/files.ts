@@ -209,7 +209,9 @@ export const block =
       how: last < 0 ? 'add the block' : `${lines.length ? 'update' : 'remove'} the block`,
       // Without the lines around the block, all hosts have the same diff.
       diff: unifiedDiff(asText(present.slice(from, to)), asText(wanted)),
-      script: sh`put_block ${path} ${begin} ${end} ${upload(asText(wanted))}`,
+      script: lines.length
+        ? sh`put_block ${path} ${begin} ${end} ${upload(asText(wanted))}`
+        : sh`remove_block ${path} ${begin} ${end}`,
     }
   }
 

@@ -2,7 +2,10 @@ import assert from 'node:assert/strict'
 import { readdirSync, statSync } from 'node:fs'
 import { test } from 'node:test'
 import { block, sha256 } from '../../../../lib/resources/files.ts'
+import { describeCall } from '../../../../lib/ssh/shell-functions.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
+import { render } from '../../../../lib/steps/script.ts'
+import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { call, mine, sandbox } from '../../simulation/sandbox.ts'
 
 const put = (path: string, text: string, mode = '0640') =>
@@ -113,6 +116,17 @@ test('a block appears once in an unmanaged file, and the rest is unchanged', asy
     assert.equal(read('work/hosts'), after)
     assert.equal(await change('new'), undefined)
   }
+})
+
+test('a block is removed, and the record shows a removal', async t => {
+  const { run, at, read, write } = sandbox(t)
+  write('work/hosts', 'a\n# BEGIN demo\nours\n# END demo\nb\n')
+  const host = { file: () => ({ type: 'file' }), text: () => read('work/hosts') } as unknown as Host
+  const { script } = (await block(at('work/hosts'), 'demo', [])(host))!
+  const shown = describeCall({ files: SHELL_FILES, variables: {} }, render(script!).text)
+  assert.equal(shown, `remove the block "# BEGIN demo" from ${at('work/hosts')}`)
+  assert.equal((await run([script!])).code, 0)
+  assert.equal(read('work/hosts'), 'a\nb\n')
 })
 
 test('a file gets the SELinux label of its own name, not that of the staged copy', async t => {
