@@ -82,3 +82,18 @@ test('a name at the start of a sentence keeps its spelling', () => {
     assert.ok(text.includes(`\n${expected}`), text)
   }
 })
+
+test('the last line of a healthy status fits the window', () => {
+  let text = ''
+  const stream = { write: (part: string) => (text += part), isTTY: true, columns: 80 }
+  const sink = terminal({ stream, color: false, rewrites: false })
+  const summary =
+    '3 of 3 members serve. The cluster tolerates 1 failure. Authentication is off: each certificate has full access'
+  for (const event of [
+    { event: 'runbook', number: '', title: 'Status' },
+    { event: 'status', summary, findings: [] },
+    { event: 'end', exit: 0, hosts: 3, ms: 1 },
+  ])
+    sink(event as Stamped)
+  assert.match(text, /\nHealthy: 3 of 3 .{1,64}\n.{1,73}access\.\n$/)
+})
