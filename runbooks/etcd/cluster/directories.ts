@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import { refused, stopIf, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, refused, stopIf, zx } from '../../../lib/errors/problem.ts'
 import { directory } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { File } from '../../../lib/ssh/batch.ts'
@@ -25,10 +25,10 @@ export const baseDirectory = (path: string) => async (host: Host) => {
 }
 
 /** The sticky bit protects root's entries, as in /tmp. Debian's group staff has the rights of root. */
-const isRootOnly = ({ type, owner, group, mode }: File): boolean => {
+const isWritableByOthers = ({ type, group, mode }: File): boolean => {
   const bits = type === 'directory' ? Number.parseInt(mode, 8) : 0
   const writers = bits & (['root', 'staff'].includes(group) ? 0o002 : 0o022)
-  return owner === 'root' && (!writers || Boolean(bits & 0o1000))
+  return writers !== 0 && !(bits & 0o1000)
 }
 
 /** The first part of a path that another user controls, or ''. It follows eight links. The `exempt` paths may belong to etcd. */
@@ -37,11 +37,23 @@ const foreignPart = async (host: Host, path: string, exempt: string[], links = 8
   for (const [at, found] of (await Promise.all(parts.map(host.file))).entries()) {
     const part = parts[at]!
     if (!found || (exempt.includes(part) && found.owner === ETCD_USER)) continue
-    if (!isRootOnly(found) || !links) return asWord(part)
+    if (found.owner !== 'root' || isWritableByOthers(found) || !links) return asWord(part)
     const resolved = found.target && posix.resolve(part, '..', found.target) + path.slice(part.length)
     if (resolved) return foreignPart(host, resolved, exempt, links - 1)
   }
   return ''
+}
+
+/** Either repair can break another program that uses the directory, so the inventory comes first. */
+const repair = (host: Host, path: string, part: string, found?: File): Advice => {
+  const commands = [
+    ...(found && found.owner !== 'root' ? [`chown -h root ${part}`] : []),
+    ...(found && isWritableByOthers(found) ? [`chmod go-w ${part}`] : []),
+  ]
+  const choose = 'choose another directory in the inventory.'
+  return commands.length
+    ? [`${choose} Or, if no other user needs to write to ${part}:`, commands.map(one => onHost(host, one))]
+    : [`${choose} To see the links and the owners:`, onHost(host, `namei -l ${path}`)]
 }
 
 /** Another user controls one of these directories, or a directory above it. The `exempt` paths may belong to etcd. */
@@ -49,11 +61,11 @@ export const foreignDirectory = async (host: Host, paths: string[], exempt: stri
   const parts = await Promise.all(paths.map(path => foreignPart(host, path, exempt)))
   const part = parts.find(Boolean)
   if (!part) return
-  const isOldBase = basesOf(host).includes(part) && (await host.file(part))?.owner === ETCD_USER
-  const choose = 'choose another directory in the inventory, or give this one to root. To see the owners:'
+  const [path, found] = [paths[parts.indexOf(part)]!, await host.file(part)]
+  const isOldBase = basesOf(host).includes(part) && found?.owner === ETCD_USER
   return refused(`A user other than root can change ${part} on ${host.name}`, {
-    because: `root writes to ${paths[parts.indexOf(part)]}, and that user could redirect the writes with a link`,
-    next: isOldBase ? zx('03-datadir') : [choose, onHost(host, `namei -l ${part}`)],
+    because: `root writes to ${path}, and that user could redirect the writes with a link`,
+    next: isOldBase ? zx('03-datadir') : repair(host, path, part, found),
   })
 }
 

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import type { File } from '../../../../lib/ssh/batch.ts'
 import datadir from '../../../../runbooks/03-datadir.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 
@@ -53,4 +54,20 @@ test('a directory that another user controls is refused, also behind a link', as
     assert.deepEqual(w.log, [])
   }
   await having({ '/var/lib': { mode: '1777' } }).run(datadir)
+})
+
+test('the commands for an unsafe directory remove its cause', async () => {
+  for (const [found, commands] of [
+    [{ mode: '0777' }, ['chmod go-w /var/lib']],
+    [{ mode: '0775', group: 'users' }, ['chmod go-w /var/lib']],
+    [{ owner: 'alice' }, ['chown -h root /var/lib']],
+    [{ owner: 'alice', mode: '0777' }, ['chown -h root /var/lib', 'chmod go-w /var/lib']],
+    [{ owner: 'alice', type: 'link', mode: '0777', target: '/srv' }, ['chown -h root /var/lib']],
+    [{ type: 'link', target: '/var/lib' }, ['namei -l /var/lib/etcd']],
+  ] as [Partial<File>, string[]][]) {
+    const error = await having({ '/var/lib': found })
+      .run(datadir)
+      .catch(error => error)
+    assert.deepEqual(adviceText(error.details.next).match(/(?<=^ssh \S+ ).*/gm), commands)
+  }
 })
