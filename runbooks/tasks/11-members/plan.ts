@@ -20,7 +20,7 @@ const NONE = '–'
 export const AFTER_MOVE = [
   'stop the old etcd, which would otherwise restart for ever. With kubeadm, run this on each control plane node:',
   command`mv /etc/kubernetes/manifests/etcd.yaml /root/`,
-  'The old machines keep their data, and any CA key and certificates. To end their access, follow “Replace your own CA” in docs/certificates.md.',
+  'The old machines keep their data. If they used TLS, they also keep their access. To end it, follow “Replace your own CA” in docs/certificates.md.',
   'Remove pki.guardPeers: false from the inventory, and set the firewall that you want. Then:',
   zx('all'),
 ]
@@ -77,6 +77,9 @@ const replaceCas = (state: ClusterState) => {
   ]
 }
 
+const usesTls = ({ peerUrls, clientUrls }: ListedMember) =>
+  [...peerUrls, ...clientUrls].some(url => url.startsWith('https:'))
+
 /** Announces the revocation, and warns about certificates that it cannot cover. */
 const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
   const stillMembers = leaving.filter(host => !isRemoved(state, host))
@@ -87,7 +90,9 @@ const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
     reachable(state.members),
     async member => listEntry(member)?.name && !(await serialsOf(member)).length,
   )
-  const going = [...unlistedMembers(state), ...replaced].flatMap(({ name }) => name || [])
+  const going = [...unlistedMembers(state), ...replaced.map(member => listEntry(member)!)]
+    .filter(entry => known.includes(entry.name) || usesTls(entry))
+    .flatMap(({ name }) => name || [])
   if (!going.length || !known.length) return
   return [
     going.map(name =>

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { allProblems, type Problem, type Problems } from '../../../../lib/errors/problem.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import {
   certificateRecord,
@@ -11,8 +13,11 @@ import {
 } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
+import { formatRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { showRetirement } from '../../../../runbooks/tasks/11-members/plan.ts'
+import { clusterWith, entry } from '../../etcd/health/status/fixture.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
 import { planOf } from '../../simulation/plan.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { restorable } from '../09-restore/restorable.ts'
@@ -132,4 +137,29 @@ test('the advice for unrecorded certificates names 12-rotate-certificates only f
   assert.match(await advice({}), /replace the client and peer CA:.*--ca/)
   assert.match(await advice({ clientCa: own, peerCa: own }), /^(?!.*12-rotate).*Replace your own CA/)
   assert.match(await advice({ clientCa: own }), /Replace your own CA.*--ca\W+peer/)
+})
+
+test('an old member with plain http had no certificate, so no CA needs a replacement', async () => {
+  const demo = cluster()
+  const texts = {
+    [certificateRecord.member]: formatRecord([
+      { kind: 'member', name: 'etcd1', address: '10.0.0.11', serial: 'AB'.repeat(8) },
+    ]),
+  }
+  for (const [peer, client, warns] of [
+    ['http', 'http', false],
+    ['http', 'https', true],
+    ['https', 'http', true],
+  ] as const) {
+    const urls = { peerURLs: [`${peer}://10.0.0.1:2380`], clientURLs: [`${client}://10.0.0.1:2379`] }
+    const list = [entry(1), { ...entry(4), name: 'old', ...urls }]
+    const spec = { ...demo, members: demo.members.slice(0, 1) }
+    const notes: Problem[] = []
+    const report = async (...found: Problems[]) => void notes.push(...(await allProblems(found)))
+    await showRetirement({ cluster: await clusterWith({ etcd1: { list, texts } }, spec), report } as Run, [])
+    assert.equal(
+      notes.some(({ message }) => message.includes('never recorded')),
+      warns,
+    )
+  }
 })
