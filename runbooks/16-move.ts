@@ -1,6 +1,6 @@
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
-import unit from './02-unit.ts'
+import unit, { etcdUnit } from './02-unit.ts'
 import datadir from './03-datadir.ts'
 import pki from './05-pki.ts'
 import backup from './08-backup.ts'
@@ -32,6 +32,7 @@ import {
   recheck,
   refused,
   runbook,
+  tlsPhaseFor,
   zx,
 } from './etcd/index.ts'
 import { url } from './etcd/inventory/formats.ts'
@@ -99,6 +100,9 @@ export default runbook(
       () => [marker, noFile(paths.leftMarker)],
       REQUIRED,
     )
+    // 02-unit has left this out. The flags fix the choice of http or https, so they wait for the check of the old cluster.
+    if (cluster.etcd.style === 'flags')
+      await ensure('Write the unit of the new members', members, firstUnit, REQUIRED)
     await addMembers(
       run,
       joining =>
@@ -108,6 +112,11 @@ export default runbook(
     run.suggest(nextSteps(cluster))
   },
 )
+
+async function firstUnit(host: Host) {
+  const member = await inspectMember(host)
+  return member.hasManagedUnit ? [] : etcdUnit(member, tlsPhaseFor(member))
+}
 
 async function moveBack(run: Run<'clients-updated'>) {
   const { cluster, options, check, ensure, agreeByName } = run

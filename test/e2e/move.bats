@@ -129,3 +129,30 @@ undisturbed() { nothing_lost && gap_within 1000; }
   run -0 runbook status
   undisturbed
 }
+
+@test 'G8: one member with plain http moves to a machine with etcd.style: flags' {
+  lab_up e2e-move --members 2 --lbs 0
+  local old
+  old=$(address etcd1)
+  programs etcd1
+  service etcd1 <<END
+[Service]
+Type=notify
+ExecStart=/usr/local/bin/etcd --name old --data-dir /var/lib/etcd --initial-cluster old=http://$old:2380 \\
+  --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://$old:2379 \\
+  --listen-peer-urls http://$old:2380 --initial-advertise-peer-urls http://$old:2380
+
+[Install]
+WantedBy=multi-user.target
+END
+  on etcd1 /usr/local/bin/etcdctl put /theirs precious
+  sed -i -e '/^      etcd1:/d' -e '/^    etcd:$/a\      style: flags' "$INVENTORY"
+  echo '    pki: { guardPeers: false }' >>"$INVENTORY"
+
+  run -0 runbook 16-move --from "http://$old:2379" --yes
+  on etcd2 grep -e --name=etcd2 /etc/systemd/system/etcd.service
+  run -0 runbook 11-members --yes --confirm-cluster "$LAB" --allow-downtime
+  [[ $output != *'never recorded'* ]]
+  [ "$(voters on etcd2 /opt/etcd/bin/etcdctl)" = etcd2 ]
+  [ "$(on etcd2 /opt/etcd/bin/etcdctl get /theirs --print-value-only)" = precious ]
+}

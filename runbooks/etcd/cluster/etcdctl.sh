@@ -18,6 +18,7 @@ uses_tls() { # whether the client port uses TLS
 find_etcdctl() { # sets $etcdctl; prefers the binary next to the unit's etcd
   etcdctl=$(sed -nE 's,^ExecStart=(/[^ ]*/)etcd( .*)?$,\1etcdctl,p' /etc/systemd/system/etcd.service 2>/dev/null) || :
   [ -x "$etcdctl" ] || etcdctl=$(systemctl show -p ExecStart etcd.service 2>/dev/null | sed -nE 's,^ExecStart=[{] path=(/[^ ]*/)etcd ;.*,\1etcdctl,p')
+  [ -x "$etcdctl" ] || etcdctl=${INSTALL_BIN-}/etcdctl # with style flags, a new member has no unit yet
   [ -x "$etcdctl" ] || etcdctl=$(unset -f etcdctl && command -v etcdctl)
 }
 

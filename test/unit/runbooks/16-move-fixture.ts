@@ -2,7 +2,7 @@ import move from '../../../runbooks/16-move.ts'
 import { restorable } from './09-restore/restorable.ts'
 
 /** etcd1 is the only old member. The inventory lists three prepared machines, so the included runbooks are left out. */
-export const beforeMove = (v2 = 'none') => {
+export const beforeMove = (v2 = 'none', style?: 'flags') => {
   const w: ReturnType<typeof restorable> = restorable(4, undefined, {
     output: (_, script) => {
       if (script === 'v2_keys_at https://10.0.0.11:2379') return v2
@@ -21,7 +21,8 @@ export const beforeMove = (v2 = 'none') => {
     w.listed.get('old')!.delete(host.name)
   }
   const pki = { ...w.cluster.pki, guardPeers: false }
-  const inventory = { ...w.cluster, members, pki, movingFrom: 'https://10.0.0.11:2379' }
+  const etcd = { ...w.cluster.etcd, ...(style && { style }) }
+  const inventory = { ...w.cluster, etcd, members, pki, movingFrom: 'https://10.0.0.11:2379' }
   const alone: typeof move = { ...move, script: run => move.script({ ...run, include: async () => {} }) }
   return { ...w, move: (words: string[]) => w.run(alone, words, inventory) }
 }

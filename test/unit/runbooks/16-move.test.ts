@@ -8,7 +8,7 @@ import { zx } from '../../../lib/errors/problem.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { unfinishedMove } from '../../../runbooks/etcd/cluster/unfinished-move.ts'
 import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-restore.ts'
-import { moveMarker, walFilesDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
+import { moveMarker, unitFile, walFilesDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { cannotMove, requireUrl } from '../../../runbooks/tasks/16-move/checks.ts'
 import { adviceText } from '../simulation/advice.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
@@ -151,6 +151,14 @@ for (const [name, prepare, words, voters] of [
       )
     }
   })
+
+test('with style flags, a new member gets its unit before the join stops etcd', async () => {
+  const w = beforeMove('none', 'flags')
+  w.machines.get('etcd2')!.files.delete(unitFile)
+  w.onAsked(() => assert.fail('the question'))
+  await assert.rejects(w.move([]), /the question/)
+  assert.match(w.machines.get('etcd2')!.files.get(unitFile)?.text ?? '', /--name=etcd2/)
+})
 
 test('a move needs --yes, and --back needs the name of the cluster', async () => {
   const w = beforeMove()
