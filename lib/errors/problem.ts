@@ -108,3 +108,6 @@ export const stopIf = async (...problems: Problems[]): Promise<void> => {
 
 /** The `kind` of a problem that an earlier runbook of the chain removes. A dry run of that chain does not mention it. */
 export const NOT_SET_UP = 'not-set-up'
+
+/** The `kind` of a problem that no earlier step removes. It also stops a dry run that has planned changes. */
+export const PERMANENT = 'permanent'

@@ -2,7 +2,7 @@ import type { Interrupts } from '../cli/interrupts.ts'
 import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
 import { EXIT } from '../errors/exit-codes.ts'
-import { allProblems, interrupted, NOT_SET_UP, Problem, type Problems } from '../errors/problem.ts'
+import { allProblems, interrupted, NOT_SET_UP, PERMANENT, Problem, type Problems } from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
 import { remarkOf } from '../output/lines.ts'
 import { commandLog } from './command-log.ts'
@@ -35,7 +35,8 @@ type Work<One> = (host: One) => Promise<unknown>
 export type Apply = (title: string, options: ChangeOptions, work: () => Promise<unknown>) => Promise<boolean>
 
 const stopsDryRun = (error: unknown) =>
-  error instanceof Problem && (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable)
+  error instanceof Problem &&
+  (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable || error.kind === PERMANENT)
 
 /** Creates the steps of one run. `requireLock` throws if another run holds the lock. */
 export const createSteps = (
@@ -181,11 +182,10 @@ export const createSteps = (
         const failures = problems.filter(({ level }) => level === 'fail')
         await report(problems.filter(({ level }) => level === 'info' || (failures[0] && level === 'warn')))
         if (failures[0])
-          throw new Problem(
-            failures[0].exit,
-            failures.map(one => one.message).join('\n'),
-            failures[0].details,
-          )
+          throw new Problem(failures[0].exit, failures.map(one => one.message).join('\n'), {
+            ...failures[0].details,
+            kind: failures[0].kind,
+          })
       })
       await report((await settled)?.filter(({ level }) => level === 'warn'))
     },

@@ -1,5 +1,5 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { firstFailure, refused } from '../../../lib/errors/problem.ts'
+import { firstFailure, PERMANENT, refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -8,7 +8,14 @@ import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import { dataWithoutSettings } from '../../etcd/cluster/other-etcd.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
-import { inspect, inspectMember, isEstablished, isStopped, membersOf } from '../../etcd/cluster/state.ts'
+import {
+  inspect,
+  inspectMember,
+  isEstablished,
+  isStopped,
+  membersOf,
+  serving,
+} from '../../etcd/cluster/state.ts'
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/recovery.ts'
@@ -57,11 +64,16 @@ export async function checkSettings(run: Run<'plaintext'>) {
 /** Members have lost their data. --new-cluster overrides this only if no member has any data. */
 async function emptyMembers(state: ClusterState, members: Member[], newCluster: boolean) {
   const loss = await lostData(state, members)
-  if (!loss || !isAllEmpty(state)) return loss
-  if (newCluster) return
+  // Earlier steps of 11-members give them data from the serving members.
+  if (!loss || serving(state).length) return loss
+  if (newCluster && isAllEmpty(state)) return
   return refused(loss.message, {
     ...loss.details,
-    next: [loss.details.next, 'If you no longer need the old keys, --new-cluster starts without them.'],
+    kind: PERMANENT,
+    next: [
+      loss.details.next,
+      isAllEmpty(state) && 'If you no longer need the old keys, --new-cluster starts without them.',
+    ],
   })
 }
 

@@ -83,6 +83,15 @@ test('a stopped majority can be started without the empty member', async () => {
   )
 })
 
+test('a dry run refuses lost data too, although it has planned the data directories', async () => {
+  for (const lost of [ALL, ['etcd1', 'etcd2']]) {
+    const w = await running()
+    w.loseDisks(...lost)
+    w.machine('etcd3').runs = false
+    await w.refuses(/09-restore/, ['--dry-run'])
+  }
+})
+
 test('--new-cluster does not bypass a survivor, reachable or not', async () => {
   const w = await running()
   w.loseDisks('etcd1', 'etcd2')
