@@ -55,7 +55,8 @@ export default runbook(
     await include(preflight, { membersWillStart: true })
     await include(install)
     await include(unit)
-    await include(datadir)
+    // With --new-cluster, 04-cluster asks about lost data.
+    await include(datadir, { membersWillJoin: options.own.has('new-cluster') })
     // Certificates come before the first start, so no plaintext port ever opens.
     await include(pki)
     const oldAddresses = await addressesInUse(cluster)

@@ -162,6 +162,32 @@ const unusableData = async (state: ClusterState, members: Member[], done?: strin
   return refused(sentences.join('. '), { state: 'no data was changed', next: await recovery(state, done) })
 }
 
+/** The renamed data does not name its cluster. The backup directory does, and 19-remove keeps it. */
+const removedUnderThisName = async (members: Member[]): Promise<boolean> =>
+  (await hostsWhere(members, member => member.file(backupDirectory(member.cluster)))).length > 0
+
+/** Empty members have the data of a removed cluster that may have had another name. */
+const dataOfRemovedCluster = async (state: ClusterState, done?: string): Promise<Problem | undefined> => {
+  if (!isAllEmpty(state) || state.members.some(member => member.settings)) return
+  const members = await hostsWhere(state.members, hasRemovedData)
+  if (!members.length || (await removedUnderThisName(members))) return
+  const restore = [
+    'To restore the old keys, run these commands. If the removal took no backup, first see “Bring it back” in docs/hosts.md.',
+    await recovery(state, done),
+    zx('all'),
+  ]
+  const start = [
+    `To start ${state.name} as an empty cluster, and leave that data where it is:`,
+    zx('all', '--new-cluster'),
+  ]
+  // The removed data is one of the traces. Any other trace is of this cluster.
+  const traces = await tracesOf(state)
+  return refused(
+    `${names(members)} ${members.length > 1 ? 'have' : 'has'} the data of a removed cluster`,
+    traces.length > 1 ? { because: traces.join('; '), next: [restore, start] } : { next: [start, restore] },
+  )
+}
+
 /** 19-remove has removed the cluster, and these members were not set up since then. It may have left out a minority. */
 export const removedCluster = async (state: ClusterState): Promise<Problem | undefined> => {
   if (state.members.some(member => member.restoreMarker)) return
@@ -176,6 +202,8 @@ export const removedCluster = async (state: ClusterState): Promise<Problem | und
     return refused(`${message}, but not from ${names(left)}`, {
       next: ['finish the removal. It renames the data:', zx('19-remove', '--skip-backup')],
     })
+  const unnamed = await dataOfRemovedCluster(state)
+  if (unnamed) return unnamed
   return refused(message, {
     next: [
       'remove it from the inventory too. Or bring it back from the last backup.',
@@ -200,6 +228,8 @@ export const lostData = async (
   const withData = state.members.filter(member => member.hasData && !member.isBootstrapping)
   const traces = withData.length || canResumeBootstrap(state) ? [] : await tracesOf(state)
   if (!withData.length && !traces.length) return
+  const unnamed = await dataOfRemovedCluster(state, done)
+  if (unnamed) return unnamed
   if (serving(state).length && state.lists.length && !empty.some(member => listEntry(member)))
     return refused(`${names(empty)} must first join the running cluster ${state.name}`, {
       state: 'no empty member was started',

@@ -63,7 +63,7 @@ export async function beginBootstrap(run: Run<'plaintext' | 'new-cluster'>) {
 async function confirmDataLoss(run: Run<'plaintext' | 'new-cluster'>) {
   const loss = run.options.own.has('new-cluster') && (await lostData(await inspect(run.cluster)))
   if (!loss) return
-  await run.agreeByName(`The cluster ${run.cluster.name} has existed before: ${loss.details.because}.
+  await run.agreeByName(`${[loss.message, loss.details.because].filter(Boolean).join(': ')}.
 The new cluster has no keys, and its backups will replace the old backups on the members.`)
   await checkMembers(run)
   await checkSettings(run)

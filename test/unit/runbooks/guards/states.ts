@@ -135,6 +135,7 @@ export const STATES: Record<GuardName, State[]> = {
         for (const name of ALL) {
           removeFiles(w, name, paths.unitFile, paths.etcdDirectory)
           w.answers[`${name} output ls -d ${dataOf(name)}.removed-`] = 'found'
+          w.write(name, paths.backupDirectory(w.demo), '')
         }
       },
     ],
