@@ -1,4 +1,5 @@
 import { firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -9,7 +10,7 @@ import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, inspectMembers, type Member, serving, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
 import { dataFault } from '../../etcd/health/data.ts'
-import { dataDirectory, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { dataDirectory, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
@@ -91,6 +92,15 @@ export const cannotJoin = async (host: Host): Promise<Problem | undefined> => {
     return refused(`Not replacing ${name}: it has its data again`, { next: 'run the same command again' })
   if (status && !list.members.some(({ id }) => id === status.id))
     return refused(`Not replacing ${name}: it serves in another cluster`, { next: zx('status') })
+  // With --allow-downtime, the other member would never have the quorum to remove this member's entry.
+  if (status?.isLearner === false && list.members.filter(entry => !entry.isLearner).length === 2)
+    return refused(`Not replacing ${name}: the other member alone has no quorum`, {
+      next: [
+        'stop all clients, and then this member. status then prints the command that recovers the cluster:',
+        onHost(member, `systemctl stop ${UNIT}`),
+        zx('status'),
+      ],
+    })
   return firstFailure(
     missingCertificates([member]),
     quorumWouldBeLost(member, false, `Not replacing ${name}`),

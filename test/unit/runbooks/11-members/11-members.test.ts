@@ -229,6 +229,15 @@ test('a member that serves without its data directory is not stopped while quoru
   assert.deepEqual(w.log, [])
 })
 
+test('one of two members that serves without its data directory gets a way out, not an option', async () => {
+  const w = restorable(2)
+  const moved = withEtcd(w.cluster, { dataBase: '/empty' })
+  for (const member of moved.members)
+    w.write(member.name, configFile, renderConfig({ cluster: moved, member, phase: 'tls' }))
+  await assert.rejects(w.join(moved, ['--allow-downtime']), /Not replacing etcd1: the other member alone/)
+  assert.deepEqual(w.log, [])
+})
+
 test('two members leave in one run when the second one is the leader', async () => {
   const w = restorable(5)
   w.listed.set('old', new Set(['etcd2', 'etcd1', 'etcd3', 'etcd4', 'etcd5']))
