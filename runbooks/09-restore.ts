@@ -31,7 +31,7 @@ import { checkCapacity, hasLowerQuota, raisedQuota } from './tasks/09-restore/ca
 import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from './tasks/09-restore/checks.ts'
 import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
-import { cancelGiveUp, giveUp } from './tasks/09-restore/give-up.ts'
+import { cancelGiveUp, giveUp, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
@@ -47,7 +47,8 @@ import { confirmRestore, patroniUse, restartPatroni } from './tasks/09-restore/p
 import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
 import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
-import { prepareSetUp, setUpNewMachines, writeMissingSettings } from './tasks/09-restore/set-up.ts'
+import { prepareSetUp, setUpNewMachines } from './tasks/09-restore/set-up.ts'
+import { chooseScheme, createDirectories, writeMissingSettings } from './tasks/09-restore/settings.ts'
 import {
   QUICK,
   slow,
@@ -74,6 +75,7 @@ export default runbook(
       'from-survivor': 'restore the newest data after quorum is lost for good',
       'without NAME': 'leave out these unreachable members (NAME,…)',
       'set-up': 'first install etcd on new machines',
+      plaintext: 'start new machines without TLS',
       'give-up': 'roll back an unfinished restore to the previous data',
       'all-keys': 'like --keys, but for every key',
       'only-deleted': 'with --keys, restore deleted keys and keep changed keys',
@@ -139,6 +141,7 @@ export default runbook(
     if (restoresKeys(options)) return restoreKeys(run)
     if (!options.own.has('give-up')) {
       const interrupted = await interruptedRestore(cluster)
+      await chooseScheme(run)
       if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
       await check('Check that the members can be restored', cannotRestore(run))
       if (!options.own.has('rehearse')) await claimBases(run, includedMembers(run))
@@ -194,7 +197,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
   const { options, check, change } = run
   const members = membersIn(run, newCluster)
 
-  await writeMissingSettings(run, members)
+  await createDirectories(run, members)
   // In a real run, the fetch has left a copy on the member that has the backup.
   const keepsCopy = ({ name }: Host) => options.dryRun && name === snapshot?.member?.name
   const withoutCopy = (await notYet('copied', members, newCluster)).filter(host => !keepsCopy(host))
@@ -243,6 +246,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
 /** Clients get no answer from the stop of the members until a majority has started. */
 async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () => Problems) {
   const members = membersIn(run, marker.newCluster)
+  await writeMissingSettings(run, members)
   const withOldData = await notYet('exchanged', members, marker.newCluster)
   const notStarted = await notYet('started', members, marker.newCluster)
   const unfinished = await notYet('finished', members, marker.newCluster)
@@ -294,13 +298,6 @@ async function stopOldCluster(
   // At the same time: a member that runs without quorum accepts requests, and then fails them.
   await change('Stop all members', members, stop, QUICK)
 }
-
-const resumeOrGiveUp = (marker: RestoreMarker) => [
-  'fix the cause and resume:',
-  resumeCommand(marker),
-  'or go back to the previous data:',
-  resumeCommand(marker, '--give-up'),
-]
 
 async function exchangeData({ change }: RestoreRun, members: Host[], marker: RestoreMarker) {
   const onFailure = { state: 'all members are stopped. No data was deleted', next: resumeOrGiveUp(marker) }

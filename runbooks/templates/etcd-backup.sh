@@ -195,6 +195,8 @@ manifest() { # FILE
   sum=$(tail -c 32 "$1" | od -An -vtx1 | tr -d ' \n')
   printf '{"format":1,"file":"%s","at":"%s","cluster":"%s","clusterId":"%x","member":"%s",' \
     "$name.db" "$at" "$CLUSTER" "$(field cluster_id "$status")" "$MEMBER"
+  if [ "$scheme" = https ] && can_use http; then schemes=http,https; else schemes=$scheme; fi
+  printf '"schemes":"%s",' "$schemes"
   # The revision may be compacted already. A backup without a count is still good.
   count_keys "$(field revision "$content")" || count_keys 0 || :
   [ ! -e .manual ] || printf '"manual":true,'

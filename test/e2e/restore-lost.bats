@@ -109,3 +109,31 @@ voters() { ctl etcd1 member list | grep -c ', started, .*, false$'; }
   [ "$(voters)" = 3 ]
   unchanged all
 }
+
+@test 'a cluster with plain http comes back with plain http after the loss of all hosts' {
+  lab_up e2e-lost --members 1 --lbs 0
+  forget_cluster
+  for name in 01-install 02-unit 03-datadir; do runbook $name; done
+  runbook 04-cluster --plaintext --yes
+  plain() { on etcd1 /opt/etcd/bin/etcdctl --endpoints="http://$(address etcd1):2379" "$@"; }
+  lose_host() {
+    on etcd1 sh -c 'systemctl disable --now etcd-backup.timer etcd
+      rm -rf /etc/etcd /opt/etcd /var/lib/etcd* /var/backups/etcd /etc/systemd/system/etcd*; systemctl daemon-reload'
+  }
+  plain put /plain yes
+  runbook 08-backup --now
+
+  lose_host
+  run ! runbook status
+  run -0 bash -ec "$(printed '.*09-restore.ts .*--set-up') --confirm-cluster $LAB" </dev/null
+  [[ $output == *'Clients will get only plain http'* ]]
+  [ "$(plain get /plain --print-value-only)" = yes ]
+  [ ! -e "$ROOT/test/lab/pki/$LAB/client-ca.key" ]
+  runbook 08-backup
+
+  # A file from another tool has no manifest.
+  lose_host
+  mv "$ROOT/test/lab/backups/$LAB"/*.db "$BATS_TEST_TMPDIR/other.db"
+  restore --snapshot "$BATS_TEST_TMPDIR/other.db" --foreign --set-up --plaintext
+  [ "$(plain get /plain --print-value-only)" = yes ]
+}

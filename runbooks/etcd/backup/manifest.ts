@@ -16,6 +16,8 @@ const FIELDS = {
   cluster: NAME,
   clusterId: HEX_ID,
   member: NAME,
+  /** What the client port accepted. Both only during a migration to TLS. */
+  schemes: optional(/^"(http|https|http,https)"$/),
   /** The version of etcd that saved the snapshot. */
   version: /^"\d+\.\d+\.\d+[\w.+-]{0,32}"$/,
   revision: INTEGER,
@@ -36,6 +38,7 @@ const FIELDS = {
 }
 type NonText = {
   format: 1
+  schemes?: 'http' | 'https' | 'http,https'
   revision: number
   size: number
   restored: boolean

@@ -199,4 +199,5 @@ export const runsWithoutData = (member: Member): boolean =>
 export const tlsPhaseFor = ({ tlsPhase, cluster }: Member, plaintext = false): TlsPhase =>
   tlsPhase ??
   TLS_PHASES.findLast(phase => cluster.members.some(peer => peer.tlsPhase === phase)) ??
+  cluster.restoredPhase ??
   (plaintext || cluster.movingFrom?.startsWith('http:') ? 'plain' : 'tls')

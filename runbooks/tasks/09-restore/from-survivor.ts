@@ -30,6 +30,7 @@ import { checkCapacity, expectedFrom } from './capacity.ts'
 import { fetchPinned } from './choose-snapshot.ts'
 import { type RestoreRun, restoreCommand } from './options.ts'
 import { confirmRestore } from './patroni.ts'
+import { schemeSentence } from './preview.ts'
 import { slow, staging } from './staging.ts'
 import { oldestVersionOn } from './version.ts'
 
@@ -185,6 +186,7 @@ async function question({ cluster, options }: RestoreRun, survivors: Host[]): Pr
     `Members that still have data: ${names(survivors)}. Writes that reached only other members are lost.`,
     (await inspect(cluster)).lists.length &&
       'All members stop, and the highest revision is restored. Writes since the majority was set back are lost.',
+    cluster.restoredPhase && `${schemeSentence(cluster)}.`,
     absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
     ...(await onAll(survivors, async host => {
       const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}

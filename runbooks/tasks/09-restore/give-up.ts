@@ -183,3 +183,11 @@ async function cannotGiveUp(members: Host[], { newCluster, again }: RestoreMarke
       ],
     })
 }
+
+/** The advice after a failure during the outage. */
+export const resumeOrGiveUp = (marker: RestoreMarker) => [
+  'fix the cause and resume:',
+  resumeCommand(marker),
+  'or go back to the previous data:',
+  resumeCommand(marker, '--give-up'),
+]

@@ -1,3 +1,4 @@
+import { listOption } from '../../../lib/errors/advice.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import { revisionOf } from '../../etcd/backup/catalog.ts'
@@ -5,7 +6,7 @@ import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { markerOf, type NewCluster, timestampFor } from '../../etcd/cluster/marker.ts'
 import { inspectMembers, quorum, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
-import { includedMembers, type RestoreRun, restoreCommand, wantsLatest } from './options.ts'
+import { includedMembers, type RestoreRun, wantsLatest } from './options.ts'
 import { lastRestore, membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
 import { preparedOn, stagedPaths, staging } from './staging.ts'
 import { canBumpRevision } from './version.ts'
@@ -74,7 +75,7 @@ export const markerFor = async (
   const bump = (await canBumpRevision(includedMembers(run))) ? newCluster.bump : 0
   return {
     format: 1,
-    again: ['09-restore.ts', ...restoreCommand(run).args].join(' '),
+    again: ['09-restore.ts', listOption('--without', run.options.own.list('without')) || []].flat().join(' '),
     stage: 'stopping',
     timestamp: timestampFor(run.options),
     newCluster,

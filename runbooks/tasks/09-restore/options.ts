@@ -17,6 +17,7 @@ type Own =
   | 'from-survivor'
   | 'without'
   | 'set-up'
+  | 'plaintext'
   | 'give-up'
   | 'foreign'
   | 'again'
@@ -55,7 +56,7 @@ export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
   return (isBackupName(value) || /^[0-9a-f]{8,64}$/.test(value)) && !existsSync(value) ? undefined : value
 }
 
-/** 09-restore with these words, --foreign if the snapshot needs it, and this run's choice of keys, --rehearse, --set-up and --without. */
+/** 09-restore with these words, --foreign if the snapshot needs it, and this run's choice of keys, --rehearse, --set-up, --plaintext and --without. */
 export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[] = [], snapshot?: Snapshot) =>
   zx(
     '09-restore',
@@ -63,7 +64,7 @@ export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[]
     (['all-keys', 'only-deleted', 'rehearse'] as const).map(flag => options.own.has(flag) && `--${flag}`),
     words,
     snapshot && snapshot.manifest?.cluster !== cluster.name && '--foreign',
-    options.own.has('set-up') && '--set-up',
+    (['set-up', 'plaintext'] as const).map(flag => options.own.has(flag) && `--${flag}`),
     listOption('--without', options.own.list('without')),
   )
 
@@ -79,6 +80,7 @@ export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
     keys: ['all-keys', ...NOT_WITH_KEYS],
     'all-keys': NOT_WITH_KEYS,
     rehearse: ['give-up', 'from-survivor', 'set-up'],
+    plaintext: ['snapshot list', ...KEYS, 'rehearse', 'give-up'],
   },
   requires: { revision: KEYS, 'only-deleted': KEYS, foreign: ['snapshot'], again: ['snapshot', 'rehearse'] },
 }

@@ -1,5 +1,5 @@
 import { notice, warning, zx } from '../../../lib/errors/problem.ts'
-import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
@@ -114,6 +114,15 @@ export async function endsAuth({ cluster }: RestoreRun, { manifest }: Snapshot) 
   })
 }
 
+const SCHEMES = {
+  plain: 'Clients will get only plain http, without TLS',
+  peer: 'Clients will get http and https, until 06-tls finishes the migration',
+  tls: 'Clients will get only https. If they use plain http, add --plaintext',
+}
+
+/** How clients reach the restored cluster. Undefined if the members keep their settings. */
+export const schemeSentence = ({ restoredPhase }: Cluster) => restoredPhase && SCHEMES[restoredPhase]
+
 /** What the operator confirms with the cluster's name. */
 export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Promise<string> {
   const { saved, description, now } = await compare(run, snapshot)
@@ -128,6 +137,7 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
       now.revision === saved.revision &&
       'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
     `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
+    run.cluster.restoredPhase && `${schemeSentence(run.cluster)}.`,
     `The cluster loses all later writes.${hasOldData ? ' They stay in the old data, which is renamed.' : ''}`,
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,
   ]

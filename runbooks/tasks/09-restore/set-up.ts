@@ -1,16 +1,11 @@
-import { directory } from '../../../lib/resources/files.ts'
-import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Definition } from '../../../lib/steps/run.ts'
 import install from '../../01-install.ts'
 import unit from '../../02-unit.ts'
-import datadir, { dataDirectories } from '../../03-datadir.ts'
+import datadir from '../../03-datadir.ts'
 import pki from '../../05-pki.ts'
-import { newAddress } from '../../etcd/cluster/identity.ts'
-import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
+import { inspect, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { survivorsOf } from '../../etcd/health/data.ts'
 import { isEmpty } from '../../etcd/health/recovery.ts'
-import { etcdDirectory } from '../../etcd/inventory/paths.ts'
-import { settingsFiles } from '../../etcd/service/settings.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { findSnapshot } from './choose-snapshot.ts'
 import type { RestoreRun } from './options.ts'
@@ -28,25 +23,6 @@ export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   await include(unit, undefined, empty)
   await include(datadir, { membersWillJoin: true }, empty)
   if (usesTls) await include(pki, {}, empty)
-}
-
-/** A new machine has no settings, because 04-cluster has not run there. A new address also needs new settings. */
-export async function writeMissingSettings({ ensure }: RestoreRun, members: Host[]): Promise<void> {
-  const hasSettings = async (member: Member) => member.tlsPhase && !(await newAddress(member))
-  const missingSettings = async (host: Host) => {
-    const member = await inspectMember(host)
-    if (await hasSettings(member)) return []
-    return [
-      directory(etcdDirectory),
-      ...dataDirectories(member),
-      ...settingsFiles(member, tlsPhaseFor(member)),
-    ]
-  }
-  const withoutSettings = await hostsWhere(
-    await inspectMembers(members),
-    async one => !(await hasSettings(one)),
-  )
-  await ensure('Write the settings on new machines', withoutSettings, missingSettings, { required: true })
 }
 
 /** These runbooks are not in `includes`, because a restore without --set-up must work without the CA keys. */

@@ -52,6 +52,7 @@ for (const shell of installed(...SHELLS))
       cluster: 'demo',
       clusterId: 'cdf818194e3a8c32',
       member: 'etcd1',
+      schemes: 'http',
       version: '3.5.33',
       revision: 4,
       keys: 3,
@@ -200,6 +201,18 @@ test('the backup uses TLS only if the member does, even if certificates exist', 
   assert.equal(tls.run().status, 0)
   assert.match(calls(), /--endpoints=https:.* --cacert=\S+client-ca\.crt --cert=\S+ --key=\S+ snapshot save/)
   assert.doesNotMatch(calls(), /--endpoints=http:/)
+})
+
+test('a manifest records the schemes of the client port', () => {
+  for (const schemes of ['https', 'http,https']) {
+    const { run, files, directory, ssl, behave, listenOn } = host()
+    mkdirSync(join(ssl, 'client'), { recursive: true })
+    writeFileSync(join(ssl, 'client', 'tls.key'), '')
+    behave('tls')
+    listenOn(schemes.replace(/\w+/g, '$&://127.0.0.1:2379'))
+    run()
+    assert.equal(manifestIn(directory, files())?.schemes, schemes)
+  }
 })
 
 test('ETCDCTL variables of the caller are ignored', () => {

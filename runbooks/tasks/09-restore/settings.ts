@@ -1,0 +1,75 @@
+import { notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { directory } from '../../../lib/resources/files.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { dataDirectories } from '../../03-datadir.ts'
+import { newestFirst } from '../../etcd/backup/manifest.ts'
+import { allBackups } from '../../etcd/backup/restic/copies.ts'
+import { newAddress } from '../../etcd/cluster/identity.ts'
+import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
+import { etcdDirectory } from '../../etcd/inventory/paths.ts'
+import { settingsFiles } from '../../etcd/service/settings.ts'
+import { findSnapshot } from './choose-snapshot.ts'
+import type { RestoreRun } from './options.ts'
+import { schemeSentence } from './preview.ts'
+
+// A new machine has no settings, because 04-cluster has not run there.
+
+const PHASES = { http: 'plain', 'http,https': 'peer', https: 'tls' } as const
+
+/** Sets `cluster.restoredPhase` if no member has settings, so that clients can connect as before. @throws Problem exit 5 */
+export async function chooseScheme(run: RestoreRun): Promise<void> {
+  const { cluster, options } = run
+  const plaintext = options.own.has('plaintext')
+  const withSettings = (await inspect(cluster)).members.filter(member => member.tlsPhase)
+  const secure = withSettings.find(member => member.tlsPhase !== 'plain')
+  await stopIf(
+    plaintext &&
+      secure &&
+      refused(`${secure.name} already uses TLS, and --plaintext cannot turn it off`, {
+        next: 'run the same command without --plaintext',
+      }),
+  )
+  if (withSettings.length) return
+
+  const schemes = plaintext ? 'http' : await recordedSchemes(run)
+  cluster.restoredPhase = PHASES[schemes ?? 'https']
+  // --confirm-cluster and --dry-run do not show the question.
+  await run.report(
+    schemes
+      ? notice(schemeSentence(cluster)!)
+      : warning(schemeSentence(cluster)!, { because: 'no backup records the scheme that they used before' }),
+  )
+}
+
+/** The newest backup decides, because the snapshot may be from before a migration to TLS. Its own cluster ID comes first. */
+async function recordedSchemes(run: RestoreRun) {
+  const chosen = (await findSnapshot(run))?.manifest
+  const manifests = [chosen ?? [], (await allBackups(run.cluster)).map(({ manifest }) => manifest)]
+    .flat()
+    .filter(({ cluster, schemes }) => cluster === run.cluster.name && schemes)
+    .sort(newestFirst)
+  return (manifests.find(({ clusterId }) => clusterId === chosen?.clusterId) ?? manifests[0])?.schemes
+}
+
+/** The snapshot is restored next to these directories. */
+export async function createDirectories({ ensure }: RestoreRun, members: Host[]): Promise<void> {
+  const withoutSettings = (await inspectMembers(members)).filter(member => !member.tlsPhase)
+  await ensure('Create the data directories on new machines', withoutSettings, dataDirectories, {
+    required: true,
+  })
+}
+
+/** Also for a new address. It must follow the question, because later runs keep the scheme of these settings. */
+export async function writeMissingSettings({ ensure }: RestoreRun, members: Host[]): Promise<void> {
+  const hasSettings = async (member: Member) => member.tlsPhase && !(await newAddress(member))
+  const missingSettings = async (host: Host) => {
+    const member = await inspectMember(host)
+    if (await hasSettings(member)) return []
+    return [directory(etcdDirectory), ...settingsFiles(member, tlsPhaseFor(member))]
+  }
+  const withoutSettings = await hostsWhere(
+    await inspectMembers(members),
+    async one => !(await hasSettings(one)),
+  )
+  await ensure('Write the settings on new machines', withoutSettings, missingSettings, { required: true })
+}
