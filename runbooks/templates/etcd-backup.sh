@@ -2,6 +2,7 @@
 # Managed by etcd-runbooks. A change made here is undone by the next run.
 CLUSTER={{cluster}}
 MEMBER={{member}}
+ADDRESS={{address}}
 DIRECTORY={{directory}}
 ENDPOINT={{endpoint}}
 CA=/etc/etcd/ssl/client-ca.crt
@@ -196,7 +197,7 @@ manifest() { # FILE
   printf '{"format":1,"file":"%s","at":"%s","cluster":"%s","clusterId":"%x","member":"%s",' \
     "$name.db" "$at" "$CLUSTER" "$(field cluster_id "$status")" "$MEMBER"
   if [ "$scheme" = https ] && can_use http; then schemes=http,https; else schemes=$scheme; fi
-  printf '"schemes":"%s",' "$schemes"
+  printf '"address":"%s","schemes":"%s",' "$ADDRESS" "$schemes"
   # The revision may be compacted already. A backup without a count is still good.
   count_keys "$(field revision "$content")" || count_keys 0 || :
   [ ! -e .manual ] || printf '"manual":true,'

@@ -6,10 +6,13 @@
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 
-setup_file() {
+setup_file() { new_lab; }
+
+new_lab() {
   lab_up e2e-drill
   STORE=$(address lb1)
-  export STORE LAB_INVENTORY=$INVENTORY SECRETS=$BATS_FILE_TMPDIR/secrets
+  export STORE LAB_INVENTORY=$INVENTORY SECRETS
+  SECRETS=$(mktemp -d "$BATS_FILE_TMPDIR/XXXX")/secrets
   mkdir "$SECRETS"
   echo hunter2 >"$SECRETS/restic"
   echo hunter2-pki >"$SECRETS/pki"
@@ -84,4 +87,30 @@ step() {
   bash -ec "$(printed '.*09-restore.ts .*--snapshot' | head -n 1) --confirm-cluster $LAB" </dev/null
   runbook all --yes
   [ "$(orders etcd3)" = 45 ]
+}
+
+@test 'a staging copy with the same member name does not become the latest backup' {
+  as_m1() { folder "$@" && sed -i "s/^\( *\)$2:/\1m1:/" "$INVENTORY"; }
+  new_lab
+  as_m1 original etcd1
+  runbook all --yes
+  save_orders 5
+  as_m1 staging etcd2
+  step 3 --confirm-cluster "$LAB"
+  runbook all --yes
+  ctl etcd2 put /shop/orders staging
+  on etcd2 systemctl start etcd-backup etcd-backup-copy
+  folder original
+  run -0 runbook 09-restore --snapshot list
+  [[ $output == *'latest is'* ]]
+  fault kill etcd1
+
+  as_m1 replacement etcd3
+  run -5 runbook 09-restore --snapshot latest --set-up --confirm-cluster "$LAB"
+  INVENTORY=$LAB_INVENTORY
+  [[ $output == *"on m1 at $(address etcd1),"*"on m1 at $(address etcd2),"* ]]
+  bash -ec "$(printed '.*09-restore.ts .*--snapshot' | head -n 1) --confirm-cluster $LAB" </dev/null
+  as_m1 replacement etcd3
+  runbook 06-tls
+  [ "$(orders etcd3)" = 5 ]
 }

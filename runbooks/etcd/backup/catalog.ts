@@ -93,17 +93,25 @@ export const pickLatest = <One extends Pick<Backup, 'manifest'>>(
     .toSorted((a, b) => highestFirst(a.manifest, b.manifest))[0]
 }
 
+/** A cluster ID counts as replaced if another ID has kept saving for so much longer. */
+const WEEK_MS = 7 * 86_400_000
+
+/** The best backup of a cluster ID. `isRunning` if the members of the inventory serve with that ID. */
+type Rival = Manifest & { isRunning: boolean }
+
 /**
  * `pickLatest` assumes that cluster IDs follow each other. A drill, a staging copy or a cancelled move breaks that.
- * If `latest` may be from such a copy, returns the best backup of each ID in question, the last one to save first.
+ * If `latest` may be from such a copy, returns each ID in question. The running ID is first, then the oldest ID.
  */
-export const rivalBackups = (latest: Backup | undefined, all: Backup[]): Manifest[] => {
+export const rivalBackups = ({ lists }: ClusterState, latest: Backup | undefined, all: Backup[]): Rival[] => {
   if (!latest) return []
   const manifests = all.map(({ manifest }) => manifest).sort(newestFirst)
   const withId = (id: string) => manifests.filter(({ clusterId }) => clusterId === id)
+  const isRunning = (id: string) => lists.some(running => running.id === id)
+  const addressesOf = (id: string) => withId(id).flatMap(({ address }) => address ?? [])
   const own = latest.manifest.clusterId
   const start = withId(own).at(-1) ?? latest.manifest
-  const isRival = (id: string) => {
+  const overlaps = (id: string) => {
     const earlier = withId(id).filter(manifest => newestFirst(manifest, start) >= 0)
     const later = withId(id).filter(manifest => !earlier.includes(manifest))
     // The members' own cluster is the older one, so the other cluster is the copy.
@@ -112,30 +120,41 @@ export const rivalBackups = (latest: Backup | undefined, all: Backup[]): Manifes
     const isLeftOut = all.some(({ member, manifest }) => member && manifest.clusterId === id)
     return later.some(({ revision }) => !isLeftOut || earlier.every(old => old.revision < revision))
   }
-  // A time in the future must not put an ID first. The clocks may differ by 5 minutes.
-  const past = manifests.filter(({ at }) => Date.parse(at) < Date.now() + 300_000)
-  const ordered = new Set([...past, ...manifests].map(({ clusterId }) => clusterId))
-  const ids = [...ordered].filter(id => id === own || isRival(id))
-  return ids.length > 1 ? ids.map(id => withId(id).sort(highestFirst)[0]!) : []
+  // If production is lost soon after a copy has started, only the addresses show that the copy did not replace it.
+  const isElsewhere = (id: string) => {
+    const [ownAddresses, addresses] = [addressesOf(own), addressesOf(id)]
+    if (latest.member || isRunning(own) || !ownAddresses.length || !addresses.length) return false
+    const isRecent = Date.parse(latest.manifest.at) - Date.parse(withId(id)[0]!.at) < WEEK_MS
+    return isRecent && !addresses.some(address => ownAddresses.includes(address))
+  }
+  const rivals = [...new Set(manifests.map(({ clusterId }) => clusterId).reverse())]
+    .filter(id => id === own || overlaps(id) || isElsewhere(id))
+    .map(id => ({ ...withId(id).sort(highestFirst)[0]!, isRunning: isRunning(id) }))
+  return rivals.length > 1 ? rivals.sort((a, b) => Number(b.isRunning) - Number(a.isRunning)) : []
 }
 
 /** A command for each result of `rivalBackups`. */
-export const chooseRival = (rivals: Manifest[], restore: (file: string) => Advice): Advice => [
-  'Several cluster IDs have backups. Restore only one. The ID with the newest backup is first.',
+export const chooseRival = (rivals: Rival[], restore: (file: string) => Advice): Advice => [
+  'Several cluster IDs have backups. Restore only one. The order is not a recommendation.',
+  'Choose the ID with the addresses of your cluster. An ID that saved after your cluster was lost is a copy.',
   rivals.map(one => [
-    `ID ${one.clusterId}, saved ${utcMinute(one.at)} on ${one.member}, ${describeContent(one)}:`,
+    `ID ${one.clusterId}${one.isRunning ? ' (running on your members)' : ''}, ${describeOrigin(one)}, ${describeContent(one)}:`,
     restore(one.file),
   ]),
 ]
 
 /** Refuses to choose between the results of `rivalBackups`, if there are any. */
-export const unclearLatest = (rivals: Manifest[], restore: (file: string) => Advice) =>
+export const unclearLatest = (rivals: Rival[], restore: (file: string) => Advice) =>
   rivals.length > 0 &&
-  refused(`The latest backup is unclear: ${rivals.length} cluster IDs saved backups at the same time`, {
+  refused(`The latest backup is unclear: it can be from ${rivals.length} cluster IDs`, {
     because:
-      'a restore drill, a staging copy or a cancelled move uses the name of this cluster, or a clock was wrong',
+      'a drill, a staging copy or a restore on other machines uses the name of this cluster. A cancelled move or a wrong clock can also cause this',
     next: chooseRival(rivals, restore),
   })
+
+/** `saved 2026-11-21 10:00 UTC on etcd1 at 10.0.0.11`. Without an address, only the time. */
+export const describeOrigin = ({ at, member, address }: Manifest): string =>
+  `saved ${utcMinute(at)}${address ? ` on ${member} at ${address}` : ''}`
 
 /** `2026-11-21 10:00 UTC` */
 export const utcMinute = (time: Date | string): string =>

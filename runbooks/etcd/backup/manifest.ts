@@ -16,6 +16,8 @@ const FIELDS = {
   cluster: NAME,
   clusterId: HEX_ID,
   member: NAME,
+  /** The member's address in the inventory. It distinguishes a cluster from a copy with the same names. */
+  address: optional(/^"[\w.:-]{1,253}"$/),
   /** What the client port accepted. Both only during a migration to TLS. */
   schemes: optional(/^"(http|https|http,https)"$/),
   /** The version of etcd that saved the snapshot. */
@@ -38,6 +40,7 @@ const FIELDS = {
 }
 type NonText = {
   format: 1
+  address?: string
   schemes?: 'http' | 'https' | 'http,https'
   revision: number
   size: number

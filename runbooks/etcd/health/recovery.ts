@@ -107,7 +107,7 @@ const withBestBackup = async (
   const local = localBackups(state).map(manifest => ({ manifest }))
   const { copies, problem } = await copiesElsewhere(state)
   const best = pickLatest(state, [...local, ...copies])
-  const rivals = rivalBackups(best, [...local, ...copies])
+  const rivals = rivalBackups(state, best, [...local, ...copies])
   if (rivals.length) return chooseRival(rivals, restore)
   if (best && local.includes(best)) return restore(best.manifest.file)
   return restore(best || problem ? 'latest' : 'FILE')

@@ -97,7 +97,8 @@ export async function findSnapshot(run: RestoreRun): Promise<Source | undefined>
 
   const latest = wantsLatest(options) ? await latestBackup(cluster) : undefined
   const all = await allBackups(cluster, !latest?.member || !usesScratchEtcd(options))
-  await stopIf(unclearLatest(rivalBackups(latest, all), file => restoreCommand(run, ['--snapshot', file])))
+  const rivals = rivalBackups(await inspect(cluster), latest, all)
+  await stopIf(unclearLatest(rivals, file => restoreCommand(run, ['--snapshot', file])))
   const hasId = (backup: Backup) => idOf(backup).startsWith(name)
   const backup = latest ?? all.find(one => one.manifest.file === name || hasId(one))
   if (backup && !hasId(backup) && isAmbiguous(backup, all))

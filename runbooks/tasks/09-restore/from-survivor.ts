@@ -116,9 +116,11 @@ async function newerBackup(run: RestoreRun, host: Host, revision: number): Promi
   const own = all.filter(
     ({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId),
   )
-  const latest = pickLatest(await inspect(cluster), own)
+  const state = await inspect(cluster)
+  const latest = pickLatest(state, own)
   if (!latest || latest.manifest.revision <= revision) return
-  await stopIf(unclearLatest(rivalBackups(latest, own), file => restoreCommand(run, ['--snapshot', file])))
+  const rivals = rivalBackups(state, latest, own)
+  await stopIf(unclearLatest(rivals, file => restoreCommand(run, ['--snapshot', file])))
   return latest
 }
 

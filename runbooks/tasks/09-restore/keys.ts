@@ -3,7 +3,7 @@ import { failed, NO_CHANGE, notice, refused, stopIf, warning } from '../../../li
 import { gather } from '../../../lib/steps/facts.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
 import { bytes, count } from '../../../lib/util/text.ts'
-import { LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
+import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
@@ -209,7 +209,7 @@ async function writeKeys(
 }
 
 const describe = ({ manifest, path }: Source) =>
-  manifest ? `${manifest.file}, saved ${utcMinute(manifest.at)}` : path
+  manifest ? `${manifest.file}, ${describeOrigin(manifest)}` : path
 
 /** The start and the end of a prefix's range, as Go string literals. UTF-8 has no byte 0xff, so the last byte can grow. */
 export function keyRange(prefix: string): string[] {

@@ -4,8 +4,10 @@ import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
   type Content,
+  chooseRival,
   currentContent,
   describeContent,
+  describeOrigin,
   difference,
   FORGED_COPY,
   idOf,
@@ -39,6 +41,10 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   if (!copies.length)
     return report(warning(`No backup was found on the members or in ${otherPlaces(cluster)}`), unreachable)
   const now = await currentContent(cluster)
+  const state = await inspect(cluster)
+  const isNew = reachable(state.members).some(member => !member.hasManagedUnit)
+  const restore = (name: string, ...words: string[]) => zx('09-restore', '--snapshot', name, words)
+  const rivals = rivalBackups(state, latest, copies)
   const rows = copies
     .toSorted((a, b) => newestFirst(a.manifest, b.manifest))
     .flatMap(backup => {
@@ -51,8 +57,10 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
     })
   await report(
     notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
-    rivalBackups(latest, copies).length
-      ? warning('Several cluster IDs saved backups at the same time, so choose a backup by its name')
+    rivals.length
+      ? warning('The latest backup is unclear, so choose a backup by its name', {
+          next: chooseRival(rivals, name => (isNew ? restore(name, '--set-up') : restore(name))),
+        })
       : latest && notice(`latest is ${latest.manifest.file}`),
   )
   const columns = ['NAME', 'SAVED', 'REVISION', 'KEYS', 'WHERE', 'CLUSTER ID', 'COMPARED TO NOW']
@@ -60,9 +68,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   const hasForgery = copies.some(backup => isAmbiguous(backup, copies))
   if (hasForgery) await report(warning('Different backups have the same name', { next: FORGED_COPY }))
   await report(unreachable, unlistedCopies(cluster))
-  const isNew = reachable((await inspect(cluster)).members).some(member => !member.hasManagedUnit)
-  const restore = (...words: string[]) => zx('09-restore', '--snapshot', 'NAME', words)
-  suggest(isNew ? restore('--set-up') : [restore('--keys', 'PREFIX'), restore()])
+  suggest(isNew ? restore('NAME', '--set-up') : [restore('NAME', '--keys', 'PREFIX'), restore('NAME')])
 }
 
 async function compare(run: RestoreRun, snapshot: Snapshot) {
@@ -70,7 +76,7 @@ async function compare(run: RestoreRun, snapshot: Snapshot) {
   const saved: Content = { revision: await snapshotRevision(run, snapshot), keys: manifest?.keys }
   const time = utcMinute(manifest?.at ?? modified)
   const description = manifest
-    ? `${manifest.file}, saved ${time}, ${describeContent(saved)}, hash ${manifest.hash}`
+    ? `${manifest.file}, ${describeOrigin(manifest)}, ${describeContent(saved)}, hash ${manifest.hash}`
     : `${path}, written ${time}, ${describeContent(saved)}, checksum ${sha256}`
   return { saved, time, description, now: await currentContent(run.cluster) }
 }

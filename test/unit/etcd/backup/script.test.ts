@@ -52,6 +52,7 @@ for (const shell of installed(...SHELLS))
       cluster: 'demo',
       clusterId: 'cdf818194e3a8c32',
       member: 'etcd1',
+      address: '127.0.0.1',
       schemes: 'http',
       version: '3.5.33',
       revision: 4,

@@ -264,6 +264,38 @@ test('the advice for empty members names a backup of each cluster ID', async () 
   await assert.rejects(w.run(CHAIN, PLAINTEXT), offers())
 })
 
+/** A staging copy has the member's name of production, and keeps saving after production is lost. */
+const ON_OLD = { clusterId: 'f', address: '10.0.0.1' }
+const ON_SPARE = { clusterId: 'd', address: '10.9.9.9' }
+const adviceFor = async (w: ReturnType<typeof restoring>) =>
+  adviceText((await w.restore(LATEST).catch(error => error)).details?.next)
+
+test('latest is refused if its cluster ID is new and has other machines, and the advice has the addresses', async () => {
+  const staging = [snapshotOf(31, ON_SPARE), snapshotOf(33, { ...ON_SPARE, clusterId: 'e' })]
+  for (const copies of [staging.slice(0, 1), staging, [snapshotOf(32, ON_OLD), staging[0]!]])
+    assert.match(
+      await adviceFor(restoring(holding(snapshotOf(30, ON_OLD), ...copies))),
+      /not a recommendation.*\nID f, saved .* on etcd1 at 10.0.0.1,.*\nID [de], .* at 10.9.9.9,/s,
+    )
+})
+
+test('latest follows a restore on the same machines, and new machines after a week', async () => {
+  for (const earlier of [{ address: ON_SPARE.address }, { at: '2026-11-13T10:00:00Z' }]) {
+    const current = snapshotOf(35, ON_SPARE)
+    const w = restoring(holding(snapshotOf(34, { ...ON_OLD, ...earlier }), current))
+    await w.restore(LATEST)
+    assert.match(w.asked.join(), /saved 2026-11-21 10:35 UTC on etcd1 at 10.9.9.9/)
+  }
+})
+
+test('the ID of the running cluster is marked, and comes first', async () => {
+  const running = snapshotOf(37, { ...ON_OLD, clusterId: '1' })
+  const w = restoring(holding(snapshotOf(36, ON_SPARE), running, snapshotOf(38, ON_SPARE)))
+  assert.match(await adviceFor(w), /\nID 1 \(running on your members\), .*\nID d, /s)
+  await w.restore(['--snapshot', 'list'])
+  assert.match(JSON.stringify(w.events), /running on your members/)
+})
+
 test("a broken repository does not block a member's backup, but a newer copy does", async () => {
   const [broken, ahead] = [restoring(WRONG_PASSWORD), restoring(holding(snapshotOf(45, { revision: 6 })))]
   for (const w of [broken, ahead]) w.addBackup('etcd1', snapshotOf(44))
