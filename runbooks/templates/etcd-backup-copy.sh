@@ -22,9 +22,15 @@ export LC_ALL=C
 # shellcheck disable=SC1090 # exports the credentials, and defines with_flags
 . "$ENVIRONMENT"
 
-die() { # also prints the last errors of restic, without a Go stack
+die() { # FAULT [ADVICE]: first prints the last errors of restic, without a Go stack. A known cause replaces the advice
   grep -Ev '^([[:space:]]+[^ ]+:[0-9]+$|(github\.com/|golang\.org/|main\.|runtime\.)[^ ]*$)' "$ERRORS" | tail -n 3 >&2
-  printf 'etcd-backup-copy: %s\n' "$*" >&2
+  case $(cat "$ERRORS") in
+    *'already locked'*) advice="The repository is locked. If restic runs on no other machine, remove the lock:
+$0 restic unlock --remove-all" ;;
+    *'signed by unknown authority'*) advice='See "Trust a private CA" in docs/restic.md' ;;
+    *) advice=${2-} ;;
+  esac
+  printf 'etcd-backup-copy: %s\n' "$1${advice:+. $advice}" >&2
   exit 1
 }
 
@@ -47,13 +53,17 @@ run_restic() { # SECONDS WORDS...
 # `unlock` waits until the lock is 30 minutes old, because it also removes live locks of machines with this host name.
 handle_lock() {
   grep -q 'already locked' "$ERRORS" || return
-  if grep -Eq '\(([0-9]+h|[3-5][0-9]m[0-9]).* ago\)' "$ERRORS"; then run_restic "$OPEN_TIMEOUT" unlock >&2 || :; fi
+  grep -Eq '\(([0-9]+h|[3-5][0-9]m[0-9]).* ago\)' "$ERRORS" || return 0
+  # run_restic would replace the error that `die` explains.
+  with_flags timeout --foreground -s INT -k 10 "$OPEN_TIMEOUT" restic unlock >&2 || :
 }
 
 when_unlocked() { # WORDS...: restic before 0.16 has no --retry-lock
   deadline=$(($(date +%s) + STEP_TIMEOUT))
   until run_restic "$STEP_TIMEOUT" "$@"; do
     handle_lock && [ "$(date +%s)" -lt "$deadline" ] || return
+    # `unlock` keeps a lock with a time in the future, and no wait is long enough.
+    ! grep -Eq '\(-[0-9]+h.* ago\)' "$ERRORS" || return
     echo 'waiting for a lock in the repository' >&2
     sleep 15
   done
@@ -81,7 +91,7 @@ upload_or_prune() { # TAGS FLAG
     echo 'the upload failed. Removing old copies, in case the repository is full' >&2
     remove_old_copies --max-repack-size=0 && upload "$@" && return
   fi
-  die "cannot upload $name.db. The repository may be full: see \"Free a full repository\" in docs/restic.md"
+  die "cannot upload $name.db" 'If the repository is full, see "Free a full repository" in docs/restic.md'
 }
 
 copy() {
@@ -126,7 +136,7 @@ prune() {
   elif handle_lock && [ "$days" -lt 7 ]; then
     echo 'the repository is in use. Old copies are removed after a later backup'
   else
-    die 'the copy is good, but old copies cannot be removed. An append-only repository needs backup.elsewhere.prune: false'
+    die 'the copy is good, but old copies cannot be removed' 'An append-only repository needs backup.elsewhere.prune: false'
   fi
 }
 

@@ -79,6 +79,19 @@ program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n
   run ! warns
 }
 
+@test 'a lock with a time in the future is named, and the printed command removes it' {
+  use_sftp restic
+  runbook all --yes
+  # restic cannot write such a lock with this clock, so the test encrypts one with the key of the repository.
+  on etcd1 /opt/etcd/libexec/etcd-backup-copy restic cat masterkey |
+    "$ROOT/bin/zx" "$ROOT/test/e2e/backup/future-lock.ts" >"$BATS_TEST_TMPDIR/lock"
+  on lb1 install -o store /dev/stdin "/home/store/etcd/locks/$(sha256sum <"$BATS_TEST_TMPDIR/lock" | cut -c -64)" <"$BATS_TEST_TMPDIR/lock"
+  run -1 runbook 08-backup --now
+  [[ $output == *'The repository is locked'* && $output != *' full'* ]]
+  on etcd1 sh -ec "$(grep -o '/opt/.* restic unlock --remove-all' <<<"$output")"
+  runbook 08-backup --now
+}
+
 @test 'G5: the keys and the CAs come back after the loss of all hosts and all local folders' {
   cas=$(cat "$PKI"/*-ca.* | sha256sum)
   each sh -c 'systemctl disable --now etcd-backup.timer etcd && dpkg -r restic

@@ -42,6 +42,15 @@ const explain = (errors: string, { passwordFile, environmentFile, knownHostsFile
       because: "the server's host key is unknown or has changed",
       next: `verify the host key and put it in ${knownHostsFile}, ${AGAIN}`,
     }
+  if (/signed by unknown authority/.test(errors))
+    return {
+      because: "this machine does not trust the CA of the server's certificate",
+      next: `follow “Trust a private CA” in docs/restic.md, ${AGAIN}`,
+    }
+  if (/x509: /.test(errors))
+    return { next: `check the server's certificate, its name in backup.elsewhere, and the clocks, ${AGAIN}` }
+  if (/already locked/.test(errors))
+    return { because: 'the repository is locked', next: 'see docs/restic.md, “Remove a lock”' }
   if (DAMAGED.test(errors))
     return {
       because: 'stored data is damaged or unreadable. A damaged index affects all copies',
@@ -102,7 +111,8 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
   throw failed(`Cannot use the restic repository ${settings.repository}`, {
     output: linesOf(errors.replaceAll('\r', '')).slice(-5).join('\n') || undefined,
     state: 'the data and the local backups are unchanged',
-    ...(deadline.aborted
+    // restic can retry after a certificate error, so that cause also explains a timeout.
+    ...(deadline.aborted && !/x509: /.test(errors)
       ? { because: `restic did not finish within ${timeout} s`, next: onTimeout }
       : explain(errors, settings)),
   })

@@ -109,6 +109,19 @@ test('a missing restic and a silent server are explained', async () => {
   )
 })
 
+test('a private CA and a lock are named as causes, also if restic retries until its timeout', async () => {
+  for (const [script, next] of [
+    ['echo x509: certificate signed by unknown authority >&2; exit 1', /Trust a private CA/],
+    ['echo x509: certificate signed by unknown authority >&2; sleep 99', /Trust a private CA/],
+    ['echo x509: certificate has expired or is not yet valid >&2; exit 1', /server's certificate/],
+    ['echo repository is already locked >&2; exit 1', /Remove a lock/],
+  ] as const)
+    await assert.rejects(
+      restic(fake(script), ['init'], { timeout: 1, onTimeout: '' }),
+      ({ details }: Problem) => next.test(adviceText(details.next)),
+    )
+})
+
 test('restic runs with little memory', async () => {
   assert.equal(await restic(fake('echo $GOGC'), ['cat'], { timeout: 60, onTimeout: '' }), '20\n')
 })

@@ -11,7 +11,14 @@ import { host, snapshotOf } from '../fixture.ts'
 const daysAgo = (path: string, days: number) => utimesSync(path, 0, Date.now() / 1000 - days * 86_400)
 
 /** Runs the copy program. The first call of the restic command `fails[0]` prints `fails[1]`, and exits with `code`. */
-const copy = ({ fails = ['none', ''], code = 1, days = 0, prune = true, times = [] as string[] }) => {
+const copy = ({
+  fails = ['none', ''],
+  code = 1,
+  days = 0,
+  prune = true,
+  times = [] as string[],
+  wait = 60,
+}) => {
   const { place, directory, script, tool, run } = host({}, of => {
     of.monitoring.textfiles = join(of.install.directory, '..')
   })
@@ -24,7 +31,7 @@ const copy = ({ fails = ['none', ''], code = 1, days = 0, prune = true, times = 
     keepDaily: 30,
     prune,
   })
-  const program = template('etcd-backup-copy.sh', values)
+  const program = template('etcd-backup-copy.sh', { ...values, stepTimeout: wait })
   writeFileSync(script, program.replace(copyState, place).replace(resticDirectory, place))
   writeFileSync(join(place, 'environment'), 'with_flags() { "$@"; }')
   writeFileSync(join(place, 'pruned'), '')
@@ -93,7 +100,27 @@ test('a failed upload names a full repository, and shows the error without the s
   const stack =
     'main.main\n\t/src/main.go:98\nruntime.main\n\truntime/proc.go:250\nruntime.goexit\n\truntime/asm_amd64.s:1594'
   const { stderr } = copy({ fails: ['backup', `${FULL[1]}\n${stack}`], prune: false })
-  assert.match(stderr, /^sftp: "Failure".*\netcd-backup-copy: cannot upload .* may be full.*\n$/)
+  assert.match(
+    stderr,
+    /^sftp: "Failure".*\netcd-backup-copy: cannot upload .* If the repository is full.*\n$/,
+  )
+})
+
+for (const [title, situation] of [
+  ['from the future', { fails: ['backup', locked('-47h59m2s')] }],
+  ['that outlasts the wait and `unlock`', { fails: ['backup', locked('31m2s')], wait: 0 }],
+  ['that blocks the read', { fails: ['dump', locked('-47h59m2s')] }],
+  ['that blocks the pruning for a week', { fails: ['forget', locked('4m1s')], days: 8 }],
+] satisfies [string, Parameters<typeof copy>[0]][])
+  test(`a lock ${title} is named as the cause, with the command that removes it`, () => {
+    const { status, stderr } = copy(situation)
+    assert.match(`${status} ${stderr}`, /^1 .*is locked.*\n\S+ restic unlock --remove-all\n$/s)
+    assert.doesNotMatch(stderr, /full|append-only/)
+  })
+
+test('a member that lacks a private CA names it', () => {
+  const { stderr } = copy({ fails: ['cat', 'x509: certificate signed by unknown authority'] })
+  assert.match(stderr, /"Trust a private CA"/)
 })
 
 test('a lock that cannot be removed is reported, and the copy counts', () => {
