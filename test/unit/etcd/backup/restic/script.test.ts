@@ -55,7 +55,8 @@ case $1 in backup) echo '{"snapshot_id":"ab"}' ;; dump) cat ".$3" ;; esac`,
   return { status, stderr, calls: read('calls'), metric: Number(read('etcd-backup-copy.prom').split(' ')[1]) }
 }
 
-const locked = (age: string) => `repository is already locked\nlock was created at 10:00 (${age} ago)`
+const locked = (age: string) =>
+  `repository is already locked\nlock was created at 10:00 (${age} ago)\nstorage ID 7d\nthe \`unlock\` command can be used`
 const COPY = 'cat backup dump backup'
 const PRUNE = 'forget snapshots forget prune'
 const FULL = ['backup', 'sftp: "Failure" (SSH_FX_FAILURE)']
@@ -114,7 +115,10 @@ for (const [title, situation] of [
 ] satisfies [string, Parameters<typeof copy>[0]][])
   test(`a lock ${title} is named as the cause, with the command that removes it`, () => {
     const { status, stderr } = copy(situation)
-    assert.match(`${status} ${stderr}`, /^1 .*is locked.*\n\S+ restic unlock --remove-all\n$/s)
+    assert.match(
+      `${status} ${stderr}`,
+      /^1 .*already locked.*is locked.*\n\S+ restic unlock --remove-all\n$/s,
+    )
     assert.doesNotMatch(stderr, /full|append-only/)
   })
 
