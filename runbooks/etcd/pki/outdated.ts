@@ -17,12 +17,15 @@ import { readCaFiles } from './trusted-cas.ts'
 
 // A copy of the PKI directory ages whenever a colleague or a pipeline changes the cluster. An old copy would undo that.
 
+/** `checkPki` replaces this part of the advice after it has tried the fetch. */
+export const FETCH_PKI: Advice = [
+  'update the inventory, fetch the newest copy from restic, and run this again:',
+  zx('05-pki', '--fetch'),
+]
+
 const howToUpdate = ({ backup, pki }: Cluster): Advice => [
   backup.elsewhere?.pki
-    ? [
-        'update the inventory, fetch the newest copy from restic, and run this again:',
-        zx('05-pki', '--fetch'),
-      ]
+    ? FETCH_PKI
     : `update the inventory, and copy the directory from the machine that last changed this cluster to ${pki.directory}. Then run this again.`,
   'If that does not help, see docs/team.md, “If pki/ is refused”.',
 ]

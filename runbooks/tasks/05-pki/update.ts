@@ -2,7 +2,7 @@ import type { Options } from '../../../lib/cli/options.ts'
 import { usage } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { pkiRepository } from '../../etcd/backup/restic/credentials.ts'
-import { checkPki, restorePki } from '../../etcd/backup/restic/pki.ts'
+import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { localRecord, writeLocalRecord } from '../../etcd/pki/local-record.ts'
 import { describeEntries, missingEntries, outdatedPki } from '../../etcd/pki/outdated.ts'
@@ -23,11 +23,11 @@ export const requireCopyToFetch = (cluster: ClusterSpec, { own }: Options<'fetch
 export async function updatePki(run: PkiRun) {
   const { cluster, options, agree, changeLocally } = run
   run.suggest([])
-  if (options.own.has('fetch')) await restorePki(run, { replace: Boolean(await outdatedPki(cluster)) })
+  if (options.own.has('fetch')) return checkPki(run, { replace: Boolean(await outdatedPki(cluster)) })
 
   // No record can replace the key of a CA.
   const missing = (await missingEntries(cluster)).filter(({ kind }) => kind !== 'ca')
-  if (options.own.has('accept-record') && missing.length) {
+  if (missing.length) {
     await agree(
       `Later runs revoke the clients and load balancers that the inventory lacks, and give certificates to all that it lists. Accept ${describeEntries(missing)}?`,
     )

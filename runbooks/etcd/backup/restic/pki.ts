@@ -1,6 +1,14 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { failed, notice, toProblem, zx } from '../../../../lib/errors/problem.ts'
+import {
+  type Advice,
+  failed,
+  notice,
+  type Problem,
+  refused,
+  toProblem,
+  zx,
+} from '../../../../lib/errors/problem.ts'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { backupPath, replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
 import type { Cluster } from '../../../../lib/steps/host.ts'
@@ -9,7 +17,7 @@ import { makeUntracked } from '../../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { LOCAL_RECORD } from '../../pki/local-record.ts'
-import { outdatedPki } from '../../pki/outdated.ts'
+import { FETCH_PKI, outdatedPki } from '../../pki/outdated.ts'
 import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
 import { createRepository, restic, resticSnapshots } from './repository.ts'
 
@@ -96,8 +104,11 @@ export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> 
   await run.changeLocally('Copy the CAs to restic, and read them back', copy)
 }
 
-/** Restores a missing or empty directory from its newest copy. With `replace`, an existing directory is renamed. */
-export const restorePki = async (run: Run, { replace = false } = {}): Promise<void> => {
+/**
+ * Restores a missing or empty directory from its newest copy. With `replace`, an existing directory is renamed.
+ * Returns the advice in case the directory is still old. Undefined if no fetch was tried.
+ */
+const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
   const { cluster } = run
   const { directory } = cluster.pki
   const settings = pkiRepository(cluster)
@@ -109,7 +120,11 @@ export const restorePki = async (run: Run, { replace = false } = {}): Promise<vo
     copies.then(() => undefined),
   )
   const [newest] = await copies
-  if (!newest) return
+  if (!newest)
+    return [
+      `restic has no copy of pki/ yet. Copy the directory from the machine that last changed this cluster to ${directory}. Then upload it:`,
+      zx('08-backup'),
+    ]
   const old = backupPath(directory)
   if (hasFiles) await run.report(notice(`The old directory is kept as ${old}`))
   const moveIn = (download: string) => {
@@ -123,14 +138,30 @@ export const restorePki = async (run: Run, { replace = false } = {}): Promise<vo
     () => withDownload(cluster, newest.id, moveIn),
     { required: true },
   )
+  if (run.options.dryRun) return
+  return [
+    'The newest copy in restic is old too. Run this in the clone that last changed this cluster, then fetch again:',
+    zx('08-backup'),
+  ]
 }
 
 const checked = new WeakSet<Cluster>()
 
-/** Fetches a missing PKI directory, and refuses an old or a missing one. It runs once in a run. @throws Problem exit 5 */
-export const checkPki = async (run: Run): Promise<void> => {
+/**
+ * Fetches a missing PKI directory, or with `replace` any directory. Refuses an old or a missing one. It runs once in a run.
+ * @throws Problem exit 5
+ */
+export const checkPki = async (run: Run, { replace = false } = {}): Promise<void> => {
   if (checked.has(run.cluster)) return
   checked.add(run.cluster)
-  await restorePki(run)
-  await run.check('Check that pki/ is not older than the cluster', outdatedPki(run.cluster))
+  const afterFetch = await restorePki(run, replace)
+  const withoutFetch = (problem?: Problem) => {
+    if (!problem || !afterFetch) return problem
+    const next = [problem.details.next].flat().map(advice => (advice === FETCH_PKI ? afterFetch : advice))
+    return refused(problem.message, { ...problem.details, next })
+  }
+  await run.check(
+    'Check that pki/ is not older than the cluster',
+    outdatedPki(run.cluster).then(withoutFetch),
+  )
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../../lib/errors/problem.ts'
 import { compare } from '../../../../../lib/steps/ensure.ts'
+import certificates from '../../../../../runbooks/05-pki.ts'
 import backUp from '../../../../../runbooks/08-backup.ts'
 import { listManifests } from '../../../../../runbooks/etcd/backup/manifest.ts'
 import {
@@ -27,6 +28,7 @@ import { CHAIN, PLAINTEXT, withConfig } from '../../../simulation/started.ts'
 import { temporaryFolder } from '../../../simulation/temporary-folder.ts'
 import { demo, statusWith } from '../../health/status/fixture.ts'
 import { loaded, withLines } from '../../inventory/helper.ts'
+import { runningCluster } from '../../pki/running-cluster.ts'
 import { manifestAt, snapshotOf } from '../fixture.ts'
 
 // test/e2e/restic.bats uses the real restic.
@@ -361,4 +363,25 @@ test('another password for the copy of the CAs is tested by the next run', async
   assert.deepEqual([await w.run(copyPki), await w.run(copyPki)], [1, 0])
   writeFileSync(passwordFile, 'wrong')
   await assert.rejects(w.run(copyPki), ({ details }: Problem) => details.because === 'the password is wrong')
+})
+
+test('a fetch that does not help is not advised again', async () => {
+  const { w, demo } = await runningCluster()
+  const oldCopy = `case $1 in snapshots) echo '[{"id":"a","time":"2026-01-01"}]' ;; restore) touch "\${4#*=}/serials" ;; esac`
+  for (const [script, next] of [
+    [MISSING, /^restic has no copy of pki\/ yet.*08-backup/s],
+    [oldCopy, /^The newest copy in restic is old too.*08-backup/s],
+  ] as const)
+    for (const words of [[], ['--fetch']]) {
+      const elsewhere = {
+        ...fake(script),
+        pki: { repository: 'rest:pki', passwordFile: put('pki', 'other') },
+      }
+      const pki = { ...demo.pki, directory: join(temporaryFolder(), 'demo') }
+      const clone = { ...demo, pki, backup: { ...demo.backup, elsewhere } }
+      const { exit, details }: Problem = await w.run(certificates, words, clone).catch(error => error)
+      assert.equal(exit, 5)
+      assert.match(adviceText(details.next), next)
+      assert.doesNotMatch(adviceText(details.next), /--fetch/)
+    }
 })
