@@ -9,7 +9,7 @@ import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
 
 /** `size` is the bytes of the current keys and values. `prefix` has \xNN escapes, and is empty for all keys together. */
-export type Usage = { prefix: string; size: number; keys: number }
+export type Usage = { prefix: string; size: number; keys: number; isRest?: true }
 
 const ROWS = 10
 /** Characters of a full bar. */
@@ -49,6 +49,12 @@ export const parseUsage = (text: string): Usage[] =>
     return size ? { prefix, size: Number(size), keys: Number(keys) } : []
   })
 
+/** The keys of `whole` that are in none of its `parts`. */
+const restOf = (whole: Usage, parts: Usage[]): Usage => {
+  const left = (of: 'size' | 'keys') => parts.reduce((sum, part) => sum - part[of], whole[of])
+  return { prefix: whole.prefix, size: left('size'), keys: left('keys'), isRest: true }
+}
+
 /**
  * Prefixes that do not overlap, the largest first. A prefix with a quarter of all bytes gives way to the prefixes in it,
  * down to the first level that has a choice: `/registry/events/`, but not each of its namespaces.
@@ -62,7 +68,9 @@ export function largestPrefixes(all: Usage[]): Usage[] {
     // Many small prefixes, such as one for each order, would explain nothing.
     const shown = children.slice(0, ROWS).reduce((sum, { size }) => sum + size, 0)
     if (parent.size < total / 4 || shown < parent.size / 2) return [parent]
-    return children[0]!.keys === parent.keys ? split(children[0]!) : children
+    if (children[0]!.keys === parent.keys) return split(children[0]!)
+    const rest = restOf(parent, children)
+    return rest.keys > 0 ? [...children, rest] : children
   }
   const prefixes = childrenOf({ prefix: '' }).flatMap(split)
   return prefixes.sort((a, b) => b.size - a.size).slice(0, ROWS)
@@ -78,7 +86,7 @@ const readable = (prefix: string) => {
 export function usageTable(all: Usage[], { size, used }: { size: number; used: number }): Table {
   const total = all.find(({ prefix }) => !prefix)!
   const prefixes = largestPrefixes(all)
-  const rest = (of: 'size' | 'keys') => prefixes.reduce((left, one) => left - one[of], total[of])
+  const rest = restOf(total, prefixes)
   // Clients may have written since the sizes were read.
   const whole = Math.max(size, total.size, 1)
   const row = (name: string, part: number, keys?: number) => {
@@ -88,8 +96,10 @@ export function usageTable(all: Usage[], { size, used }: { size: number; used: n
   return {
     columns: ['prefix', 'keys', 'size', 'share', 'of the database'],
     rows: [
-      ...prefixes.map(one => row(readable(one.prefix), one.size, one.keys)),
-      ...(rest('keys') > 0 ? [row('other keys', rest('size'), rest('keys'))] : []),
+      ...prefixes.map(one =>
+        row(`${one.isRest ? 'rest of ' : ''}${readable(one.prefix)}`, one.size, one.keys),
+      ),
+      ...(rest.keys > 0 ? [row('other keys', rest.size, rest.keys)] : []),
       row('old revisions and overhead', Math.max(0, used - total.size)),
       row('free space', Math.max(0, size - used)),
     ],

@@ -50,6 +50,20 @@ test('H5: ten prefixes are shown, and the rows add up to the database', async t 
   ])
 })
 
+test('the keys directly under a split prefix have their own row', async t => {
+  const sizes = {
+    ...many(4, at => `/billing/pdf/${at}`, 8e5),
+    '/billing/state': 8e5,
+    '/billing/hi': 9,
+    hello: 9,
+  }
+  const { rows } = usageTable(await usageOf(t, sizes), { size: 5e6, used: 5e6 })
+  assert.deepEqual(
+    rows.slice(0, -2).map(([name, keys]) => `${name} ${keys}`),
+    ['/billing/pdf/ 4', 'rest of /billing/ 2', 'hello 1'],
+  )
+})
+
 test('H5: text is shown as text, and other bytes stay escaped', async t => {
   const usage = await usageOf(t, { '/gr\\xc3\\xbcn/a': 2, '/\\x1b[2J\\xff/a': 1 })
   const names = usageTable(usage, { size: 9, used: 9 }).rows.map(([name]) => name)
