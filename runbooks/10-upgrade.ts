@@ -34,7 +34,7 @@ import {
   unsupportedVersionChange,
   v2Keys,
 } from './tasks/10-upgrade/checks.ts'
-import { frequentSnapshots, hasRaftSnapshot } from './tasks/10-upgrade/raft-snapshot.ts'
+import { frequentSnapshots, hasRaftSnapshot, remainingSetting } from './tasks/10-upgrade/raft-snapshot.ts'
 import { rehearseUpgrade, validateRehearsal } from './tasks/10-upgrade/rehearse.ts'
 
 export default runbook(
@@ -141,6 +141,7 @@ async function upgrade(run: Run<'back' | 'canary'>) {
   await writeRaftSnapshots(run)
 
   const state = await inspect(cluster)
+  await run.report(remainingSetting(state))
   await checkMembers(run, state)
   const planned = membersToChange(run, state)
   const last = planned.filter(member => member === onOtherVersion(state).at(-1))
@@ -177,6 +178,7 @@ async function downgrade(run: Run<'back' | 'canary'>): Promise<void> {
   ]
   await rolling('Downgrade the members', members, settingsFor(planned), guardedService(run, 'Downgrade'))
   if (await hasMissedMembers(run, planned)) return downgrade(run)
+  await run.report(remainingSetting(await inspect(cluster)))
 
   // The older version cannot start from a backup of the newer version.
   const newest = await newestBackupOf(members)

@@ -7,6 +7,7 @@ import { type ClusterState, type Member, serving } from '../../etcd/cluster/stat
 import { runningVersions } from '../../etcd/cluster/versions.ts'
 import { dataDirectory, revokedFile } from '../../etcd/inventory/paths.ts'
 import { compareVersions, minor, minorNumber, newestOf } from '../../etcd/inventory/releases.ts'
+import { hasFrequentSnapshots } from './raft-snapshot.ts'
 
 /** The oldest release from which each minor version can be reached (etcd docs, "Upgrade"). */
 const OLDEST_SOURCE: Record<string, string> = { '3.6': '3.5.26', '3.7': '3.6.11' }
@@ -118,6 +119,10 @@ export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
         `a restore keeps all v3 keys and discards all v2 keys. Stop all clients, and set etcd.version to ${status.version}. Then save a backup, and restore it by its name:`,
         zx('08-backup', '--now'),
         zx('09-restore', '--snapshot', 'NAME'),
+        hasFrequentSnapshots(member) && [
+          'Then remove the temporary snapshot-count: 1 from the members:',
+          zx('04-cluster'),
+        ],
       ],
     })
 }

@@ -1,9 +1,10 @@
+import { notice, zx } from '../../../lib/errors/problem.ts'
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
-import { linesOf } from '../../../lib/util/text.ts'
-import { inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
+import { type ClusterState, inspectMember, type Member, serving } from '../../etcd/cluster/state.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
 import { dataDirectory, ETCD_USER, startedLink } from '../../etcd/inventory/paths.ts'
 import { minorNumber } from '../../etcd/inventory/releases.ts'
@@ -45,4 +46,20 @@ export const frequentSnapshots = async (host: Host): Promise<Resource[]> => {
   return [
     file(path, changed[style], { effective, ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }) }),
   ]
+}
+
+/** The member still has the setting of `frequentSnapshots`. */
+export const hasFrequentSnapshots = ({ settings, cluster }: Member): boolean =>
+  settings?.['snapshot-count'] === '1' && String(cluster.etcd.config['snapshot-count']) !== '1'
+
+/** A notice that the setting outlasts an upgrade that is refused, stopped or rolled back. */
+export const remainingSetting = (state: ClusterState) => {
+  const members = serving(state).filter(hasFrequentSnapshots)
+  if (!members[0]) return
+  return notice(`snapshot-count: 1 stays on ${names(members)} until their upgrade`, {
+    next: [
+      `If the cluster stays on etcd ${members[0].status!.version}, put that version in the inventory, and remove the setting:`,
+      zx('04-cluster'),
+    ],
+  })
 }

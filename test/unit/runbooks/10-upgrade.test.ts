@@ -102,7 +102,7 @@ for (const [versions, peerStart, isNeeded] of [
   })
 
 /** Three members without a recent raft snapshot. After `downgrade enable`, they need a few polls to convert their data. */
-const started = async (spec = cluster(), backup?: Manifest) => {
+const started = async (spec = cluster(), backup?: Manifest, v2Key?: string) => {
   let polls = 0
   const w = simulate(spec, {
     functions: { 'systemctl start etcd-backup.service': () => {} },
@@ -111,6 +111,7 @@ const started = async (spec = cluster(), backup?: Manifest) => {
       // The snapshot stays after a restart with other settings.
       if (m.loaded?.includes('snapshot-count: 1\n')) put(m, '1.snap', [])
       if (script.startsWith('has_raft_snapshot') && m.files.has('1.snap')) return '1.snap'
+      if (script.startsWith('first_v2_key') && m.files.has('1.snap')) return v2Key
       if (script.includes('endpoint status') && w.log.some(line => line.includes('downgrade enable')))
         return `"enabled":true,"storageVersion":"${++polls > 4 ? '3.5.0' : '3.6.0'}"`
     },
@@ -184,6 +185,25 @@ test('a canary is upgraded alone, and can be rolled back', async () => {
   assert.equal(w.versions(), '3.6.17 3.5.33 3.5.33')
   await w.run(runbook, ['--back'])
   assert.deepEqual([w.versions(), w.ran('downgrade')], ['3.5.33 3.5.33 3.5.33', ''])
+})
+
+test('the advice for v2 keys in the new raft snapshot also removes snapshot-count: 1', async () => {
+  const w = await started(cluster(), undefined, '/old')
+  const { message, details } = await w.run(runbook, [], NEXT).catch(error => error)
+  assert.match(`${message} ${adviceText(details.next)}`, /v2 store.*snapshot-count: 1.*04-cluster.ts$/s)
+  await w.run(startCluster)
+  assert.doesNotMatch(w.state(), /snapshot-count/)
+})
+
+test('an upgrade that ends early, or is rolled back, names the snapshot-count that it leaves', async () => {
+  const w = await started()
+  w.skip('Upgrade followers')
+  await assert.rejects(w.run(runbook, ['--confirm'], NEXT), { exit: 130 })
+  assert.match(JSON.stringify(w.events), /snapshot-count: 1 stays on etcd1, etcd2, etcd3.*04-cluster/)
+  await w.run(runbook, ['--canary'], NEXT)
+  w.events.length = 0
+  await w.run(runbook, ['--back'])
+  assert.match(JSON.stringify(w.events), /snapshot-count: 1 stays on etcd\d, etcd\d\b[^,].*04-cluster/)
 })
 
 test('a member that does not answer is named before the versions are judged', async () => {
