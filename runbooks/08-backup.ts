@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import { Secret } from '../lib/util/secret.ts'
-import { newestBackupOf } from './etcd/backup/manifest.ts'
+import { hasBackup } from './etcd/backup/manifest.ts'
 import { copyPki } from './etcd/backup/restic/pki.ts'
 import { credentialFiles, noCopyService } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
@@ -55,7 +55,7 @@ export default runbook(
       if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)
     },
   },
-  async run => {
+  async (run, { since }: { since?: string } = {}) => {
     const { cluster, members, options, ensure } = run
 
     if (options.own.has('now') && (await backUpDespiteGuards(run))) return
@@ -88,7 +88,7 @@ export default runbook(
     ])
 
     if (!members.length) return
-    const isFirst = !(await newestBackupOf(members))
+    const isFirst = !(await hostsWhere(members, member => hasBackup(member, since))).length
     if (isFirst || options.own.has('now')) await reportDiagnosis(run)
     const savedOn = options.own.has('now') ? await backUpAndFetch(run, members) : undefined
     if (isFirst && !savedOn) await takeBackup(run, members)

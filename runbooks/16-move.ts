@@ -108,7 +108,8 @@ export default runbook(
       joining =>
         `Until the old members leave, quorum needs old and new machines. Add ${names(joining)} to the cluster at ${cluster.movingFrom}?`,
     )
-    await include(backup)
+    // The backups of an undone move lack the writes since then.
+    await include(backup, { since: paths.moveMarker })
     run.suggest(nextSteps(cluster))
   },
 )

@@ -47,9 +47,10 @@ no_second_cluster() {
   for host in etcd4 etcd5; do run ! on $host systemctl is-active etcd; done
 }
 
-@test 'the same machines can move again' {
+@test 'the same machines can move again, and take a new backup' {
   runbook 16-move --from "$OLD" --yes
   [ "$(ctl etcd5 get /after --print-value-only)" = yes ]
+  for host in etcd4 etcd5; do on $host find /var/backups/etcd -name '*.db' -newer /var/lib/etcd-runbooks/move; done | grep .
 }
 
 @test 'after a --back without one machine, the advice finishes it' {

@@ -88,3 +88,10 @@ export const backupsOn = async (host: Host): Promise<Manifest[]> =>
 /** The newest good backup on any of these hosts that is reachable. */
 export const newestBackupOf = async (hosts: Host[]): Promise<Manifest | undefined> =>
   (await onAll(reachable(hosts), backupsOn)).flat().sort(newestFirst)[0]
+
+/** Whether a member has a good backup. With the path `since`, only a backup that is not older than this file counts. */
+export const hasBackup = async (host: Host, since?: string): Promise<boolean> => {
+  if (host.unreachable) return false
+  const [backups, file] = await Promise.all([backupsOn(host), since ? host.file(since) : { modified: 0 }])
+  return backups.some(({ at }) => file && Date.parse(at) >= 1000 * file.modified)
+}

@@ -6,9 +6,10 @@ import { test } from 'node:test'
 import { type Event, emitter } from '../../../lib/output/events.ts'
 import backup from '../../../runbooks/08-backup.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
-import { binary, dataDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
+import { binary, dataDirectory, moveMarker } from '../../../runbooks/etcd/inventory/paths.ts'
 import { manifestAt, withChecksum } from '../etcd/backup/fixture.ts'
 import { cluster } from '../simulation/cluster-spec.ts'
+import { FILE } from '../simulation/fake-hosts.ts'
 import { killedRuns, moments } from '../simulation/kill.ts'
 import { simulate } from '../simulation/simulation.ts'
 
@@ -53,6 +54,14 @@ test('one backup on any member is enough, if it was test-restored', async () => 
     await w.run(backup)
     assert.deepEqual(w.saves(), restored ? [] : [SCHEDULED])
   }
+})
+
+test('the backups of an undone move do not count for the next move', async () => {
+  const w = running({ etcd3: [manifestAt('06:10')] })
+  for (const { files } of w.machines.values())
+    files.set(moveMarker, { ...FILE, modified: Date.parse('2026-11-21T06:20Z') / 1000 })
+  for (const _ of ['first run', 'second run']) await w.run(run => run.include(backup, { since: moveMarker }))
+  assert.deepEqual(w.saves(), [SCHEDULED])
 })
 
 test('--now takes a manual backup and fetches it, also if the clock went backwards', async () => {
