@@ -4,7 +4,7 @@ import { showLog } from '../lib/ssh/arguments.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
 import { recheck } from '../lib/steps/wait.ts'
-import { CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
+import { RETRY_OR_CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
 import { copyPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { handOutFolders } from './etcd/clients/hand-out.ts'
@@ -209,7 +209,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
     slow(run.cluster),
   )
 
-  const onFailure = { state: 'no member was stopped', next: CHOOSE_BACKUP }
+  const onFailure = { state: 'no member was stopped', next: RETRY_OR_CHOOSE_BACKUP }
   await change(
     'Restore the snapshot next to the old data',
     await notYet('prepared', members, newCluster),

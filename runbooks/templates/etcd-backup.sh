@@ -30,7 +30,7 @@ STEP_TIMEOUT={{stepTimeout}}
 # Runbooks create the marker file .manual to request a backup that is kept separately from scheduled backups.
 #
 # Exit codes: 0 saved and verified; 1 unexpected error; 2 bad usage, or not set up; 3 the member sent no snapshot;
-# 4 too little free space; 5 the snapshot was corrupt; 6 saved and verified, but backup.copy failed;
+# 4 too little free space; 5 the snapshot failed its test; 6 saved and verified, but backup.copy failed;
 # 7 a step timed out; 75 another backup is running
 set -eu
 umask 077
@@ -48,8 +48,8 @@ die() { # CODE WORDS...
   exit "$code"
 }
 
-print_error() { # the last lines of the failed program, without its JSON log
-  grep -v '^{"level"' "$WORK/output" | tail -n 3 >&2 || :
+print_error() { # the panic of the failed program, or else its last lines without its JSON log
+  grep -Em 1 '^(panic|fatal error):' "$WORK/output" >&2 || grep -v '^{"level"' "$WORK/output" | tail -n 3 >&2 || :
 }
 
 field() { # NAME JSON: prints the first scalar with this name, if there is one
@@ -155,6 +155,12 @@ corrupt() { # REASON
   die 5 "the new snapshot is corrupt and was deleted: $1. The last good backup is unchanged"
 }
 
+test_failed() { # REASON: only a wrong checksum proves that the snapshot is the cause
+  print_error
+  ! grep -q 'expected sha256' "$WORK/output" || corrupt 'its checksum does not match'
+  die 5 "the new snapshot was deleted, because $1. The last good backup is unchanged. Fix the cause above"
+}
+
 # `snapshot status` does not detect a flipped bit. A restore does: it checks the SHA-256 in the last 32 bytes.
 test_restore() { # FILE
   size=$(wc -c <"$1")
@@ -163,15 +169,13 @@ test_restore() { # FILE
   with_timeout "$RESTORER" snapshot status "$1" -w json >"$WORK/content" 2>"$WORK/errors" &
   with_timeout "$RESTORER" snapshot restore "$1" --data-dir "$WORK/restored" >"$WORK/output" 2>&1 || {
     wait
-    print_error
-    corrupt 'it could not be restored'
+    test_failed 'it could not be restored'
   }
   # A scratch copy of this run, never a member's data.
   rm -rf "$WORK/restored"
   wait $! || {
     mv "$WORK/errors" "$WORK/output"
-    print_error
-    corrupt 'its content could not be read'
+    test_failed 'its content could not be read'
   }
   content=$(cat "$WORK/content")
 }

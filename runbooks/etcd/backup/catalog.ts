@@ -15,6 +15,11 @@ import type { Snapshot } from './snapshot.ts'
 
 export const LIST_BACKUPS = zx('09-restore', '--snapshot', 'list')
 export const CHOOSE_BACKUP = ['choose another backup:', LIST_BACKUPS]
+/** After a failure that need not be the fault of the backup, such as too little memory. */
+export const RETRY_OR_CHOOSE_BACKUP = [
+  'fix the cause and run this again, or choose another backup:',
+  LIST_BACKUPS,
+]
 
 /** A backup on a member, in the restic repository, or else on this machine. */
 export type Backup = { manifest: Manifest; member?: Host; resticId?: string }

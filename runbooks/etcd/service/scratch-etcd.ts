@@ -3,7 +3,7 @@ import type { Growth } from '../../../lib/ssh/growth.ts'
 import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
-import { LIST_BACKUPS, type Source } from '../backup/catalog.ts'
+import { RETRY_OR_CHOOSE_BACKUP, type Source } from '../backup/catalog.ts'
 import { fetchFromRepository } from '../backup/restic/copies.ts'
 import { uploadSnapshot } from '../backup/upload.ts'
 import { foreignDirectory } from '../cluster/directories.ts'
@@ -14,8 +14,6 @@ import { dataTimeout } from '../inventory/data-timeout.ts'
 import { backupDirectory, scratchDirectory } from '../inventory/paths.ts'
 
 // Runs a snapshot as a cluster of one member that only root on its host can reach. See scratch-etcd.sh.
-
-const CHOOSE_ANOTHER = ['fix the cause, or choose another backup:', LIST_BACKUPS]
 
 /** Options for the steps and commands of a scratch etcd. They also run in a dry run. */
 export const scratchWork = (cluster: Cluster) => ({
@@ -70,7 +68,7 @@ export const createWorkspace = async ({ cluster, change }: Run): Promise<Workspa
 }
 
 /** Starts a scratch etcd on the member that has the backup, or else on a follower. It ends with the run at the latest. */
-export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice = CHOOSE_ANOTHER) => {
+export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice = RETRY_OR_CHOOSE_BACKUP) => {
   const { cluster, check, change, emit } = run
   const { host, directory } = await workspaceOn(cluster, snapshot.member)
   const { path, etcdutl } = await installedEtcd(host)

@@ -87,6 +87,14 @@ for (const [what, name, code, words] of refusals)
     assert.deepEqual(files(), before)
   })
 
+test('a test restore without memory shows its panic, and does not call the snapshot corrupt', () => {
+  const { run, bin } = host()
+  writeFileSync(join(bin, 'etcdutl'), '#!/bin/sh\necho panic: cannot allocate memory >&2; seq 9 >&2; exit 2')
+  const { status, stderr } = run()
+  assert.match(`${status} ${stderr}`, /^5 panic: cannot allocate memory\n/)
+  assert.doesNotMatch(stderr, /corrupt/)
+})
+
 test('too little space is refused before anything is saved', () => {
   const { run, files, tool } = host()
   tool('df', 'echo Avail; echo 100000000')

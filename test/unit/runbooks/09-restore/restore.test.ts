@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import { binary, dataDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { shellFunctions } from '../../simulation/sandbox.ts'
 import { Killed } from '../../simulation/simulation.ts'
@@ -125,6 +128,13 @@ test('a restore that is interrupted twice never takes old data for restored data
   await assert.rejects(w.restore(['--confirm']), { exit: 130 })
   await w.restore([])
   assert.deepEqual(w.wrong, [])
+})
+
+test('a failure of etcdutl is not blamed on the backup', async () => {
+  const functions = { [binary(cluster(), 'etcdutl')]: () => 'panic: cannot allocate memory' }
+  await assert.rejects(restorable(3, undefined, { functions }).restore(RESTORE), ({ details }: Problem) =>
+    /^fix the cause.*choose another backup/.test(adviceText(details.next)),
+  )
 })
 
 test('a dry run shows all steps and changes nothing', async () => {
