@@ -172,7 +172,7 @@ async function alreadyRestored(run: RestoreRun, snapshot?: Snapshot) {
   // The timer may have removed the restored backup by now.
   const wanted =
     snapshot ?? (wantsLatest(options) ? (await lastRestoreOfLatest(cluster))?.newCluster : undefined)
-  if (!wanted || options.own.has('again')) return
+  if (!wanted || options.own.has('again') || options.own.has('rehearse')) return
   if ((await onAll(members, lastRestore)).some(last => last?.newCluster?.sha256 !== wanted.sha256)) return
 
   const name = snapshotPath(options) ?? snapshot?.manifest?.file

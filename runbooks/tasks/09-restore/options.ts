@@ -79,10 +79,10 @@ export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
     snapshot: ['from-survivor', 'revision'],
     keys: ['all-keys', ...NOT_WITH_KEYS],
     'all-keys': NOT_WITH_KEYS,
-    rehearse: ['give-up', 'from-survivor', 'set-up'],
+    rehearse: ['give-up', 'from-survivor', 'set-up', 'again'],
     plaintext: ['snapshot list', ...KEYS, 'rehearse', 'give-up'],
   },
-  requires: { revision: KEYS, 'only-deleted': KEYS, foreign: ['snapshot'], again: ['snapshot', 'rehearse'] },
+  requires: { revision: KEYS, 'only-deleted': KEYS, foreign: ['snapshot'], again: ['snapshot'] },
 }
 
 /** Also verifies a snapshot file. @throws Problem exit 2 */

@@ -7,7 +7,7 @@ import { type Table, tableLines } from '../../../../lib/output/table.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
-import { binary, restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { binary, restoredMarker, restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
@@ -118,6 +118,17 @@ test('H4: a revision needs no backup and no scratch etcd, and a prefix within an
   assert.deepEqual(ranges, ['61', '62', '63', '64'])
 })
 
+test('a snapshot that was restored before can be rehearsed', async () => {
+  const w = comparing({})
+  const { sha256 } = w.backups.get('etcd2')!.at(-1)!
+  const newCluster = { sha256, token: 'a', initialCluster: 'etcd1=https://a:1', bump: 0 }
+  const last = { format: 1, again: 'a', stage: 'exchanged', timestamp: '20261121T110000Z', newCluster }
+  for (const host of w.cluster.members)
+    w.write(host.name, restoredMarker(w.cluster, host), JSON.stringify(last))
+  await w.restore(['--rehearse'])
+  assert.match(JSON.stringify(w.events), /the rehearsal passed/)
+})
+
 test('H4: a member with little memory gets only as many values as fit, even if all have the largest size', async () => {
   const argumentsWith = async (kB: number) => {
     const w = comparing({ deleted: 1 })
@@ -161,6 +172,7 @@ test('options that contradict --keys or --rehearse are refused', async () => {
     [restore, '--snapshot latest --only-deleted', /only with --keys/],
     [restore, '--rehearse --give-up', /combined/],
     [restore, '--rehearse --set-up', /combined/],
+    [restore, '--rehearse --again', /combined/],
     [upgrade, '--rehearse --back', /combined/],
     [upgrade, '--rehearse', /install.from: package/],
   ] as const)
