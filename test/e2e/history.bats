@@ -60,6 +60,18 @@ listed() { awk -v change="$1" '$2 == change { print $1 }' <<<"$output"; }
   [ "$(content)" = "$before" ]
 }
 
+@test "a revision that lacks a later key warns about it, and the row of the deletion does not" {
+  ctl etcd1 put /routes/7 old
+  early=$(revision)
+  ctl etcd1 put /routes/41 new
+  good=$(revision)
+  ctl etcd1 del --prefix /routes/
+  run -10 runbook 09-restore --keys /routes/ --revision "$early" --dry-run
+  [[ $output == *"Revision $early lacks the last value of 1 deleted key"*/routes/41* ]]
+  run -10 runbook 09-restore --keys /routes/ --revision "$good" --dry-run
+  [[ $output != *lacks* ]]
+}
+
 @test "H4: a compacted or future revision is refused, with the oldest revision and the command for the backup" {
   oldest=$(revision)
   ctl etcd1 del /orders/early

@@ -17,8 +17,8 @@ read_events() { # URL FIRST_REVISION LAST_REVISION: prints "end" after the last 
 }
 
 # Writes lines of KEYS, FIRST_REVISION and EXAMPLE to deletions and overwrites. A series of similar requests is one line, if the
-# revision before the series has every value that was lost. Writes the deleted keys to gone, or to newer if the backup is too old.
-summarize_events() { # BACKUP_REVISION: reads the beginnings of the keys from the file prefixes
+# revision before the series has every value that was lost. Writes the deleted keys to gone, or to newer if the source is too old.
+summarize_events() { # SOURCE_REVISION: reads the beginnings of the keys from the file prefixes
   awk -v saved="$1" '
     function end_series(kind) {
       if (total[kind]) print total[kind], first[kind], example[kind] >kind

@@ -111,23 +111,35 @@ export async function listHistory(run: RestoreRun) {
       }),
     )
   table({ columns: ['REVISION BEFORE', 'CHANGE', 'KEYS', 'EXAMPLE'], rows })
-  suggest(restoreCommand(run, ['--revision', 'REVISION']))
+  suggest([
+    'A row can join unrelated changes, and shows only one key. A longer prefix separates them. Restore from a row:',
+    restoreCommand(run, ['--revision', 'REVISION']),
+  ])
 }
 
-/** After a comparison with a backup: warns about deleted keys whose last value is only in the history. */
-export async function warnAboutHistory(run: RestoreRun, workspace: Workspace) {
-  const next = searchHistory(run)
-  // The backup can be restored without the history.
-  const { error } = await readHistory(run, workspace, { nothrow: true })
+/** After a comparison with a backup or a `revision`: warns about deleted keys whose last value it lacks. */
+export async function warnAboutHistory(run: RestoreRun, workspace: Workspace, revision?: number) {
+  const source = revision ? `Revision ${revision}` : 'The backup'
+  const next = [
+    !!revision &&
+      'If the later writes were a part of the accident, ignore this. Otherwise restore these keys from the row of their deletion.',
+    searchHistory(run),
+  ]
+  // The keys can be restored without the history.
+  const { error } = await readHistory(run, workspace, { nothrow: true, revision })
   if (error !== undefined)
-    return run.report(warning('The history may have keys that the backup lacks', { because: error, next }))
+    return run.report(warning(`${source} may lack keys that the history has`, { because: error, next }))
   const { total, keys } = await listKeys(workspace, 'only-in-history', 1)
   if (!total) return
-  const lacks = `The backup lacks the last value of ${count(total, 'deleted key')}, such as ${keys[0]}`
+  const lacks = `${source} lacks the last value of ${count(total, 'deleted key')}, such as ${keys[0]}`
   await run.report(warning(`${lacks}. The history has it, but the next compaction can remove it`, { next }))
 }
 
-async function readHistory(run: RestoreRun, { host, directory }: Workspace, { nothrow = false } = {}) {
+async function readHistory(
+  run: RestoreRun,
+  { host, directory }: Workspace,
+  { nothrow = false, revision = 0 } = {},
+) {
   const { cluster, options, change, report } = run
   const state = await inspect(cluster)
   await stopIf(noMemberServes(state))
@@ -136,7 +148,7 @@ async function readHistory(run: RestoreRun, { host, directory }: Workspace, { no
   // etcd holds up to four copies in one half of the memory. read_history limits etcdctl to the other half.
   const { oldest, first, current } = historyOf(statuses(state), await valuesThatFit(state, 8))
   const compareOldest = restoreCommand(run, ['--revision', String(oldest), '--dry-run'])
-  const next = ['compare the keys with the oldest revision:', compareOldest]
+  const next = !revision && ['compare the keys with the oldest revision:', compareOldest]
   let error: string | undefined
   await change(
     'Read the history of the cluster',
@@ -148,7 +160,7 @@ async function readHistory(run: RestoreRun, { host, directory }: Workspace, { no
     },
     scratchWork(cluster),
   )
-  if (first > oldest + 1)
+  if (first > (revision || oldest) + 1)
     await report(warning(`The history is large, so changes before revision ${first} were not read`, { next }))
   return { oldest, current, error }
 }

@@ -65,6 +65,7 @@ compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BY
   shift 7
   mkdir batches
   touch deleted changed new leased unchanged conflicts oversized empty
+  [ "$source" = backup ] || echo "$source" >revision
   ranges=0
   while [ $# -gt 0 ]; do
     start=$1

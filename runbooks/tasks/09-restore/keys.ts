@@ -100,7 +100,7 @@ async function fromBackup(run: RestoreRun) {
 
 async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Origin) {
   const difference = await compareKeys(run, scratch, origin)
-  if (!origin.revision) await warnAboutHistory(run, scratch)
+  await warnAboutHistory(run, scratch, origin.revision)
   const { name, next } = origin
   const { deleted, changed, leased, unchanged, empty } = difference
   const prefixes = prefixesOf(run.options)

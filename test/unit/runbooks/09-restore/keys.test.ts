@@ -118,6 +118,34 @@ test('H4: a revision needs no backup and no scratch etcd, and a prefix within an
   assert.deepEqual(ranges, ['61', '62', '63', '64'])
 })
 
+test('a backup and a revision both warn about deleted keys whose last value they lack', async () => {
+  for (const [words, warning] of [
+    [KEYS, /The backup lacks the last value of 2 deleted keys/],
+    [
+      [...KEYS, '--revision', '1'],
+      /Revision 1 lacks the last value of 2 deleted keys.*row of their deletion/,
+    ],
+  ] as const) {
+    const w = comparing({ deleted: 1, 'only-in-history': 2 })
+    await w.restore([...words, '--dry-run'])
+    assert.match(JSON.stringify(w.events), warning)
+  }
+})
+
+test('a large history does not advise the revision that is being compared', async () => {
+  const w = comparing({ deleted: 1 })
+  w.write('etcd3', '/proc/meminfo', 'MemAvailable:   100 kB\n')
+  await w.restore([...KEYS, '--revision', '1', '--dry-run'])
+  assert.match(JSON.stringify(w.events), /changes before revision 7 were not read/)
+  assert.doesNotMatch(JSON.stringify(w.events), /oldest revision/)
+})
+
+test('the history is compared with the chosen revision', async t => {
+  const box = sandbox(t)
+  await box.run([sh`compare_keys ${box.directory} url 586 1 1 1 keep`])
+  assert.equal(box.read('revision'), '586\n')
+})
+
 test('a snapshot that was restored before can be rehearsed', async () => {
   const w = comparing({})
   const { sha256 } = w.backups.get('etcd2')!.at(-1)!
