@@ -80,7 +80,7 @@ export const COMBINATIONS: Pick<OptionSpec, 'excludes' | 'requires'> = {
     keys: ['all-keys', ...NOT_WITH_KEYS],
     'all-keys': NOT_WITH_KEYS,
     rehearse: ['give-up', 'from-survivor', 'set-up', 'again'],
-    plaintext: ['snapshot list', ...KEYS, 'rehearse', 'give-up'],
+    plaintext: ['snapshot list', ...KEYS, 'give-up'],
   },
   requires: { revision: KEYS, 'only-deleted': KEYS, foreign: ['snapshot'], again: ['snapshot'] },
 }
