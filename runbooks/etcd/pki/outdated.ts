@@ -78,7 +78,7 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
       host: names(files.flat()),
       because: 'members and clients would refuse certificates from another CA',
       next: [
-        next,
+        ...[next].flat(),
         !wanted.length && [
           'If these runbooks did not set up this cluster, adopt it:',
           zx('17-adopt', '--from', cluster.members[0]!.address, '--hosts', 'adopted/hosts.yaml'),

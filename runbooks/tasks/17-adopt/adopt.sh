@@ -16,7 +16,7 @@ package_owners() { # PATH...: prints `PATH PACKAGE VERSION` for each file that a
     if package=$(dpkg-query -S "$path" | sed -n '/^diversion /!s/[:,].*//p' | grep .); then
       dpkg-query -W -f "$path \${Package} \${Version}\n" "$package"
     else
-      rpm -qf --qf "$path %{NAME} %{VERSION}-%{RELEASE}\n" "$path" | grep "^$path " || :
+      rpm -q --file --qf "$path %{NAME} %{VERSION}-%{RELEASE}\n" "$path" | grep "^$path " || :
     fi
   done
 } 2>/dev/null

@@ -87,8 +87,9 @@ export const notAdoptable = (member: Member): Problems => {
 /** `endpoint status` prints an error of TLS. It needs no login in older versions, but only root may list the roles. */
 const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
   const { name, etcdctl, output, status } = member
-  const request = status ? ['role', 'list'] : ['endpoint', 'status']
-  const errors = (await output(sh`${etcdctl} ${request} 2>&1 >/dev/null || :`)) ?? ''
+  const errors = status
+    ? ((await output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)) ?? '')
+    : ((await output(sh`${etcdctl} endpoint status 2>&1 >/dev/null || :`)) ?? '')
   if (errors.includes('no etcdctl'))
     return refused(`${name} has no etcdctl`, {
       next: ['install it. On Debian:', onHost(member, 'apt-get install -y etcd-client')],

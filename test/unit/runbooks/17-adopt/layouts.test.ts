@@ -149,7 +149,7 @@ test('dpkg or rpm names the owner of a file', async t => {
   )
   stub(
     'rpm',
-    `case $4 in /b) echo '/b other 2' ;; *) echo "file $4 is not owned by any package"; exit 1 ;; esac`,
+    `case $5 in /b) echo '/b other 2' ;; *) echo "file $5 is not owned by any package"; exit 1 ;; esac`,
   )
   await run([sh`package_owners /a /b /c`])
   assert.equal(read('printed'), '/a etcd 1\n/b other 2\n')
