@@ -55,7 +55,8 @@ export function* alarms(cluster: ClusterReading): Findings {
     cluster.members.find(({ status }) => status?.memberId === id)?.host ??
     cluster.state.members.find(member => listEntry(member)?.id === id)
 
-  for (const type of new Set(cluster.alarms.map(alarm => alarm.type))) {
+  // CORRUPT comes before NOSPACE, because 14-maintenance refuses a corrupt cluster.
+  for (const type of new Set(cluster.alarms.map(alarm => alarm.type).sort())) {
     const ids = [
       ...new Set(cluster.alarms.flatMap(alarm => (alarm.type === type && alarm.id !== '0' ? alarm.id : []))),
     ]
@@ -83,7 +84,14 @@ export function* alarms(cluster: ClusterReading): Findings {
 }
 
 /** Whether 14-maintenance can end a NOSPACE alarm now. A running member that it cannot defragment would raise it again. */
-export const canFreeSpace = ({ state, members, quorum, servingWithoutSsh }: ClusterReading): boolean => {
+export const canFreeSpace = ({
+  state,
+  members,
+  quorum,
+  alarms,
+  servingWithoutSsh,
+}: ClusterReading): boolean => {
+  if (alarms.some(({ type }) => type === 'CORRUPT')) return false
   // A member with a hung disk still reports a leader, so 14-maintenance waits for its connections too.
   const voting = members.filter(one => one.isVoting || isServing(one)).map(({ name }) => name)
   const isCut = quorum.cutLinks.some(link => link.every(name => voting.includes(name)))
