@@ -13,7 +13,16 @@ export const runningEtcd = running(paths.UNIT, sh`systemctl enable --now etcd.se
 export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machine) => {
   /** `leastUp`: the fewest members that ran during a restart. */
   const counts = { leastUp: cluster.members.length }
-  const database = { used: 9e6, overhead: 0, compacted: 0, alarm: false, leader: cluster.members[0]!.name }
+  /** `alarm` is NOSPACE. `otherAlarm` is a line such as `memberID:3 alarm:CORRUPT`. */
+  const database = {
+    used: 9e6,
+    overhead: 0,
+    compacted: 0,
+    alarm: false,
+    otherAlarm: '',
+    leader: cluster.members[0]!.name,
+  }
+  const alarms = () => [database.alarm ? 'memberID:1 alarm:NOSPACE' : '', database.otherAlarm].filter(Boolean)
 
   const firstVersion = cluster.etcd.version
 
@@ -70,8 +79,8 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     if (script.includes('get --keys-only --prefix /service/')) return ''
     const serves = m.runs && hasQuorum()
     if (script.startsWith('probe_commit') && !serves) return m.runs ? 'stalled' : 'unknown'
-    if (/alarm|^probe_commit/.test(script)) return database.alarm ? 'memberID:1 alarm:NOSPACE' : ''
-    if (!self || !serves || !script.startsWith('member_status')) return
+    if (/alarm|^probe_commit/.test(script)) return alarms().join('\n')
+    if (!self || !m.runs || !/^(member_status|query_endpoint)/.test(script)) return
     const links = up().filter(member => member !== self)
     const list = JSON.stringify({
       header: { cluster_id: '7' },
@@ -82,6 +91,15 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
         clientURLs: [`http://${host.address}:2379`],
       })),
     })
+    if (script.startsWith('query_endpoint')) {
+      const header = { cluster_id: '7', member_id: idOf(self), revision: 7 }
+      const leader = serves ? idOf({ name: database.leader }) : '0'
+      const sizes = { dbSize: m.size, dbSizeInUse: database.used }
+      const status = { header, leader, version: m.version ?? firstVersion, errors: alarms(), ...sizes }
+      const scheme = m.loaded?.includes('client-transport-security') ? 'https' : 'http'
+      return [scheme, JSON.stringify([{ Status: status }]), serves ? list : ''].join('\n')
+    }
+    if (!serves) return
     return [
       `id ${idOf(self)}`,
       `version ${m.version ?? firstVersion}`,

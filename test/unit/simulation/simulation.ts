@@ -12,6 +12,7 @@ import { openRun, type Runbook } from '../../../lib/steps/run.ts'
 import { memoize } from '../../../lib/util/functions.ts'
 import { type ClusterSpec, type HostSpec, hostsOf } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
+import { followingAdvice } from './circles.ts'
 import { QUOTA, simulateEtcd } from './etcd.ts'
 import { fakeConnection } from './fake-hosts.ts'
 import { FILE_FUNCTIONS, type Machine, put, type ShellFunctions } from './machine.ts'
@@ -63,10 +64,26 @@ export type More = {
   functions?: ShellFunctions
   /** The output of a script. Undefined leaves it to the simulation. */
   output?: (m: Machine, script: string, host: HostSpec) => string | undefined
+  onEvent?: (event: Event) => void
 }
 
-/** Runs runbooks on simulated machines. After `killAfter` commands, the run throws `Killed`. */
-export const simulate = (cluster: ClusterSpec, more: More = {}) => {
+/** Shell functions and answers that depend only on the machine. Unlike `More`, they also work on a copy of it. */
+export type Model = {
+  functions?: ShellFunctions
+  query?: (host: HostSpec, query: string, m: Machine) => unknown
+}
+
+/**
+ * Runs runbooks on simulated machines. After `killAfter` commands, the run throws `Killed`.
+ * A refusal whose advice goes in a circle throws an AssertionError instead: see circles.ts.
+ */
+export const simulate = (cluster: ClusterSpec, more: More = {}, model: Model = {}): Hosts => {
+  const w = simulateHosts(cluster, more, model)
+  return { ...w, run: followingAdvice(w, cluster, more, own => simulateHosts(cluster, own, model)) }
+}
+export type Hosts = ReturnType<typeof simulateHosts>
+
+const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
   const machines = new Map(
     hostsOf(cluster).map(({ machine }): [string, Machine] => [
       machine,
@@ -111,6 +128,7 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     ...FILE_FUNCTIONS,
     ...SYSTEM_COMMANDS,
     ...etcd.functions,
+    ...model.functions,
     ...more.functions,
   }
 
@@ -175,7 +193,11 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     logins.push(host.address)
     if (off.has(host.machine) || !machines.has(host.machine))
       return fakeConnection(host, unreachable(`${host.machine} is off`))
-    const connection = fakeConnection(host, query => more.query?.(host, query) ?? answer(host.machine, query))
+    const connection = fakeConnection(
+      host,
+      query =>
+        more.query?.(host, query) ?? model.query?.(host, query, of(host)) ?? answer(host.machine, query),
+    )
     let isLocked = false
     const unlock = () => {
       isLocked = false
@@ -206,6 +228,11 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     }
   }
 
+  const withFetchTo = (inventory: ClusterSpec): ClusterSpec => {
+    const isDefault = ['', join(process.cwd(), 'backups', inventory.name)].includes(inventory.backup.fetchTo)
+    return isDefault ? { ...inventory, backup: { ...inventory.backup, fetchTo } } : inventory
+  }
+
   /** Runs a runbook, a chain or a script with these arguments, without `prepare`. Returns the number of changes. */
   const run = async (
     what: Runbook | Runbook[] | Runbook['script'],
@@ -214,9 +241,11 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     checkpoint: (after: string) => void = () => {},
   ): Promise<number> => {
     const runbook = asRunbook(what)
-    const isDefault = ['', join(process.cwd(), 'backups', inventory.name)].includes(inventory.backup.fetchTo)
-    const spec = isDefault ? { ...inventory, backup: { ...inventory.backup, fetchTo } } : inventory
-    const emit = (event: Event) => void events.push(event)
+    const spec = withFetchTo(inventory)
+    const emit = (event: Event) => {
+      events.push(event)
+      more.onEvent?.(event)
+    }
     const answered = async (question: string) => heard(question)
     const before = async (title: string) => {
       answering()
@@ -240,7 +269,9 @@ export const simulate = (cluster: ClusterSpec, more: More = {}) => {
     /** The advice at the end of the last successful run. */
     next: () => next,
     fetchTo,
+    withFetchTo,
     database,
+    off,
     machines,
     log,
     scripts,

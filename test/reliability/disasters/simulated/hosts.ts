@@ -163,7 +163,7 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
       return snapshots.get(/[0-9a-f]{64}/.exec(`${script} ${survivor}`)![0])!.bytes.toString('latin1')
     if (raft.runs(node)) return etcdOutput(raft, node, script, spec.etcd.version)
     if (script.startsWith('probe_commit')) return 'unknown'
-    if (script.startsWith('member_status')) return ''
+    if (/^(member_status|query_endpoint)/.test(script)) return ''
   }
 
   const simulation = simulate(spec, {

@@ -34,7 +34,7 @@ for (const name of ['etcd1', 'etcd2', 'etcd3'])
 test('no member is restarted or defragmented during a CORRUPT alarm', async () => {
   const w = await probed()
   for (const alarm of ['alarm:CORRUPT ', 'memberID:3 alarm:CORRUPT ']) {
-    w.replies.etcd1 = alarm
+    w.database.otherAlarm = alarm
     for (const book of [cluster, maintenance])
       await assert.rejects(w.run(book, [], changed), { exit: 5, message: /CORRUPT alarm/ })
   }

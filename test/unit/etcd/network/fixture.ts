@@ -8,7 +8,7 @@ import {
   unitFile,
 } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
-import { type More, simulate } from '../../simulation/simulation.ts'
+import { type Model, type More, simulate } from '../../simulation/simulation.ts'
 import { unitOn } from '../../simulation/system.ts'
 import { loaded } from '../inventory/helper.ts'
 
@@ -56,23 +56,16 @@ const NO_EFFECT = [
   ...['wait_for_new_worker', 'wait_ready', 'until_vrrp_settles', 'require_not_rolled_back'],
 ]
 
-/** A simulation with packages, and with other units than etcd. `answers` come first, and may change between runs. */
-export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more: More = {}) => {
-  const w: ReturnType<typeof simulate> = simulate(spec, {
-    ...more,
-    functions: {
-      ...Object.fromEntries(NO_EFFECT.map(name => [name, () => {}])),
-      ...more.functions,
-    },
-    query: (host, query) => {
-      const m = w.machines.get(host.machine)!
-      const given = answerTo(answers, host, query)
-      if (given !== undefined) return given
-      if (query.startsWith('output ip -o addr show')) return `2: eth0 inet ${host.address}/24`
-      if (m.files.has(`package ${/rpm -q (\S+)/.exec(query)?.[1]}`)) return 'installed'
-      const unit = /^unit (.*)/.exec(query)?.[1]
-      return unit && { ...unitOn(m, unit), PrivateMounts: 'no' }
-    },
-  })
-  return w
+const SERVICES: Model = {
+  functions: Object.fromEntries(NO_EFFECT.map(name => [name, () => {}])),
+  query: (host, query, m) => {
+    if (query.startsWith('output ip -o addr show')) return `2: eth0 inet ${host.address}/24`
+    if (m.files.has(`package ${/rpm -q (\S+)/.exec(query)?.[1]}`)) return 'installed'
+    const unit = /^unit (.*)/.exec(query)?.[1]
+    return unit && { ...unitOn(m, unit), PrivateMounts: 'no' }
+  },
 }
+
+/** A simulation with packages, and with other units than etcd. `answers` come first, and may change between runs. */
+export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more: More = {}) =>
+  simulate(spec, { ...more, query: (host, query) => answerTo(answers, host, query) }, SERVICES)

@@ -65,14 +65,11 @@ describe('The cluster keeps its quorum', () => {
   })
 
   test('a CORRUPT alarm that is raised during maintenance is not disarmed', async () => {
-    let isCorrupt = false
-    const w = await started(undefined, {
-      output: (_, script) =>
-        isCorrupt && script.startsWith('probe_commit') ? 'memberID:3 alarm:CORRUPT' : undefined,
-    })
+    const w = await started()
     w.fill()
     w.onAsked(() => {
-      isCorrupt = JSON.stringify(w.events).includes('Disarm the NOSPACE alarm')
+      if (JSON.stringify(w.events).includes('Disarm the NOSPACE alarm'))
+        w.database.otherAlarm = 'memberID:3 alarm:CORRUPT'
     })
     await assert.rejects(w.run(maintenance, ['--confirm']), { exit: 5, message: /CORRUPT alarm/ })
     assert.match(w.log.join(), /defrag/)
