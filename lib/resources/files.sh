@@ -56,7 +56,7 @@ $5  $staged
 END
   # shellcheck disable=SC2086 # $CHECK is a list of words
   [ -z "${CHECK:-}" ] || $CHECK "$staged" >"$SESSION/out" 2>&1 || {
-    tail -n 8 "$SESSION/out" >&2
+    last_lines 8 <"$SESSION/out" >&2
     rm -f "$staged"
     die "$1 failed validation ($CHECK). The old file is unchanged"
   }

@@ -19,5 +19,5 @@ failure_log() { # UNIT: prints the lines of the service, and the errors of syste
 }
 
 last_errors() { # UNIT
-  failure_log "$1" | uniq | tail -n 3
+  failure_log "$1" | uniq | last_lines 3
 }

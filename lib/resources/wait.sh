@@ -17,7 +17,7 @@ awaiting() { # CONDITION: names it in the error if the script times out
   : >"$SESSION/last"
   # The trap can run inside a function whose error output is redirected.
   exec 3>&2
-  trap 'exec 2>&3; tail -n 5 "$SESSION/last" >&2; die "timed out waiting until $awaited"' TERM
+  trap 'exec 2>&3; last_lines 5 <"$SESSION/last" >&2; die "timed out waiting until $awaited"' TERM
 }
 
 until_ok() { # CONDITION COMMAND...: repeats the command until it succeeds
@@ -31,7 +31,7 @@ until_ok() { # CONDITION COMMAND...: repeats the command until it succeeds
 }
 
 die_with_output() { # MESSAGE: exits with the last lines of $SESSION/out
-  tail -n 5 "$SESSION/out" >&2
+  last_lines 5 <"$SESSION/out" >&2
   die "$1"
 }
 

@@ -33,9 +33,10 @@ print_texts() { # SEPARATOR PATH...: prints the numbers of the regular files, th
 }
 
 # For host.output, where a failure usually means "no": `getent passwd etcd || read_failed getent 2`.
-read_failed() { # NAME [CODE...]: fails the read, unless the last exit code is one of these
+read_failed() { # NAME [CODE...]: fails the read with its last errors, unless the last exit code is one of these
   code=$?
   case " $* " in *" $code "*) return "$code" ;; esac
+  last_lines 3 <"$SESSION/read" >&5
   echo "$1 exited with code $code" >&5
   exit 125
 }

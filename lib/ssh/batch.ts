@@ -105,7 +105,7 @@ export const batch = (queries: string[]) => {
   const parts = [
     ...about('output').map(query => ({
       asked: [query],
-      script: `exec 5>&2 2>/dev/null\n${query.slice('output '.length)}`,
+      script: `exec 5>&2 2>"$SESSION/read"\n${query.slice('output '.length)}`,
       mayFail: true,
       read: (printed: string) => [printed.replace(/\n+$/, '')],
     })),

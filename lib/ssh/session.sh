@@ -121,7 +121,10 @@ perform() { # DEADLINE
   code=$?
   read -r ended _ </proc/uptime
   printf '\n@%s stderr\n' "$NONCE"
-  [ ! -s "$SESSION/err" ] || tail -c 65536 "$SESSION/err"
+  if [ -s "$SESSION/err" ]; then
+    head -c -65536 "$SESSION/err" | head -c 8192 # a crash prints its cause first
+    tail -c 65536 "$SESSION/err"
+  fi
   printf '\n@%s %s %s %s\n' "$NONCE" "$code" "$began" "$ended"
   exit 0
 }

@@ -23,7 +23,8 @@ export LC_ALL=C
 . "$ENVIRONMENT"
 
 die() { # FAULT [ADVICE]: first prints the last errors of restic, without a Go stack. A known cause replaces the advice
-  grep -Ev '^([[:space:]]+[^ ]+:[0-9]+$|(github\.com/|golang\.org/|main\.|runtime\.)[^ ]*$)' "$ERRORS" |
+  sed -E '/^(goroutine [0-9]+ .*:$|runtime stack:|PC=0x)/,$d' "$ERRORS" |
+    grep -Ev '^($|[[:space:]]+[^ ]+:[0-9]+$|(github\.com/|golang\.org/|main\.|runtime\.)[^ ]*$)' |
     grep -Ev '^(storage ID |the .unlock. command )' | tail -n 3 >&2
   case $(cat "$ERRORS") in
     *'already locked'*) advice="The repository is locked. If restic runs on no other machine, remove the lock:

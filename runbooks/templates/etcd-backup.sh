@@ -48,8 +48,8 @@ die() { # CODE WORDS...
   exit "$code"
 }
 
-print_error() { # the panic of the failed program, or else its last lines without its JSON log
-  grep -Em 1 '^(panic|fatal error):' "$WORK/output" >&2 || grep -v '^{"level"' "$WORK/output" | tail -n 3 >&2 || :
+print_error() { # the last lines of the failed program, without its JSON log and the stack of a crash
+  sed -E '/^(goroutine [0-9]+ .*:$|runtime stack:|PC=0x)/,$d; /^([{]"level"|$)/d' "$WORK/output" | tail -n 3 >&2 || :
 }
 
 field() { # NAME JSON: prints the first scalar with this name, if there is one

@@ -1,4 +1,5 @@
 import { failed, type Problem, warning, zx } from '../../../lib/errors/problem.ts'
+import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -30,7 +31,7 @@ export const readUsersAndRoles = async (member: Host) => {
   const lines = linesOf(await member.output('users_and_roles'))
   if (lines.at(-1) !== 'complete')
     throw failed(`Cannot list the users and roles on ${member.name}`, {
-      output: lines.slice(-3).join('\n'),
+      output: lastLinesOf(lines.join('\n'), 3),
       next: zx('status'),
     })
   const users = new Map<string, string[]>()

@@ -1,3 +1,4 @@
+import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
@@ -14,7 +15,7 @@ export const queryEndpoint = async (host: Host) => {
   if (scheme !== 'http' && scheme !== 'https') {
     // etcdctl prints an empty result after its errors.
     const errors = lines.filter(line => line !== '[]' && line !== 'null')
-    return { error: errors.slice(-3).join('\n') || undefined }
+    return { error: lastLinesOf(errors.join('\n'), 3) || undefined }
   }
   const status = readEndpointStatus(output)
   const members = status && readMemberList(output)?.members

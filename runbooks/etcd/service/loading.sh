@@ -22,7 +22,7 @@ check_startup() {
   shown_task=$task
   [ -z "$task" ] || busy_at=$uptime
   if [ -n "$idle_limit" ] && [ $((uptime - busy_at)) -ge "$idle_limit" ]; then
-    tail -n 5 "$SESSION/last" >&2
+    last_lines 5 <"$SESSION/last" >&2
     echo "timed out waiting until ${awaited-}: no progress for $idle_limit s" >&2
     exit 110
   fi

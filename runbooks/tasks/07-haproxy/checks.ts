@@ -56,7 +56,7 @@ export async function readFails(cluster: Cluster, address: string) {
   if (!client) return
   const read = sh`etcdctl_at ${url('http', address, cluster.haproxy.port)} get /etcd-runbooks/proof`
   const output = await client.output(
-    sh`error=$(${read} 2>&1) && echo served || printf '%s\n' "$error" | tail -n 3`,
+    sh`error=$(${read} 2>&1) && echo served || printf '%s\n' "$error" | last_lines 3`,
   )
   if (output === 'served') return
   return failed(`Clients are not served at ${address}`, {

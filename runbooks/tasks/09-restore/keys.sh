@@ -101,7 +101,7 @@ commit_batch() { # FILE TXN_COMMAND...
     *)
       # etcdctl repeats a line that it cannot parse.
       sed -i 's/put -- .*//' errors
-      grep -qE 'request is too large|larger than max' errors || die "$(tail -n 1 errors)"
+      grep -qE 'request is too large|larger than max' errors || die "$(last_lines 1 <errors)"
       result=oversized
       ;;
   esac

@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type Advice, failed, Problem } from '../../../../lib/errors/problem.ts'
+import { lastLinesOf } from '../../../../lib/ssh/last-lines.ts'
 import { limiter } from '../../../../lib/util/functions.ts'
 import { command } from '../../../../lib/util/quote.ts'
-import { linesOf } from '../../../../lib/util/text.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import type { Elsewhere } from '../../inventory/schema/elsewhere.ts'
@@ -109,7 +109,7 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
   }
   if (child.exitCode === 0) return String(Buffer.concat(chunks))
   throw failed(`Cannot use the restic repository ${settings.repository}`, {
-    output: linesOf(errors.replaceAll('\r', '')).slice(-5).join('\n') || undefined,
+    output: lastLinesOf(errors.replaceAll('\r', ''), 5) || undefined,
     state: 'the data and the local backups are unchanged',
     // restic can retry after a certificate error, so that cause also explains a timeout.
     ...(deadline.aborted && !/x509: /.test(errors)

@@ -3,7 +3,7 @@ import { Problem, refused, zx } from '../../../../lib/errors/problem.ts'
 import { factCache } from '../../../../lib/steps/facts.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
 import { render, type Script } from '../../../../lib/steps/script.ts'
-import { listed } from '../../../../lib/util/text.ts'
+import { linesOf, listed } from '../../../../lib/util/text.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import * as paths from '../../inventory/paths.ts'
 import { fail, warn } from '../finding.ts'
@@ -120,11 +120,11 @@ export const failedReads = ({ state, failures }: Reading): Finding[] => {
   }
   return [...groups.values()].map(group => {
     const { host, problem } = group[0]!
-    const { because = problem.message, next } = problem.details
+    const { because = problem.message, output, next } = problem.details
     const all = [...new Set(group.map(({ subject }) => subject))]
     const shown = all.length > 4 ? [...all.slice(0, 3), `${all.length - 3} more`] : all
     const what = problem.kind === 'unreadable-path' ? `${listed(shown)} on` : 'the state of'
-    const message = `Cannot read ${what} ${host.name}: ${because}`
+    const message = `Cannot read ${what} ${host.name}: ${[because, ...linesOf(output).slice(-1)].join(': ')}`
     const finding = isInUse(group[0]!, state.members)
       ? fail('unreadable', message, next)
       : warn(

@@ -77,6 +77,7 @@ case "$*" in
   *"snapshot restore"*)
     cmp -s -n 4096 "$3" /dev/zero || { echo 'Error: expected sha256 [1], got [2]' >&2; exit 1; }
     [ ! -e "$here/unrestorable" ] || { mkdir -p "$last/member"; echo 'Error: invalid freelist page' >&2; exit 1; }
+    [ ! -e "$here/crashes" ] || { printf '%s\\n' 'fatal error: out of memory' '' 'goroutine 1 [running]:' a b c >&2; exit 2; }
     mkdir -p "$last/member" ;;
   *"snapshot status"*) echo '{"hash":3159417751,"revision":4,"totalKey":9,"totalSize":24576}' ;;
 esac

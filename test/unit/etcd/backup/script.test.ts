@@ -70,6 +70,7 @@ const refusals: [string, string, number, RegExp][] = [
   ['a flipped byte', 'flips', 5, /expected sha256.*\n.*is corrupt and was deleted/],
   ['a snapshot cut short', 'cuts', 5, /4096 bytes is not a valid size/],
   ['one that cannot be restored', 'unrestorable', 5, /invalid freelist page[\s\S]*could not be restored/],
+  ['a test without memory', 'crashes', 5, /^fatal error: out of memory\n.*was deleted, because/],
   ['a member that is down', 'down', 3, /deadline exceeded\n[\s\S]*does not answer at 127\.0\.0\.1:2379/],
   ['a save that fails', 'refuses', 3, /no space left[\s\S]*nothing was saved/],
 ]
@@ -86,14 +87,6 @@ for (const [what, name, code, words] of refusals)
     assert.equal(result.stdout, '')
     assert.deepEqual(files(), before)
   })
-
-test('a test restore without memory shows its panic, and does not call the snapshot corrupt', () => {
-  const { run, bin } = host()
-  writeFileSync(join(bin, 'etcdutl'), '#!/bin/sh\necho panic: cannot allocate memory >&2; seq 9 >&2; exit 2')
-  const { status, stderr } = run()
-  assert.match(`${status} ${stderr}`, /^5 panic: cannot allocate memory\n/)
-  assert.doesNotMatch(stderr, /corrupt/)
-})
 
 test('too little space is refused before anything is saved', () => {
   const { run, files, tool } = host()

@@ -12,6 +12,8 @@ import { Secret } from '../../../../lib/util/secret.ts'
 import { sudoLogProblem } from '../../../../runbooks/etcd/health/preflight/sudo-log.ts'
 import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { loaded } from '../../etcd/inventory/helper.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { CRASHES } from '../../simulation/crashes.ts'
 import { needs } from '../../simulation/needs.ts'
 import { localSsh } from './local-ssh.ts'
 
@@ -54,6 +56,28 @@ test('a failed read throws its own error, and the other reads of its batch work'
     undefined,
     '1 Cannot read the state of etcd1: df exited with code 1',
     'other',
+  ])
+})
+
+test('an error shows its cause, and guesses one only if there is none', { skip }, async t => {
+  const { folder } = localSsh(t)
+  const [cause, stack] = CRASHES.at(-1)!
+  writeFileSync(`${folder}/crash`, `${cause}\n${stack}\n`)
+  const { cluster, connections } = await connectCluster(demo, ssh, factCache())
+  const host = cluster.members[0]!
+  t.after(connections.get(host.machine)!.close)
+  const shown = ({ details }: Problem) => [details.output, /name resolution/.test(adviceText(details.next))]
+  const failures = [
+    host.$`cat ${folder}/crash >&2; exit 2`,
+    host.output(`(cat ${folder}/crash >&2; exit 2) || read_failed etcdctl`),
+    host.output('(echo x509: expired >&2; false) || read_failed etcdctl'),
+    host.output('false || read_failed df'),
+  ]
+  assert.deepEqual(await Promise.all(failures.map(failure => failure.catch(shown))), [
+    [cause, false],
+    [cause, false],
+    ['x509: expired', false],
+    [undefined, true],
   ])
 })
 

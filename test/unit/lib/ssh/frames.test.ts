@@ -47,12 +47,12 @@ test('stdout, stderr and exit code are kept apart and exact', async t => {
   }
 })
 
-test('of a flood on stderr the end is kept', async t => {
+test('of a flood on stderr the start and the end are kept', async t => {
   const { code, stderr } = await farShell(t, temporaryFolder()).run(
     "head -c 200000 /dev/zero | tr '\\0' x >&2; echo last >&2",
   )
   assert.equal(code, 0)
-  assert.equal(stderr.length, 65536)
+  assert.equal(stderr.length, 8192 + 65536)
   assert.match(stderr, /xlast\n$/)
 })
 
