@@ -12,7 +12,14 @@ import { hasHaproxy } from '../../etcd/network/haproxy.ts'
 import { isManagedCa } from '../../etcd/pki/ca.ts'
 import { certificatesIn } from '../../etcd/pki/certificate.ts'
 import { hasCertificates } from '../../etcd/pki/host-certificates.ts'
-import { hasOldCa, loadedCas, mayRunWithOldCas, trustedCas, wantedCas } from '../../etcd/pki/trusted-cas.ts'
+import {
+  hasOldCa,
+  loadedCas,
+  mayRunWithOldCas,
+  readCaFiles,
+  trustedCas,
+  wantedCas,
+} from '../../etcd/pki/trusted-cas.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
 import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
 
@@ -21,6 +28,13 @@ import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
 export async function addCasToMembers(run: Run, members: Host[]) {
   const caFiles = (host: Host) => trustedCas(host, { keepOld: true })
   const loaded: Resource = async host => ((await runsWithTls(host)) ? loadedCas(host) : undefined)
+  // The check before a restart verifies the certificates with these files. So a lost file comes back first.
+  const withLostFile = await hostsWhere(
+    members,
+    async host => (await readCaFiles(host)).some(({ found }) => !found.length) && runsWithTls(host),
+  )
+  if (withLostFile.length)
+    await run.ensure('Replace lost CA files', withLostFile, caFiles, { required: true })
   // A member with current CA files and a bad certificate needs a new certificate before it can restart.
   const ready = await hostsWhere(members, async host => {
     const [changes, mustRestart] = await Promise.all([
