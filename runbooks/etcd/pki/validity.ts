@@ -205,10 +205,13 @@ const nameFault = (leaf: X509Certificate, sans: string[]): Fault | undefined => 
 
 const list = (words: readonly string[]) => words.join(', ') || 'none'
 
-/**
- * Why an issued certificate must be reissued, such as `it expired on …`. Undefined if it can stay.
- * Renewal starts when a third of the lifetime is left, which leaves time for failed runs.
- */
+/** Renewal starts when a third of the lifetime is left, which leaves time for failed runs. */
+export const isDueForRenewal = (
+  { notBefore, notAfter }: { notBefore: Date; notAfter: Date },
+  now: Date,
+): boolean => notAfter.getTime() - now.getTime() < (notAfter.getTime() - notBefore.getTime()) / 3
+
+/** Why an issued certificate must be reissued, such as `it expired on …`. Undefined if it can stay. */
 export const whyReissue = (
   spec: CertificateSpec,
   installed: string | undefined,
@@ -229,9 +232,7 @@ export const whyReissue = (
   const sans: string[] = spec.sans
   const superfluous = facts.sans.filter(san => !sans.includes(san))
   if (superfluous.length) return `it still covers ${list(superfluous)}`
-  const life = facts.notAfter.getTime() - facts.notBefore.getTime()
-  const left = facts.notAfter.getTime() - now.getTime()
-  return left < life / 3
+  return isDueForRenewal(facts, now)
     ? `less than a third of its lifetime is left (${daysLeft(facts, now)} days)`
     : undefined
 }

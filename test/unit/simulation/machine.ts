@@ -64,7 +64,8 @@ export const FILE_FUNCTIONS: ShellFunctions = {
     })
     put(m, `${path}/.sums`, [], { text: sums.join('') })
   },
-  set_attributes: (m, [path, ...rest]) => put(m, path!, rest, m.files.get(path!)),
+  set_attributes: (m, [path, mode, owner, group]) =>
+    put(m, path!, [], { ...m.files.get(path!), mode: mode!, owner: owner!, group: group! }),
   put_link: (m, [path, target]) => put(m, path!, [], { type: 'link', target }),
   put_release: (m, [, directory]) => {
     const programs = ['etcd', 'etcdctl', 'etcdutl']

@@ -6,10 +6,11 @@ import { isExternalCa, isProvided } from '../../pki/ca.ts'
 import { daysLeft, inspectCertificate, readableCertificates } from '../../pki/certificate.ts'
 import { installedCertificates } from '../../pki/host-certificates.ts'
 import { caFilesOn } from '../../pki/trusted-cas.ts'
+import { isDueForRenewal } from '../../pki/validity.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 
 /** `name` is, for example, `server` or `peer CA`. `days` until it expires are undefined if the file is damaged. */
-type Certificate = { name: string; pem: string; days?: number; isEarly?: boolean }
+type Certificate = { name: string; pem: string; days?: number; isEarly?: boolean; isDue?: boolean }
 export type HostCertificates<One = Host> = { host: One; certificates: Certificate[] }
 
 const ROTATE = '12-rotate-certificates'
@@ -31,11 +32,13 @@ export const readCertificates = async (host: Host, now: Date): Promise<Certifica
       pem,
       days: certificate && daysLeft(certificate, now),
       isEarly: certificate && certificate.notBefore > now,
+      isDue: certificate && isDueForRenewal(certificate, now),
     }
   })
 }
 
-const howToRenew = ({ cluster }: Host, name: string): Advice => {
+/** The advice for the certificate or CA with this name. */
+export const howToRenew = ({ cluster }: Host, name: string): Advice => {
   const kind = kindOf(name)
   if (isCa(name))
     return isExternalCa(cluster, kind)
@@ -46,18 +49,28 @@ const howToRenew = ({ cluster }: Host, name: string): Advice => {
     : ['reissue it without a restart:', zx('05-pki')]
 }
 
-/** Certificates with less than 30 days left. Less than 7 days are urgent. An expired CA hides its certificates. */
+/** Days. Less than 7 are urgent. */
+const SOON = 30
+
+/** A CA that expires soon hides its certificates, because a new certificate would expire with it. */
 export function* expiringCertificates({ host, certificates }: HostCertificates): Findings {
-  const expired = certificates.filter(({ days = 0 }) => days < 0).map(({ name }) => name)
-  for (const { name, days, isEarly } of certificates) {
-    if (!isCa(name) && expired.includes(`${kindOf(name)} CA`)) continue
+  for (const { name, days, isEarly, isDue } of certificates) {
+    const ca = certificates.find(one => one.name === `${kindOf(name)} CA`)?.days ?? SOON
+    if (!isCa(name) && (ca < 0 || (ca < SOON && ca <= (days ?? -1)))) continue
     const subject = `The ${name}${isCa(name) ? '' : ' certificate'} on ${host.name}`
-    const finding = (level: typeof fail, what: string) =>
-      level('certificate', `${subject} ${what}`, howToRenew(host, name))
-    if (days === undefined) yield finding(fail, 'cannot be read')
-    else if (isEarly) yield finding(fail, 'is not valid yet. Check the clock of this machine')
+    const finding = (level: typeof fail, what: string, next = howToRenew(host, name)) =>
+      level('certificate', `${subject} ${what}`, next)
+    // 05-pki renews a short-lived certificate later than this.
+    const canRenew = isDue || isCa(name) || isProvided(host.cluster, kindOf(name))
+    if (days === undefined) yield finding(fail, 'cannot be read', ['install it again:', zx('05-pki')])
+    else if (isEarly)
+      yield finding(fail, 'is not valid yet', [
+        'check the clock of this machine. If it is right:',
+        howToRenew(host, name),
+      ])
     else if (days < 0) yield finding(fail, 'has expired')
-    else if (days < 30) yield finding(days < 7 ? fail : warn, `expires in ${count(days, 'day')}`)
+    else if (days < SOON && canRenew)
+      yield finding(days < 7 ? fail : warn, `expires in ${count(days, 'day')}`)
   }
 }
 

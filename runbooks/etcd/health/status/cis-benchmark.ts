@@ -67,7 +67,7 @@ export function* insecureFiles({ host, files }: { host: Host; files: Files }): F
     const mode = Number.parseInt(found.mode, 8) & ~maxMode ? maxMode.toString(8).padStart(4, '0') : found.mode
     const how = difference({ mode, owner, group: group ?? found.group }, found)
     const { risk, repair } = ITEMS[item]
-    const next = zx(path === paths.unitFile ? '02-unit' : repair, '--limit', host.name)
+    const next = zx(repair, '--limit', host.name)
     if (how)
       yield warn(`cis-${item}`, `${path} on ${host.name} is too open, ${how} (CIS ${item}). ${risk}`, next)
   }

@@ -94,7 +94,11 @@ export function* versions({ state, members, otherMinor }: ClusterReading): Findi
   const running = members.flatMap(({ name, status }) => (status ? `${name} runs ${status.version}` : []))
   if (upgrade) yield warn('version', `An upgrade is half done: ${upgrade.what}`, upgrade.next)
   else
-    yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, zx('all', '--dry-run'))
+    yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, [
+      'if your inventory is current, see what would change, and apply it:',
+      zx('all', '--dry-run'),
+      zx('all'),
+    ])
 }
 
 /** Authentication is off although the inventory asks for it, or its state cannot be read. */
@@ -124,7 +128,7 @@ export function* unfinishedSetup({ members }: ClusterReading): Findings {
   if (plaintext)
     yield warn(
       'plain-http',
-      `${plaintext} answered in plain http. Any client that reaches the port can read and write all keys`,
+      `The settings of ${plaintext} allow plain http. Any client that reaches the port can read and write all keys`,
       [zx('05-pki'), zx('06-tls')],
     )
 }

@@ -126,7 +126,10 @@ export function* databaseSize({ state, members, alarms }: ClusterReading): Findi
 /** A member that receives or applies the raft log too slowly. */
 export function* raftLag({ host, name, status }: MemberReading, { members }: ClusterReading): Findings {
   if (!status) return
-  const next = onHost(host, 'journalctl -u etcd -n 200 --no-pager | grep -e too.long -e slow')
+  const next = [
+    'it catches up once its disk and its network are fast enough. To see what is slow:',
+    onHost(host, 'journalctl -u etcd -n 200 --no-pager | grep -e too.long -e slow'),
+  ]
   const unapplied = status.raftIndex - status.raftAppliedIndex
   const lag = Math.max(...members.map(other => other.status?.raftIndex ?? 0)) - status.raftIndex
   if (unapplied >= MAX_UNAPPLIED)
@@ -149,7 +152,10 @@ export function* slowDisk({ host, name, slowFsyncs }: MemberReading): Findings {
 export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings {
   if (diskUsed < 90) return
   const message = `The file system with etcd's data on ${name} is ${diskUsed} % full`
-  yield (diskUsed < 97 ? warn : fail)('disk', message, onHost(host, `df -h ${host.cluster.etcd.dataBase}`))
+  yield (diskUsed < 97 ? warn : fail)('disk', message, [
+    'free space, or enlarge the disk. To find its mount point and size:',
+    onHost(host, `df -h ${host.cluster.etcd.dataBase}`),
+  ])
 }
 
 /** Paths with which another user could make root write any file. */

@@ -19,7 +19,7 @@ const withConfig = (text: string, clientCa = '', peerCa = clientCa) => ({
 })
 
 const REPAIRS: Record<string, string> = {
-  '/etc/systemd/system/etcd.service': '02-unit',
+  '/etc/systemd/system/etcd.service': '04-cluster',
   '/etc/etcd/etcd.yaml': '04-cluster',
   '/var/lib/etcd/etcd1.etcd': '03-datadir',
 }
