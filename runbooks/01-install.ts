@@ -1,10 +1,12 @@
 import {
   BEFORE_RESTORE,
+  beforeOtherRepairs,
   directory,
   file,
   type Host,
   link,
   paths,
+  repairsEtcdctl,
   runbook,
   sh,
   template,
@@ -33,7 +35,7 @@ export default runbook(
     ],
     next: zx('02-unit'),
     prepare: requireArchive,
-    exceptions: [BEFORE_RESTORE],
+    exceptions: [BEFORE_RESTORE, beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'))],
   },
   async run => {
     const { cluster, members, ensure } = run

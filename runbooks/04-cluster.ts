@@ -21,6 +21,7 @@ import {
   paths,
   type Resource,
   type Run,
+  repairsEtcdctl,
   runbook,
   serving,
   sh,
@@ -73,13 +74,14 @@ export default runbook(
     next: zx('05-pki'),
     exceptions: [
       {
-        guards: ['old-pki', 'unmounted-disk', 'unsafe-directory'],
+        guards: ['old-pki', 'unmounted-disk', 'unsafe-directory', 'refused-etcdctl'],
         when: {
           text: 'while a member with data is stopped',
           holds: ({ members }) => members.some(one => one.hasData && isStopped(one)),
         },
         reason: 'Starting a stopped member is always allowed.',
       },
+      repairsEtcdctl('the settings', 'settings'),
       {
         guards: ['removed-cluster'],
         options: ['new-cluster'],

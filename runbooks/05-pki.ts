@@ -2,6 +2,7 @@ import { relative } from 'node:path'
 import { etcdUser } from './02-unit.ts'
 import {
   BEFORE_RESTORE,
+  beforeOtherRepairs,
   type Host,
   hostsWhere,
   listed,
@@ -9,6 +10,7 @@ import {
   REQUIRED,
   type Run,
   refused,
+  repairsEtcdctl,
   runbook,
   zx,
 } from './etcd/index.ts'
@@ -66,6 +68,7 @@ export default runbook(
         reason: 'It updates `pki/`, and changes no host.',
       },
       { ...BEFORE_RESTORE, guards: ['split-cluster', 'pending-upgrade'] },
+      beforeOtherRepairs(repairsEtcdctl('a certificate', 'certificate', 'provided'), 'pending-upgrade'),
     ],
   },
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {

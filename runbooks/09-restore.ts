@@ -119,6 +119,7 @@ export default runbook(
         options: ['keys', 'all-keys', 'give-up'],
         reason: 'It starts no new cluster.',
       },
+      { guards: ['refused-etcdctl'], options: ['give-up'], reason: 'The restored users may be the cause.' },
     ],
     // This may be a drill, so a restore never writes to a restic repository.
     skipsAtEnd: [copyPki],

@@ -76,6 +76,7 @@ export default runbook(
     wholeCluster: true,
     exceptions: [
       { ...ONLY_READS, options: ['from'] },
+      { guards: ['refused-etcdctl'], reason: 'It installs etcdctl and the certificates itself.' },
       {
         guards: ['unmanaged-etcd', 'removed-cluster', 'other-members'],
         reason: 'It takes over the unmanaged etcd. Its own check refuses other members, with other advice.',

@@ -71,6 +71,11 @@ export default runbook(
         when: WITHOUT_QUORUM,
         reason: 'It cleans up machines that no longer serve.',
       },
+      {
+        guards: ['refused-etcdctl'],
+        options: ['skip-backup'],
+        reason: 'A removal needs no new certificates.',
+      },
     ],
     prepare: (cluster, options) => void includedHosts(hostsOf(cluster), options),
     needs: ({ hosts, options }) => includedHosts(hosts, options),

@@ -14,6 +14,7 @@ import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isEstablished } from './etcd/cluster/state.ts'
 import { refusesWrites } from './etcd/cluster/writes.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
+import { repairsEtcdctl } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
 import { advertisedAddresses } from './etcd/pki/host-names.ts'
@@ -39,6 +40,12 @@ export default runbook(
     changesPki: () => true,
     exceptions: [
       { guards: ['unrelated-change'], reason: 'Its job is to apply the whole inventory.' },
+      repairsEtcdctl(
+        'a missing binary, the settings, or a certificate that 05-pki issues',
+        'binary',
+        'settings',
+        'certificate',
+      ),
       {
         guards: ['removed-cluster'],
         options: ['new-cluster'],

@@ -67,6 +67,21 @@ rest() {
 }
 
 # bats test_tags=thorough
+@test "an admin certificate without the role root is urgent, and refuses a run until the advice was followed" {
+  ctl etcd1 user add root --no-password
+  ctl etcd1 user grant-role root root
+  ctl etcd1 auth enable
+  on etcd2 sh -c 'cd /etc/etcd/ssl && cp server/tls.crt server/tls.key client/'
+  run -1 runbook status
+  [[ $output == *'✗ etcd2 runs, but its admin certificate names '*'not an etcd user with the role root'* ]]
+  run -5 runbook 14-maintenance --yes
+  [[ $output == *'etcd2 runs, but '*'05-pki.ts'* ]]
+  runbook 05-pki --yes
+  runbook status
+  ctl etcd1 auth disable
+}
+
+# bats test_tags=thorough
 @test "B4: an unreachable host is a finding, and its row comes from the member list" {
   id=$(row etcd1 | grep -oE '"id":"[0-9a-f]+"')
   fault kill etcd1

@@ -14,6 +14,7 @@ import { isStalled } from '../cluster/writes.ts'
 import * as paths from '../inventory/paths.ts'
 import { loadedCas } from '../pki/trusted-cas.ts'
 import { mustBeReplaced, survivorsOf } from './data.ts'
+import { etcdctlFault, explainEtcdctl } from './etcdctl-faults.ts'
 import { lostData, nothingToJoin, removedCluster } from './recovery.ts'
 
 // Reads the condition of the members. The plain functions in members.ts turn it into findings.
@@ -44,7 +45,7 @@ const isRestoring = ({ members }: Member['cluster']): boolean => members.some(un
 const diagnoseMember = async (host: Member) => {
   const { endpoint, ...facts } = await gather({
     endpoint: queryEndpoint(host),
-    hasAdminCertificate: host.text(paths.pair('client').certificate).then(Boolean),
+    etcdctlFault: etcdctlFault(host),
     hasUnloadedCas: loadedCas(host).then(Boolean),
     // A member that keeps crashing also loads for a moment.
     task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
@@ -67,6 +68,8 @@ const diagnoseMember = async (host: Member) => {
     healthy,
     /** The error of etcdctl. */
     error,
+    etcdctlFault:
+      facts.etcdctlFault ?? (role === 'unknown' && error ? await explainEtcdctl(host, error) : undefined),
     loggedError: scheme ? undefined : await readLastError(host),
     isStalled: (isVoting || host.status?.isLearner === false) && (await isStalled(host)),
     needsRestart: (host.hasUnverifiedChange && !facts.task) || facts.hasUnloadedCas,

@@ -11,3 +11,10 @@ last_compaction_hash() { # UNIT: prints the log line
   journalctl -q "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")" -r -n 50000 -o cat |
     grep -m 1 -F '"msg":"storing new hash"'
 }
+
+# Only the role root may ask for a hash. etcd then refuses a future revision immediately: it reads no key, and needs no leader.
+etcdctl_error() { # prints why the etcdctl of the runbooks cannot manage this host's member, or nothing
+  systemctl is-active -q etcd.service || return 0
+  error=$(etcdctl --command-timeout=3s endpoint hashkv --rev=9223372036854775807 2>&1) && return
+  case $error in *'future revision'*) ;; *) printf '%s\n' "$error" | last_lines 3 ;; esac
+}

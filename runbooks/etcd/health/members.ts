@@ -6,7 +6,6 @@ import { hasNewPeerAddress, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { inspect, type Member } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
-import { clientCaFile } from '../inventory/paths.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
 import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
 import { isKnownMember } from './other-members.ts'
@@ -121,7 +120,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     const message = `${name} has the new address ${member.newAddress} in the inventory, and has not moved there yet`
     return yield (isServing(member) ? warn : fail)('new-address', message, recovery ?? zx('11-members'))
   }
-  if (role === 'down') yield whyDown(member, recovery)
+  if (role === 'down' && !member.etcdctlFault) yield whyDown(member, recovery)
 
   const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)
   if (role === 'unknown' && !lacksLeader && !member.isStalled) yield whyUnknown(member, recovery)
@@ -146,6 +145,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
         zx('11-members'),
       ],
     )
+  else if (member.etcdctlFault) yield whyUnknown(member, recovery)
   else if (failsReads(member))
     yield fail('unhealthy', `${name} answers, but a linearizable read fails`, showLog(host, 'etcd'))
 
@@ -154,7 +154,11 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     yield warn(
       'restarts',
       `systemd has restarted etcd on ${name} ${count(restarts, 'time')} after a failure`,
-      onHost(host, 'journalctl -u etcd -p warning -n 20 --no-pager'),
+      [
+        onHost(host, 'journalctl -u etcd -p warning -n 20 --no-pager'),
+        'Fix the cause, then reset the counter. etcd keeps running:',
+        onHost(host, 'systemctl reset-failed etcd'),
+      ],
     )
 }
 
@@ -176,36 +180,24 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
       isCrashing ? `etcd keeps crashing: ${loggedError}` : 'etcd.service is starting and has not joined yet',
     )
   }
-  if (ActiveState === 'active' && error) return down(error.split('\n').at(-1)!)
-  return down(`etcd.service is ${ActiveState}, but its client port does not respond`)
+  // 04-cluster does not restart an active unit whose settings are unchanged.
+  const restart = [
+    showLog(host, 'etcd'),
+    'If etcd hangs, restart it:',
+    onHost(host, 'systemctl restart etcd'),
+  ]
+  const why = ActiveState === 'active' && error?.split('\n').at(-1)
+  return down(why || `etcd.service is ${ActiveState}, but its client port does not respond`, restart)
 }
 
-const whyUnknown = (member: MemberDiagnosis, recovery?: Advice): Finding => {
-  const { host, name, error } = member
-  const unknown = (why: string, next: Advice = recovery ?? zx('05-pki')) =>
-    fail('member-unasked', `${name} runs, but ${why}`, next)
+const whyUnknown = ({ host, name, etcdctlFault: fault }: MemberDiagnosis, recovery?: Advice): Finding => {
+  const unknown = (why: string, next: Advice) => fail('member-unasked', `${name} runs, but ${why}`, next)
   if (!host.hasManagedUnit)
     return unknown('it is unmanaged and cannot be queried', zx('00-preflight', '--dry-run'))
+  if (fault) return unknown(fault.why, (fault.cause !== 'binary' && recovery) || fault.next)
   // The health page is read a moment after etcdctl has run.
-  if (!error)
-    return unknown(
-      `its client port ${host.cluster.etcd.clientPort} was closed. It may be starting`,
-      recovery ?? STATUS,
-    )
-  if (error.includes('no etcdctl')) return unknown(error, zx('01-install'))
-
-  // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
-  const closed = error.includes('client preface') ? 'it closes the connection' : undefined
-  const [, alert = closed] = /remote error: tls: ([^"\\\n]+)/.exec(error) ?? []
-  if (alert && member.hasUnloadedCas)
-    return unknown(
-      `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,
-      [`restart ${name} with the new CAs:`, zx('05-pki')],
-    )
-  if (alert) return unknown(`rejects the admin certificate: ${alert}`)
-
-  const [, reason] = /(?:x509|tls): (?!failed to verify)([^"\\\n]+)/.exec(error) ?? []
-  if (reason) return unknown(`etcdctl rejects its certificate: ${reason}`)
-  if (!member.hasAdminCertificate) return unknown('its host has no admin certificate')
-  return unknown(`cannot be queried: ${error.split('\n').at(-1)}`)
+  return unknown(
+    `its client port ${host.cluster.etcd.clientPort} was closed. It may be starting`,
+    recovery ?? STATUS,
+  )
 }

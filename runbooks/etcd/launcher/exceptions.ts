@@ -2,6 +2,7 @@ import type { Options } from '../../../lib/cli/options.ts'
 import { allProblems, type Problem } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { type ClusterState, inspect, serving } from '../cluster/state.ts'
+import { type EtcdctlCause, etcdctlFaults } from '../health/etcdctl-faults.ts'
 import { GUARD_NAMES, GUARDS, type Guarded, type GuardName } from './guards.ts'
 
 /** A state of the cluster. `text` follows the name of a runbook in docs/safety.md. */
@@ -31,6 +32,30 @@ export const BEFORE_RESTORE = {
   when: WITHOUT_QUORUM,
   reason: 'It prepares machines for a restore.',
 } satisfies Exception
+
+/** For a runbook that repairs these causes. `text` names them, and follows “if etcdctl fails because of”. */
+export const repairsEtcdctl = (text: string, ...causes: EtcdctlCause[]) =>
+  ({
+    guards: ['refused-etcdctl'],
+    when: {
+      text: `if etcdctl fails because of ${text}`,
+      holds: async ({ members }) => {
+        const [first] = await etcdctlFaults(members)
+        return first !== undefined && causes.includes(first.cause)
+      },
+    },
+    reason: 'It repairs that cause.',
+  }) satisfies Exception
+
+/** The runbook that another guard advises also needs etcdctl. So the repair of etcdctl leaves out that guard too. */
+export const beforeOtherRepairs = (
+  exception: Exception<never>,
+  ...guards: GuardName[]
+): Exception<never> => ({
+  ...exception,
+  guards: ['refused-etcdctl', 'unfinished-run', 'unfinished-move', ...guards],
+  reason: 'It repairs that cause, and the other repairs need etcdctl.',
+})
 
 /** Whether the exception names this guard. */
 export const covers = ({ guards }: Exception, guard: GuardName): boolean =>

@@ -9,6 +9,7 @@ import { otherEtcdData, unmanagedMembers } from '../cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
 import { unfinishedMove } from '../cluster/unfinished-move.ts'
 import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
+import { refusedEtcdctl } from '../health/etcdctl-faults.ts'
 import { newerData, pendingUpgrade } from '../health/minor-version.ts'
 import { differentMembers } from '../health/other-members.ts'
 import { removedCluster } from '../health/recovery.ts'
@@ -109,6 +110,10 @@ export const GUARDS = {
       runbook.includes?.map(part => part.unrelatedChange?.(run, runbook)),
       runbook.sideEffects?.(run),
     ],
+  },
+  'refused-etcdctl': {
+    refuses: 'A member serves, but the etcdctl on its host cannot manage it.',
+    check: ({ members }) => refusedEtcdctl(reachable(members)),
   },
 } satisfies Record<string, Guard>
 

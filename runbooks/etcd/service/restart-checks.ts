@@ -108,7 +108,7 @@ const missingRevocationList = async (member: Member) => {
   if (!member.settings?.['client-crl-file'] || (await member.file(revokedFile))) return
   return notRestarting(member, 'its list of revoked certificates is missing', {
     because: 'without this list, etcd refuses all clients',
-    next: zx('13-client-access'),
+    next: zx('05-pki'),
   })
 }
 

@@ -64,7 +64,7 @@ const copyOf = (w: Hosts, more: More, create: (more: More) => Hosts): Hosts => {
 }
 
 /** The inventory with copies of its local folders. `original` turns the paths in a text back. */
-const withCopiedFolders = (inventory: ClusterSpec) => {
+export const withCopiedFolders = (inventory: ClusterSpec) => {
   const root = temporaryFolder()
   const originals = new Map<string, string>()
   const copy = (folder: string, name: string) => {

@@ -248,4 +248,11 @@ export const STATES: Record<GuardName, State[]> = {
       ({ demo }) => ({ ...edited(demo), haproxy: { ...demo.haproxy, port: 2479 } }),
     ],
   ],
+  'refused-etcdctl': [
+    [
+      'an empty admin certificate',
+      /etcd2 runs, but .* failed to find any PEM data/,
+      w => w.write('etcd2', paths.pair('client').certificate, ''),
+    ],
+  ],
 }

@@ -80,9 +80,13 @@ const caWrittenAt = (modified: number): Overrides => ({
 onMember(
   'untrusted server',
   tlsError('tls: failed to verify certificate: x509: certificate signed by unknown authority'),
-  /^fail member-unasked .* rejects its certificate: certificate signed by unknown authority → .*05-pki.ts$/,
+  /^fail member-unasked .* rejects its certificate: certificate signed by unknown authority → .*\n.*05-pki.ts$/,
 )
-onMember('untrusted admin', caWrittenAt(99), /admin certificate: unknown certificate authority → .*05-pki/)
+onMember(
+  'untrusted admin',
+  caWrittenAt(99),
+  /admin certificate: unknown certificate authority → .*\n.*05-pki/,
+)
 onMember('CA not loaded', caWrittenAt(101), /started before .* replaced → .*\n.*05-pki/, /pending-restart/)
 onMember('closed connection', tlsError('failed to write client preface'), /it closes the connection/)
 onMember('no admin certificate', tlsError('error reading server preface: EOF'), /no admin certificate/)
@@ -187,7 +191,7 @@ onMember(
   },
   /last restore.* only on etcd1.*etcd3:\nssh 10.0.0.11 .*\nssh 10.0.0.13 .*\n.*11-members/,
 )
-onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*all.ts --dry-run$/)
+onMember('other patch', runs('3.5.16'), /^warn version .*etcd2 runs 3.5.16 .*\n.*all.ts --dry-run\n.*all.ts$/)
 finds('other minor', onAllMembers(runs('3.6.14')), /^warn version .* set etcd.version to 3.6.14/)
 onMember('half an upgrade', runs('3.6.14'), /half done.* → .*3.6.14.*3.5.33.*--back/s)
 onMember(
@@ -211,7 +215,10 @@ onMember('bootstrap marker', { texts: { [paths.bootstrapMarker(demo, etcd2)]: ''
 test('a member that listens with and without TLS counts as plain http', async () => {
   const texts = { [paths.configFile]: 'listen-client-urls: https://10.0.0.12:2379,http://10.0.0.12:2379' }
   const { findings } = await statusWith({ etcd2: { texts } })
-  assert.match(findings.find(({ kind }) => kind === 'plain-http')!.message, /^etcd2 answered in plain http/)
+  assert.match(
+    findings.find(({ kind }) => kind === 'plain-http')!.message,
+    /^The settings of etcd2 allow plain http/,
+  )
 })
 
 finds('HAProxy is not set up', { lb1: { texts: { [paths.haproxyConfig]: '' } } }, /^warn balancer-not-set-up/)

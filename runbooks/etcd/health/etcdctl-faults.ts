@@ -1,0 +1,129 @@
+import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { showLog } from '../../../lib/ssh/arguments.ts'
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import { adminUsers } from '../clients/users.ts'
+import { asWord } from '../cluster/answers.ts'
+import { inspectMembers, type Member } from '../cluster/state.ts'
+import { isStalled } from '../cluster/writes.ts'
+import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
+import { clientCaFile, pair, revokedFile } from '../inventory/paths.ts'
+import { isProvided } from '../pki/ca.ts'
+import { readableCertificates } from '../pki/certificate.ts'
+import { loadedCas } from '../pki/trusted-cas.ts'
+import { howToRenew } from './status/certificates.ts'
+
+// Why etcdctl fails on the host of a running member. Each restart and each restore waits for that etcdctl.
+
+/** In the order of their repair. Only the operator can replace a `provided` certificate. */
+const CAUSES = ['binary', 'other', 'provided', 'certificate', 'settings'] as const
+export type EtcdctlCause = (typeof CAUSES)[number]
+
+/** `why` follows “etcd1 runs, but”. */
+export type EtcdctlFault = { member: Member; cause: EtcdctlCause; why: string; next: Advice }
+
+const certificateFault = async (member: Member, why: string): Promise<EtcdctlFault> => {
+  const cas = readableCertificates((await member.text(clientCaFile)) ?? '')
+  const isCaExpired = cas.length > 0 && cas.every(ca => new Date(ca.validTo) < new Date())
+  const cause = isProvided(member.cluster, 'client') ? 'provided' : 'certificate'
+  return { member, cause, why, next: howToRenew(member, isCaExpired ? 'client CA' : 'admin') }
+}
+
+const missingRole = async (member: Member): Promise<EtcdctlFault> => {
+  if (member.tlsPhase === 'plain')
+    return {
+      member,
+      cause: 'other',
+      why: 'authentication is on, and without TLS the runbooks cannot log in',
+      next: [
+        'switch it off with the password of root. Every client then has full access:',
+        etcdctlOn(member, '--user=root', 'auth', 'disable'),
+      ],
+    }
+  const user = (await adminUsers(member)).at(-1)!
+  const fault = await certificateFault(
+    member,
+    `its admin certificate names ${asWord(user)}, which is not an etcd user with the role root`,
+  )
+  if (fault.cause !== 'provided') return fault
+  return {
+    ...fault,
+    next: [
+      `put an admin certificate with the common name root into ${member.cluster.pki.from}, then install it:`,
+      zx('05-pki'),
+    ],
+  }
+}
+
+const missingFile = async ({ file, settings }: Member): Promise<string | undefined> => {
+  if (!(await file(pair('client').certificate))) return 'admin certificate'
+  if (!(await file(clientCaFile))) return 'client CA'
+  if (settings?.['client-crl-file'] === revokedFile && !(await file(revokedFile)))
+    return 'list of revoked certificates'
+}
+
+/** Turns the last lines of etcdctl into a cause, and into advice that removes it. */
+export const explainEtcdctl = async (member: Member, error: string): Promise<EtcdctlFault> => {
+  const { name, cluster } = member
+  const fault = (cause: EtcdctlCause, why: string, next: Advice) => ({ member, cause, why, next })
+  if (error.includes('no etcdctl'))
+    return fault('binary', 'there is no etcdctl on its host', zx('01-install'))
+  if (/permission denied|user name is empty|user (name )?not found/.test(error)) return missingRole(member)
+  if (error.includes('connection refused'))
+    return fault('settings', `its client port ${cluster.etcd.clientPort} is closed`, [
+      'check etcd.clientPort. If clients should use that port, apply the inventory:',
+      zx('all'),
+    ])
+
+  // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
+  const closed = error.includes('client preface') ? 'it closes the connection' : undefined
+  const [, alert = closed] = /remote error: tls: ([^"\\\n]+)/.exec(error) ?? []
+  if (alert && (await loadedCas(member)))
+    return fault(
+      'certificate',
+      `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,
+      [`restart ${name} with the new CAs:`, zx('05-pki')],
+    )
+  if (alert) return certificateFault(member, `rejects the admin certificate: ${alert}`)
+
+  const [, damage] = /^Error: tls: (.+)/m.exec(error) ?? []
+  if (damage) return certificateFault(member, `its admin certificate is damaged: ${damage}`)
+  const [, reason] = /(?:x509|tls): (?!failed to verify)([^"\\\n]+)/.exec(error) ?? []
+  if (reason) return certificateFault(member, `etcdctl rejects its certificate: ${reason}`)
+
+  const why = `cannot be queried: ${error.split('\n').at(-1)}`
+  if (member.tlsPhase === 'plain') return fault('other', why, showLog(member, 'etcd'))
+  const lacking = await missingFile(member)
+  if (lacking) return fault('certificate', `its host has no ${lacking}`, ['install it again:', zx('05-pki')])
+  // etcd also closes the connection of a revoked certificate without a reason.
+  const unknown = await certificateFault(member, why)
+  return { ...unknown, next: [showLog(member, 'etcd'), 'If that log names a certificate:', zx('05-pki')] }
+}
+
+const readError = (host: Host) => host.output('etcdctl_error')
+
+/** The member serves, but the etcdctl of the runbooks cannot manage it. */
+export const etcdctlFault = async (member: Member): Promise<EtcdctlFault | undefined> => {
+  // An unverified change may be the cause, and the next rolling restart rolls it back.
+  if (member.status?.isLearner !== false || !member.isActive || member.hasUnverifiedChange) return
+  if (!member.hasManagedUnit || member.unmanaged) return
+  const error = await readError(member)
+  return error && !(await isStalled(member)) ? explainEtcdctl(member, error) : undefined
+}
+
+/** The faults of these members. The first must be repaired first. */
+export const etcdctlFaults = async (members: Member[]): Promise<EtcdctlFault[]> =>
+  (await onAll(members, etcdctlFault))
+    .flatMap(fault => fault ?? [])
+    .sort((a, b) => CAUSES.indexOf(a.cause) - CAUSES.indexOf(b.cause))
+
+/** Refuses a run that would wait for a member that already serves. */
+export const refusedEtcdctl = async (hosts: Host[]): Promise<Problem | undefined> => {
+  // The errors are read in the round trip of `inspect`.
+  const [members] = await Promise.all([inspectMembers(hosts), onAll(hosts, readError)])
+  const [fault] = await etcdctlFaults(members)
+  if (!fault) return
+  return refused(`${fault.member.name} runs, but ${fault.why}`, {
+    because: 'the runbooks manage each member with the etcdctl on its host',
+    next: fault.next,
+  })
+}
