@@ -35,7 +35,10 @@ export default runbook(
     ],
     next: zx('02-unit'),
     prepare: requireArchive,
-    exceptions: [BEFORE_RESTORE, beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'))],
+    exceptions: [
+      BEFORE_RESTORE,
+      beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'), 'pending-upgrade'),
+    ],
   },
   async run => {
     const { cluster, members, ensure } = run

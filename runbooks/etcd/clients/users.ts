@@ -78,7 +78,10 @@ export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined
   return isEnabled === undefined
     ? warning('Cannot read whether authentication is on', {
         kind: 'authentication-unknown',
-        next: zx('13-client-access', '--dry-run'),
+        next: [
+          'a member did not answer in time, or rejects a certificate. Fix any other finding, then run:',
+          zx('status'),
+        ],
       })
     : warning(
         'Authentication is off, although the inventory lists clients. Every certificate has full access',

@@ -62,7 +62,8 @@ const adviceIfInUse = async (members: Member[]): Promise<Advice> => {
   )
 }
 
-const adoptionAdvice = ({ address }: Member): Advice => [
+/** For a member whose etcd.service another tool has set up. */
+export const adoptionAdvice = ({ address }: Member): Advice => [
   'adopt it with its members, data and certificates:',
   zx('17-adopt', '--from', address, '--hosts', 'adopted/hosts.yaml'),
   'or, if 17-adopt already wrote this inventory:',
@@ -135,7 +136,7 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
 }
 
 /** An etcd that was set up by hand runs with the member's data directory. */
-export const unmanagedMembers = (members: Member[]): Problem | undefined => {
+const unmanagedMembers = (members: Member[]): Problem | undefined => {
   const affected = members.filter(({ hasData, isActive, service, settingsTexts }) => {
     // A member that has only lost its files gets them again.
     const hasUnit = settingsTexts[unitFile] !== undefined || (service.FragmentPath || unitFile) !== unitFile
@@ -148,6 +149,12 @@ export const unmanagedMembers = (members: Member[]): Problem | undefined => {
     because: 'neither the unit nor the settings have the header of a managed file',
     next: adoptionAdvice(affected[0]),
   })
+}
+
+/** A member's host runs an etcd that these runbooks did not set up, or has its data. An unfinished run explains both. */
+export const unmanagedEtcd = async (members: Member[]): Promise<Problem | undefined> => {
+  const unmarked = members.filter(member => !member.restoreMarker)
+  return (await otherEtcdData(unmarked)) ?? unmanagedMembers(unmarked)
 }
 
 /** The member's own data directory does not match its settings. */

@@ -3,6 +3,7 @@ import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
 import { hasNewPeerAddress, UPDATE_INVENTORY } from '../cluster/member-list.ts'
+import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { inspect, type Member } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
@@ -192,8 +193,7 @@ const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?:
 
 const whyUnknown = ({ host, name, etcdctlFault: fault }: MemberDiagnosis, recovery?: Advice): Finding => {
   const unknown = (why: string, next: Advice) => fail('member-unasked', `${name} runs, but ${why}`, next)
-  if (!host.hasManagedUnit)
-    return unknown('it is unmanaged and cannot be queried', zx('00-preflight', '--dry-run'))
+  if (!host.hasManagedUnit) return unknown('it is unmanaged and cannot be queried', adoptionAdvice(host))
   if (fault) return unknown(fault.why, (fault.cause !== 'binary' && recovery) || fault.next)
   // The health page is read a moment after etcdctl has run.
   return unknown(

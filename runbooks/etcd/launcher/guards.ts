@@ -5,7 +5,7 @@ import { foreignDirectories, plantedFiles } from '../cluster/directories.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { renamedCluster, severalClusters } from '../cluster/identity.ts'
 import { unmountedData, unmountedDisks } from '../cluster/mounts.ts'
-import { otherEtcdData, unmanagedMembers } from '../cluster/other-etcd.ts'
+import { unmanagedEtcd } from '../cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
 import { unfinishedMove } from '../cluster/unfinished-move.ts'
 import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
@@ -65,10 +65,7 @@ export const GUARDS = {
   },
   'unmanaged-etcd': {
     refuses: "A member's machine runs an etcd that these runbooks did not set up, or has its data.",
-    check: inspected((state, run) => {
-      const members = chosenMembers(state, run).filter(member => !member.restoreMarker)
-      return [otherEtcdData(members), unmanagedMembers(members)]
-    }),
+    check: inspected((state, run) => unmanagedEtcd(chosenMembers(state, run))),
   },
   'removed-cluster': {
     refuses: '19-remove has removed the cluster.',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { adviceLines, distinct } from '../../../lib/errors/problem.ts'
+import install from '../../../runbooks/01-install.ts'
 import pki from '../../../runbooks/05-pki.ts'
 import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
@@ -139,4 +140,11 @@ test('05-pki replaces a lost CA file of a running member', async () => {
   w.on('etcd2').files.delete(paths.clientCaFile)
   await w.run(pki, [], withCopiedFolders(w.demo).copied)
   assert.ok(w.on('etcd2').files.has(paths.clientCaFile))
+})
+
+test('01-install brings back a lost etcdctl, which the pending upgrade needs', async () => {
+  const w = await freshCluster()
+  w.answers['etcd2 output etcdctl_error'] = 'there is no etcdctl on this host'
+  const { copied } = withCopiedFolders(withEtcd(w.demo, { version: '3.7.1' }))
+  assert.ok(await w.run(install, [], copied))
 })

@@ -14,7 +14,7 @@ import { foreignBackupDirectory, foreignDirectories, plantedFiles } from '../../
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { formerMembers } from '../../cluster/former-members.ts'
 import { parseMarker } from '../../cluster/marker.ts'
-import { otherEtcdData } from '../../cluster/other-etcd.ts'
+import { unmanagedEtcd } from '../../cluster/other-etcd.ts'
 import { inspect, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
@@ -132,7 +132,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     machines: machineFindings(state),
     move: unfinishedMove(state),
     formerMembers: formerMembers(state),
-    otherEtcd: otherEtcdData(state.members.filter(member => !member.restoreMarker)),
+    otherEtcd: unmanagedEtcd(state.members),
     otherMembers: differentMembers(state),
     otherMinor: firstFailure(newerData(state), pendingUpgrade(state)),
     patroni: allProblems(patroniWarnings(state)),

@@ -125,6 +125,13 @@ export const STATES: Record<GuardName, State[]> = {
         w.answers['etcd3 output find_etcd_data'] = 'other /var/lib/etcd/default'
       },
     ],
+    [
+      'a hand-made etcd at the managed paths',
+      /etcd3: these runbooks did not set up etcd.service/,
+      w => {
+        for (const path of [paths.unitFile, paths.configFile]) w.write('etcd3', path, '# By hand.')
+      },
+    ],
   ],
   'removed-cluster': [
     [

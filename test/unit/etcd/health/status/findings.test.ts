@@ -92,7 +92,11 @@ onMember('closed connection', tlsError('failed to write client preface'), /it cl
 onMember('no admin certificate', tlsError('error reading server preface: EOF'), /no admin certificate/)
 onMember('no etcdctl', { ...REJECTED, error: 'there is no etcdctl on this host' }, /no etcdctl.*01-install/)
 onMember('starts between two reads', { ...REJECTED, error: '' }, /port 2379 was closed.* → zx \S+status.ts$/)
-onMember('unmanaged', { ...REJECTED, texts: { [paths.unitFile]: '[Service]' } }, /but it is unmanaged/)
+onMember(
+  'unmanaged',
+  { ...REJECTED, texts: { [paths.unitFile]: '[Service]' } },
+  /but it is unmanaged.*17-adopt.ts --from/s,
+)
 
 const FULL = { status: { errors: ['memberID:2 alarm:NOSPACE '], dbSize: 1_100_000 } }
 const hash = (value: number, revision = 42) => ({
