@@ -42,8 +42,10 @@ etcdctl_with() { # OPTIONS AND WORDS...
 
 # These commands ignore --command-timeout. They would wait for ever for a member that rejects the certificate.
 is_about_users() { # OPTIONS AND WORDS...
-  while [ "${1#-}" != "$1" ]; do shift; done
-  [ "$1" = user ] || [ "$1" = role ] || [ "$1" = auth ]
+  for argument; do
+    case $argument in -*) ;; user | role | auth) return 0 ;; *) return 1 ;; esac
+  done
+  return 1
 }
 
 etcdctl_over() { # SCHEME URL WORDS...

@@ -6,7 +6,7 @@ import { sandbox } from '../../simulation/sandbox.ts'
 
 const WITHOUT_APT = sh`command() { [ "$2" = dnf ]; }`
 /** A read has this descriptor for the error of `read_failed`. */
-const READ = sh`exec 5>&2`
+const READ = sh`exec 5>&2 2>"$SESSION/read"`
 
 test('Debian needs a reboot for a kernel that is newer than the boot, or for reboot-required', async t => {
   const box = sandbox(t, { '/boot/': 'work', '/proc/stat': 'stat', '/run/reboot-required': 'required' })

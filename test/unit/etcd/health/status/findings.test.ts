@@ -95,6 +95,7 @@ onMember('starts between two reads', { ...REJECTED, error: '' }, /port 2379 was 
 onMember(
   'unmanaged',
   { ...REJECTED, texts: { [paths.unitFile]: '[Service]' } },
+  /^fail unmanaged-etcd/,
   /but it is unmanaged.*17-adopt.ts --from/s,
 )
 
