@@ -14,11 +14,6 @@ teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 setup_file() {
   lab_up e2e-adopt --lbs 0
   lab checkpoint --name "$LAB"
-  # Uses the operator's ssh configuration, because there is no inventory yet.
-  mkdir "$BATS_FILE_TMPDIR/bin"
-  printf '#!/bin/sh\nexec /usr/bin/ssh -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
-    "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts" >"$BATS_FILE_TMPDIR/bin/ssh"
-  chmod +x "$BATS_FILE_TMPDIR/bin/ssh"
 }
 
 teardown_file() {
@@ -38,15 +33,11 @@ taken_over() {
   before=$(ids "${CTL[@]}")
   [ "$(wc -l <<<"$before")" = 4 ]
 
-  # What others than the operator's machine know of the lab.
-  mirror=$(sed -n '/^    install:/,$p' "$INVENTORY") sum=$(grep sha256: "$INVENTORY") first=$(address etcd1)
-  PATH=$BATS_FILE_TMPDIR/bin:$PATH INVENTORY=$BATS_TEST_TMPDIR/hosts.yaml
+  first=$(address etcd1) lab_inventory=$INVENTORY INVENTORY=$BATS_TEST_TMPDIR/hosts.yaml
+  use_lab_ssh
   run -0 runbook 17-adopt --from "$first" --yes
   unchanged 17-adopt --from "$first" --yes
-  grep -q 'from: package' "$INVENTORY" || {
-    sed -i "/^      version:/a\\$sum" "$INVENTORY"
-    echo "$mirror" >>"$INVENTORY"
-  }
+  use_lab_mirror "$lab_inventory"
   # The writer makes a certificate of its own.
   pki=$(echo "$BATS_TEST_TMPDIR"/pki/*)
   [ ! -d "$pki" ] || for kind in crt key; do
@@ -85,14 +76,10 @@ taken_over() {
   taken_over kubespray
 }
 
-@test "F13: a cluster from the githubixx role is adopted with its flags" {
-  taken_over githubixx
-}
-
 @test "F13: a cluster with a separate WAL directory is adopted, after a refused setting was rolled back" {
-  REFUSED=yes taken_over flags
+  REFUSED=yes taken_over kubeasz
 }
 
 @test "F13: adopting a cluster with an environment file resumes after a kill" {
-  KILLED=yes taken_over environment
+  KILLED=yes taken_over autobase
 }

@@ -79,10 +79,7 @@ narrow() {
 @test "after 17-adopt --from, the next command names the new cluster" {
   debian
   eventually 60 on etcd1 "${CTL[@]}" put /theirs precious
-  printf '#!/bin/sh\nexec /usr/bin/ssh -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
-    "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts" >"$BATS_TEST_TMPDIR/ssh"
-  chmod +x "$BATS_TEST_TMPDIR/ssh"
-  PATH=$BATS_TEST_TMPDIR:$ROOT/bin:$PATH
+  use_lab_ssh
   printf 'clusters:\n%s\n' "$OTHER" >hosts.yaml
   run -0 zx runbooks/17-adopt.ts --from "$(address etcd1)" --yes
   run -10 follow 'zx runbooks/17-adopt.ts'

@@ -134,7 +134,7 @@ undisturbed() { nothing_lost && gap_within 1000; }
   lab_up e2e-move --members 2 --lbs 0
   local old
   old=$(address etcd1)
-  programs etcd1
+  programs etcd1 /usr/local/bin
   service etcd1 <<END
 [Service]
 Type=notify

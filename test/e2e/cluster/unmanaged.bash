@@ -1,255 +1,115 @@
-# Sets up unmanaged clusters. $THEIRS has their CA and certificates, and CTL is their etcdctl command. Load after
-# lab.bash.
+# Sets up clusters as other tools do. Each file in foreign/ has one shape, as a function. Load after lab.bash.
+# A shape runs on $THEIR_HOSTS, keeps its CA and certificates in $THEIRS, and sets CTL to the etcdctl command of a client.
+
+THEIR_HOSTS='etcd1 etcd2 etcd3'
+
+# shellcheck disable=SC1090 # every shape
+for shape in "$ROOT"/test/e2e/foreign/*.bash; do . "$shape"; done
 
 # everywhere FUNCTION: calls it for all members in parallel, with the name and address
 everywhere() {
   local member waiting=()
-  for member in etcd1 etcd2 etcd3; do
+  for member in $THEIR_HOSTS; do
     "$1" "$member" "$(address "$member")" &
     waiting+=($!)
   done
   for member in "${waiting[@]}"; do wait "$member"; done
 }
 
+# joined FORMAT: one item for each member, with commas. NUMBER and ADDRESS in the format are replaced
+joined() {
+  local member item
+  for member in $THEIR_HOSTS; do
+    item=${1//NUMBER/${member#etcd}}
+    echo "${item//ADDRESS/$(address "$member")}"
+  done | paste -sd,
+}
+
 # list SCHEME [PREFIX]: initial-cluster
-list() {
-  local n
-  for n in 1 2 3; do printf '%s=%s://%s:2380\n' "${2-etcd}$n" "$1" "$(address "etcd$n")"; done | paste -sd,
+list() { joined "${2-etcd}NUMBER=$1://ADDRESS:2380"; }
+
+# issue NAME CN SANS [USAGES]: writes NAME.pem and NAME-key.pem, with RSA in PKCS #1 as cfssl does. Empty SANS or USAGES
+# leave out that extension. $CA names the CA, which the first call creates
+issue() {
+  local ca=$THEIRS/${CA-ca} usages=${4-serverAuth,clientAuth} new=(openssl req -x509 -days 3650)
+  [ -e "$ca.pem" ] || {
+    openssl genrsa -traditional -out "$ca-key.pem" 2048
+    "${new[@]}" -subj "/CN=etcd ${CA-CA}" -key "$ca-key.pem" -out "$ca.pem"
+  }
+  openssl genrsa -traditional -out "$THEIRS/$1-key.pem" 2048
+  "${new[@]}" -config /dev/null -CA "$ca.pem" -CAkey "$ca-key.pem" -subj "/CN=$2" -key "$THEIRS/$1-key.pem" \
+    -addext subjectKeyIdentifier=hash ${3:+-addext "subjectAltName=$3"} ${usages:+-addext "extendedKeyUsage=$usages"} \
+    -out "$THEIRS/$1.pem"
 }
 
-# certificate NAME CN: issues a certificate for all members. The first call creates the CA
-certificate() {
-  local new=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650) sans
-  sans=DNS:localhost,IP:127.0.0.1,$(for n in 1 2 3; do echo "IP:$(address "etcd$n")"; done | paste -sd,)
-  [ -e "$THEIRS/ca.pem" ] || "${new[@]}" -subj /CN=etcd-ca -keyout "$THEIRS/ca-key.pem" -out "$THEIRS/ca.pem"
-  "${new[@]}" -CA "$THEIRS/ca.pem" -CAkey "$THEIRS/ca-key.pem" -subj "/CN=$2" -addext "subjectAltName=$sans" \
-    -addext extendedKeyUsage=serverAuth,clientAuth -addext basicConstraints=critical,CA:FALSE \
-    -keyout "$THEIRS/$1-key.pem" -out "$THEIRS/$1.pem"
-}
-
-# give HOST DIRECTORY FILE…: copies files from $THEIRS
+# give HOST DIRECTORY FILE…: copies files from $THEIRS. FILE:NAME gives the copy another name
 give() {
-  tar -C "$THEIRS" -c "${@:3}" | on "$1" sh -c "mkdir -p $2 && tar -C $2 -x --no-same-owner"
+  local file names=() renames=()
+  for file in "${@:3}"; do
+    names+=("${file%:*}")
+    renames+=(--transform "s,^${file%:*}\$,${file#*:},")
+  done
+  tar -C "$THEIRS" -c "${renames[@]}" "${names[@]}" | on "$1" sh -c "mkdir -p $2 && tar -C $2 -x --no-same-owner"
 }
 
-# programs HOST: etcd's release in /usr/local/bin
-programs() {
-  local version url
-  version=$(sed -n 's/^ *version: //p' "$INVENTORY") url=$(sed -n 's/^ *url: //p' "$INVENTORY")
-  on "$1" sh -c "curl -fsS $url/v$version/etcd-v$version-linux-$(dpkg --print-architecture).tar.gz |
-    tar -xz -C /usr/local/bin --strip-components 1 --no-same-owner --wildcards 'etcd-*/etcd*'"
+# write HOST PATH: a file, from standard input
+write() { on "$1" sh -c "mkdir -p ${2%/*} && cat >$2"; }
+
+release_version() { sed -n 's/^ *version: //p' "$INVENTORY"; }
+
+# unpack DIRECTORY PROGRAM…: prints a script that takes programs from etcd's release
+unpack() {
+  local version url top
+  version=$(release_version) url=$(sed -n 's/^ *url: //p' "$INVENTORY")
+  top=etcd-v$version-linux-$(dpkg --print-architecture)
+  echo "mkdir -p $1 && curl -fsS --noproxy '*' $url/v$version/$top.tar.gz |
+    tar -xz -C $1 --strip-components 1 --no-same-owner $(printf "$top/%s " "${@:2}")"
 }
 
-# service HOST: its unit, from standard input, enabled and started
-service() { on "$1" sh -c 'cat >/etc/systemd/system/etcd.service && systemctl daemon-reload && systemctl enable --now etcd'; }
+# programs HOST DIRECTORY: etcd and etcdctl. Most guides leave out etcdutl
+programs() { on "$1" sh -c "$(unpack "$2" etcd etcdctl)"; }
 
-# Debian's package, with its defaults file, in plain http
-debian() {
-  CTL=(etcdctl)
-  debian_member() {
-    on "$1" sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq -y install etcd-server etcd-client &&
-      systemctl stop etcd && rm -r /var/lib/etcd/default && cat >/etc/default/etcd' <<END
-ETCD_NAME="node${1#etcd}"
-ETCD_LISTEN_PEER_URLS="http://$2:2380"
-ETCD_LISTEN_CLIENT_URLS="http://$2:2379,http://127.0.0.1:2379"
-ETCD_INITIAL_ADVERTISE_PEER_URLS="http://$2:2380"
-ETCD_ADVERTISE_CLIENT_URLS="http://$2:2379"
-ETCD_INITIAL_CLUSTER="$(list http node)"
-ETCD_INITIAL_CLUSTER_TOKEN="shop"
-END
-  }
-  everywhere debian_member
-  for member in etcd1 etcd2 etcd3; do on "$member" systemctl start etcd --no-block; done
+# service HOST [DIRECTORY]: its unit, from standard input, enabled and started
+service() {
+  on "$1" sh -c "cat >${2-/etc/systemd/system}/etcd.service && systemctl daemon-reload && systemctl enable --now etcd"
 }
 
-# kubespray on hosts: root, /etc/etcd.env, a certificate for each member and an admin's
-kubespray() {
-  local ssl=/etc/ssl/etcd/ssl
-  CTL=(/usr/local/bin/etcdctl --cacert $ssl/ca.pem --cert $ssl/admin-node1.pem --key $ssl/admin-node1-key.pem)
-  certificate admin-node1 etcd-admin-node1
-  for n in 1 2 3; do certificate "member-node$n" "etcd-member-node$n"; done
-  kubespray_member() {
-    local own=member-node${1#etcd}
-    programs "$1"
-    give "$1" $ssl ca.pem ca-key.pem "$own.pem" "$own-key.pem" admin-node1.pem admin-node1-key.pem
-    on "$1" sh -c 'cat >/etc/etcd.env' <<END
-ETCD_DATA_DIR=/var/lib/etcd
-ETCD_ADVERTISE_CLIENT_URLS=https://$2:2379
-ETCD_INITIAL_ADVERTISE_PEER_URLS=https://$2:2380
-ETCD_INITIAL_CLUSTER_STATE=new
-ETCD_METRICS=basic
-ETCD_LISTEN_CLIENT_URLS=https://$2:2379,https://127.0.0.1:2379
-ETCD_ELECTION_TIMEOUT=5000
-ETCD_HEARTBEAT_INTERVAL=250
-ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd
-ETCD_LISTEN_PEER_URLS=https://$2:2380
-ETCD_NAME=$1
-ETCD_PROXY=off
-ETCD_INITIAL_CLUSTER=$(list https)
-ETCD_AUTO_COMPACTION_RETENTION=8
-ETCD_TRUSTED_CA_FILE=$ssl/ca.pem
-ETCD_CERT_FILE=$ssl/$own.pem
-ETCD_KEY_FILE=$ssl/$own-key.pem
-ETCD_CLIENT_CERT_AUTH=true
-ETCD_PEER_TRUSTED_CA_FILE=$ssl/ca.pem
-ETCD_PEER_CERT_FILE=$ssl/$own.pem
-ETCD_PEER_KEY_FILE=$ssl/$own-key.pem
-ETCD_PEER_CLIENT_CERT_AUTH=True
-END
-    service "$1" <<'END'
-[Unit]
-Description=etcd
-After=network.target
-
-[Service]
-Type=notify
-User=root
-EnvironmentFile=/etc/etcd.env
-ExecStart=/usr/local/bin/etcd
-NotifyAccess=all
-Restart=always
-RestartSec=10s
-LimitNOFILE=40000
-
-[Install]
-WantedBy=multi-user.target
-END
-  }
-  everywhere kubespray_member
+# build_package NAME: a vendor's package of etcd's release, in the apt repository $THEIRS/repository
+build_package() {
+  local tree=$THEIRS/package deb=$THEIRS/repository/$1.deb
+  mkdir -p "$tree/DEBIAN" "${deb%/*}"
+  sh -c "$(unpack "$tree/usr/bin" etcd etcdctl etcdutl)"
+  printf '%s\n' "Package: $1" "Version: $(release_version)" "Architecture: $(dpkg --print-architecture)" \
+    'Maintainer: vendor' 'Description: etcd' >"$tree/DEBIAN/control"
+  printf '#!/bin/sh\nid etcd || useradd -r -d /var/lib/etcd -s /sbin/nologin etcd\n' >"$tree/DEBIAN/preinst"
+  chmod 755 "$tree/DEBIAN" "$tree/DEBIAN/preinst"
+  dpkg-deb -Znone --build "$tree" "$deb"
+  (cd "${deb%/*}" && apt-ftparchive packages . >Packages)
 }
 
-# The githubixx role: flags in a long unit, certificates of one CA for servers and for peers
-githubixx() {
-  CTL=(/usr/local/bin/etcdctl --cacert /etc/etcd/ca-etcd.pem --cert /etc/etcd/cert-etcd-server.pem
-    --key /etc/etcd/cert-etcd-server-key.pem)
-  certificate cert-etcd-server etcd-server
-  certificate cert-etcd-peer etcd-peer
-  cp "$THEIRS/ca.pem" "$THEIRS/ca-etcd.pem"
-  cp "$THEIRS/ca-key.pem" "$THEIRS/ca-etcd-key.pem"
-  githubixx_member() {
-    programs "$1"
-    give "$1" /etc/etcd ca-etcd.pem ca-etcd-key.pem cert-etcd-server.pem cert-etcd-server-key.pem cert-etcd-peer.pem cert-etcd-peer-key.pem
-    on "$1" sh -c 'useradd -r -s /bin/false etcd && install -d -o etcd -g etcd -m 700 /var/lib/etcd && chown -R etcd:etcd /etc/etcd'
-    service "$1" <<END
-[Unit]
-Description=etcd
-Documentation=https://github.com/etcd-io/etcd
-
-[Service]
-User=etcd
-Group=etcd
-ExecStart=/usr/local/bin/etcd \\
-  --name=$1 \\
-  --cert-file=/etc/etcd/cert-etcd-server.pem \\
-  --key-file=/etc/etcd/cert-etcd-server-key.pem \\
-  --trusted-ca-file=/etc/etcd/ca-etcd.pem \\
-  --peer-cert-file=/etc/etcd/cert-etcd-peer.pem \\
-  --peer-key-file=/etc/etcd/cert-etcd-peer-key.pem \\
-  --peer-trusted-ca-file=/etc/etcd/ca-etcd.pem \\
-  --advertise-client-urls=https://$2:2379 \\
-  --initial-advertise-peer-urls=https://$2:2380 \\
-  --listen-peer-urls=https://$2:2380 \\
-  --listen-client-urls=https://$2:2379,https://127.0.0.1:2379 \\
-  --peer-client-cert-auth=true \\
-  --client-cert-auth=true \\
-  --initial-cluster-token=etcd-cluster-0 \\
-  --initial-cluster=$(list https) \\
-  --initial-cluster-state=new \\
-  --data-dir=/var/lib/etcd \\
-  --wal-dir= \\
-  --auto-compaction-retention=0 \\
-  --snapshot-count=100000 \\
-  --heartbeat-interval=100 \\
-  --election-timeout=1000 \\
-  --max-snapshots=5 \\
-  --max-wals=5 \\
-  --quota-backend-bytes=0 \\
-  --logger=zap \\
-  --log-outputs=systemd/journal \\
-  --enable-v2=true
-
-Restart=on-failure
-RestartSec=5
-Type=notify
-
-[Install]
-WantedBy=multi-user.target
-END
-  }
-  everywhere githubixx_member
+# offer_package HOST: adds that repository to the host's sources
+offer_package() {
+  give "$1" /srv repository
+  on "$1" sh -c 'echo "deb [trusted=yes] file:/srv/repository ./" >/etc/apt/sources.list.d/vendor.list && apt-get -qq update'
 }
 
-# A guide with flags, one shared certificate, http on loopback, and a separate WAL directory
-flags() {
-  CTL=(/usr/local/bin/etcdctl)
-  certificate etcd etcd
-  flags_member() {
-    programs "$1"
-    give "$1" /etc/etcd/ssl ca.pem etcd.pem etcd-key.pem
-    service "$1" <<END
-[Unit]
-Description=Etcd Server
-After=network.target
-
-[Service]
-Type=notify
-WorkingDirectory=/var/lib/
-ExecStart=/usr/local/bin/etcd --name=etcd-${1#etcd} \\
-  --cert-file=/etc/etcd/ssl/etcd.pem --key-file=/etc/etcd/ssl/etcd-key.pem --trusted-ca-file=/etc/etcd/ssl/ca.pem \\
-  --peer-cert-file=/etc/etcd/ssl/etcd.pem --peer-key-file=/etc/etcd/ssl/etcd-key.pem --peer-trusted-ca-file=/etc/etcd/ssl/ca.pem \\
-  --listen-peer-urls=https://$2:2380 --initial-advertise-peer-urls=https://$2:2380 \\
-  --listen-client-urls=https://$2:2379,http://127.0.0.1:2379 --advertise-client-urls=https://$2:2379 \\
-  --initial-cluster-token=etcd-cluster --initial-cluster=$(list https etcd-) --initial-cluster-state=new \\
-  --data-dir=/var/lib/etcd/default.etcd --wal-dir=/var/lib/etcd-wal
-Restart=on-failure
-LimitNOFILE=65536
-
-[Install]
-WantedBy=multi-user.target
-END
-  }
-  everywhere flags_member
+# container HOST [VARIABLE=VALUE…] etcd [FLAG…]: starts or replaces an etcd that is not etcd.service. The lab has no Docker
+container() {
+  on "$1" sh -c 'systemctl stop container 2>/dev/null; exec systemd-run --collect --unit container -E PATH=/image env "$@"' sh "${@:2}"
 }
 
-# A guide with an environment file and a dedicated user
-environment() {
-  CTL=(/usr/local/bin/etcdctl --cacert /etc/etcd/pki/ca.pem --cert /etc/etcd/pki/server.pem --key /etc/etcd/pki/server-key.pem)
-  certificate server etcd-server
-  environment_member() {
-    programs "$1"
-    give "$1" /etc/etcd/pki ca.pem server.pem server-key.pem
-    on "$1" sh -c 'useradd -r etcd && install -d -o etcd -g etcd /data/etcd && chown -R etcd /etc/etcd && cat >/etc/etcd/etcd.conf' <<END
-#[Member]
-ETCD_NAME="$1"
-ETCD_DATA_DIR="/data/etcd"
-ETCD_LISTEN_PEER_URLS="https://$2:2380"
-ETCD_LISTEN_CLIENT_URLS="https://$2:2379,https://127.0.0.1:2379"
+# use_lab_ssh: gives ssh the lab's user and keys, as the operator's own configuration would. --from has no inventory
+use_lab_ssh() {
+  mkdir -p "$BATS_TEST_TMPDIR/bin"
+  printf '#!/bin/sh\nexec /usr/bin/ssh -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
+    "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts" >"$BATS_TEST_TMPDIR/bin/ssh"
+  chmod +x "$BATS_TEST_TMPDIR/bin/ssh"
+  PATH=$BATS_TEST_TMPDIR/bin:$ROOT/bin:$PATH
+}
 
-#[Clustering]
-ETCD_INITIAL_ADVERTISE_PEER_URLS="https://$2:2380"
-ETCD_ADVERTISE_CLIENT_URLS="https://$2:2379"
-ETCD_INITIAL_CLUSTER="$(list https)"
-ETCD_INITIAL_CLUSTER_TOKEN="etcd-cluster"
-ETCD_INITIAL_CLUSTER_STATE="new"
-END
-    service "$1" <<'END'
-[Unit]
-Description=Etcd Server
-After=network-online.target
-
-[Service]
-Type=notify
-User=etcd
-EnvironmentFile=/etc/etcd/etcd.conf
-ExecStart=/usr/local/bin/etcd \
-  --cert-file=/etc/etcd/pki/server.pem --key-file=/etc/etcd/pki/server-key.pem --trusted-ca-file=/etc/etcd/pki/ca.pem \
-  --peer-cert-file=/etc/etcd/pki/server.pem --peer-key-file=/etc/etcd/pki/server-key.pem \
-  --peer-trusted-ca-file=/etc/etcd/pki/ca.pem --logger=zap
-Restart=on-failure
-
-[Install]
-WantedBy=multi-user.target
-END
-  }
-  everywhere environment_member
+# use_lab_mirror LAB_INVENTORY: adds the lab's release to the inventory that --from wrote
+use_lab_mirror() {
+  ! grep -q 'from: package' "$INVENTORY" || return 0
+  sed -i "/^      version:/a\\$(grep sha256: "$1")" "$INVENTORY"
+  sed -n '/^    install:/,$p' "$1" >>"$INVENTORY"
 }
