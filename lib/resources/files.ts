@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { basename } from 'node:path'
-import { refused } from '../errors/problem.ts'
+import { PERMANENT, refused } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
@@ -115,6 +115,7 @@ export const file =
 /** The refusal that --adopt overrides. */
 export const unmanagedFile = (host: Host, message: string, output?: string) =>
   refused(`${message}, on ${host.name}`, {
+    kind: PERMANENT,
     host: `${host.name} (${host.address})`,
     output,
     state: 'it was not changed',

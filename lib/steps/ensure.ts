@@ -60,7 +60,11 @@ export const findDrift = async (
     host,
     changes: (await compare(host, await resourcesOf(host))).filter(one => !isPlanned(noteOf(host, one))),
   }))
-  const unmanaged = all.flatMap(({ changes }) => changes).find(change => change.unmanaged)?.unmanaged
+  const willBeReplaced = ({ name }: Host, { resource }: Change) =>
+    log.planned.some(({ host, what }) => host === name && what === resource)
+  const [unmanaged] = all.flatMap(({ host, changes }) =>
+    changes.flatMap(change => (willBeReplaced(host, change) ? [] : (change.unmanaged ?? []))),
+  )
   if (unmanaged && !options.adopt) throw unmanaged
   return all.filter(({ changes }) => changes.length)
 }

@@ -149,6 +149,17 @@ test('a dry run continues after a refusal only if earlier changes may be the cau
   await assert.rejects(w.run([refusal, change], ['--dry-run']), { exit: 5 })
 })
 
+test('a dry run refuses an unmanaged file also after earlier changes, unless one of them replaces it', async () => {
+  const w = simulate(demo)
+  w.write('etcd1', '/etc/theirs', 'theirs')
+  const of = (...resources: Resource[]) =>
+    ({ script: run => run.ensure('Write', run.members, () => resources) }) as Runbook
+  const write = of(file('/etc/theirs', MANAGED))
+  await assert.rejects(w.run([of(directory('/etc/new')), write], ['--dry-run']), /theirs was not written/)
+  const replace = of(async () => ({ resource: 'file /etc/theirs', how: 'replace' }))
+  await w.run([replace, write], ['--dry-run'])
+})
+
 test('a change that the service refuses is rolled back on the one host that tried it', async () => {
   const w = await deployed()
   const before = w.state()
