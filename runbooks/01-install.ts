@@ -53,13 +53,22 @@ export default runbook(
 
     await ensure('Add the etcd binaries to PATH', members, () => [
       directory(install.bin),
-      ...binariesOf(etcd.version).map(name =>
-        link(`${install.bin}/${name}`, paths.binary(cluster, name), MANAGED_BINARY),
-      ),
+      ...binariesOf(etcd.version).map(binaryLink),
       file('/etc/profile.d/etcd.sh', template('profile.d/etcd.sh', profileValues(cluster))),
     ])
   },
 )
+
+/** The unit of an unmanaged etcd may start this path, so its program cannot be moved away. 17-adopt keeps it as .before. */
+const binaryLink = (name: ReturnType<typeof binariesOf>[number]) => async (host: Host) => {
+  const { cluster } = host
+  const change = await link(
+    `${cluster.install.bin}/${name}`,
+    paths.binary(cluster, name),
+    MANAGED_BINARY,
+  )(host)
+  return change && cluster.adopting ? { ...change, unmanaged: undefined } : change
+}
 
 /** Each version has its own directory. It gets its binaries only after they are verified. */
 export async function release(host: Host) {

@@ -110,6 +110,14 @@ test('Patroni is found at the endpoint of the unmanaged etcd', async () => {
   assert.match(JSON.stringify(w.events), /can demote PostgreSQL/)
 })
 
+test('programs of the old etcd at the managed paths are replaced by links', async () => {
+  const w = unmanaged()
+  const path = `${w.spec.install.bin}/etcd`
+  w.write('etcd1', path, 'theirs')
+  await w.run(adopt)
+  assert.ok(w.log.includes(`etcd1: keep_before ${path}`))
+})
+
 test('members are adopted one at a time with the leader last, also after a kill', async () => {
   const whole = unmanaged()
   const plan = await planOf(whole, () => whole.run(adopt, ['--dry-run']))
