@@ -4,6 +4,7 @@ import { onHost } from '../../../lib/ssh/arguments.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
 import { linesOf } from '../../../lib/util/text.ts'
+import { asWord } from '../../etcd/cluster/answers.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
@@ -95,7 +96,8 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
       next: ['install it. On Debian:', onHost(member, 'apt-get install -y etcd-client')],
     })
   if (/etcdserver: (user name|permission denied)/.test(errors)) {
-    const disable = ['etcdctl', ...etcdctl.slice(1), '--user=root', 'auth', 'disable']
+    const path = await output('find_etcdctl && echo "$etcdctl"')
+    const disable = [asWord(path ?? 'etcdctl'), ...etcdctl.slice(1), '--user=root', 'auth', 'disable']
     return refused(`${name} has authentication on, and the runbooks cannot log in`, {
       because: 'they use the certificate of the member, never a password',
       next: [

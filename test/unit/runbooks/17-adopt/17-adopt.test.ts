@@ -189,7 +189,13 @@ const refusals: [Answers, RegExp][] = [
     running(DEBIAN, { 'endpoint status': 'Error: etcdserver: user name is empty' }),
     /^etcd1 has authentication on.*ssh -t.*--user=root auth disable/s,
   ],
-  [running(KUBESPRAY, { 'role list': 'Error: etcdserver: permission denied' }), /has authentication on/],
+  [
+    running(KUBESPRAY, {
+      'role list': 'Error: etcdserver: permission denied',
+      find_etcdctl: '/opt/bin/etcdctl',
+    }),
+    /has authentication on.* \/opt\/bin\/etcdctl --endpoints/s,
+  ],
   [
     running(KUBESPRAY, { 'endpoint status': '{"error":"remote error: tls: bad certificate"}\nError' }),
     /^Cannot connect to etcd1.*tls: bad certificate.*clientAuth/s,
