@@ -8,12 +8,13 @@ import { asWord } from '../../etcd/cluster/answers.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
-import { listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { isMixed } from '../../etcd/cluster/versions.ts'
 import { hasTls } from '../../etcd/config/etcd-yaml.ts'
 import { ETCD_USER, UNIT, unitFile } from '../../etcd/inventory/paths.ts'
 import { checkVersion } from '../../etcd/inventory/releases.ts'
+import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { isOn } from './settings.ts'
 
 /** The member is managed, and no interrupted adoption has left its marker file. */
@@ -85,6 +86,13 @@ export const notAdoptable = (member: Member): Problems => {
   ]
 }
 
+/** With TLS 1.3, etcd rejects a certificate after the handshake. etcdctl then often reports only a timeout. */
+const lacksClientAuth = async ({ unmanaged, text }: Member): Promise<string | undefined> => {
+  const [path] = clientPair(unmanaged!)
+  const purposes = path && inspectCertificate((await text(path)) ?? '')?.purposes
+  if (String(purposes) === 'serverAuth') return `${asWord(path)} lacks clientAuth in its extended key usage`
+}
+
 /** `endpoint status` prints an error of TLS. It needs no login in older versions, but only root may list the roles. */
 const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
   const { name, etcdctl, output, status } = member
@@ -107,7 +115,7 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
     })
   }
   if (status) return
-  const [tlsError] = /(tls|x509): [^"\\\n]+/.exec(errors) ?? []
+  const tlsError = (await lacksClientAuth(member)) ?? /(tls|x509): [^"\\\n]+/.exec(errors)?.[0]
   if (tlsError)
     return refused(`Cannot connect to ${name} with its own certificate`, {
       because: tlsError,

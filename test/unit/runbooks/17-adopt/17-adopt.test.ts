@@ -9,7 +9,9 @@ import { conflictingSettings } from '../../../../runbooks/etcd/cluster/conflicti
 import type { ClusterState } from '../../../../runbooks/etcd/cluster/state.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { differsFromInventory, notAdoptable } from '../../../../runbooks/tasks/17-adopt/checks.ts'
+import { authority, spec as certificateSpec, NOW } from '../../etcd/pki/fixtures.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, withData } from '../../simulation/fake-members.ts'
@@ -211,6 +213,18 @@ const refusals: [Answers, RegExp][] = [
 for (const [answers, expected] of refusals)
   test(`a member is refused: ${expected.source}`, async () =>
     assert.match(await refusal(answers, ({ members }) => notAdoptable(members[0]!)), expected))
+
+test('a certificate only for servers is named as the cause, also if etcdctl only times out', async () => {
+  const { certificate } = await issue(certificateSpec({ purposes: ['serverAuth'] }), await authority(), NOW)
+  const answers = {
+    ...running(KUBESPRAY, { 'endpoint status': 'context deadline exceeded' }),
+    texts: { '/etc/ssl/etcd/ssl/member-node1.pem': certificate },
+  }
+  assert.match(
+    await refusal(answers, ({ members }) => notAdoptable(members[0]!)),
+    /^Cannot connect to etcd1.*member-node1.pem lacks clientAuth.*reissue/s,
+  )
+})
 
 const mismatches: [ClusterSpec, Setup, RegExp][] = [
   [cluster(), KUBESPRAY, /uses TLS, .* pki.from/],
