@@ -109,8 +109,10 @@ export const logDirectory = '/var/log/etcd'
 /** The entries of `log-outputs`, which is a list or a text with commas. */
 export const logOutputs = ({ config }: ClusterSpec['etcd']) =>
   String(config['log-outputs'] ?? 'stderr').split(',')
+/** The values of `log-outputs` that are not files. */
+export const LOG_STREAMS = ['default', 'stderr', 'stdout', 'systemd/journal']
 export const logFiles = (etcd: ClusterSpec['etcd']) =>
-  logOutputs(etcd).filter(output => !['default', 'stderr', 'stdout', 'systemd/journal'].includes(output))
+  logOutputs(etcd).filter(output => !LOG_STREAMS.includes(output))
 
 export const wrapperFile = (cluster: ClusterSpec) => `${cluster.install.bin}/etcdctls`
 export const backupScript = (cluster: ClusterSpec) => `${cluster.install.directory}/libexec/etcd-backup`

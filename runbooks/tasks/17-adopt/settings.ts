@@ -10,7 +10,7 @@ import { typeOf } from '../../etcd/inventory/etcd-values.ts'
 
 /** Settings that follow from other inventory keys, that only a bootstrap reads, or that all managed members have. */
 const REPLACED =
-  /^(name|data-dir|wal-dir|(listen|advertise)-(client|peer|metrics)-urls|initial-(advertise-peer-urls|cluster.*)|discovery.*|(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls)|logger|log-(outputs?|package-levels)|debug|enable-v2|strict-reconfig-check|force-new-cluster)$/
+  /^(name|data-dir|wal-dir|(listen|advertise)-(client|peer|metrics)-urls|initial-(advertise-peer-urls|cluster.*)|discovery.*|(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls)|logger|log-(outputs?|package-levels|rotation-config-json)|enable-log-rotation|debug|enable-v2|strict-reconfig-check|force-new-cluster)$/
 
 /** As Go's strconv.ParseBool reads it. */
 export const isOn = (value = ''): boolean => /^(1|t|true)$/i.test(value)

@@ -12,7 +12,7 @@ import type { Member } from '../../etcd/cluster/state.ts'
 import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { unitLines } from '../../etcd/config/formats.ts'
 import { renderUnit } from '../../etcd/config/unit.ts'
-import { guardDirectory } from '../../etcd/inventory/paths.ts'
+import { guardDirectory, LOG_STREAMS } from '../../etcd/inventory/paths.ts'
 import { tlsUsage } from './checks.ts'
 import { isOn } from './settings.ts'
 
@@ -61,7 +61,12 @@ const droppedDirectives = async (member: Member): Promise<string[]> => {
 const warningsFor = async (member: Member, name: string): Promise<string[]> => {
   const { unmanaged } = member
   if (!unmanaged) return []
-  const { 'trusted-ca-file': ca, name: oldName = 'default' } = unmanaged.settings
+  const {
+    'trusted-ca-file': ca,
+    name: oldName = 'default',
+    'log-outputs': logs = 'default',
+  } = unmanaged.settings
+  const logFiles = logs.split(',').filter(output => !LOG_STREAMS.includes(output))
   const { jobs, caKey, processes, directives } = await gather({
     jobs: member.output(
       'grep -rlsE "etcdctl|etcdutl" /etc/crontab /etc/cron.* /var/spool/cron /etc/systemd/system',
@@ -73,6 +78,7 @@ const warningsFor = async (member: Member, name: string): Promise<string[]> => {
   return [
     oldName !== name && `the member ${asWord(oldName)} will be renamed to ${name}`,
     ...changesForClients(member, unmanaged),
+    logFiles.length > 0 && `etcd will log to the journal instead of ${listed(logFiles.map(asWord))}`,
     directives.length > 0 &&
       `the new unit does not have ${listed([...new Set(directives)])}. To keep a line, put it into a drop-in in ${guardDirectory}.`,
     caKey && `the CA key is on the host (${caKey}). Move it to a safe place.`,

@@ -66,7 +66,7 @@ test('nested keys are imported, and keys that etcd ignores at the top level are 
 test('every setting is imported or named, and the value of an unknown variable is shown nowhere', async () => {
   const variables = {
     INITIAL_ELECTION_TICK_ADVANCE: 'false',
-    LOG_ROTATION_CONFIG_JSON: '{"maxsize": 100}',
+    EXPERIMENTAL_DISTRIBUTED_TRACING_SERVICE_NAME: 'the "shop"',
     PEER_CERT_ALLOWED_CN: 'peer',
     LOG_OUTPUTS: '/var/log/etcd.log',
     LISTEN_CLIENT_HTTP_URLS: 'http://0.0.0.0:2382',
@@ -78,7 +78,7 @@ test('every setting is imported or named, and the value of an unknown variable i
   const { etcd, comments, shown } = await inventoryOf(w)
   assert.deepEqual(etcd.config, {
     'initial-election-tick-advance': false,
-    'log-rotation-config-json': '{"maxsize": 100}',
+    'experimental-distributed-tracing-service-name': 'the "shop"',
     'peer-transport-security': { 'allowed-cn': ['peer'] },
     'max-wals': 9,
     'auto-compaction-retention': '0',
@@ -95,6 +95,15 @@ test('every setting is imported or named, and the value of an unknown variable i
   await w.run(adopt, ['--dry-run'])
   assert.match(JSON.stringify(w.events), /admin-login=…/)
   assert.doesNotMatch(comments + JSON.stringify(w.events), /hunter2/)
+})
+
+test('the rotation of a log file is left out with that file, because etcd would not start', async () => {
+  const { etcd, comments, shown } = await inventoryOf(
+    withFile("log-outputs: [/var/log/etcd.log]\nenable-log-rotation: true\nlog-rotation-config-json: '{}'\n"),
+  )
+  assert.deepEqual(etcd.config, { 'auto-compaction-retention': '0' })
+  assert.match(comments, /enable-log-rotation/)
+  assert.match(shown, /etcd will log to the journal instead of .var.log.etcd.log/)
 })
 
 test('a new name, and lines that the new unit lacks, get a warning', async () => {
