@@ -55,6 +55,7 @@ import {
   replacedEntries,
   replayedBytes,
   servingPeers,
+  unreachableUntilMoved,
 } from './tasks/11-members/joining.ts'
 import {
   cannotRemove,
@@ -107,6 +108,7 @@ export default runbook(
     await check('Check that the remaining members have quorum', noQuorumAfterRemoval(state))
     await check('Check that empty members have a cluster to join', nothingToJoin(state))
     await checkCapacity(run)
+    await stopIf((await joiningMembers(run.members)).map(unreachableUntilMoved))
 
     const confirmed = unlistedMembers(state).map(({ id }) => id)
     const outside = await leavingHosts(state)

@@ -4,7 +4,7 @@ import { inspectMember, inspectMembers, type Member } from '../cluster/state.ts'
 import { updatePeerUrl } from './restart.ts'
 
 /** No restart is due that would correct the member list. A member is still unmanaged only in the dry run of 17-adopt. */
-const listensAtPeerAddress = (member: Member) =>
+export const listensAtPeerAddress = (member: Member) =>
   member.isBootstrapping ||
   member.unmanaged ||
   (!member.hasUnverifiedChange &&

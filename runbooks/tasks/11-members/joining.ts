@@ -6,11 +6,13 @@ import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { markerOf } from '../../etcd/cluster/marker.ts'
-import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
+import { hasNewPeerAddress, isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, inspectMembers, type Member, serving, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
 import { dataFault } from '../../etcd/health/data.ts'
 import { dataDirectory, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
+import { listensAtPeerAddress } from '../../etcd/service/peer-urls.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
@@ -105,6 +107,25 @@ export const cannotJoin = async (host: Host): Promise<Problem | undefined> => {
     missingCertificates([member]),
     quorumWouldBeLost(member, false, `Not replacing ${name}`),
   )
+}
+
+/** Members restart at their new addresses only after the joins. So a new member must reach the old addresses. */
+export const unreachableUntilMoved = async (member: Member): Promise<Problem | undefined> => {
+  if (listEntry(member)) return
+  const moving = serving(member.cluster).filter(
+    peer => hasNewPeerAddress(peer) && !listensAtPeerAddress(peer),
+  )
+  if (!moving.length) return
+  const closed = await closedPeerUrls(
+    member,
+    moving.map(peer => listEntry(peer)!),
+  )
+  if (!closed.length) return
+  return refused(`${member.name} cannot connect to the old address of ${names(moving)}`, {
+    output: closed.join('\n'),
+    because: 'new members join before other members move to their new addresses',
+    next: `remove ${member.name} from the inventory, and run the same command again. Then add ${member.name} in a second run`,
+  })
 }
 
 /**

@@ -13,6 +13,7 @@ import { quotaLimit } from '../../etcd/config/etcd-yaml.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { moveMarker } from '../../etcd/inventory/paths.ts'
 import { minor } from '../../etcd/inventory/releases.ts'
+import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
 import { peerGuard } from '../../etcd/pki/peer-guard.ts'
 
 // A new machine asks the old members on their client ports. 16-move never logs in to their hosts.
@@ -171,10 +172,7 @@ const smallerQuota = async (cluster: ClusterState) => {
 }
 
 const closedPeerPort = async (host: Host, old: ListedMember[]) => {
-  const targets = old.flatMap(({ peerUrls }) => peerUrls).map(url => `${hostIn(url)}/${new URL(url).port}`)
-  const closed = linesOf(await host.output(sh`probe_ports ${targets}`)).filter(
-    line => !line.endsWith(' open'),
-  )
+  const closed = await closedPeerUrls(host, old)
   if (!closed.length) return
   return refused(`${host.name} cannot connect to the peer port of every old member`, {
     output: closed.join('\n'),

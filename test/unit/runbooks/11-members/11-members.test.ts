@@ -329,3 +329,17 @@ test('a member that the member list has at localhost gets its address, before an
     assert.deepEqual([w.onLocalhost, w.wrong], [[], []])
   }
 })
+
+test('a member moves in a run of its own if a new member cannot reach its old address', async () => {
+  const w = restorable(3, undefined, {
+    output: (_, script) =>
+      script.startsWith('probe_ports localhost') ? 'localhost/2380 refused' : undefined,
+  })
+  const old = { ...member(w, 0), peerAddress: 'localhost' }
+  w.onLocalhost = ['etcd1']
+  w.write('etcd1', configFile, renderConfig({ cluster: w.cluster, member: old, phase: 'tls' }))
+  lose(w, 2)
+  w.listed.get('old')!.delete('etcd3')
+  await assert.rejects(w.join(), { exit: 5, message: /^etcd3 cannot connect to the old address of etcd1/ })
+  assert.deepEqual(w.log, [])
+})
