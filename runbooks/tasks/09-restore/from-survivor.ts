@@ -162,7 +162,12 @@ async function quorumNotLost(run: RestoreRun) {
   if (withLeader.length)
     return refused('The cluster still has quorum', {
       because: `etcd reports a leader on ${names(withLeader)}`,
-      next: ['find the cause:', zx('status'), 'or add a member that was left out:', zx('11-members')],
+      next: [
+        'this restore is not needed. If clients still fail, find the cause:',
+        zx('status'),
+        'Or add a member that was left out:',
+        zx('11-members'),
+      ],
     })
   const { survivors, unsaved } = await findSurvivors(run)
   const intact = await hostsWhere(
