@@ -19,6 +19,11 @@ update_peer_url() {
   found opt_guide 3
   adopt
   operate
+
+  # The scratch etcd has only loopback.
+  managed_etcdctl del /client/first
+  run -0 runbook 09-restore --snapshot "$(find backups -name '*.db' | sort | tail -n 1)" --keys /client/ --yes
+  keys_survive
 }
 
 # bats test_tags=thorough

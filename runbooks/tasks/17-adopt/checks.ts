@@ -101,7 +101,11 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
     : ((await output(sh`${etcdctl} endpoint status 2>&1 >/dev/null || :`)) ?? '')
   if (errors.includes('no etcdctl'))
     return refused(`${name} has no etcdctl`, {
-      next: ['install it. On Debian:', onHost(member, 'apt-get install -y etcd-client')],
+      because: 'it is neither on PATH, nor next to the program in ExecStart=',
+      next: [
+        'if it is in another directory, link it into /usr/local/bin. Otherwise install it. On Debian:',
+        onHost(member, 'apt-get install -y etcd-client'),
+      ],
     })
   if (/etcdserver: (user name|permission denied)/.test(errors)) {
     const path = await output('find_etcdctl && echo "$etcdctl"')
