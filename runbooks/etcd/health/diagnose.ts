@@ -54,7 +54,8 @@ const diagnoseMember = async (host: Member) => {
   })
   const { status, scheme, error } = endpoint
   const healthy = scheme ? endpoint.healthy : await readHealthPage(host)
-  const role = roleOf(status, healthy, error)
+  // The runbooks have no certificate for an unmanaged etcd, so its silence proves nothing.
+  const role = !status && host.isActive && !host.hasManagedUnit ? 'unknown' : roleOf(status, healthy, error)
   const isVoting = role === 'leader' || role === 'follower'
   return {
     ...facts,

@@ -90,6 +90,12 @@ onMember(
 onMember('CA not loaded', caWrittenAt(101), /started before .* replaced → .*\n.*05-pki/, /pending-restart/)
 onMember('closed connection', tlsError('failed to write client preface'), /it closes the connection/)
 onMember('no admin certificate', tlsError('error reading server preface: EOF'), /no admin certificate/)
+onMember(
+  'an unmanaged etcd with TLS only times out, and is not called down',
+  { error: 'context deadline exceeded', texts: { [paths.unitFile]: '[Service]' } },
+  /^fail unmanaged-etcd/,
+  /^fail member-unasked etcd2: etcd2 runs, but it is unmanaged/,
+)
 onMember('no etcdctl', { ...REJECTED, error: 'there is no etcdctl on this host' }, /no etcdctl.*01-install/)
 onMember('starts between two reads', { ...REJECTED, error: '' }, /port 2379 was closed.* → zx \S+status.ts$/)
 onMember(
