@@ -36,16 +36,36 @@ const SINCE = {
   onlyV3Discovery: ['3.7.0'],
 }
 
-/** Serious bugs, with the first fixed release of each minor version, in the order of their fixes. */
+/**
+ * Bugs that lose or corrupt data, drop watch events, or skip authorisation. Each has the first fixed release of each minor
+ * version, in the order of the fixes. Sources: etcd's CHANGELOG-3.4 to -3.7, and its advisories up to November 2026.
+ * GHSA-3wh4-j44w-pg92 is left out: it needs `listen-client-http-urls`, which the inventory refuses.
+ */
 const KNOWN_BUGS = [
   { fixed: ['3.5.3'], text: 'a crash under load can leave members with different data' },
-  { fixed: ['3.5.5'], text: 'a one-member cluster can lose an acknowledged write in a crash' },
+  { fixed: ['3.4.21', '3.5.5'], text: 'a one-member cluster can lose an acknowledged write in a crash' },
   { fixed: ['3.5.6'], text: 'a crash during defrag can corrupt the member' },
+  { fixed: ['3.4.22', '3.5.6'], text: 'a member that receives a snapshot can keep old permissions' },
+  { fixed: ['3.4.26', '3.5.9'], text: 'a lease shows the names of keys without permission (CVE-2023-32082)' },
+  { fixed: ['3.4.32', '3.5.14'], text: 'a crash during a compaction can lower the revision' },
+  { fixed: ['3.5.17'], text: 'a failed transaction can be applied in part' },
+  { fixed: ['3.5.18'], text: 'a watch can miss events after a compaction' },
   { fixed: ['3.4.38', '3.5.23', '3.6.5'], text: 'a defrag while a member catches up can corrupt it' },
-  { fixed: ['3.4.42', '3.5.28', '3.6.9'], text: 'some calls skip authorisation (CVE-2026-33413)' },
+  {
+    fixed: ['3.4.42', '3.5.28', '3.6.9'],
+    text: 'some calls and nested transactions skip authorisation (CVE-2026-33413, CVE-2026-33343)',
+  },
+  {
+    fixed: ['3.4.44', '3.5.30', '3.6.11'],
+    text: 'a transaction can read a value without permission (CVE-2026-44283)',
+  },
   {
     fixed: ['3.5.33', '3.6.14', '3.7.1'],
     text: 'watches can skip authorisation and expose other keys (GHSA-xg4h-6gfc-h4m8)',
+  },
+  {
+    fixed: ['3.5.36'],
+    text: 'a client can fill the quota, and then make itself root (etcd pull request 22386)',
   },
   { fixed: ['3.7.4'], text: 'it can panic at each start on data that came from 3.5' },
 ]
@@ -105,7 +125,14 @@ export const checkVersion = (version: string): { refuse?: string; warn?: string;
   const brief = isRetired
     ? 'etcd 3.4 gets no more fixes: plan the upgrade to 3.5'
     : `etcd ${version} has ${count(bugs.length, 'serious bug')}: use ${newest}`
-  return { brief, warn: [brief, ...unfixed.map(({ fix, text }) => `Before ${fix}, ${text}`)].join('. ') }
+  // v3.4.45 has the code that GHSA-xg4h-6gfc-h4m8 and pull request 22386 fix in 3.5.
+  const neverFixed = isRetired
+    ? ['In all its releases, a client can read other keys and make itself root']
+    : []
+  return {
+    brief,
+    warn: [brief, ...neverFixed, ...unfixed.map(({ fix, text }) => `Before ${fix}, ${text}`)].join('. '),
+  }
 }
 
 /** The etcd version of a package: `1:3.4.23-4+b4` → `3.4.23` */

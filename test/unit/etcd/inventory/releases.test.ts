@@ -13,7 +13,7 @@ import { adviceText } from '../../simulation/advice.ts'
 import { loaded, withLines } from './helper.ts'
 
 test('the newest patch releases have no warning', () => {
-  assert.deepEqual(checkVersion('3.5.33'), {})
+  assert.deepEqual(checkVersion('3.5.36'), {})
   assert.deepEqual(checkVersion('3.6.14'), {})
   assert.deepEqual(checkVersion('3.6.17'), {})
   assert.deepEqual(checkVersion('3.7.4'), {})
@@ -58,10 +58,15 @@ test('old patch releases get a warning that names their bugs', () => {
   assert.match(checkVersion('3.4.23').warn ?? '', /no more fixes.*Before 3\.4\.42/)
 })
 
+test('each release in which a client can make itself root has a warning', () => {
+  for (const version of ['3.4.45', '3.5.33', '3.5.35'])
+    assert.match(checkVersion(version).warn!, /itself root/)
+})
+
 test('faults are listed until the release that fixed them', () => {
   const faults = (version: string) => checkVersion(version).warn?.match(/Before /g)?.length ?? 0
-  assert.equal(faults('3.5.3'), 5)
-  assert.equal(faults('3.5.28'), 1)
+  assert.equal(faults('3.5.3'), 12)
+  assert.equal(faults('3.5.28'), 3)
   assert.equal(faults('3.6.14'), 0)
 })
 
