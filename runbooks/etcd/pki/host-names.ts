@@ -34,7 +34,7 @@ export const advertisedAddresses = async (host: Host): Promise<string[]> =>
     .flatMap(line => [...line.matchAll(/\/\/(?:\[([^\]]+)\]|([^:/\s]+)):\d/g)])
     .map(([, ip6, other]) => normalizeAddress((ip6 ?? other)!))
 
-/** Certificates are public, so a host can show any. Only this cluster's own count, without the names of other hosts. */
+/** Certificates are public, so a host can show any. Only a certificate for this member counts, without the names of other hosts. */
 const grantedNames = async (host: Host): Promise<string[]> => {
   const { cluster } = host
   const [use, kind, spec] = isProvided(cluster, 'peer')
@@ -46,6 +46,8 @@ const grantedNames = async (host: Host): Promise<string[]> => {
   ])
   const facts = inspectCertificate(pem)
   if (!facts || facts.commonName !== spec.commonName || revoked.includes(facts.serial)) return []
+  // All peer certificates have the same common name.
+  if (!facts.sans.includes(san(host.name))) return []
   if (!issuerAmong(certificatesIn(pem)[0]!, certificatesIn(wantedCas(cluster, kind)))) return []
   const taken = hostsOf(cluster)
     .filter(({ machine }) => machine !== host.machine)

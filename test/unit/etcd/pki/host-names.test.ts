@@ -56,3 +56,16 @@ test('a source address stays in a certificate that has it, but is never added', 
     inspectCertificate([...w.machines.values()][2]!.files.get(PEER)!.text!)!.sans.includes('IP:10.0.9.3'),
   )
 })
+
+test('a member gets no name that only another member had', async () => {
+  const { w, demo } = await runningCluster()
+  const [first, , third] = [...w.machines.values()]
+  demo.members[0]!.addresses = ['vault.example.com']
+  await w.run(pki)
+  demo.members[0]!.addresses = []
+  w.write('etcd3', PEER, first!.files.get(PEER)!.text!)
+  w.write('etcd3', configFile, `${HEADER}\nadvertise-client-urls: https://vault.example.com:1\n`)
+  await w.run(pki)
+  for (const path of [PEER, pair('server').certificate])
+    assert.doesNotMatch(inspectCertificate(third!.files.get(path)!.text!)!.sans.join(), /vault/)
+})
