@@ -12,6 +12,7 @@ import { type CaKind, caExists, caPaths, loadCa } from './ca.ts'
 import { type CertificateSpec, inspectCertificate, isIssuedBefore, pemOf } from './certificate.ts'
 import { keptNames } from './host-names.ts'
 import { type KeyPair, openKey, revealKey } from './keys.ts'
+import { recordSigned } from './local-record.ts'
 import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
 import { type Pair, pairFor } from './provided.ts'
 import { revocationList, revokedOnAnyMember } from './revocation.ts'
@@ -31,7 +32,7 @@ export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<
   const source = (use: Use, spec: CertificateSpec): Source => {
     const external = pairFor(cluster, use, host)
     if (!external)
-      return issuedPair(cluster, use === 'peer' ? 'peer' : 'client', spec, { renewBefore, revoked })
+      return issuedPair(cluster, use === 'peer' ? 'peer' : 'client', spec, { renewBefore, revoked, host })
     if (!revoked.includes(external.file.certificates[0]!.serialNumber)) return providedPair(external)
     throw refused(`${external.file.shown} is revoked, so ${host.name} cannot use it`, {
       state: 'the certificate was not installed',
@@ -75,12 +76,12 @@ type Source = {
   make: () => Promise<KeyPair>
 }
 
-/** A certificate that these runbooks issue. `revoked` contains serial numbers. */
+/** A certificate that these runbooks issue. `revoked` contains serial numbers. A certificate for a `host` is recorded. */
 export const issuedPair = (
   cluster: ClusterSpec,
   kind: CaKind,
   spec: CertificateSpec,
-  { renewBefore, revoked }: { renewBefore?: Date; revoked?: string[] } = {},
+  { renewBefore, revoked, host }: { renewBefore?: Date; revoked?: string[]; host?: Host } = {},
 ): Source => {
   const files = caPaths(cluster, kind)
   return {
@@ -93,7 +94,9 @@ export const issuedPair = (
     },
     make: async () => {
       const { issue } = await import('./issue.ts')
-      return issue(spec, loadCa(files, new Date()), new Date())
+      const issued = await issue(spec, loadCa(files, new Date()), new Date())
+      if (host) recordSigned(cluster, host, issued.certificate)
+      return issued
     },
   }
 }

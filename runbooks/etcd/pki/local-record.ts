@@ -4,13 +4,13 @@ import { join } from 'node:path'
 import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
-import type { ClusterSpec } from '../inventory/cluster.ts'
+import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import { certificatesIn, inspectCertificate, issuerAmong } from './certificate.ts'
 
 // What the PKI directory has issued and retired. The members have a record in the same format: see serial-record.ts.
 //
-//   etcd1 10.0.0.11 SERIAL [local]                  only on the members
-//   load-balancer:lb1 SERIAL [local] [retired]
+//   etcd1 10.0.0.11 SERIAL [local] [unconfirmed]
+//   load-balancer:lb1 SERIAL [local] [retired] [unconfirmed]
 //   client:billing SERIAL [retired]
 //   ca:client FINGERPRINT [retired]
 
@@ -29,37 +29,50 @@ export type Recorded = {
   /** The machine with this record has had the certificate. An earlier machine may have had the same name. */
   isLocal?: boolean
   isRetired?: boolean
+  /** It was signed for this host, but this record has not seen it there. A killed run or a hostile host can be the cause. */
+  isUnconfirmed?: boolean
 }
 
 const LINE =
-  /^(?:(load-balancer|client|ca):([\w.@-]+)|([a-z\d-]+) ([\w.:-]+)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?$/gm
+  /^(?:(load-balancer|client|ca):([\w.@-]+)|([a-z\d-]+) ([\w.:-]+)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
 
 /** Invalid lines are ignored. */
 export const parseRecord = (text = ''): Recorded[] =>
-  [...text.matchAll(LINE)].map(([, kind = 'member', name, member, address, serial = '', local, retired]) => ({
-    kind: kind as Recorded['kind'],
-    name: name ?? member!,
-    address,
-    serial,
-    isLocal: Boolean(local),
-    isRetired: Boolean(retired),
-  }))
+  [...text.matchAll(LINE)].map(
+    ([, kind = 'member', name, member, address, serial = '', local, retired, unconfirmed]) => ({
+      kind: kind as Recorded['kind'],
+      name: name ?? member!,
+      address,
+      serial,
+      isLocal: Boolean(local),
+      isRetired: Boolean(retired),
+      ...(unconfirmed && { isUnconfirmed: true }),
+    }),
+  )
 
 /** Sorted lines, so that equal records are equal files. */
 export const formatRecord = (entries: Recorded[]): string =>
   entries
-    .map(({ kind, name, address, serial, isLocal, isRetired }) => {
+    .map(({ kind, name, address, serial, isLocal, isRetired, isUnconfirmed }) => {
       const owner = kind === 'member' ? `${name} ${address}` : `${kind}:${name}`
-      return `${owner} ${serial}${isLocal ? ' local' : ''}${isRetired ? ' retired' : ''}\n`
+      const words = [
+        owner,
+        serial,
+        isLocal && 'local',
+        isRetired && 'retired',
+        isUnconfirmed && 'unconfirmed',
+      ]
+      return `${words.filter(Boolean).join(' ')}\n`
     })
     .sort()
     .join('')
 
-/** One entry for each owner and certificate. It is retired if any of its duplicates is. */
+/** One entry for each owner and certificate. It is retired or confirmed if any of its duplicates is. */
 export const mergeRecords = (entries: Recorded[]): Recorded[] => {
   const keyOf = ({ kind, name, serial }: Recorded) => `${kind} ${name} ${serial}`
   const retired = new Set(entries.filter(({ isRetired }) => isRetired).map(keyOf))
-  const distinct = new Map(entries.map(one => [keyOf(one), one]))
+  const confirmed = entries.filter(({ isUnconfirmed }) => !isUnconfirmed)
+  const distinct = new Map([...entries, ...confirmed].map(one => [keyOf(one), one]))
   return [...distinct].map(([key, one]) => ({ ...one, isLocal: false, isRetired: retired.has(key) }))
 }
 
@@ -116,6 +129,20 @@ export const writeLocalRecord = ({ pki }: Pick<ClusterSpec, 'pki'>, entries: Rec
   if (text === (textOf(path) ?? '')) return
   makeUntracked(pki.directory)
   replaceFile(path, text, 0o600)
+}
+
+/** The entry of a host's certificate. */
+export const hostEntry = ({ role, name, address }: HostSpec, serial: string): Recorded => ({
+  kind: role === 'member' ? role : 'load-balancer',
+  name,
+  address,
+  serial,
+})
+
+/** Call it before the upload. A host that hides the certificate then cannot keep it from being revoked. */
+export const recordSigned = (cluster: Pick<ClusterSpec, 'pki'>, host: HostSpec, pem: string): void => {
+  const entry = hostEntry(host, inspectCertificate(pem)!.serial)
+  writeLocalRecord(cluster, [...localRecord(cluster), { ...entry, isUnconfirmed: true }])
 }
 
 export const asRetired = (entry: Recorded): Recorded => ({ ...entry, isRetired: true })

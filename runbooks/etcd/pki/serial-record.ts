@@ -12,6 +12,7 @@ import {
   asRetired,
   caEntry,
   formatRecord,
+  hostEntry,
   localRecord,
   mergeRecords,
   parseRecord,
@@ -41,11 +42,8 @@ export const serialsOf = async (host: Host): Promise<string[]> => {
   return [...onDisk, ...record.filter(({ isLocal }) => isLocal)].map(({ serial }) => serial)
 }
 
-const entriesOf = async (host: Host): Promise<Recorded[]> => {
-  const { role, name, address } = host
-  const kind = role === 'member' ? role : 'load-balancer'
-  return (await serialsOf(host)).map(serial => ({ kind, name, address, serial }))
-}
+const entriesOf = async (host: Host): Promise<Recorded[]> =>
+  (await serialsOf(host)).map(serial => hostEntry(host, serial))
 
 /**
  * The records of all members and of the PKI directory, without CAs, and the certificates on the hosts and on `leaving`.
@@ -88,7 +86,9 @@ export const recordSerials = async (
   const cas = retiredCas(cluster)
   const all = mergeRecords([...(await readSerialRecord(cluster, leaving)), ...planned])
   const shared = all.filter(({ kind }) => kind !== 'member')
-  if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...currentCas(cluster), ...cas])
+  // A staging copy can share this directory. So only the members' own record confirms a member's certificate.
+  const signed = localRecord(cluster).filter(({ kind }) => kind === 'member')
+  if (!options.dryRun) writeLocalRecord(cluster, [...shared, ...signed, ...currentCas(cluster), ...cas])
 
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
     const path = certificateRecord[host.role]
@@ -106,14 +106,21 @@ export const recordSerials = async (
 /** etcd compares serial numbers without the issuer. A shorter number could also belong to a client of another CA. */
 const UNIQUE_DIGITS = 14
 
-/** Recorded certificates of this kind that no host and no client has now. `mayReturn` names machines that keep theirs. */
+/**
+ * Recorded certificates of this kind that no host and no client has now. `mayReturn` names machines that keep theirs.
+ * An unconfirmed certificate counts once its machine is gone, so a killed renewal causes no revocation.
+ */
 export const unusedCertificates = async (cluster: Cluster, kind: Recorded['kind'], mayReturn: string[]) => {
   // A load balancer cannot save a member's certificate from revocation. Only pki.from can give it the same certificate.
   const users = kind === 'member' && !isProvided(cluster, 'client') ? cluster.members : hostsOf(cluster)
   const [all, inUse] = await Promise.all([readSerialRecord(cluster), onAll(users, serialsOf)])
   const reserved = all.filter(one => one.kind === 'client' || mayReturn.includes(one.name))
   const kept = [...inUse.flat(), ...reserved.map(({ serial }) => serial)]
-  return all.filter(
+  const unused = all.filter(
     one => one.kind === kind && !kept.includes(one.serial) && one.serial.length >= UNIQUE_DIGITS,
   )
+  const isGone = (name: string) =>
+    unused.some(one => one.name === name && !one.isUnconfirmed) ||
+    (kind === 'load-balancer' && !cluster.loadBalancers.some(host => host.name === name))
+  return unused.filter(({ name }) => isGone(name))
 }

@@ -30,8 +30,10 @@ export const formerCertificates = async (
 /** Members that an interrupted run removed. Revocation is the last step, so their hosts may not be retired yet. */
 export const halfRetired = async (state: ClusterState): Promise<Recorded[]> => {
   const due = (await formerCertificates(state)).filter(
-    ({ name, address, isRevoked }) =>
-      !isRevoked && !state.members.some(host => host.name === name || host.address === address),
+    ({ name, address, isRevoked, isUnconfirmed }) =>
+      !isRevoked &&
+      !isUnconfirmed &&
+      !state.members.some(host => host.name === name || host.address === address),
   )
   return [...new Map(due.map(one => [one.name, one])).values()]
 }
@@ -39,7 +41,9 @@ export const halfRetired = async (state: ClusterState): Promise<Recorded[]> => {
 /** The host at a former member's address has only unknown certificates: it now belongs to another cluster. */
 const isReused = async (host: Host): Promise<boolean> => {
   const found = await serialsOf(host)
-  const known = (await readSerialRecord(host.cluster)).filter(({ name }) => name === host.name)
+  const known = (await readSerialRecord(host.cluster)).filter(
+    ({ name, isUnconfirmed }) => name === host.name && !isUnconfirmed,
+  )
   return known.length > 0 && !known.some(({ serial }) => found.includes(serial))
 }
 

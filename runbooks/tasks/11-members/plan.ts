@@ -83,8 +83,8 @@ const usesTls = ({ peerUrls, clientUrls }: ListedMember) =>
 /** Announces the revocation, and warns about certificates that it cannot cover. */
 const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
   const stillMembers = leaving.filter(host => !isRemoved(state, host))
-  const known = (await readSerialRecord(state, stillMembers)).flatMap(({ kind, name }) =>
-    kind === 'member' ? name : [],
+  const known = (await readSerialRecord(state, stillMembers)).flatMap(({ kind, name, isUnconfirmed }) =>
+    kind === 'member' && !isUnconfirmed ? name : [],
   )
   const replaced = await hostsWhere(
     reachable(state.members),

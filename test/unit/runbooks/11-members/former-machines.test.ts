@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { allProblems, type Problem, type Problems } from '../../../../lib/errors/problem.ts'
@@ -13,22 +14,33 @@ import {
 } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
-import { formatRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
+import {
+  formatRecord,
+  LOCAL_RECORD,
+  localRecord,
+  writeLocalRecord,
+} from '../../../../runbooks/etcd/pki/local-record.ts'
 import { showRetirement } from '../../../../runbooks/tasks/11-members/plan.ts'
 import { clusterWith, entry } from '../../etcd/health/status/fixture.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
+import { FILE_FUNCTIONS, type ShellFunctions } from '../../simulation/machine.ts'
 import { planOf } from '../../simulation/plan.ts'
+import { Killed, type More } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { restorable } from '../09-restore/restorable.ts'
 
 const PAIRS = (['server', 'peer', 'client'] as const).map(name => pair(name).certificate)
 
-const site = async (folder: string) => {
-  const w = restorable(3, cluster => {
-    cluster.pki = { ...cluster.pki, directory: join(folder, 'pki') }
-    cluster.loadBalancers = []
-  })
+const site = async (folder: string, more?: More) => {
+  const w = restorable(
+    3,
+    cluster => {
+      cluster.pki = { ...cluster.pki, directory: join(folder, 'pki') }
+      cluster.loadBalancers = []
+    },
+    more,
+  )
   const filesOf = (name: string) => w.machines.get(name)!.files
   /** Runs 05-pki, which reissues the certificates of these members. */
   const issue = (...names: string[]) => {
@@ -162,4 +174,51 @@ test('an old member with plain http had no certificate, so no CA needs a replace
       warns,
     )
   }
+})
+
+test('a certificate that a host has hidden is revoked when that host is replaced, and not before', async () => {
+  let hidden = ''
+  let afterInstall = (_: string) => {}
+  const putPair: ShellFunctions[string] = (m, words, host, certificate, key = '') => {
+    FILE_FUNCTIONS['put_pair']!(m, words, host, certificate, key)
+    afterInstall(certificate)
+  }
+  const { w, issue, revoked } = await site(temporaryFolder(), { functions: { put_pair: putPair } })
+
+  // etcd2 asks for a new admin certificate, and then shows the old pair again.
+  const { files } = w.machines.get('etcd2')!
+  const before = [...files].filter(([path]) => path.startsWith(pair('client').directory))
+  files.delete(pair('client').certificate)
+  afterInstall = certificate => {
+    hidden = inspectCertificate(certificate)!.serial
+    for (const entry of before) files.set(...entry)
+  }
+  await w.run(pki)
+  afterInstall = () => {}
+  assert.equal(await w.join(), 0)
+
+  // The members have the record too, so a colleague's copy of pki/ revokes it.
+  rmSync(join(w.cluster.pki.directory, LOCAL_RECORD))
+  w.wipe('etcd2')
+  w.furnish(w.cluster.members[1]!, false)
+  await issue('etcd2')
+  await w.join()
+  assert.ok(hidden && revoked('etcd1').includes(hidden))
+})
+
+test('a certificate is recorded before its upload', async () => {
+  const { w, issue } = await site(temporaryFolder())
+  const recorded = () => localRecord(w.cluster).filter(({ name }) => name === 'etcd2').length
+  const before = recorded()
+  w.killAfter(0)
+  await assert.rejects(issue('etcd2'), Killed)
+  assert.equal(recorded(), before + 3)
+})
+
+test('a machine of a staging copy with the same pki/ is not taken for a former member', async () => {
+  const { w } = await site(temporaryFolder())
+  const staging = { kind: 'member', name: 'stage1', address: '10.9.9.9', serial: '4A'.repeat(16) } as const
+  writeLocalRecord(w.cluster, [...localRecord(w.cluster), { ...staging, isUnconfirmed: true }])
+  assert.equal(await w.join(), 0)
+  assert.ok(!w.logins.includes(staging.address))
 })
