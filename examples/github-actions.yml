@@ -16,7 +16,7 @@ jobs:
         - /srv/etcd/secrets:/srv/etcd/secrets:ro
         - /srv/etcd/ssh:/home/node/.ssh:ro
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - run: install -m 644 hosts.yaml /srv/etcd/hosts.yaml
       - name: Renew certificates
         run: /etcd-runbooks/examples/renew-certificates.sh
