@@ -42,6 +42,24 @@ export const isAmbiguous = ({ manifest: { file, sha256 } }: Backup, all: Backup[
 /** Distinguishes backups with the same name: the ID of a restic snapshot, or else the checksum. */
 export const idOf = ({ resticId, manifest }: Backup): string => resticId ?? manifest.sha256
 
+/**
+ * The backup whose ID starts with `id`. A member can claim any checksum, but restic computes its own IDs.
+ * @throws Problem exit 5 if backups with different checksums match
+ */
+export const findById = (id: string, all: Backup[]): Backup | undefined => {
+  const copy = all.find(({ resticId }) => resticId === id)
+  if (copy) return copy
+  const matches = all.filter(backup => idOf(backup).startsWith(id))
+  if (new Set(matches.map(({ manifest }) => manifest.sha256)).size < 2)
+    return matches.find(({ member }) => !member) ?? matches[0]
+  const placeOf = ({ member, resticId }: Backup) => member?.name ?? (resticId ? 'restic' : 'local')
+  throw refused(`Backups with different checksums have the ID ${id}`, {
+    output: matches.map(backup => `${idOf(backup)} ${placeOf(backup)}`).join('\n'),
+    because: 'the ID is too short, or one of these backups is forged',
+    next: 'pass all 64 digits of an ID to --snapshot. See “A forged copy” in docs/restic.md',
+  })
+}
+
 /** The good backups on all reachable members. */
 export const memberBackups = async ({ members }: Cluster, read = backupsOn) => {
   const backupsOf = async (member: Host) => (await read(member)).map(manifest => ({ member, manifest }))

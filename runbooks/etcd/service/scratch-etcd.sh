@@ -1,6 +1,13 @@
 # shellcheck shell=sh
 # A scratch etcd runs a snapshot next to a member, in its own network namespace. Its directory holds only copies.
 
+# etcdutl checks all other bytes against the trailer.
+# Shown as: check that $1 has the checksum $2
+require_trailer() { # SNAPSHOT SHA256
+  [ -e "$1" ] || die "$1 no longer exists. Newer backups have replaced it"
+  [ "$(trailer_of "$1")" = "$2" ] || die "$1 does not have the checksum in its manifest. It is damaged or forged"
+}
+
 restore_failed() { # SNAPSHOT: reads the output of etcdutl in $SESSION/out
   ! grep -q 'expected sha256' "$SESSION/out" || die "$1 is damaged: its checksum does not match"
   die_with_output "cannot restore $1"

@@ -8,8 +8,8 @@ import {
   currentContent,
   describeContent,
   FORGED_COPY,
+  findById,
   highestFirst,
-  idOf,
   isAmbiguous,
   LIST_BACKUPS,
   memberBackups,
@@ -99,9 +99,9 @@ export async function findSnapshot(run: RestoreRun): Promise<Source | undefined>
   const all = await allBackups(cluster, !latest?.member || !usesScratchEtcd(options))
   const rivals = rivalBackups(await inspect(cluster), latest, all)
   await stopIf(unclearLatest(rivals, file => restoreCommand(run, ['--snapshot', file])))
-  const hasId = (backup: Backup) => idOf(backup).startsWith(name)
-  const backup = latest ?? all.find(one => one.manifest.file === name || hasId(one))
-  if (backup && !hasId(backup) && isAmbiguous(backup, all))
+  const withId = findById(name, all)
+  const backup = latest ?? withId ?? all.find(one => one.manifest.file === name)
+  if (backup && !withId && isAmbiguous(backup, all))
     throw refused(`Backups with different checksums have the name ${backup.manifest.file}`, {
       because: 'a name is used only once, so at least one of them is forged',
       next: [FORGED_COPY, LIST_BACKUPS],

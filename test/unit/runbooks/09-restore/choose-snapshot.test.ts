@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
+import type { Host } from '../../../../lib/steps/host.ts'
+import { findById } from '../../../../runbooks/etcd/backup/catalog.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
@@ -121,4 +123,26 @@ test('latest is refused if a former cluster on a member has accepted writes sinc
   backup(w, 'etcd3', 22, { clusterId: 'f', revision: 901 })
   stopAll(w)
   assert.deepEqual(await advice(w, LATEST), ['--snapshot', restored.file])
+})
+
+test('an ID that two checksums share is refused, and the whole ID selects a backup', async () => {
+  const w = restorable()
+  const good = backup(w, 'local', 20, {})
+  const id = good.sha256.slice(0, 16)
+  const forged = snapshotOf(21, { clusterId: '1' })
+  w.addBackup('etcd3', { ...forged, manifest: { ...forged.manifest, sha256: id.padEnd(64, '0') } })
+  await assert.rejects(w.restore(['--snapshot', id]), { exit: 5, message: /different checksums have the ID/ })
+  assert.deepEqual(w.log, [])
+  await w.restore(['--snapshot', good.sha256])
+  assert.ok(w.holds(good))
+})
+
+test('a member cannot claim the ID of a copy in restic or on this machine', () => {
+  const [good, forged] = [snapshotOf(20).manifest, snapshotOf(21).manifest]
+  const claim = (sha256: string) => ({ member: {} as Host, manifest: { ...forged, sha256 } })
+  const [local, copy] = [{ manifest: good }, { manifest: good, resticId: 'c'.repeat(64) }]
+  const all = [claim(copy.resticId), claim(good.sha256), local, copy]
+  assert.equal(findById(copy.resticId, all), copy)
+  assert.equal(findById(good.sha256, all), local)
+  assert.throws(() => findById('cccccccc', all), { exit: 5 })
 })

@@ -22,6 +22,7 @@ const KEYS = ['--keys', '/a/']
 const COMMANDS = [
   ...[
     'retry',
+    'require_trailer',
     'rm',
     'install',
     'chmod',
@@ -88,6 +89,21 @@ test('the scratch etcd also runs in a dry run, and does not count as a change', 
     assert.equal(await w.restore([...words]), changes)
     assert.deepEqual([w.asked, ran(w, 'systemd-run'), ran(w, 'for_each_batch')], [[], true, false])
   }
+})
+
+test('no scratch etcd starts with a file whose checksum differs from its manifest', async t => {
+  const box = sandbox(t)
+  const { path, manifest } = snapshotOf(30, {}, box.directory)
+  assert.equal((await box.run([sh`require_trailer ${path} ${manifest.sha256}`])).code, 0)
+  const { stderr } = await box.run([sh`require_trailer ${path} ${'0'.repeat(64)}`])
+  assert.match(stderr, /does not have the checksum in its manifest/)
+
+  const checked: string[][] = []
+  const w = comparing({ deleted: 1 }, { require_trailer: (_, words) => checked.push(words) && stderr })
+  await assert.rejects(w.restore(KEYS), { exit: 1 })
+  const newest = w.backups.get('etcd2')!.at(-1)!
+  assert.deepEqual(checked, [[`/var/backups/etcd/demo/${newest.file}`, newest.sha256]])
+  assert.deepEqual([ran(w, 'scratch_etcdctl'), ran(w, 'for_each_batch')], [false, false])
 })
 
 test('only overwriting a key needs the name of the cluster', async () => {
