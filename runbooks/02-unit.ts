@@ -24,7 +24,7 @@ import {
   unit,
   zx,
 } from './etcd/index.ts'
-import { settingsFiles } from './etcd/service/settings.ts'
+import { replacesUnit, settingsFiles } from './etcd/service/settings.ts'
 
 // Creates the user etcd, and writes and enables etcd.service. Nothing starts or restarts: 04-cluster does that.
 export default runbook(
@@ -74,11 +74,12 @@ export async function etcdUser(host: Host) {
 export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   const { cluster } = member
   const text = (kernel: Kernel) => template('etcd.service', { ...unitValues(cluster, member), ...kernel })
+  const options = { effective: effectiveUnit, mayHide: replacesUnit(cluster) }
   const startsAtBoot = member.hasData || !(cluster.movingFrom || cluster.members.some(isEstablished))
   return [
     ...(cluster.etcd.style === 'flags'
       ? settingsFiles(member, phase)
-      : [serviceFile('/etc/systemd/system/etcd.service', text, { effective: effectiveUnit })]),
+      : [serviceFile('/etc/systemd/system/etcd.service', text, options)]),
     noFile(paths.removalGuardFile),
     noAutomaticRestart('etcd'),
     unit('etcd.service', startsAtBoot ? sh`systemctl enable etcd.service --no-reload` : undefined),

@@ -295,7 +295,7 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
   const gone = hosts.filter(host => host.unreachable)
   const backup = await lastBackup(cluster, await memberBackups(cluster))
   const replaced = [paths.unitFile, paths.configFile, paths.environmentFile, paths.profileFile]
-  const adopt = (await Promise.all(replaced.map(having))).flat().length > 0 && '--adopt'
+  const adopt = [blocked, ...(await Promise.all(replaced.map(having)))].flat().length > 0 && '--adopt'
   const removals = rows.flatMap(([, , path]) => path!.split('.removed-')[1] ?? [])
   const isOlderThanData = ({ at }: Manifest) =>
     options.own.has('skip-backup') || removals.some(timestamp => timestampOf(new Date(at)) < timestamp)

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { basename } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { PERMANENT, refused } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { Resource } from '../steps/ensure.ts'
@@ -42,6 +42,8 @@ type FileOptions = Partial<Attributes> & {
   checkedBy?: string
   /** The package that ships this file. Its unchanged version is replaced without --adopt, and kept as .before. */
   from?: string
+  /** For a unit: it may hide a unit of the same name in another directory, without --adopt. */
+  mayHide?: boolean
   /** Show a new file also without --verbose. */
   shown?: boolean
   /** Show only checksums. It is the default for a `Secret`, which also has mode 0600 by default. */
@@ -63,6 +65,20 @@ fi`)) !== undefined
 export const contains = async (host: Host, path: string, text = MANAGED): Promise<boolean> =>
   (await host.output(sh`test -f ${path} && grep -qaF -e ${text} ${path}`)) !== undefined
 
+/** systemd finds a unit by its name. So a new file in `UNITS` hides a unit in another directory (systemd.unit(5)). */
+const hiddenUnit = async (host: Host, path: string) => {
+  if (`${dirname(path)}/` !== UNITS) return
+  const { FragmentPath } = await host.unit(basename(path))
+  if (!FragmentPath || FragmentPath === path) return
+  return refused(`${path} would hide ${FragmentPath}, on ${host.name}`, {
+    kind: PERMANENT,
+    host: `${host.name} (${host.address})`,
+    because: 'these runbooks did not write that unit, and it would no longer run',
+    state: 'it was not changed',
+    next: 'give that unit another name, or add --adopt to hide it. Its file stays',
+  })
+}
+
 /** A file, replaced atomically. An unmanaged file is refused. With --adopt it is replaced, and kept as .before. */
 export const file =
   (path: string, content: Content, options: FileOptions = {}): Resource =>
@@ -73,6 +89,7 @@ export const file =
       marker = MANAGED,
       checkedBy,
       from,
+      mayHide,
       shown,
       secret = content instanceof Secret,
     } = options
@@ -102,7 +119,7 @@ export const file =
       resource,
       how: !found ? 'create' : isManaged ? 'update' : 'replace',
       ...(found || shown ? { diff } : { content: secret ? undefined : text }),
-      unmanaged,
+      unmanaged: found || mayHide ? unmanaged : await hiddenUnit(host, path),
       script: sh`
         ${isManaged && (found || !from) ? [] : sh`keep_before ${path}`}
         ${checkedBy ? sh`checked_by ${checkedBy.split(' ')}` : []}

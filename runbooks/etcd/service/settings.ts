@@ -5,6 +5,7 @@ import { bootstrapToken } from '../cluster/bootstrap-token.ts'
 import type { Member } from '../cluster/state.ts'
 import type { TlsPhase } from '../config/etcd-yaml.ts'
 import { STYLES } from '../config/styles.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import { revocationList } from '../pki/revocation.ts'
 import { discoverySettings } from './discovery.ts'
@@ -26,7 +27,7 @@ export const settingsFiles = (
     // etcd refuses all clients if its settings name a missing list.
     ...(phase === 'plain' ? [] : [revocationList]),
     path === unitFile
-      ? serviceFile(path, kernel => render(input, kernel), { effective })
+      ? serviceFile(path, kernel => render(input, kernel), { effective, mayHide: replacesUnit(cluster) })
       : file(path, render(input), {
           group: ETCD_USER,
           mode: '0640',
@@ -34,4 +35,9 @@ export const settingsFiles = (
           effective,
         }),
   ]
+}
+
+/** Whether another etcd.service is expected: the unit of etcd's package, or the unit that 17-adopt replaces. */
+export function replacesUnit({ install, adopting }: ClusterSpec): boolean {
+  return install.from === 'package' || adopting === true
 }

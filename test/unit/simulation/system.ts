@@ -17,8 +17,12 @@ const start = (m: Machine, words: string[]) => {
 /** The properties of a unit, as `systemctl show` prints them. */
 export const unitOn = (m: Machine, unit: string) => {
   const isActive = unit === UNIT ? m.runs : m.files.has(`active ${unit}`)
+  const fragment = ['/etc', '/lib']
+    .map(top => `${top}/systemd/system/${unit}`)
+    .find(path => m.files.has(path))
   return {
     ActiveState: isActive ? 'active' : 'inactive',
+    ...(fragment && { FragmentPath: fragment }),
     MainPID: isActive ? '7' : '0',
     UnitFileState: m.files.has(`enabled ${unit}`) ? 'enabled' : '',
     RefuseManualStart: m.files.has(`held ${unit}`) ? 'yes' : 'no',

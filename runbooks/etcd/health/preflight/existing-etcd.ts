@@ -28,7 +28,7 @@ const unmanagedUnit = ({ service, isActive, hasManagedUnit, cluster }: Member) =
   if (service.FragmentPath === unitFile && hasManagedUnit) return
   return warning(`there is an unmanaged ${UNIT}`, {
     because: `${service.FragmentPath} does not run, and the managed unit will replace it`,
-    next: 'if both have the same path, --adopt keeps the old file as .before',
+    next: 'add --adopt to allow that. If both have the same path, the old file is kept as .before',
   })
 }
 
