@@ -129,7 +129,7 @@ export default runbook(
 
     const finish = async (host: Host) => host.change`
       systemctl daemon-reload
-      rm -rf ${paths.stateDirectory}/kept /var/lib/systemd/timers/stamp-${paths.backupTimer}
+      rm -rf ${paths.stateDirectory}/kept
       remove_if_empty ${ownDirectories(host)}
       ${(await hasPreviousUnit(host)) ? sh`make_directory ${cluster.etcd.dataBase} 0700 etcd etcd` : []}
       remove_file ${markerFile(host)}

@@ -15,7 +15,7 @@ import { supports } from '../inventory/releases.ts'
 // How the members of a new cluster find each other (etcd docs, "Clustering"). dns-srv.ts checks the DNS records.
 
 /** The keys of `etcd.discoveryTls`, with their options for etcdctl. */
-export const TLS_FILES = [
+const TLS_FILES = [
   { key: 'ca', path: `${discoverySsl}/ca.crt`, option: 'cacert' },
   { key: 'certificate', path: `${discoverySsl}/tls.crt`, option: 'cert' },
   { key: 'key', path: `${discoverySsl}/tls.key`, option: 'key' },

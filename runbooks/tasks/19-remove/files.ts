@@ -1,8 +1,9 @@
 import { basename, dirname } from 'node:path'
-import { file, isManaged, UNITS } from '../../../lib/resources/files.ts'
+import { file, isManaged, sha256, UNITS } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { noCopyService } from '../../etcd/backup/restic/service.ts'
 import { noMetrics } from '../../etcd/backup/service.ts'
@@ -11,7 +12,7 @@ import { BINARIES } from '../../etcd/install/manifest.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { noHostsEntries } from '../../etcd/network/hostnames.ts'
 import { noSystemTrust } from '../../etcd/pki/trusted-cas.ts'
-import { TLS_FILES } from '../../etcd/service/discovery.ts'
+import { readDiscoveryTls } from '../../etcd/service/discovery.ts'
 
 // The files of docs/hosts.md. Each machine is searched for all of them, because the inventory may have changed.
 
@@ -20,6 +21,8 @@ const PAIRS = [
   ...(['server', 'peer', 'client'] as const).map(name => paths.pair(name).directory),
   balancerSsl.pairDirectory,
 ]
+/** systemd records here when the timer last ran. */
+const TIMER_STAMP = `/var/lib/systemd/timers/stamp-${paths.backupTimer}`
 
 /** The names in a directory that match a shell pattern, as paths. */
 export const pathsIn = async (host: Host, directory: string, pattern: string): Promise<string[]> =>
@@ -43,7 +46,7 @@ const asBefore =
     return found && { ...change, how: 'remove', script: sh`remove_file ${path}` }
   }
 
-const linkAsBefore = (link: string, isOwnTarget: (target: string) => boolean) =>
+const linkAsBefore = (link: string, isOwnTarget: (target: string) => boolean | Promise<boolean>) =>
   asBefore(link, async (host, path) => isOwnTarget((await host.file(path))?.target ?? ''))
 
 /** For paths that only these runbooks use. */
@@ -54,16 +57,34 @@ const deleted =
     return found && { resource: `${found.type} ${path}`, how: 'remove', script }
   }
 
+/** Deletes `path` if `isOwn` proves that these runbooks made it. */
+const deletedIf =
+  (path: string, isOwn: (host: Host) => Promise<unknown>, script = sh`remove_file ${path}`): Resource =>
+  async host =>
+    (await isOwn(host)) ? deleted(path, script)(host) : undefined
+
+/** The versions of a key pair. Each has the checksums that `put_pair` writes. */
+const versionsOf = async (host: Host, link: string) => {
+  const found = await pathsIn(host, dirname(link), `.${basename(link)}-????????`)
+  const sums = await Promise.all(found.map(path => host.file(`${path}/.sums`)))
+  return found.filter((_, at) => sums[at])
+}
+
+/** These files have no header. They count as managed if they equal the files of the inventory. */
+const discoveryFiles = ({ cluster }: Host): Resource[] =>
+  (attempt(() => readDiscoveryTls(cluster)) ?? []).map(({ path, text }) =>
+    deletedIf(path, async host => (await host.file(path))?.sha256 === sha256(text)),
+  )
+
 /** CA files have no header. They count as managed next to a managed key pair, so the pairs are removed last. */
 const certificates = async (host: Host): Promise<Resource[]> => {
-  const pairs = await Promise.all(
-    PAIRS.map(link => pathsIn(host, dirname(link), `.${basename(link)}-????????`)),
-  )
+  const pairs = await Promise.all(PAIRS.map(link => versionsOf(host, link)))
   const caFiles = [paths.clientCaFile, paths.peerCaFile, paths.revokedFile, balancerSsl.ca].filter(path =>
     pairs.flat().some(pair => dirname(pair) === dirname(path)),
   )
   return [
-    ...[...caFiles, ...TLS_FILES.map(({ path }) => path)].map(path => deleted(path, sh`remove_file ${path}`)),
+    ...caFiles.map(path => deleted(path, sh`remove_file ${path}`)),
+    ...discoveryFiles(host),
     ...PAIRS.map(link => linkAsBefore(link, target => target.startsWith(`.${basename(link)}-`))),
     ...pairs.flat().map(pair => deleted(pair)),
   ]
@@ -71,12 +92,14 @@ const certificates = async (host: Host): Promise<Resource[]> => {
 
 const binaries = async (host: Host): Promise<Resource[]> => {
   const { directory, bin } = host.cluster.install
+  const hasManifest = (release: string) => host.file(`${release}/.manifest`)
   const link = (name: (typeof BINARIES)[number]) =>
-    linkAsBefore(`${bin}/${name}`, to => to === paths.program(name) || to.startsWith(`${directory}/3.`))
-  const release =
-    (path: string): Resource =>
-    async () =>
-      (await host.file(`${path}/.manifest`)) && deleted(path, sh`remove_release ${path}`)(host)
+    linkAsBefore(`${bin}/${name}`, async to => {
+      if (to === paths.program(name)) return Boolean(await host.file(paths.manifestFile(host.cluster)))
+      if (!to.startsWith(`${directory}/3.`)) return false
+      return Boolean(await hasManifest(dirname(to))) || !(await host.file(dirname(to)))
+    })
+  const release = (path: string) => deletedIf(path, () => hasManifest(path), sh`remove_release ${path}`)
   return [
     ...BINARIES.map(link),
     ...(await pathsIn(host, directory, '3.*')).map(release),
@@ -117,6 +140,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
   return [
     noCopyService,
     blockedOldUnit,
+    deletedIf(TIMER_STAMP, () => isManaged(host, UNITS + paths.backupTimer)),
     ...withHeader.map(path => asBefore(path)),
     noMetrics('etcd.prom'),
     ...(await certificates(host)),

@@ -12,6 +12,7 @@ import { manifestAt, withChecksum } from '../etcd/backup/fixture.ts'
 import { runningCluster } from '../etcd/pki/running-cluster.ts'
 import { killedRuns, moments } from '../simulation/kill.ts'
 import type { Machine } from '../simulation/machine.ts'
+import { put } from '../simulation/machine.ts'
 import { sandbox } from '../simulation/sandbox.ts'
 import { started, withConfig } from '../simulation/started.ts'
 
@@ -52,6 +53,8 @@ const running = async (backupError?: string) => {
       const removed = [...m.files.keys()].find(path => path.includes('.removed-'))
       if (script.endsWith("-name 'etcd3.etcd.*'")) return `etcd3.etcd.before-1\n${removed ?? ''}`
       if (script.includes('.removed-*')) return removed
+      if (script.includes('.server-?'))
+        return [...m.files.keys()].filter(path => /\.server-\w+$/.test(path)).join('\n')
       if (script.startsWith('connected')) return '10.9.9.9:40000'
     },
   })
@@ -105,6 +108,27 @@ test('19 keeps the data and unmanaged files, and blocks a restored unit, also af
     await w.run(remove)
     assert.equal(result(w), result(reference), `killed after ${at} commands`)
   }
+})
+
+test('19 removes nothing only because of its name', async () => {
+  const w = await running()
+  const { bin, directory } = demo.install
+  const texts = {
+    [`${paths.sslDirectory}/.server-original`]: '',
+    [`${paths.discoverySsl}/tls.key`]: '-----BEGIN PRIVATE KEY-----',
+    [`${demo.monitoring.textfiles}/etcd.prom`]: 'etcd_backup_last_success_timestamp_seconds 1',
+    '/var/lib/systemd/timers/stamp-etcd-backup.timer': '',
+    [`${directory}/3.4.1`]: '',
+  }
+  const links = { [`${bin}/etcdctl`]: `${directory}/3.4.1/etcdctl`, [`${bin}/etcdutl`]: '/usr/bin/etcdutl' }
+  for (const [path, text] of Object.entries(texts)) w.write('etcd3', path, text)
+  for (const [path, target] of Object.entries(links))
+    put(w.machines.get(ETCD3)!, path, [], { type: 'link', target })
+  const own = `${paths.sslDirectory}/.server-0123abcd`
+  for (const path of [own, `${own}/.sums`]) w.write('etcd3', path, '')
+  await w.run(remove)
+  const gone = [own, ...Object.keys({ ...texts, ...links })].filter(path => !filesOn(w).has(path))
+  assert.deepEqual(gone, [own])
 })
 
 test('the cluster keeps serving if the last backup fails', async () => {
