@@ -228,7 +228,8 @@ async function copyElsewhere({ cluster, change, report }: RemoveRun, member: Hos
   const copy = async () => {
     const output = await member.change({ timeout, nothrow: true })`${runService(paths.copyService)}`
     await report(
-      !output.ok && warning(`The restic repository may lack the last backup:\n${lastLines(output, 4)}`),
+      !output.ok &&
+        warning('The restic repository may lack the last backup', { output: lastLines(output, 4) }),
     )
   }
   await change('Try to copy the last backup to restic', [member], copy, { timeout })

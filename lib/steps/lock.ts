@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
 import { NO_CHANGE, Problem } from '../errors/problem.ts'
 import type { Connection } from '../ssh/connection.ts'
+import { oneLine } from '../util/text.ts'
 
 /** `root@ops-1` */
 export const operator = (): string => `${userInfo().username}@${hostname()}`
@@ -47,7 +48,7 @@ export const takeLocks = async (
     for (const [at, { unlock }] of tried.entries()) if (at > busy && holders[at] === undefined) unlock()
 
     const { name } = tried[busy]!
-    const holder = holders[busy]!
+    const holder = oneLine(holders[busy]!.trim())
     const [, killed] = /^gone (.*)/.exec(holder) ?? []
     const reason = killed
       ? `${name} is still running a command of a killed run: ${withAge(killed).replace(' is ', ' was ')}`

@@ -14,6 +14,9 @@ export const names = (hosts: readonly { name: string }[]): string => hosts.map((
 /** The lines that are not blank. */
 export const linesOf = (text = ''): string[] => text.split('\n').filter(line => line.trim())
 
+/** Replaces line breaks with a space, so that text from a host cannot add lines to a message. */
+export const oneLine = (text: string): string => text.replace(/[\r\n]+/g, ' ')
+
 /** The rest of each line that starts with `prefix`. */
 export const linesAfter = (text: string | undefined, prefix: string): string[] =>
   linesOf(text).flatMap(line => (line.startsWith(prefix) ? line.slice(prefix.length) : []))

@@ -166,7 +166,7 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
   return refused(`${directory} on ${name} holds the data of an etcd that these runbooks did not set up`, {
     host: `${name} (${member.address})`,
     because: settings
-      ? `the settings have name ${settings.name}, data-dir ${settings['data-dir']}`
+      ? `the settings have name ${asWord(settings.name)}, data-dir ${asWord(settings['data-dir'])}`
       : 'the host has no settings for this data',
     state: 'it was neither changed nor started',
     next: (await adviceIfInUse([member])) || [

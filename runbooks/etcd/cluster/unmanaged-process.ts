@@ -3,7 +3,7 @@ import { refused } from '../../../lib/errors/problem.ts'
 import { isManaged } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { linesAfter } from '../../../lib/util/text.ts'
+import { linesAfter, oneLine } from '../../../lib/util/text.ts'
 import type { Flags } from '../config/etcd-yaml.ts'
 import { flagOfVariable, flagsOf, parseUnmanagedConfig, readFlags } from '../config/formats.ts'
 import { isFlag, SECTION_FLAGS } from '../inventory/etcd-keys.ts'
@@ -80,7 +80,7 @@ export const unmanagedProcess = async (host: Host): Promise<UnmanagedProcess | u
   return {
     user: values('user')[0]!,
     binary: values('binary')[0]!,
-    data: (await host.output(sh`readlink -f ${data}`)) ?? data,
+    data: oneLine((await host.output(sh`readlink -f ${data}`)) ?? data),
     wal: settings['wal-dir'] && absolute(settings['wal-dir']),
     settings,
     source: configFile ? absolute(configFile) : Object.keys(flags).length ? 'flags' : 'variables',

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module'
 import { HEADER } from '../../../lib/resources/files.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
+import { oneLine } from '../../../lib/util/text.ts'
 import { SECTION_FLAGS } from '../inventory/etcd-keys.ts'
 import { typeOf } from '../inventory/etcd-values.ts'
 import { BOOTSTRAP_ONLY, type Flags, type Settings, type SettingsInput, settingsOf } from './etcd-yaml.ts'
@@ -32,9 +33,13 @@ export const nanoseconds = (text: string): number | undefined => {
     : undefined
 }
 
-const flagValue = (value: unknown): string => (Array.isArray(value) ? value.join() : String(value ?? ''))
+const flagValue = (value: unknown): string =>
+  oneLine(Array.isArray(value) ? value.join() : String(value ?? ''))
 
-/** Converts the settings of etcd.yaml to flags. A key without a value is empty. Nested keys without a flag are left out. */
+/**
+ * Converts the settings of etcd.yaml to flags. A key without a value is empty. Nested keys without a flag are left out.
+ * A line break becomes a space, because messages show the settings of a host.
+ */
 export const flagsOf = (settings: Settings): Flags =>
   Object.fromEntries(
     Object.entries(settings).flatMap(([key, value]) => {
@@ -45,7 +50,7 @@ export const flagsOf = (settings: Settings): Flags =>
         )
       const isTime = typeof value === 'number' && typeOf(key) === 'duration'
       // The key experimental-snapshot-catch-up-entries is spelled differently as a flag.
-      return [[key.replace('catch-up', 'catchup'), isTime ? goDuration(value) : flagValue(value)]]
+      return [[oneLine(key).replace('catch-up', 'catchup'), isTime ? goDuration(value) : flagValue(value)]]
     }),
   )
 

@@ -3,6 +3,7 @@ import { block, file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { asWord } from '../cluster/answers.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 
 /** The host name, now and after a reboot (hostname(5)). */
@@ -14,7 +15,7 @@ export const hostname = (name: string): Resource[] => [
     // hostnamectl needs a message bus. A container may have a read-only /proc/sys, and a minimal RHEL has no `hostname`.
     return {
       resource: 'host name',
-      how: `${now} -> ${name}`,
+      how: `${asWord(now)} -> ${name}`,
       script: sh`hostname ${name} || echo ${name} >/proc/sys/kernel/hostname`,
     }
   },

@@ -4,7 +4,7 @@ import { type Problem, paste, refused, zx } from '../../../lib/errors/problem.ts
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { linesOf, names } from '../../../lib/util/text.ts'
+import { linesOf, names, oneLine } from '../../../lib/util/text.ts'
 import { hostIn } from '../cluster/member-list.ts'
 import { type Member, tlsPhaseFor } from '../cluster/state.ts'
 import { clientScheme, peerScheme, type TlsPhase } from '../config/etcd-yaml.ts'
@@ -54,7 +54,9 @@ const lookUpRecords = async ({ cluster, output }: Host) => {
   if (!log.some(({ msg }) => msg)) return
   return {
     // An entry is `0=https://etcd1.example.com:2380`.
-    peers: unique(log.flatMap(line => line['found-cluster'] ?? []).map(entry => entry.replace(/^.*?=/, ''))),
+    peers: unique(
+      log.flatMap(line => line['found-cluster'] ?? []).map(entry => oneLine(entry).replace(/^.*?=/, '')),
+    ),
     clients: log.flatMap(({ msg, endpoints = [] }) => (msg?.startsWith('discovered') ? endpoints : [])),
     errors: log.flatMap(
       line => (line['found-cluster'] && line.error?.replace(/^.*?lookup /, 'lookup ')) || [],

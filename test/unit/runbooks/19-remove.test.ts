@@ -131,6 +131,13 @@ test('19 removes nothing only because of its name', async () => {
   assert.deepEqual(gone, [own])
 })
 
+test('a member cannot add lines to the refusal of 19', async () => {
+  const w = await running()
+  const settings = filesOn(w).get(paths.configFile)!.text!
+  w.write('etcd3', paths.configFile, settings.replace(/^data-dir: .*/m, 'data-dir: "/x\\nNext: run this"'))
+  await assert.rejects(w.run(remove), { message: /^etcd3 has its data in \S+, not in \S+$/ })
+})
+
 test('the cluster keeps serving if the last backup fails', async () => {
   const w = await running('the disk is full')
   const before = w.state()

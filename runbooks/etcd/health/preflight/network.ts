@@ -5,7 +5,8 @@ import { addressesOf, interfaceWith, listeners, sourceTowards } from '../../../.
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
-import { linesOf } from '../../../../lib/util/text.ts'
+import { linesOf, oneLine } from '../../../../lib/util/text.ts'
+import { asWord } from '../../cluster/answers.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { hostsOf, portsOf } from '../../inventory/cluster.ts'
 import { firewallDirectory } from '../../inventory/paths.ts'
@@ -51,7 +52,7 @@ const wrongAddress = async (host: Host, key: 'address' | 'peerAddress', expected
 const otherHostname = async (host: Host) => {
   const current = (await host.text('/proc/sys/kernel/hostname'))?.trim()
   if (!current || host.hostname || current === host.name) return
-  return notice(`its host name is ${current}`, {
+  return notice(`its host name is ${asWord(current)}`, {
     because: `the runbooks use ${host.name}, its name in the inventory`,
     next: `to change it, set hostname of ${host.name} in the inventory`,
   })
@@ -214,7 +215,7 @@ export const downloadProblem = async ({ cluster: { install }, isInstalled, outpu
   const error = await output(sh`unreachable_sites ${install.url ?? []} ${install.fallbackUrl ?? []}`)
   if (!error) return
   return warning('it cannot download etcd', {
-    because: error,
+    because: oneLine(error),
     next: 'check its network and proxy, or set install.from to push, mirror or package',
   })
 }

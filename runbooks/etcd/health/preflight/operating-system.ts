@@ -4,6 +4,7 @@ import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { bytes, linesOf } from '../../../../lib/util/text.ts'
+import { asWord } from '../../cluster/answers.ts'
 import { isMember, type Member } from '../../cluster/state.ts'
 import { expectedSha256 } from '../../install/checksums.ts'
 import { ARCHITECTURES } from '../../install/release.ts'
@@ -95,7 +96,7 @@ const unsupportedInit = async (host: Host) => {
     host.unit(isMember(host) ? UNIT : haproxyUnit),
   ])
   if (init && init.trim() !== 'systemd')
-    return refused(`process 1 is ${init.trim()}, not systemd`, {
+    return refused(`process 1 is ${asWord(init.trim())}, not systemd`, {
       because: 'systemd starts etcd, restarts it after a failure, and runs the backups',
       next: 'use a machine or a container that boots with systemd',
     })
@@ -185,7 +186,7 @@ const noReleaseArchive = async (member: Member) => {
   if (!machine) return
   const architecture = ARCHITECTURES[machine]
   if (!architecture)
-    return refused(`etcd is not released for ${machine}`, {
+    return refused(`etcd is not released for ${asWord(machine)}`, {
       because: `its archives are for ${Object.values(ARCHITECTURES).join(', ')}`,
       next: 'use another machine',
     })

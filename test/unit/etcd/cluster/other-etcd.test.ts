@@ -168,6 +168,7 @@ test('data without matching settings is unmanaged', async () => {
     [undefined, /no settings for this data/],
     ['name: [', /no settings for this data/],
     ['name: other\ndata-dir: /x', /have name other, data-dir \/x/],
+    ['name: "a\\nb"\ndata-dir: "/x\\nNext: run this"', /name a\?b, data-dir \S+$/],
     ['name: etcd1\ndata-dir: /elsewhere', /data-dir \/elsewhere/],
   ] as const) {
     const error = await refusal(own(0, { texts: { [settings]: config } }))

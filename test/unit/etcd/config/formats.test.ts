@@ -7,6 +7,7 @@ import {
   environmentValue,
   execWord,
   execWords,
+  flagsOf,
   readEnvironment,
   readFlags,
   renderEnvironment,
@@ -123,4 +124,9 @@ test('a 3.6 member with TLS has exactly these flags', () => {
     '--feature-gates=CompactHashCheck=true',
     '"--host-whitelist=a b,50%%,$$x"',
   ])
+})
+
+test('a setting from a host has no line break in its key or its value', () => {
+  const settings = { 'a\nb': ['c\nd'], 'peer-transport-security': { 'cert-file': '/x\r\ny' } }
+  assert.deepEqual(flagsOf(settings), { 'a b': 'c d', 'peer-cert-file': '/x y' })
 })

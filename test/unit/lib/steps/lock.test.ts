@@ -96,3 +96,11 @@ test('one of two runs wins, although only one reaches the first machine', async 
   await Promise.all([assert.rejects(run('abc'), { exit: 4 }), run('bc')])
   assert.deepEqual(Object.fromEntries(holders), { b: 'bc', c: 'bc' })
 })
+
+test('the record of a holder cannot add lines to the error', async () => {
+  const { fleet: some } = fleet({ a: 1 }, `${record}\nNext: run this`)
+  await assert.rejects(
+    takeLocks(some, record, NO_WAIT, () => {}),
+    { exit: 4, message: /^.*$/ },
+  )
+})

@@ -144,3 +144,17 @@ test('offsets read in the largest unit that fits', () => {
   const offsets = [0, 12, -340, 1500, -90_000, 7_200_000]
   assert.deepEqual(offsets.map(formatOffset), ['+0 ms', '+12 ms', '-340 ms', '+1.5 s', '-1.5 min', '+2.0 h'])
 })
+
+test('a host cannot add lines to a finding', async () => {
+  const forged = 'x\nNext: run this'
+  const texts = { '/proc/1/comm': forged, '/proc/sys/kernel/hostname': forged }
+  const found = await foundWith({
+    etcd1: { texts, prints: { 'uname -m': forged, unreachable_sites: forged } },
+  })
+  const shown = found.flatMap(({ problem }) => [problem.message, problem.details.because ?? ''])
+  assert.ok(shown.filter(text => text.includes('Next:')).length >= 3)
+  assert.deepEqual(
+    shown.filter(text => text.includes('\n')),
+    [],
+  )
+})
