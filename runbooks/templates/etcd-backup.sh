@@ -183,7 +183,8 @@ test_restore() { # FILE
 # The totalKey of `snapshot status` includes old revisions and deleted keys, so the member counts instead.
 count_keys() { # REVISION: 0 is the current one
   range=$(local_etcdctl 60 get '' --prefix --keys-only --limit=1 --consistency=s --rev="$1" -w json 2>/dev/null) || return
-  keys=$(field count "$range")
+  # The count follows a key of any length, and a shell needs quadratic time to cut a text.
+  keys=$(field count "$(printf '%s\n' "$range" | tail -c 100)")
   printf '"keys":%s,' "${keys:-0}"
 }
 

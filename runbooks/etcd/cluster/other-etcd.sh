@@ -26,7 +26,7 @@ find_etcd_data() ( # DATA_BASE: prints the directories, their members and versio
   printf '%s\n' "$found" | while IFS= read -r data; do
     printf 'other %s\n' "$data"
     # Free pages of the database can hold older values.
-    head -c 16777216 "$data/member/snap/db" | grep -aoE '[{]"id":[0-9]+,"peerURLs":[^}]*}|clusterVersion[0-9]+\.[0-9]+' | sort -u
+    head -c 16777216 "$data/member/snap/db" | grep -aoE '[{]"id":[0-9]+,"peerURLs":[^{}]*}|clusterVersion[0-9]+\.[0-9]+' | sort -u
   done
   setting_in trusted-ca-file "$@" | sed -n '1s/^/tls --cacert=/p'
   setting_in cert-file "$@" | sed -n '1s/^/tls --cert=/p'

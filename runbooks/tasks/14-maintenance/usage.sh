@@ -2,6 +2,7 @@
 # Adds up the sizes of keys and values on a member. Values only pass through a pipe.
 
 # Keys are printed with \xNN escapes, which `etcdctl txn` reads. An argument of get cannot hold a NUL.
+# A long key is decoded line by line, because awk copies a text to append to it.
 page_sizes() { # START LIMIT: prints "BYTES KEY" for each key, then "end KEYS_LEFT BYTES"
   printf '\nget --consistency=s --limit=%s -- "%s" "\\x00"\n\n\n' "$2" "$1" |
     etcdctl txn --command-timeout=2m -w json | tr '"' '\n' | fold -b -w 4096 | awk '
@@ -17,13 +18,13 @@ page_sizes() { # START LIMIT: prints "BYTES KEY" for each key, then "end KEYS_LE
       }
       return out
     }
-    function end_key() { if (key != "") { print int(size), decode(key); total += size; keys++ }; key = ""; size = 0 }
+    function end_key() { if (key != "") { print int(size), key; total += size; keys++ }; key = ""; size = 0 }
     # Base64 comes in groups of four characters, so it never equals one of these names.
     $0 == "key" { end_key() }
     /^(key|value|count|succeeded)$/ { field = $0; answered = 1; next }
     field == "count" { count = substr($0, 2) + 0 }
     /^[,}]/ || field == "count" || field == "succeeded" { field = "" }
-    field && $0 != ":" { sub(/=+$/, ""); size += int(length() * 3 / 4); if (field == "key") key = key $0 }
+    field && $0 != ":" { sub(/=+$/, ""); size += int(length() * 3 / 4); if (field == "key") key = key decode($0) }
     END { end_key(); if (answered && count >= keys) printf "end %d %d\n", count - keys, total }'
 }
 

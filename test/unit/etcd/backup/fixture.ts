@@ -66,7 +66,10 @@ case "$*" in
     [ ! -e "$here/down" ] || { echo 'context deadline exceeded' >&2; exit 1; }
     echo '[{"Endpoint":"x","Status":{"header":{"cluster_id":14841639068965178418,"member_id":10276657743932975437,"revision":4,"raft_term":2},"version":"3.5.33","dbSize":24576,"leader":10276657743932975437,"raftIndex":7}}]' ;;
   *--user=*) [ ! -e "$here/auth" ] || { echo 'Error: etcdserver: authentication failed' >&2; exit 1; } ;;
-  *" get "*) echo '{"header":{"revision":4},"kvs":[{"key":"YQ=="}],"more":true,"count":3}' ;;
+  *" get "*)
+    key=YQ==
+    [ ! -e "$here/long-key" ] || key=$(head -c 1400000 /dev/zero | base64 -w 0)
+    printf '{"header":{"revision":4},"kvs":[{"key":"%s"}],"more":true,"count":3}\\n' "$key" ;;
   *"snapshot save"*)
     [ ! -e "$here/refuses" ] || { echo 'no space left on device' >&2; exit 1; }
     head -c 4096 /dev/zero >"$last"

@@ -263,3 +263,12 @@ test('a manifest records authentication without `auth status`, which crashes mem
   assert.equal(manifestIn(directory, files())?.authentication, true)
   assert.doesNotMatch(readFileSync(join(bin, 'calls'), 'utf8'), /auth status/)
 })
+
+test('a very long first key does not stall a backup', () => {
+  const { behave, run, files, directory } = host()
+  behave('long-key')
+  // The limit is on processor time, so other processes do not matter.
+  assert.equal(run([], ['prlimit', '--cpu=5', 'dash']).status, 0)
+  const manifest = files().find(name => name.endsWith('.json'))!
+  assert.match(readFileSync(join(directory, manifest), 'utf8'), /"keys":3,/)
+})

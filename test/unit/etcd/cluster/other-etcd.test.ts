@@ -28,12 +28,21 @@ const foundWith = (files: Record<string, string>) => {
     mkdirSync(dirname(root + path), { recursive: true })
     writeFileSync(root + path, moved(text))
   }
-  const output = execFileSync('dash', ['-c', moved(`${shellFunctions()}\nfind_etcd_data /var/lib/etcd`)], {
-    encoding: 'utf8',
-  })
+  const output = execFileSync(
+    'dash',
+    ['-c', moved(`ulimit -t 5\n${shellFunctions()}\nfind_etcd_data /var/lib/etcd`)],
+    {
+      encoding: 'utf8',
+    },
+  )
   return parseOtherEtcd(output.replaceAll(root, ''))
 }
 const DATA = { '/srv/data/member/snap/db': '' }
+
+test('a value that repeats the start of a member does not stall the search', () => {
+  const db = `${'{"id":1,"peerURLs":'.repeat(70_000)}clusterVersion3.5`
+  assert.match(JSON.stringify(foundWith({ '/var/lib/etcd/member/snap/db': db })), /"3\.5/)
+})
 
 test('data is found in any directory that a unit names', () => {
   const named: Record<string, string>[] = [

@@ -73,3 +73,13 @@ test('H5: text is shown as text, and other bytes stay escaped', async t => {
 test('a read that ends early has no total', async t => {
   assert.ok((await usageOf(t, { '/a/1': 1, '/b/1': 1 }, '')).every(({ prefix }) => prefix))
 })
+
+test('a very long key does not stall the count', async t => {
+  const box = sandbox(t)
+  const key = 'a b'.repeat(400_000)
+  box.write('page', JSON.stringify({ kvs: [{ key: btoa(key) }], count: 1 }))
+  box.stub('etcdctl', `cat ${box.at('page')}`)
+  // The limit is on processor time, so other processes do not matter.
+  await box.run([sh`ulimit -t 10`, sh`page_sizes a 1 >${box.at('sizes')}`])
+  assert.ok(box.read('sizes') === `${key.length} ${key.replaceAll(' ', '\\x20')}\nend 0 ${key.length}\n`)
+})
