@@ -14,7 +14,7 @@ import { compare } from '../lib/steps/ensure.ts'
 import { type Host, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck } from '../lib/steps/wait.ts'
-import { listed, names } from '../lib/util/text.ts'
+import { listed, listedFew, names } from '../lib/util/text.ts'
 import {
   type ClientFolder,
   certificatesOf,
@@ -54,6 +54,9 @@ import { allUsers, recreateUsers, unmanagedUsers } from './tasks/13-client-acces
 
 /** The oldest external etcd that passes the preflight checks of this kubeadm. */
 const KUBEADM = { version: '1.34.3', oldestEtcd: '3.5.24' }
+
+/** While authentication is off, a client can create any number of users. A message names at most this many. */
+const MOST_USERS = 50
 
 export default runbook(
   import.meta,
@@ -131,8 +134,9 @@ export default runbook(
     await showUnmanagedAccess(run, member)
     await run.report(tooOldForKubeadm(cluster))
     if (await isAuthEnabled(member)) {
-      const clients = await detectClients(member)
+      const { clients, unread } = await detectClients(member)
       await run.report(
+        unread,
         outdatedPatroni(await inspect(cluster), clients),
         clients.map(client => remainingSteps(client, isSwitching)),
         isSwitching && needPasswords(cluster, clients),
@@ -144,9 +148,15 @@ export default runbook(
 async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   const { cluster, options, check, agree, change, report } = run
   const lockout = () => wouldBeLockedOut(member, options.own.has('clients-updated'))
-  const [clients, connected] = await Promise.all([detectClients(member), connectedClients(cluster)])
+  const [{ clients, unread }, connected] = await Promise.all([
+    detectClients(member),
+    connectedClients(cluster),
+  ])
   const leaveOff = 'Or set authentication: false now. This runbook never switches authentication off again.'
-  await report(outdatedPatroni(await inspect(cluster), clients, leaveOff))
+  await report(
+    options.own.has('clients-updated') && unread,
+    outdatedPatroni(await inspect(cluster), clients, leaveOff),
+  )
   // A check in a dry run would claim that the new users may fix the problem.
   if (options.dryRun) await report(lockout())
   else await check('Check that clients are ready for authentication', lockout())
@@ -163,7 +173,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   )
   const unmanaged = await unmanagedUsers(member)
   await agree(
-    `Only ${listed([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${asWord(name)}`)])} keep access. ` +
+    `Only ${listedFew([...clientNames(cluster), 'the admin', ...unmanaged.map(name => `the unmanaged user ${asWord(name)}`)], clientNames(cluster).length + MOST_USERS)} keep access. ` +
       'Certificates that were issued elsewhere under other names stop working, and so do passwords of managed users that were set by hand. ' +
       'Clients of the HTTP gateway, such as curl, need httpGateway: true and a password. Switch authentication on?',
   )
@@ -298,7 +308,7 @@ async function showUnmanagedAccess({ cluster, members, report }: Run, member: Ho
   const unmanaged = await unmanagedUsers(member)
   if (unmanaged.length)
     await report(
-      warning(`Unmanaged users keep their access: ${listed(unmanaged.map(asWord))}`, {
+      warning(`Unmanaged users keep their access: ${listedFew(unmanaged.map(asWord), MOST_USERS)}`, {
         next: ['To delete a user:', etcdctlOn(member, 'user', 'delete', unmanaged[0]!)],
       }),
     )

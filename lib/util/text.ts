@@ -8,6 +8,10 @@ export const days = (n: number): string => count(n, 'day')
 export const listed = (names: string[]): string =>
   names.length < 2 ? (names[0] ?? '') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
 
+/** Like `listed`, for a list of any length: `a, b, c and 7 more` */
+export const listedFew = (names: string[], most = 10): string =>
+  listed(names.length > most ? [...names.slice(0, most), `${names.length - most} more`] : names)
+
 /** `etcd1, etcd2` */
 export const names = (hosts: readonly { name: string }[]): string => hosts.map(({ name }) => name).join(', ')
 
@@ -71,14 +75,17 @@ const NARROW = /^[\x20-\x7e\xa1-\xac\xae-\u02ff\u2010-\u2027\u2500-\u25fc\u2713\
 const WIDE =
   /^[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|^\p{Emoji_Presentation}|\ufe0f/u
 
+/** In Node 20, each segment holds a copy of the whole text. So a long text is segmented in parts. */
+const graphemes = (text: string): string[] =>
+  (text.match(/.{1,500}/gsu) ?? []).flatMap(part =>
+    Array.from(new Intl.Segmenter('en').segment(part), ({ segment }) => segment),
+  )
+
 /** Each grapheme with its width: two columns if it is wide (Unicode UAX #11), none for a mark. */
 const characters = (text: string): [character: string, columns: number][] =>
   NARROW.test(text)
     ? [...text].map(letter => [letter, 1])
-    : Array.from(new Intl.Segmenter('en').segment(text), ({ segment }) => [
-        segment,
-        WIDE.test(segment) ? 2 : /^[\p{Mark}\p{Cf}]+$/u.test(segment) ? 0 : 1,
-      ])
+    : graphemes(text).map(one => [one, WIDE.test(one) ? 2 : /^[\p{Mark}\p{Cf}]+$/u.test(one) ? 0 : 1])
 
 /** Terminal columns of a text without control characters. */
 export const displayWidth = (text: string): number =>
@@ -106,7 +113,7 @@ export const wrap = (text: string, width: number): string[] =>
   text.split('\n').flatMap(line => {
     if (displayWidth(line) <= width) return [line]
     const lines: string[] = []
-    for (const [word] of line.matchAll(/ *[^ ]+/g)) {
+    for (const [word] of line.matchAll(/(?<! ) *[^ ]+/g)) {
       if (lines.length && displayWidth(lines.at(-1) + word) <= width) lines[lines.length - 1] += word
       else lines.push(word.trimStart())
     }

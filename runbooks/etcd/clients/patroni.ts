@@ -3,7 +3,7 @@ import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { linesOf, listed } from '../../../lib/util/text.ts'
+import { linesOf, listed, listedFew } from '../../../lib/util/text.ts'
 import { hostIn } from '../cluster/member-list.ts'
 import { type ClusterState, inspectMember, type Member, serving } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
@@ -18,6 +18,9 @@ const DEFAULT_NAMESPACE = '/service/'
 /** The first release of each series that repeats a lease renewal after a lost token or `Unavailable` (Patroni #3580, #3562). */
 const RENEWAL_FIX = ['3.3.9', '4.0.8', '4.1.1']
 
+/** A client can make up any number of clusters. */
+const MAX_CLUSTERS = 200
+
 /** One PostgreSQL cluster. */
 export type Patroni = {
   /** Namespace and scope: `/service/main/`. */
@@ -27,15 +30,20 @@ export type Patroni = {
   /** Seconds. */
   retryTimeout: number
   /** The nodes that have reached etcd within Patroni's `ttl`. */
-  nodes: { name: string; address: string; version: string; isPaused: boolean }[]
+  nodes: { address: string; version: string; isPaused: boolean }[]
 }
+
+/** `unread` is a warning if clusters may be missing. */
+export type PatroniSearch = { clusters: Patroni[]; unread?: Problem }
 
 type Value = { pause?: unknown; retry_timeout?: unknown; version?: unknown; api_url?: string }
 
-/** A client chooses its keys and values. Only a plain prefix becomes an argument or advice. */
-export const isPlainPrefix = (prefix: string): boolean => /^\/[\p{L}\p{N}_.@+=~ /-]*$/u.test(prefix)
+/** A client chooses its keys and values. Only a short, plain prefix becomes an argument or advice. */
+export const isPlainPrefix = (prefix: string): boolean => /^\/[\p{L}\p{N}_.@+=~ /-]{0,199}$/u.test(prefix)
 
-const matching = (value: unknown, form: RegExp) => form.exec(JSON.stringify(value) ?? '')?.[1]
+/** Ignores objects and arrays, which can be nested too deeply to print. */
+const matching = (value: unknown, form: RegExp) =>
+  typeof value === 'object' ? undefined : form.exec(String(value))?.[1]
 
 /** The prefixes of Patroni clusters among these keys. `leader` expires during an outage, but `config` stays. */
 export const patroniPrefixes = (keys: string[]): string[] => {
@@ -46,43 +54,65 @@ export const patroniPrefixes = (keys: string[]): string[] => {
     .filter(prefix => all.has(`${prefix}config`) || all.has(`${prefix}leader`))
 }
 
-/** @throws Problem exit 1 if etcd does not answer */
-export const readPatroni = async (member: Host, prefix: string): Promise<Patroni> => {
+/** The values of an answer of `etcdctl get`. Undefined if it is missing or incomplete. */
+const valuesIn = (json = ''): (Value | undefined)[] | undefined =>
+  attempt(() => {
+    const { kvs = [], more }: { kvs?: { value?: string }[]; more?: boolean } = JSON.parse(json)
+    if (more) return undefined
+    return kvs.map(({ value = '' }) => attempt(() => JSON.parse(Buffer.from(value, 'base64').toString())))
+  })
+
+const parseNode = (node?: Value) => ({
+  address: attempt(() => hostIn(node?.api_url ?? '')) ?? '',
+  version: matching(node?.version, /^(\d{1,5}\.\d[\w.]{0,20})/) ?? 'of unknown version',
+  isPaused: node?.pause === true,
+})
+
+const notChecked = (message: string) =>
+  warning(message, {
+    kind: 'patroni-unread',
+    because: 'etcd did not answer in time, or a client has written too many keys or too large values',
+    next: 'check Patroni yourself before a member stops: see “Patroni was not checked” in docs/clients.md',
+  })
+
+/** Reads the clusters among the keys that `program_keys` has printed. */
+export const readPatroni = async (member: Host, keys: string[]): Promise<PatroniSearch> => {
   const { etcdctl } = await inspectMember(member)
-  const json = await member.output(sh`${etcdctl} get --prefix ${prefix} -w json || read_failed etcdctl`)
-  const { kvs = [] }: { kvs?: { key: string; value?: string }[] } = JSON.parse(json!)
-  const decode = (base64 = '') => Buffer.from(base64, 'base64').toString()
-  const values = new Map<string, Value | undefined>(
-    kvs.map(({ key, value }) => [decode(key).slice(prefix.length), attempt(() => JSON.parse(decode(value)))]),
-  )
-  return {
-    prefix,
-    isPaused: values.get('config')?.pause === true,
-    hasLeader: values.has('leader'),
-    retryTimeout: Number(matching(values.get('config')?.retry_timeout, /^"?(\d+)/) ?? 10),
-    nodes: [...values].flatMap(([key, node]) => {
-      const [, name] = /^members\/(.+)/.exec(key) ?? []
-      const address = attempt(() => hostIn(node?.api_url ?? '')) ?? ''
-      const version = matching(node?.version, /^"(\d+\.\d+[\w.]{0,20})/) ?? 'of unknown version'
-      return name ? { name, address, version, isPaused: node?.pause === true } : []
-    }),
-  }
+  const prefixes = patroniPrefixes(keys)
+  const asked = prefixes.slice(0, MAX_CLUSTERS)
+  const printed = asked.length ? await member.output(sh`patroni_values ${asked.join('\n')} ${etcdctl}`) : ''
+  const answers = (printed ?? '').split('\n').map(valuesIn)
+  const clusters = asked.flatMap((prefix, at) => {
+    const [configs, nodes] = answers.slice(2 * at)
+    if (!configs || !nodes) return []
+    return {
+      prefix,
+      isPaused: configs[0]?.pause === true,
+      hasLeader: keys.includes(`${prefix}leader`),
+      retryTimeout: Number(matching(configs[0]?.retry_timeout, /^(\d+)/) ?? 10),
+      nodes: nodes.map(parseNode),
+    }
+  })
+  if (keys.at(-1) !== 'complete')
+    return { clusters, unread: notChecked(`Cannot list the keys on ${member.name} to look for Patroni`) }
+  const missing = prefixes.filter(prefix => !clusters.some(patroni => patroni.prefix === prefix))
+  if (!missing.length) return { clusters }
+  return { clusters, unread: notChecked(`Cannot read the state of Patroni (${listedFew(missing)})`) }
 }
 
 /** The namespaces under `access`. */
 export const listedNamespaces = ({ access = {} }: ClusterSpec) =>
   Object.values(access).flatMap(({ patroni }) => patroni ?? [])
 
-/** Reads only the inventory's namespaces and the default, so it is fast in a large database. Undefined if that fails. */
-export const patroniInKnownNamespaces = async (member: Host): Promise<Patroni[] | undefined> => {
+const keysInKnownNamespaces = async (member: Host) => {
   const { etcdctl } = await inspectMember(member)
   const namespaces = [...new Set([DEFAULT_NAMESPACE, ...listedNamespaces(member.cluster)])]
-  const keys = await Promise.all(
-    namespaces.map(prefix => member.output(sh`${etcdctl} get --keys-only --prefix ${prefix}`)),
-  )
-  if (keys.includes(undefined)) return
-  return Promise.all(patroniPrefixes(linesOf(keys.join('\n'))).map(prefix => readPatroni(member, prefix)))
+  return linesOf(await member.output(sh`patroni_keys ${namespaces.join('\n')} ${etcdctl}`))
 }
+
+/** Reads only the inventory's namespaces and the default, so it is fast in a large database. */
+export const patroniInKnownNamespaces = async (member: Host): Promise<PatroniSearch> =>
+  readPatroni(member, await keysInKnownNamespaces(member))
 
 /** Whether a failed request can demote the primary. A pause counts once every node has confirmed it. */
 export const canDemote = ({ isPaused, hasLeader, nodes }: Patroni): boolean =>
@@ -106,7 +136,7 @@ const outdatedNodes = ({ nodes }: Patroni) => nodes.filter(({ version }) => !isA
 
 /** `Patroni 3.0.2 (/service/main/)` */
 const describeOutdated = (patroni: Patroni) =>
-  `Patroni ${listed([...new Set(outdatedNodes(patroni).map(({ version }) => version))])} (${patroni.prefix})`
+  `Patroni ${listedFew([...new Set(outdatedNodes(patroni).map(({ version }) => version))])} (${patroni.prefix})`
 
 const servingVersions = (state: ClusterState) => serving(state).map(({ status }) => status!.version)
 
@@ -152,23 +182,22 @@ export const demotionRisk = async (
 ): Promise<Problem | undefined> => {
   const [member] = serving(state)
   if (!member) return
-  const clusters = await patroniInKnownNamespaces(member)
-  // The restart may be the cure for a cluster that cannot answer.
-  if (!clusters) return warning(`Cannot list the keys on ${member.name} to look for Patroni`)
+  // The restart may be the cure for a cluster that cannot answer, so `unread` is only a warning.
+  const { clusters, unread } = await patroniInKnownNamespaces(member)
   const oldEtcd = servingVersions(state).find(version => !supports(version, 'gracefulStop'))
   const affected = clusters.filter(patroni => oldEtcd || outdatedNodes(patroni).length)
   for (const patroni of affected.filter(({ isPaused }) => isPaused))
     state.reminders.set(patroni.prefix, [`${describePause(patroni)}.`, END_PAUSE])
   const atRisk = affected.filter(canDemote)
-  if (!atRisk.length) return
+  if (!atRisk.length) return unread
 
   const described = atRisk.map(oldEtcd ? ({ prefix }) => `Patroni (${prefix})` : describeOutdated)
   const message = `${listed(described)} can demote PostgreSQL when a member stops`
   const because = oldEtcd
     ? `etcd ${oldEtcd} aborts open requests when it stops (fixed in 3.5.18). Patroni does not repeat an aborted lease renewal`
     : await whyOutdatedFails(member, atRisk)
-  if (!because) return warning(`In rare cases, ${message}`, { next: UPGRADE_OR_PAUSE })
-  if (allowDowntime) return warning(message)
+  if (!because) return unread ?? warning(`In rare cases, ${message}`, { next: UPGRADE_OR_PAUSE })
+  if (allowDowntime) return warning(message, { because: unread?.message })
   return refused(message, {
     because,
     state: 'this step has not stopped a member',
@@ -183,9 +212,10 @@ export const demotionRisk = async (
 /** Warnings for status: a paused Patroni has no failover, and an outdated Patroni can demote PostgreSQL. */
 export const patroniWarnings = async (state: ClusterState): Promise<Problems[]> => {
   const [member] = await hostsWhere(serving(state), async one => !(await isStalled(one)))
-  // status reports a failed read.
-  const clusters = (member && (await patroniInKnownNamespaces(member).catch(() => []))) ?? []
-  return clusters.flatMap(patroni => [
+  // status reports a failed read. Any answer has a last line.
+  if (!member || !(await keysInKnownNamespaces(member).catch(() => [])).length) return []
+  const found = await patroniInKnownNamespaces(member).catch(() => undefined)
+  const warnings = (found?.clusters ?? []).flatMap(patroni => [
     patroni.isPaused && warning(describePause(patroni), { kind: 'patroni-paused', next: END_PAUSE }),
     outdatedNodes(patroni).length > 0 &&
       warning(`${describeOutdated(patroni)} can demote PostgreSQL when a member stops`, {
@@ -193,4 +223,5 @@ export const patroniWarnings = async (state: ClusterState): Promise<Problems[]> 
         next: UPGRADE_OR_PAUSE,
       }),
   ])
+  return [found?.unread, ...warnings]
 }

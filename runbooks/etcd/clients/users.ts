@@ -26,9 +26,13 @@ const parsePermission = ({ permType = 0, key = '', range_end = '' }: PermissionJ
     .flatMap(bound => (bound === '\0' ? '--from-key' : bound || [])),
 })
 
-/** The roles of each user, and the permissions of each role. @throws Problem exit 1 if etcd does not list them */
-export const readUsersAndRoles = async (member: Host) => {
-  const lines = linesOf(await member.output('users_and_roles'))
+/**
+ * All users and roles. Only admins, clients of the inventory and the names in `also` have their roles and permissions.
+ * @throws Problem exit 1 if etcd does not list them
+ */
+export const readUsersAndRoles = async (member: Host, also: string[] = []) => {
+  const names = [...(await adminUsers(member)), ...clientNames(member.cluster), ...also]
+  const lines = linesOf(await member.output(sh`users_and_roles ${names}`))
   if (lines.at(-1) !== 'complete')
     throw failed(`Cannot list the users and roles on ${member.name}`, {
       output: lastLinesOf(lines.join('\n'), 3),

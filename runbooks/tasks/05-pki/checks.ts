@@ -28,7 +28,7 @@ export async function unknownAdminUser(cluster: Cluster) {
   if (!member) return
   const admins = await adminUsers(member)
   if (admins.includes(name) || !(await isAuthEnabled(member))) return
-  if ((await readUsersAndRoles(member)).users.get(name)?.includes('root')) return
+  if ((await readUsersAndRoles(member, [name])).users.get(name)?.includes('root')) return
   return refused(`${file.shown} has the common name ${name}, which is not an etcd user with the root role`, {
     because: 'authentication is on, so this admin certificate could not manage the cluster',
     state: 'no certificate was changed',

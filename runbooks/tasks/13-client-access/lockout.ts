@@ -3,14 +3,13 @@ import { type Advice, paste, zx } from '../../../lib/errors/advice.ts'
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { linesOf, listed } from '../../../lib/util/text.ts'
+import { linesOf, listedFew } from '../../../lib/util/text.ts'
 import { type ClientFolder, clientFolders, usesGateway } from '../../etcd/clients/access.ts'
 import {
   canDemote,
   isPlainPrefix,
   type Patroni,
   patroniInKnownNamespaces,
-  patroniPrefixes,
   pauseAdvice,
   readPatroni,
 } from '../../etcd/clients/patroni.ts'
@@ -36,7 +35,7 @@ export type DetectedClient = {
 
 /** `Patroni (/service/main/) and APISIX (/apisix/)` */
 export const describeClients = (clients: DetectedClient[]): string =>
-  listed(clients.map(({ program, prefix }) => `${TITLES[program]} (${prefix})`))
+  listedFew(clients.map(({ program, prefix }) => `${TITLES[program]} (${prefix})`))
 
 const folderFor = (cluster: ClusterSpec, program: DetectedClient['program'], prefix: string) => {
   const fits = ({ access }: ClientFolder) =>
@@ -52,14 +51,11 @@ const folderFor = (cluster: ClusterSpec, program: DetectedClient['program'], pre
   return paths.join(' or ') || undefined
 }
 
-const readKeys = async (member: Host) => {
+/** Listing the keys of a large database can time out. Clients may then be missing, and `unread` is a warning. */
+export const detectClients = async (
+  member: Host,
+): Promise<{ clients: DetectedClient[]; unread?: Problem }> => {
   const keys = linesOf(await member.output('client_keys'))
-  return { keys, isComplete: keys.at(-1) === 'complete' }
-}
-
-/** Listing the keys of a large database can time out. Clients may then be missing. */
-export const detectClients = async (member: Host): Promise<DetectedClient[]> => {
-  const { keys, isComplete } = await readKeys(member)
   const client = (program: DetectedClient['program'], prefix: string) => ({
     program,
     prefix,
@@ -68,14 +64,16 @@ export const detectClients = async (member: Host): Promise<DetectedClient[]> => 
   const apisix = keys.flatMap(
     key => (/^(\/apisix\/)/.exec(key) ?? /^(.*\/)plugin_metadata\//.exec(key))?.[1] ?? [],
   )
-  const clusters = isComplete
-    ? await Promise.all(patroniPrefixes(keys).map(prefix => readPatroni(member, prefix)))
-    : ((await patroniInKnownNamespaces(member)) ?? [])
-  return [
+  const { clusters, unread } = await readPatroni(member, keys)
+  if (unread)
+    for (const known of (await patroniInKnownNamespaces(member)).clusters)
+      if (!clusters.some(({ prefix }) => prefix === known.prefix)) clusters.push(known)
+  const clients = [
     ...clusters.map(patroni => ({ ...client('patroni', patroni.prefix), patroni })),
     ...[...new Set(apisix)].filter(isPlainPrefix).map(prefix => client('apisix', prefix)),
     ...(keys.some(key => key.startsWith(REGISTRY)) ? [client('kubernetes', REGISTRY)] : []),
   ]
+  return { clients, unread }
 }
 
 /** The lines under `access` that these clients need. */
@@ -91,12 +89,11 @@ const accessLines = (clients: DetectedClient[]): Advice => {
 
 /** The operator's next step before authentication can be switched on. `isUpdated` confirms what the keys cannot show. */
 export const wouldBeLockedOut = async (member: Host, isUpdated: boolean): Promise<Problem | undefined> => {
-  const clients = await detectClients(member)
+  const { clients, unread } = await detectClients(member)
   if (isUpdated) return notPaused(clients)
-  if ((await readKeys(member)).isComplete)
-    return notListed(clients) ?? needsCertificate(clients) ?? notPaused(clients)
-  return refused(`Cannot list the keys on ${member.name} to look for Patroni, APISIX and Kubernetes`, {
-    because: 'the request failed or timed out',
+  if (!unread) return notListed(clients) ?? needsCertificate(clients) ?? notPaused(clients)
+  return refused(unread.message, {
+    because: unread.details.because,
     state,
     next: [
       'run this again. Or prepare the clients as in docs/clients.md, pause Patroni, and skip this check:',

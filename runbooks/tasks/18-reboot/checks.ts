@@ -216,10 +216,11 @@ const cutsOffClients = async (host: Host) => {
   const clients = await clientsOf(host)
   const [member] = serving(await inspect(host.cluster))
   if (!clients.length || !member) return
-  const atRisk = (await patroniInKnownNamespaces(member))?.filter(
+  const { clusters, unread } = await patroniInKnownNamespaces(member)
+  const atRisk = clusters.filter(
     patroni => canDemote(patroni) && patroni.nodes.some(({ address }) => clients.includes(address)),
   )
-  if (!atRisk?.length) return
+  if (!atRisk.length) return unread
   return notRebooting(host, 'Patroni uses it, and could demote PostgreSQL', {
     because: `${host.name} is the only load balancer`,
     next: ['pause Patroni.', pauseAdvice(atRisk), RESUME_ADVICE],

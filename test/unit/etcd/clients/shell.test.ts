@@ -43,7 +43,7 @@ test('no name of a user hides that user, or the roles of another user', async t 
   const users = [' hidden', 'a\nb', 'team', 'team {"roles":[]}']
   const output = await printed(
     t,
-    ['users_and_roles'],
+    ['users_and_roles', 'team'],
     `case $* in
       *'user list -w json') printf '%s\\n' '${JSON.stringify({ users })}' ;;
       *'role list -w json') echo '{}' ;;
@@ -53,6 +53,12 @@ test('no name of a user hides that user, or the roles of another user', async t 
   )
   const found = await readUsersAndRoles(await memberWith(cluster('/tmp'), { output }))
   assert.deepEqual([[...found.users.keys()], found.users.get('team')], [users, ['root']])
+})
+
+test('users that a client has created cause no further request', async t => {
+  const etcdctl = `case $* in *'list -w json') echo {} ;; *list) seq 100; echo team ;; *) echo {} ;; esac`
+  const output = await printed(t, ['users_and_roles', 'team', 'missing'], etcdctl)
+  assert.equal(output, 'users {}\nuser team {}\nroles {}\nrole team {}\ncomplete')
 })
 
 test('the sockets of etcd, HAProxy, the runbooks and ended processes are not those of a client', async t => {

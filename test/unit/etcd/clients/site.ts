@@ -9,6 +9,7 @@ import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import type { More } from '../../simulation/simulation.ts'
 import { spec } from '../pki/fixtures.ts'
 import { emptyCluster } from '../pki/running-cluster.ts'
+import { patroniAnswer } from './patroni-keys.ts'
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
@@ -57,15 +58,7 @@ export const site = async (more: More = {}) => {
       if (script.startsWith('auth_state')) return etcd.on ? 'on' : 'off'
       if (script.startsWith('client_keys'))
         return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')
-      if (script.startsWith('etcdctl get --keys-only --prefix /service/'))
-        return Object.keys(scan.keys).join('\n')
-      const [, prefix] = /^etcdctl get --prefix (\S+)/.exec(script) ?? []
-      if (prefix) {
-        const entries = Object.entries(scan.keys).filter(([key]) => key.startsWith(prefix))
-        return JSON.stringify({
-          kvs: entries.map(([key, value]) => ({ key: base64(key), value: base64(JSON.stringify(value)) })),
-        })
-      }
+      if (script.startsWith('patroni_')) return patroniAnswer(scan.keys, script)
       if (!script.startsWith('users_and_roles')) return undefined
       const types = ['read', 'write', 'readwrite']
       return [

@@ -105,8 +105,8 @@ test('--from appends to an inventory, and leaves it unchanged if that is impossi
 
 test('Patroni is found at the endpoint of the unmanaged etcd', async () => {
   const w = unmanaged(DEBIAN, {
-    '2379 get --keys-only': '/service/pg/initialize\n/service/pg/config',
-    '2379 get --prefix': JSON.stringify({ kvs: [{ key: btoa('/service/pg/members/pg1') }] }),
+    'patroni_keys /service/ etcdctl_with': '/service/pg/initialize\n/service/pg/config\ncomplete',
+    'patroni_values /service/pg/ etcdctl_with': '{}\n{"kvs":[{}]}',
   })
   await w.run(adopt, ['--dry-run'])
   assert.match(JSON.stringify(w.events), /can demote PostgreSQL/)

@@ -246,15 +246,14 @@ test('an error of dnf does not count as an answer', async () => {
 
 test('the clients of the only load balancer are named, and Patroni among them must be paused', async () => {
   const node = {
-    key: btoa('/service/pg/members/a'),
     value: btoa('{"api_url":"http://10.0.0.77:8008/patroni"}'),
   }
   const withClient = (address: string) =>
     site(
       {
         'lb1 output connected': `${address}:4000`,
-        'etcd1 output etcdctl get --keys-only': '/service/pg/initialize\n/service/pg/config',
-        'etcd1 output etcdctl get --prefix /service/pg/': JSON.stringify({ kvs: [node] }),
+        'etcd1 output patroni_keys': '/service/pg/initialize\n/service/pg/config\ncomplete',
+        'etcd1 output patroni_values': `{}\n${JSON.stringify({ kvs: [node] })}`,
       },
       ONE,
     )

@@ -101,6 +101,7 @@ export const answerer = (host: HostSpec, own: Hosts[string] = {}) => {
   }
   const outputs = {
     'df -Pk': 'overlay 100 25 75 25% /',
+    patroni_keys: 'complete',
     ...etcdOutputs(host.name.slice(-1), own),
     ...own.outputs,
   }

@@ -4,6 +4,7 @@ import { HEADER } from '../../../../../lib/resources/files.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { manifestAt } from '../../backup/fixture.ts'
+import { patroniAnswer } from '../../clients/patroni-keys.ts'
 import { config, DOWN, type Hosts, NO_SSH, NOW, type Overrides, onAllMembers, statusWith } from './fixture.ts'
 
 const DAY = 86_400_000
@@ -71,18 +72,20 @@ test('a full database comes before a host that is off, and its command leaves th
 })
 
 const patroni = (values: Record<string, object>): Overrides => {
-  const keys = { initialize: {}, config: {}, ...values }
-  const kvs = Object.entries(keys).map(([key, value]) => ({
-    key: btoa(`/service/main/${key}`),
-    value: btoa(JSON.stringify(value)),
-  }))
+  const entries = Object.entries({ initialize: {}, config: {}, ...values })
+  const keys = Object.fromEntries(entries.map(([key, value]) => [`/service/main/${key}`, value]))
   return {
     outputs: {
-      'get --keys-only --prefix /service/': kvs.map(({ key }) => atob(key)).join('\n'),
-      'get --prefix /service/main/': JSON.stringify({ kvs }),
+      patroni_keys: patroniAnswer(keys, 'patroni_keys'),
+      patroni_values: patroniAnswer(keys, 'patroni_values /service/main/ etcdctl'),
     },
   }
 }
+
+test('a Patroni that cannot be read is a warning', async () => {
+  const outputs = { ...patroni({}).outputs, patroni_values: '' }
+  assert.match((await findings({ etcd1: { outputs } })).join(), /^warn patroni-unread: .*\/service\/main\//)
+})
 
 test('a paused and an outdated Patroni are warnings', async () => {
   assert.deepEqual(await findings({ etcd1: patroni({ 'members/pg1': { version: '4.1.1' } }) }), [])
