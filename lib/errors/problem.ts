@@ -76,7 +76,7 @@ export const notice = (message: string, details?: More) => new Problem(EXIT.refu
 export const toProblem = (error: unknown, script?: string): Problem => {
   if (error instanceof Problem) return error
   const { message, stack = '' } = error instanceof Error ? error : new Error(String(error))
-  const frames = stack.match(/(?<=^ +)at .*\.ts:.*/gm) ?? []
+  const frames = stack.match(/(?<=^ {1,8})at .*\.ts:.*/gm) ?? []
   return failed(message, {
     output: frames.filter((frame, at) => at < 3 || frame.includes(`/${script}.ts:`)).join('\n'),
     because: 'this error is unexpected: a fault on this machine, or a bug in the runbooks',

@@ -67,7 +67,7 @@ const LONG_DIFF = 20
 /** Replaces a long diff by a remark if an earlier host has it too, apart from its data directory and IPv4 addresses. */
 const withoutSimilar = (groups: ReturnType<typeof grouped>) => {
   const pattern = ({ host, what, diff = '' }: ChangeNote) =>
-    what + diff.replace(/\d+(\.\d+){3}/g, '').replaceAll(`/${host}.`, '')
+    what + diff.replace(/\d{1,3}(\.\d{1,3}){3}/g, '').replaceAll(`/${host}.`, '')
   return groups.map(group => {
     const first = groups.find(other => pattern(other) === pattern(group))!
     if (first === group || linesOf(group.diff ?? '').length < LONG_DIFF) return group

@@ -12,7 +12,7 @@ const PATTERNS = [
   // Variables, flags and URL queries. etcd's own `…-token` settings are not credentials.
   /((?:pass(?:word|wd|phrase)?|secret|signature|(?:access|api|secret)[-_]?key|(?<!(?:cluster|discovery|etcd_auth|-auth).)token)=)("[^"\n]*"|'[^'\n]*'|[^\s"']+)/gi,
   /(^[ \t#]*"?[\w-]*(?:password|secret)"?: +)(.+)/gim,
-  /(--[\w-]*(?<!-no-)password +|ETCDCTL_USER=|--user[= ][^\s:]+:)(\S+)/g,
+  /(--[\w-]{0,64}(?<!-no-)password +|ETCDCTL_USER=|--user[= ][^\s:]{1,255}:)(\S+)/g,
   // keepalived and HAProxy.
   /(\b(?:auth_pass|stats[ \t]+auth|user[ \t]+\S+[ \t]+(?:insecure-)?password)[ \t]+)(.+)/g,
   /(\bauthorization\W{1,9}(?:basic|bearer)\W{1,3}?)([\w<].*)/gi,

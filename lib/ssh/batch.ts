@@ -107,7 +107,7 @@ export const batch = (queries: string[]) => {
       asked: [query],
       script: `exec 5>&2 2>"$SESSION/read"\n${query.slice('output '.length)}`,
       mayFail: true,
-      read: (printed: string) => [printed.replace(/\n+$/, '')],
+      read: (printed: string) => [printed.replace(/(?<!\n)\n+$/, '')],
     })),
     ...Object.entries(KINDS).flatMap(([kind, part]) => {
       const asked = about(kind)

@@ -174,7 +174,7 @@ const stepsForClient = (folder: ClientFolder): AdviceLine[] => {
   const steps = STEPS[folder.program ?? 'other']({
     ca: differs('ca.crt'),
     certificate: differs(`${folder.user}.crt`),
-    endpointsIn: file => differs(file, /[\w.:[\]-]+:\d+/g),
+    endpointsIn: file => differs(file, /(?<![\w.:[\]-])[\w.:[\]-]+:\d+/g),
   })
   return adviceLines(steps)
 }

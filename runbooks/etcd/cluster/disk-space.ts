@@ -51,7 +51,8 @@ export const volumesOf = async (host: Host, directories = directoriesOf(host)): 
   ])
   const [, ...lines] = linesOf(df)
   return directories.flatMap((directory, at) => {
-    const [, kilobytes, allInodes, freeInodes, target] = lines[at]?.match(/(\d+) +(\S+) +(\S+) +(.+)/) ?? []
+    const [, kilobytes, allInodes, freeInodes, target] =
+      lines[at]?.match(/(?<!\d)(\d+) +(\S+) +(\S+) +(.+)/) ?? []
     // The last mount hides earlier mounts on the same point.
     const mount = mounts.findLast(({ mountPoint }) => mountPoint === target)
     const inodes = Number(allInodes) ? Number(freeInodes) : undefined

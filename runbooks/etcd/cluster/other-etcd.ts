@@ -84,7 +84,7 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
 
   // A client can store a value that looks like a member's entry. So the address is never taken from the database.
   const own = clientUrls.find(url => hostIn(url) === first.address)
-  const url = own ?? clientUrls[0]?.replace(/\/\/.*:/, '//127.0.0.1:') ?? 'http://127.0.0.1:2379'
+  const url = own ?? clientUrls[0]?.replace(/\/\/[^/]*:/, '//127.0.0.1:') ?? 'http://127.0.0.1:2379'
   const connect = [
     'env',
     'ETCDCTL_API=3',

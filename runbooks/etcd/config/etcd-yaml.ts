@@ -34,7 +34,7 @@ export const clientScheme = (phase: TlsPhase): Scheme => (phase === 'plain' ? 'h
 export const peerScheme = (phase: TlsPhase): Scheme =>
   phase === 'peer' || phase === 'tls' ? 'https' : 'http'
 
-const schemes = (urls = ''): string => [...new Set(urls.match(/\w+(?=:\/\/)/g))].sort().join()
+const schemes = (urls = ''): string => [...new Set(urls.match(/\b\w+(?=:\/\/)/g))].sort().join()
 
 /** Whether the client or peer side has a certificate, a key and a CA. */
 export const hasTls = (flags: Flags, prefix: '' | 'peer-'): boolean =>

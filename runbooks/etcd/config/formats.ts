@@ -27,7 +27,7 @@ export const goDuration = (nanoseconds: number): string => {
 
 /** `1m30s` → 90e9. Undefined if the text is not a duration. */
 export const nanoseconds = (text: string): number | undefined => {
-  const parts = [...text.matchAll(/([\d.]+)(h|ms|m|us|s)/g)]
+  const parts = [...text.matchAll(/([\d.]+)(h|ms|m|us|s)/gy)]
   return text && parts.map(([part]) => part).join('') === text
     ? parts.reduce((sum, [, number, unit]) => sum + Number(number) * new Map(UNITS).get(unit!)!, 0)
     : undefined
@@ -131,7 +131,7 @@ export const flagOfVariable = (name: string): string => name.toLowerCase().repla
 export const readEnvironment = (text: string): Flags =>
   Object.fromEntries(
     text.split('\n').flatMap(line => {
-      const [, name, value = ''] = /^\s*ETCD_(\w+)\s*=\s*(.*?)\s*$/.exec(line) ?? []
+      const [, name, value = ''] = /^ETCD_(\w+)\s*=\s*(.*)/s.exec(line.trim()) ?? []
       return name ? [[flagOfVariable(name), unquoted(value, /\\(["\\`$])/g)]] : []
     }),
   )
@@ -175,9 +175,9 @@ export const unitLines = memoize((text): readonly string[] =>
     .split('\n')
     .filter(line => !/^\s*[#;]/.test(line))
     .join('\n')
-    .replace(/\s*\\\n\s*/g, ' ')
+    .replace(/(?:(?<!\s)\s+)?\\\n\s*/g, ' ')
     .split('\n')
-    .map(line => line.trim().replace(/\s*=\s*/, '='))
+    .map(line => line.trim().replace(/(?<!\s)\s*=\s*/, '='))
     .filter(Boolean),
 )
 

@@ -137,4 +137,4 @@ export const checkVersion = (version: string): { refuse?: string; warn?: string;
 
 /** The etcd version of a package: `1:3.4.23-4+b4` → `3.4.23` */
 export const releaseOf = (packageVersion: string): string =>
-  packageVersion.replace(/^\d+:/, '').replace(/[-+~].*$/, '')
+  packageVersion.replace(/^\d+:/, '').replace(/[-+~].*/s, '')

@@ -28,7 +28,8 @@ export const advertisedAddresses = async (host: Host): Promise<string[]> =>
   (await Promise.all([configFile, environmentFile, unitFile].map(host.text)))
     .flatMap(
       text =>
-        (text?.includes(MANAGED) && text.match(/^(?!\s*#).*advertise[-_](?:client|peer)[-_]urls\b.*/gim)) ||
+        (text?.includes(MANAGED) &&
+          text.match(/^(?![ \t]*#).*advertise[-_](?:client|peer)[-_]urls\b.*/gim)) ||
         [],
     )
     .flatMap(line => [...line.matchAll(/\/\/(?:\[([^\]]+)\]|([^:/\s]+)):\d/g)])

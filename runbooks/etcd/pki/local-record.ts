@@ -96,7 +96,7 @@ export const clientCertificates = ({ pki }: Pick<ClusterSpec, 'pki'>, only = '')
   filesBelow(join(pki.directory, only))
     .map(path => join(only, path))
     // In the directory for revoked certificates, any file name counts.
-    .filter(path => /^revoked\/.*(?<!\.key)$|\/.*\.(crt|cer|pem)$/.test(path))
+    .filter(path => /^revoked\/.*(?<!\.key)$|\/[^/]*\.(crt|cer|pem)$/.test(path))
     .sort()
     .flatMap(path => {
       const facts = certificateIn(attempt(() => readFileSync(join(pki.directory, path), 'latin1')) ?? '')

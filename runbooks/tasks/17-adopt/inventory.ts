@@ -24,7 +24,7 @@ export const USE_OWN_FOLDER = 'give this cluster its own folder: --hosts adopted
 
 /** A cluster with only the member that --from names, such as `admin@10.0.0.11`. @throws Problem exit 2 */
 export const clusterAt = (from: string, file: string): ClusterSpec => {
-  const [, user, address] = /^(?:(.*)@)?(.*)$/.exec(from)!
+  const [, user, address] = /^(?:(.*)@)?(.*)$/s.exec(from)!
   const found = { members: { first: address }, ...(user && { ssh: { user } }) }
   const [cluster] = attempt(() => read(JSON.stringify({ clusters: { found } }), file)) ?? []
   if (!cluster) throw usage(`--from ${from} is not an address`, { next: 'name one member: --from 10.0.0.11' })

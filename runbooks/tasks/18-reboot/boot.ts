@@ -28,7 +28,7 @@ const isRequired = ({ type, options }: Mount): boolean =>
  * The exit code of `findmnt --verify` does not help. A missing device is only a warning there, and a missing mount point is
  * an error, although systemd creates it.
  */
-const WRONG_SOURCE = /unreachable.* source: (\/|[A-Z]+=).*|\S+ does not match with on-disk.*/
+const WRONG_SOURCE = /unreachable.{0,200} source: (\/|[A-Z]+=).*|(?<!\S)\S+ does not match with on-disk.*/
 
 const failingMount = async (machine: Host, path: string, mounts: Mount[]) => {
   const shown = asWord(path)

@@ -23,7 +23,7 @@ const AGAIN = 'then run the same command again'
 const CHECK_ACCESS = `check backup.elsewhere and this machine's connection to the server, ${AGAIN}`
 /** restic before 0.17 exits with 1 after every error. Each backend has its own text. */
 const MISSING =
-  /(open config file|Stat\(<config).*(does(n't| not) exist|no such file or directory|not ?found)/i
+  /(open config file|Stat\(<config).{0,1000}(does(n't| not) exist|no such file or directory|not ?found)/i
 const DENIED = /signature we calculated|Access Key Id you provided|Access Denied|401 Unauthorized/i
 const DAMAGED = /ciphertext verification failed|invalid data returned|not found in (repository|index)|<data\//
 

@@ -177,7 +177,7 @@ export const fsyncProblem = async (member: Member): Promise<Problem | undefined>
   if (!output || data?.options.includes('ro')) return
   if (!output.endsWith('synced'))
     return refused(`cannot write to the disk of ${member.cluster.etcd.dataBase}`, {
-      because: linesOf(output)[0]!.replace(/.*: */, ''),
+      because: linesOf(output)[0]!.replace(/^.*: */, ''),
       next: ['set etcd.dataBase to another disk, or look for disk errors:', onHost(member, 'dmesg | tail')],
     })
   if (ms <= SLOW_MS) return

@@ -24,7 +24,7 @@ const SHIPPED: Record<string, Partial<Record<Name, string>>> = {
   'rhel 8': { haproxy: '1.8' },
 }
 
-const versionIn = (output?: string) => /\d+(\.\d+){1,2}/.exec(output ?? '')?.[0]
+const versionIn = (output?: string) => /(?<!\d)\d+(\.\d+){1,2}/.exec(output ?? '')?.[0]
 
 /** The installed version, or else the version that the runbooks would install. */
 const packageVersion = async (host: Host, name: Name) => {

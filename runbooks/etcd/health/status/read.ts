@@ -53,7 +53,7 @@ export const readBackup = async (host: Host, now: Date) => {
 
 const readDiskPercent = async (host: Host): Promise<number | undefined> => {
   const table = await host.output(sh`df -Pk ${paths.dataDirectory(host.cluster, host)}`)
-  const [, percent] = /(\d+)%/.exec(table ?? '') ?? []
+  const [, percent] = /\b(\d+)%/.exec(table ?? '') ?? []
   return percent ? Number(percent) : undefined
 }
 
