@@ -15,8 +15,8 @@ update_peer_url() {
   eventually 30 on etcd1 sh -c "/image/$(printed 'etcdctl member update' | sed "s/ADDRESS/$FIRST/")"
 }
 
-@test "F13: a guide's cluster in /opt/etcd, whose certificate has no loopback address, is adopted and operated" {
-  found opt_guide 3
+@test "F13: a guide's member in /opt/etcd, whose certificate has no loopback address, is adopted and operated" {
+  found opt_guide 1
   adopt
   operate
 
@@ -24,6 +24,13 @@ update_peer_url() {
   managed_etcdctl del /client/first
   run -0 runbook 09-restore --snapshot "$(find backups -name '*.db' | sort | tail -n 1)" --keys /client/ --yes
   keys_survive
+}
+
+# bats test_tags=thorough
+@test "three such members with one certificate are adopted and operated" {
+  found opt_guide 3
+  adopt
+  operate
 }
 
 # bats test_tags=thorough
