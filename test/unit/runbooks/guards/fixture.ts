@@ -3,6 +3,7 @@ import type { Problem } from '../../../../lib/errors/problem.ts'
 import { memoize } from '../../../../lib/util/functions.ts'
 import all from '../../../../runbooks/all.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import { localRecord, writeLocalRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import status from '../../../../runbooks/status.ts'
 import { adviceText, remarkText } from '../../simulation/advice.ts'
 import type { simulate } from '../../simulation/simulation.ts'
@@ -12,7 +13,13 @@ const healthy = memoize(async () => {
   const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }', 'etcd: { walBase: /srv/wal }'])
   w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
   await w.run(all)
-  return { w, reset: w.savepoint() }
+  const [resetHosts, record] = [w.savepoint(), localRecord(w.demo)]
+  const reset = () => {
+    resetHosts()
+    // Otherwise the hosts would lack the certificates that an earlier test has signed.
+    writeLocalRecord(w.demo, record)
+  }
+  return { w, reset }
 })
 
 /** Three members and a load balancer after all.ts. Each call resets the same machines. */
