@@ -1,6 +1,5 @@
 import { isIP } from 'node:net'
 import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
-import { MANAGED } from '../../../lib/resources/files.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
@@ -16,14 +15,14 @@ import { asWord } from './answers.ts'
 import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
 import type { MemberList } from './etcdctl-json.ts'
 import { hasNewPeerAddress, hostIn } from './member-list.ts'
-import { type ClusterState, type Member, quorum } from './state.ts'
+import { type ClusterState, hasManagedSettings, type Member, quorum } from './state.ts'
 
 // Checks that the cluster on the hosts is the cluster in the inventory.
 
 /** A member was set up under another cluster name. Certificates and backups depend on that name. */
 export const renamedCluster = ({ members, name, etcd }: ClusterState): Problem | undefined => {
   for (const member of members) {
-    const isManaged = Object.values(member.settingsTexts).some(text => text?.includes(MANAGED))
+    const isManaged = hasManagedSettings(member)
     const token = asWord(withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token))
     if (!member.hasData || !isManaged || token === etcd.token || isDiscoveryToken(token)) continue
     return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {

@@ -1,6 +1,5 @@
 import { type Advice, zx } from '../../../lib/errors/advice.ts'
 import { type Details, type Problem, refused } from '../../../lib/errors/problem.ts'
-import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -10,7 +9,7 @@ import { linesAfter, names } from '../../../lib/util/text.ts'
 import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
 import { asWord, validUrls } from './answers.ts'
 import { hostIn } from './member-list.ts'
-import { type Member, runsWithoutData } from './state.ts'
+import { hasManagedSettings, type Member, runsWithoutData } from './state.ts'
 
 // Checks for the data and processes of an etcd that these runbooks did not set up.
 
@@ -137,12 +136,11 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
 
 /** An etcd that was set up by hand runs with the member's data directory. */
 const unmanagedMembers = (members: Member[]): Problem | undefined => {
-  const affected = members.filter(({ hasData, isActive, service, settingsTexts }) => {
+  const affected = members.filter(member => {
+    const { hasData, isActive, service, settingsTexts } = member
     // A member that has only lost its files gets them again.
     const hasUnit = settingsTexts[unitFile] !== undefined || (service.FragmentPath || unitFile) !== unitFile
-    return (
-      hasData && isActive && hasUnit && !Object.values(settingsTexts).some(text => text?.includes(MANAGED))
-    )
+    return hasData && isActive && hasUnit && !hasManagedSettings(member)
   })
   if (!affected[0]) return
   return refusedOn(affected, `these runbooks did not set up ${UNIT}`, {

@@ -188,6 +188,10 @@ export const isEstablished = (member: Member): boolean =>
 export const startupTask = async ({ output, cluster }: Host): Promise<string | undefined> =>
   (await output(sh`startup_task ${paths.UNIT} ${cluster.etcd.metricsPort}`)) || undefined
 
+/** These runbooks wrote the member's unit, or one of its files with settings. */
+export const hasManagedSettings = ({ settingsTexts }: Member): boolean =>
+  Object.values(settingsTexts).some(text => text?.includes(MANAGED))
+
 /** The data directory was deleted while etcd runs. etcd serves from its open files for a while. */
 export const runsWithoutData = (member: Member): boolean =>
   !member.hasData &&
