@@ -5,7 +5,7 @@ import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { linesOf, names } from '../../../lib/util/text.ts'
+import { linesOf, names, wrap } from '../../../lib/util/text.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
@@ -143,7 +143,7 @@ export const inventoryEntry = async (members: NamedMember[]) => {
     ...renamed,
     ...comments,
   ]
-    .flatMap(comment => comment.replace(/\s+/g, ' ').match(/\S.{0,74}(?= |$)|\S+/g)!)
+    .flatMap(comment => wrap(comment.replace(/\s+/g, ' '), 75))
     .map(line => `# ${line}\n`)
     .join('')
   return { name, pkiFolder, yaml: header + asYaml(JSON.stringify({ [name]: cluster })) }
