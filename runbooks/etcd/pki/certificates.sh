@@ -51,11 +51,12 @@ update_trust_store() { # NAME CERTIFICATE...: replaces the CAs NAME-1, NAME-2 â€
 }
 
 # Shown as: write a certificate and its key to $1 (key: $3 $4:$5)
-put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches both files with one rename
+put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches both files with one rename. VERSION has 8 characters
   split "$1"
   versions=$place/.$name
   made=$versions-$2
   [ -d "$made" ] || mkdir -m 755 "$made"
+  : >>"$made/.sums" # identifies a managed version, also after a kill
   case $6 in
     joined) private=tls.pem key=$SESSION/joined && cat "$SESSION/$7" "$SESSION/$8" >"$key" ;;
     *) private=tls.key key=$SESSION/$8 ;;
@@ -66,10 +67,10 @@ put_pair() { # DIRECTORY VERSION MODE OWNER GROUP FORM CERTIFICATE KEY: switches
   before=''
   [ ! -L "$1" ] || before=$(readlink "$1")
   put_link "$1" "${made##*/}"
-  for old in "$versions"-*; do
+  for old in "$versions"-????????; do
     case ${old##*/} in
       "${made##*/}" | "$before") ;;
-      *) rm -rf "$old" ;;
+      *) [ ! -e "$old/.sums" ] || rm -rf "$old" ;;
     esac
   done
 }

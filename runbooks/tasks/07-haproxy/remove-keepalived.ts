@@ -1,5 +1,7 @@
+import { isManaged } from '../../../lib/resources/files.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
 import { listed } from '../../../lib/util/text.ts'
 import {
   keepalivedCheckScript,
@@ -17,15 +19,17 @@ export async function removeKeepalived({ agree, change }: Run, hosts: Host[]) {
   await agree(
     `Clients at ${virtualIps} will get no answer. The inventory has no virtualAddress. Remove the virtual IP?`,
   )
+  const remove = async (host: Host, path: string) =>
+    (await isManaged(host, path)) ? sh`remove_file ${path}` : []
   await change(
     'Stop keepalived and remove the virtual IP',
     managed,
-    host => host.change`
+    async host => host.change`
       systemctl disable --now keepalived.service
       flush_links
       forget_old ${keepalivedUnit}
-      remove_file ${keepalivedCheckScript}
-      remove_file ${keepalivedDropIn}
+      ${await remove(host, keepalivedCheckScript)}
+      ${await remove(host, keepalivedDropIn)}
       systemctl daemon-reload
       remove_file ${keepalivedConfig}`,
   )

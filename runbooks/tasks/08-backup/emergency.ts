@@ -1,4 +1,5 @@
 import { firstFailure, warning } from '../../../lib/errors/problem.ts'
+import { isManaged, UNITS } from '../../../lib/resources/files.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { backUpAndFetch } from '../../etcd/backup/save.ts'
@@ -24,7 +25,7 @@ export async function backUpDespiteGuards(run: Run): Promise<boolean> {
   const ready = await hostsWhere(
     members,
     async member =>
-      (await member.file(`/etc/systemd/system/${backupService}`)) && !(await foreignBackupDirectory(member)),
+      (await isManaged(member, UNITS + backupService)) && !(await foreignBackupDirectory(member)),
   )
   if (!ready.length) {
     await run.check(

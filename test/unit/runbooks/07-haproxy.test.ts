@@ -3,7 +3,12 @@ import { test } from 'node:test'
 import type { Problem } from '../../../lib/errors/problem.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import haproxy from '../../../runbooks/07-haproxy.ts'
-import { haproxyDropIn, keepalivedConfig, sslDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
+import {
+  haproxyDropIn,
+  keepalivedCheckScript,
+  keepalivedConfig,
+  sslDirectory,
+} from '../../../runbooks/etcd/inventory/paths.ts'
 import { issue } from '../../../runbooks/etcd/pki/issue.ts'
 import {
   type Answers,
@@ -96,6 +101,17 @@ test('removing the virtual IP asks first, and leaves an unmanaged keepalived alo
   assert.deepEqual(
     w.log.filter(line => line.includes('systemctl disable')),
     ['lb1: systemctl disable --now keepalived.service'],
+  )
+})
+
+test('removing the virtual IP keeps a check script that the operator has replaced', async () => {
+  const w = hosts()
+  await w.run(haproxy)
+  w.write('lb1', keepalivedCheckScript, '# by hand')
+  await w.run(haproxy, [], PLAIN)
+  assert.deepEqual(
+    PLAIN.loadBalancers.map(({ machine }) => w.machines.get(machine)!.files.has(keepalivedCheckScript)),
+    [true, false],
   )
 })
 

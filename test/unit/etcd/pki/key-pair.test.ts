@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { render } from '../../../../lib/steps/script.ts'
+import { render, sh } from '../../../../lib/steps/script.ts'
 import { keyPair } from '../../../../runbooks/etcd/pki/host-certificates.ts'
 import { newKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { call, mine, sandbox } from '../../simulation/sandbox.ts'
@@ -68,7 +68,11 @@ test('the key is never read from the host', async t => {
 })
 
 const put = (path: string, serial: string, form = 'split') =>
-  call(['put_pair', path, serial, ...mine('0600'), form], `certificate ${serial}\n`, `key ${serial}\n`)
+  call(
+    ['put_pair', path, serial.padStart(8, '0'), ...mine('0600'), form],
+    `certificate ${serial}\n`,
+    `key ${serial}\n`,
+  )
 
 test('a certificate and its key flip together behind one link, and old pairs go', async t => {
   const { run, at, read } = sandbox(t)
@@ -80,7 +84,7 @@ test('a certificate and its key flip together behind one link, and old pairs go'
     assert.equal(read('work/server/tls.key'), `key ${serial}\n`)
   }
   // A process that opened the directory before the switch still finds both files.
-  assert.deepEqual(readdirSync(at('work')).sort(), ['.server-2', '.server-3', 'server'])
+  assert.deepEqual(readdirSync(at('work')).sort(), ['.server-00000002', '.server-00000003', 'server'])
   assert.equal(statSync(`${path}/tls.key`).mode & 0o777, 0o600)
   assert.equal(statSync(`${path}/tls.crt`).mode & 0o777, 0o644)
   assert.equal(statSync(path).mode & 0o777, 0o755)
@@ -98,6 +102,17 @@ test('pairs with other names are unchanged', async t => {
   const { run, at, read } = sandbox(t)
   await run([put(at('work/server'), '1'), put(at('work/peer'), '1'), put(at('work/server'), '2')])
   assert.equal(read('work/peer/tls.key'), 'key 1\n')
+})
+
+test('a copy that the operator keeps next to the pairs stays', async t => {
+  const { run, at, read } = sandbox(t)
+  const path = at('work/server')
+  mkdirSync(at('work/.server-original'), { recursive: true })
+  writeFileSync(at('work/.server-original/tls.key'), 'by hand')
+  const copy = sh`cp -rL ${path} ${at('work/.server-before-renewal')}`
+  await run([put(path, '1'), copy, put(path, '2'), put(path, '3')])
+  assert.equal(read('work/.server-original/tls.key'), 'by hand')
+  assert.equal(read('work/.server-before-renewal/tls.key'), 'key 1\n')
 })
 
 test('killed anywhere, certificate and key always belong together, and a rerun finishes', async t => {
@@ -118,7 +133,7 @@ test('killed anywhere, certificate and key always belong together, and a rerun f
   assert.deepEqual([...seen].sort(), ['new', 'old'])
   assert.equal((await run([put(path, 'last')])).code, 0)
   assert.equal(serial('tls.crt'), 'last')
-  assert.deepEqual(readdirSync(at('work')).sort(), ['.server-last', '.server-new', 'server'])
+  assert.deepEqual(readdirSync(at('work')).sort(), ['.server-00000new', '.server-0000last', 'server'])
 })
 
 test('a real directory in place of the link is kept as .before, with --adopt or in 17-adopt', async () => {

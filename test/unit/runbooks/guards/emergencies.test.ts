@@ -7,6 +7,7 @@ import unit from '../../../../runbooks/02-unit.ts'
 import datadir from '../../../../runbooks/03-datadir.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import pki from '../../../../runbooks/05-pki.ts'
+import backup from '../../../../runbooks/08-backup.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -28,6 +29,14 @@ test('with an old pki/, 04-cluster starts a stopped member, and refuses once all
   await w.run(cluster)
   assert.ok(w.on('etcd3').runs)
   assert.match(await refusal(w, cluster), OLD_PKI)
+})
+
+test('with an old pki/, 08-backup --now does not start an unmanaged etcd-backup.service', async () => {
+  const w = await freshCluster()
+  addClient(w)
+  for (const { name } of w.demo.members) w.write(name, `/etc/systemd/system/${paths.backupService}`, '[Unit]')
+  assert.match(await refusal(w, backup, ['--now']), /etcd-backup.service was not written by these runbooks/)
+  assert.doesNotMatch(w.log.join(), /systemctl start/)
 })
 
 test('with an unlisted member, 14-maintenance clears NOSPACE, and refuses without the alarm', async () => {
