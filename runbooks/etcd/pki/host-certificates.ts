@@ -12,7 +12,7 @@ import { type CaKind, caExists, caPaths, loadCa } from './ca.ts'
 import { type CertificateSpec, inspectCertificate, isIssuedBefore, pemOf } from './certificate.ts'
 import { keptNames } from './host-names.ts'
 import { type KeyPair, openKey, revealKey } from './keys.ts'
-import { recordSigned } from './local-record.ts'
+import { recordUnconfirmed } from './local-record.ts'
 import { ADMIN_USER, clientSpec, HAPROXY_USER, peerSpec, serverSpec, type Use } from './profiles.ts'
 import { type Pair, pairFor } from './provided.ts'
 import { revocationList, revokedOnAnyMember } from './revocation.ts'
@@ -31,9 +31,10 @@ export const hostCertificates = async (host: Host, renewBefore?: Date): Promise<
 
   const source = (use: Use, spec: CertificateSpec): Source => {
     const external = pairFor(cluster, use, host)
-    if (!external)
-      return issuedPair(cluster, use === 'peer' ? 'peer' : 'client', spec, { renewBefore, revoked, host })
-    if (!revoked.includes(external.file.certificates[0]!.serialNumber)) return providedPair(external)
+    const kind = use === 'peer' ? 'peer' : 'client'
+    if (!external) return recorded(host, issuedPair(cluster, kind, spec, { renewBefore, revoked }))
+    if (!revoked.includes(external.file.certificates[0]!.serialNumber))
+      return recorded(host, providedPair(external))
     throw refused(`${external.file.shown} is revoked, so ${host.name} cannot use it`, {
       state: 'the certificate was not installed',
       next: 'replace the file with a new certificate for a new key, then run this again',
@@ -76,12 +77,22 @@ type Source = {
   make: () => Promise<KeyPair>
 }
 
-/** A certificate that these runbooks issue. `revoked` contains serial numbers. A certificate for a `host` is recorded. */
+/** Records the certificate before its upload. A host that hides it then cannot keep it from being revoked. */
+const recorded = (host: Host, { why, make }: Source): Source => ({
+  why,
+  make: async () => {
+    const made = await make()
+    recordUnconfirmed(host.cluster, host, made.certificate)
+    return made
+  },
+})
+
+/** A certificate that these runbooks issue. `revoked` contains serial numbers. */
 export const issuedPair = (
   cluster: ClusterSpec,
   kind: CaKind,
   spec: CertificateSpec,
-  { renewBefore, revoked, host }: { renewBefore?: Date; revoked?: string[]; host?: Host } = {},
+  { renewBefore, revoked }: { renewBefore?: Date; revoked?: string[] } = {},
 ): Source => {
   const files = caPaths(cluster, kind)
   return {
@@ -94,9 +105,7 @@ export const issuedPair = (
     },
     make: async () => {
       const { issue } = await import('./issue.ts')
-      const issued = await issue(spec, loadCa(files, new Date()), new Date())
-      if (host) recordSigned(cluster, host, issued.certificate)
-      return issued
+      return issue(spec, loadCa(files, new Date()), new Date())
     },
   }
 }

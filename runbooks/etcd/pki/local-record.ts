@@ -29,7 +29,7 @@ export type Recorded = {
   /** The machine with this record has had the certificate. An earlier machine may have had the same name. */
   isLocal?: boolean
   isRetired?: boolean
-  /** It was signed for this host, but this record has not seen it there. A killed run or a hostile host can be the cause. */
+  /** It was sent to this host, but this record has not seen it there. A killed run or a hostile host can be the cause. */
   isUnconfirmed?: boolean
 }
 
@@ -139,8 +139,8 @@ export const hostEntry = ({ role, name, address }: HostSpec, serial: string): Re
   serial,
 })
 
-/** Call it before the upload. A host that hides the certificate then cannot keep it from being revoked. */
-export const recordSigned = (cluster: Pick<ClusterSpec, 'pki'>, host: HostSpec, pem: string): void => {
+/** Records a certificate that `host` is about to get. */
+export const recordUnconfirmed = (cluster: Pick<ClusterSpec, 'pki'>, host: HostSpec, pem: string): void => {
   const entry = hostEntry(host, inspectCertificate(pem)!.serial)
   writeLocalRecord(cluster, [...localRecord(cluster), { ...entry, isUnconfirmed: true }])
 }

@@ -2,12 +2,13 @@ import assert from 'node:assert/strict'
 import { renameSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { providedPair } from '../../../../runbooks/etcd/pki/host-certificates.ts'
+import { hostCertificates, providedPair } from '../../../../runbooks/etcd/pki/host-certificates.ts'
 import { uncoveredSourceAddress } from '../../../../runbooks/etcd/pki/host-names.ts'
+import { localRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { prepareCertificates } from '../../../../runbooks/etcd/pki/prepare.ts'
 import { localAddress, pairFor, verifiedName } from '../../../../runbooks/etcd/pki/provided.ts'
 import { adviceText } from '../../simulation/advice.ts'
-import { memberWith, NO_PROMPTS } from './fixtures.ts'
+import { memberWith, NO_PROMPTS, uploadsOf } from './fixtures.ts'
 import { CLIENTS, MEMBERS, openssl, providedCertificates } from './openssl.ts'
 
 /** Verifies `pki.from`. Returns the files of etcd1's server, etcd3's peer, admin and health check certificates. */
@@ -100,6 +101,18 @@ test('a certificate is installed again only if its file changes', async () => {
   assert.equal(why(undefined), 'there is none yet')
   assert.equal(why(certs.read('etcd1.pem')), undefined)
   assert.equal(why(certs.read('etcd2.pem')), 'it differs from certs/etcd1.pem')
+})
+
+test('a provided certificate is recorded before its upload', async () => {
+  const cluster = providedCertificates().demo()
+  await prepareCertificates(cluster, {}, NO_PROMPTS)
+  const host = await memberWith(cluster)
+  const [server] = await hostCertificates(host)
+  await uploadsOf((await server!(host))!)
+  assert.deepEqual(
+    localRecord(cluster).map(({ name, serial }) => [name, serial]),
+    [['etcd1', pairFor(cluster, 'server', host)!.file.certificates[0]!.serialNumber]],
+  )
 })
 
 test('a provided peer certificate must cover the source address of its member', async () => {
