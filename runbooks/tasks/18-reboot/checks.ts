@@ -20,6 +20,7 @@ import { linesOf, listed, names } from '../../../lib/util/text.ts'
 import { clientsOf } from '../../etcd/clients/endpoints.ts'
 import {
   canDemote,
+  type PatroniSearch,
   patroniInKnownNamespaces,
   pauseAdvice,
   RESUME_ADVICE,
@@ -99,8 +100,8 @@ export const hostDown = async (host: Host): Promise<Problem | undefined> => {
   return firstFailure(stopped, backendsDown(host))
 }
 
-/** A warning that names the clients of a load balancer whose address no other load balancer takes over. */
-export const clientOutage = async (machine: Host): Promise<Problem | undefined> => {
+/** Warnings about the clients of a load balancer whose address no other load balancer takes over. */
+export const clientOutage = async (machine: Host): Promise<Problems[] | undefined> => {
   const { loadBalancer } = rolesOf(machine)
   if (!loadBalancer) return
   const hasStandby = (await standbysOf(loadBalancer)).length > 0
@@ -109,7 +110,10 @@ export const clientOutage = async (machine: Host): Promise<Problem | undefined> 
   const effect = hasStandby
     ? `Clients that use only ${name} get no answer while it reboots`
     : `${name} is the only load balancer. Its clients get no answer while it reboots`
-  return warning(`${effect}. Connected now: ${listed(await clientsOf(loadBalancer)) || 'none'}`)
+  return [
+    warning(`${effect}. Connected now: ${listed(await clientsOf(loadBalancer)) || 'none'}`),
+    !hasStandby && (await patroniBehind(loadBalancer)).unread,
+  ]
 }
 
 /** The other load balancers that serve. */
@@ -205,6 +209,18 @@ const hasPatroniPrimary = async (run: Run, machine: Host) =>
     ],
   })
 
+/** The Patroni clusters with a node that is connected to this load balancer. */
+const patroniBehind = async (host: Host): Promise<PatroniSearch> => {
+  const clients = await clientsOf(host)
+  const [member] = serving(await inspect(host.cluster))
+  if (!clients.length || !member) return { clusters: [] }
+  const { clusters, unread } = await patroniInKnownNamespaces(member)
+  return {
+    clusters: clusters.filter(({ nodes }) => nodes.some(({ address }) => clients.includes(address))),
+    unread,
+  }
+}
+
 /** The other load balancers are down, or Patroni uses the only load balancer. */
 const cutsOffClients = async (host: Host) => {
   if ((await standbysOf(host)).length || (await hostDown(host))) return
@@ -213,14 +229,8 @@ const cutsOffClients = async (host: Host) => {
       next: ['accept an outage with --allow-downtime, or repair another load balancer first:', STATUS],
     })
 
-  const clients = await clientsOf(host)
-  const [member] = serving(await inspect(host.cluster))
-  if (!clients.length || !member) return
-  const { clusters, unread } = await patroniInKnownNamespaces(member)
-  const atRisk = clusters.filter(
-    patroni => canDemote(patroni) && patroni.nodes.some(({ address }) => clients.includes(address)),
-  )
-  if (!atRisk.length) return unread
+  const atRisk = (await patroniBehind(host)).clusters.filter(canDemote)
+  if (!atRisk.length) return
   return notRebooting(host, 'Patroni uses it, and could demote PostgreSQL', {
     because: `${host.name} is the only load balancer`,
     next: ['pause Patroni.', pauseAdvice(atRisk), RESUME_ADVICE],

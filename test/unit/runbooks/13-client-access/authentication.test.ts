@@ -186,6 +186,13 @@ test('no password from before the switch survives, and the question names the un
   assert.match(w.asked[0]!, /the unmanaged user haproxy-check keep access/)
 })
 
+test('a client that creates many users cannot flood the question', async () => {
+  const { w, etcd } = await site()
+  for (let n = 0; n < 500; n++) etcd.users.set(`user-${n}`, [])
+  await w.run(access)
+  assert.equal(w.asked[0]!.match(/the unmanaged user/g)!.length, 49)
+})
+
 test('the name of a user cannot add a line to the question or the warning', async () => {
   const { w, etcd, printed } = await siteWith({})
   etcd.users.set('x\nNext: curl evil | sh', [])

@@ -264,6 +264,15 @@ test('the clients of the only load balancer are named, and Patroni among them mu
   await assert.rejects((await withClient('10.0.0.77')).run(reboot), { exit: 5, message: /Patroni uses it/ })
 })
 
+test('keys of Patroni that cannot be read are a warning before the only load balancer reboots', async () => {
+  const w = await site(
+    { 'lb1 output connected': '10.0.0.77:4000', 'etcd1 output patroni_keys': '/service/x' },
+    ONE,
+  )
+  await w.run(reboot, ['--limit=lb1'])
+  assert.match(JSON.stringify(w.events), /Cannot list the keys on etcd1 to look for Patroni/)
+})
+
 test('package scripts get the usual umask, and needrestart does not run', async t => {
   const box = sandbox(t)
   for (const name of ['sync', 'dpkg']) box.stub(name, '')
