@@ -146,7 +146,7 @@ export async function memberSettings(host: Host, { plaintext = false } = {}) {
 }
 
 /**
- * etcd.style decides where the settings are. `file` is /etc/etcd/etcd.yaml, from etcd/config/etcd-yaml.ts. `env` fills
+ * etcd.style decides where the settings are. `file` is /etc/etcd/etcd.yaml, from templates/etcd.yaml. `env` fills
  * templates/default/etcd, and `flags` puts them into templates/etcd.service. The files of another style are removed.
  */
 export function settingsAndUnit(member: Member, phase: TlsPhase): Resource[] {

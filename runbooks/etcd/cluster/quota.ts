@@ -1,7 +1,7 @@
 import { type Problem, type Problems, refused } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { bytes, names } from '../../../lib/util/text.ts'
-import { quotaLimit } from '../config/etcd-yaml.ts'
+import { quotaLimit, wantedSettings } from '../config/etcd-yaml.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { dataDirectory } from '../inventory/paths.ts'
 import type { ClusterState, Member } from './state.ts'
@@ -14,7 +14,8 @@ const MAX_USAGE = 0.9
 export const quotaIn = (settings: Record<string, unknown> = {}): number => quotaLimit(settings[KEY])
 
 /** The quota that a member gets with its next settings. */
-export const inventoryQuota = ({ etcd }: Pick<ClusterSpec, 'etcd'>): number => quotaIn(etcd.config)
+export const inventoryQuota = (cluster: ClusterSpec): number =>
+  quotaIn(wantedSettings({ cluster, member: cluster.members[0]!, phase: 'plain' }))
 
 /** A quota as etcd's settings write it. Events also use this form, because JSON has no infinity. */
 export const quotaValue = (quota: number): number => (Number.isFinite(quota) ? quota : -1)

@@ -1,16 +1,14 @@
 import { isIP } from 'node:net'
+import { failed } from '../../../lib/errors/problem.ts'
+import { memoize } from '../../../lib/util/functions.ts'
+import { linesOf } from '../../../lib/util/text.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import { type Scheme, url } from '../inventory/formats.ts'
-import {
-  clientCaFile,
-  dataDirectory,
-  pair,
-  peerCaFile,
-  revokedFile,
-  walFilesDirectory,
-} from '../inventory/paths.ts'
+import { dataDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
-import { peerGuard } from '../pki/peer-guard.ts'
+import { allowedPeerNames } from '../pki/peer-guard.ts'
+import { template } from './template.ts'
+import { yaml } from './yaml.ts'
 
 /** Settings by flag name, without the leading dashes. */
 export type Flags = Record<string, string>
@@ -75,92 +73,96 @@ export type SettingsInput = {
   joining?: Settings
 }
 
-const tlsSection = (name: 'server' | 'peer', ca: string, more: unknown): Settings => ({
-  'cert-file': pair(name).certificate,
-  'key-file': pair(name).key,
-  'trusted-ca-file': ca,
-  'client-cert-auth': true,
-  ...Object(more),
-})
-
-/** The default settings, by the comment above each section. Add a new key of etcd.yaml here. */
-const sections = ({ cluster, member, phase, joining }: SettingsInput) => {
-  const { config: user, version, clientPort, peerPort, metricsPort } = cluster.etcd
+/** The values of templates/etcd.yaml. */
+const templateValues = ({ cluster, member, phase, joining }: SettingsInput) => {
+  const { config, version, token, walBase, clientPort, peerPort, metricsPort } = cluster.etcd
   const clientAddresses = withLoopback(bindable(member.address))
-  const isMonitored = cluster.monitoring.from.length > 0
+  const metricsAddresses = cluster.monitoring.from.length ? clientAddresses : ['127.0.0.1']
+  const allowed = phase === 'plain' ? {} : allowedPeerNames(cluster)
+  const peers = cluster.members.map(other => `${other.name}=${peerUrl(cluster, other, phase)}`)
   return {
-    '': {
-      name: member.name,
-      'data-dir': dataDirectory(cluster, member),
-      ...(cluster.etcd.walBase && { 'wal-dir': walFilesDirectory(cluster, member) }),
-    },
-    'Listen addresses.': {
-      'listen-client-urls': clientSchemes(phase)
-        .flatMap(scheme => clientAddresses.map(address => url(scheme, address, clientPort)))
-        .join(),
-      // Patroni replaces its endpoints with these URLs, so they include http while clients may use it.
-      'advertise-client-urls': clientSchemes(phase)
-        .map(scheme => url(scheme, member.address, clientPort))
-        .join(),
-      'listen-peer-urls': url(peerScheme(phase), bindable(member.peerAddress), peerPort),
-      // Always http, so that it also answers when certificates are broken.
-      'listen-metrics-urls': (isMonitored ? clientAddresses : ['127.0.0.1'])
-        .map(address => url('http', address, metricsPort))
-        .join(),
-    },
-    'Mutual TLS for clients and peers.': phase !== 'plain' && {
-      'client-transport-security': tlsSection('server', clientCaFile, user['client-transport-security']),
-      // This undocumented key is the only way to set the list in etcd.yaml.
-      ClientTLSInfo: { CRLFile: revokedFile },
-      'peer-transport-security': tlsSection('peer', peerCaFile, {
-        ...peerGuard(cluster),
-        ...Object(user['peer-transport-security']),
-      }),
-      ...(!user['peer-crl-file'] && { PeerTLSInfo: { CRLFile: revokedFile } }),
-    },
-    'Bootstrap. etcd reads these only if the data directory is empty.': {
-      'initial-advertise-peer-urls': peerUrl(cluster, member, phase),
-      ...(joining ?? {
-        'initial-cluster': cluster.members
-          .map(other => `${other.name}=${peerUrl(cluster, other, phase)}`)
-          .join(),
-      }),
-      'initial-cluster-state': joining?.['initial-cluster-state'] ?? 'new',
-      'initial-cluster-token': cluster.etcd.token,
-    },
-    'Storage. At the quota, the cluster refuses writes.': {
-      'quota-backend-bytes': DEFAULT_QUOTA,
-      // The inventory refuses another mode without its own retention.
-      'auto-compaction-mode': 'periodic',
-      'auto-compaction-retention': '1h',
-    },
-    // No initial corruption check: it stalls the peers of a starting member (docs/decisions/023).
-    'Safety.': {
-      'strict-reconfig-check': true,
-      ...(!supports(version, 'preVoteDefault') && { 'pre-vote': true }),
-      ...(!supports(version, 'gatewayWithConfigFile') && { 'enable-grpc-gateway': true }),
-    },
-    'Logs go to the journal.': { logger: 'zap', 'log-outputs': ['stderr'] },
+    name: member.name,
+    dataDirectory: dataDirectory(cluster, member),
+    walDirectory: walBase ? walFilesDirectory(cluster, member) : '',
+    listenClientUrls: clientSchemes(phase)
+      .flatMap(scheme => clientAddresses.map(address => url(scheme, address, clientPort)))
+      .join(),
+    // Patroni replaces its endpoints with these URLs, so they include http while clients may use it.
+    advertiseClientUrls: clientSchemes(phase)
+      .map(scheme => url(scheme, member.address, clientPort))
+      .join(),
+    listenPeerUrl: url(peerScheme(phase), bindable(member.peerAddress), peerPort),
+    advertisePeerUrl: peerUrl(cluster, member, phase),
+    listenMetricsUrls: metricsAddresses.map(address => url('http', address, metricsPort)).join(),
+    usesTls: phase !== 'plain',
+    peerCommonName: allowed['allowed-cn']?.[0] ?? '',
+    peerHostname: allowed['allowed-hostname']?.[0] ?? '',
+    hasOwnPeerCrl: Boolean(config['peer-crl-file']),
+    initialCluster: joining ? String(joining['initial-cluster'] ?? '') : peers.join(),
+    token,
+    needsPreVote: !supports(version, 'preVoteDefault'),
+    needsGateway: !supports(version, 'gatewayWithConfigFile'),
   }
 }
 
-/** The sections of settings for any style. `etcd.config` overrides defaults in place. Its other keys come last. */
-export const settingsOf = (input: SettingsInput) => {
-  const user = { ...input.cluster.etcd.config }
-  // `sections` merges these keys with their defaults.
-  for (const key of ['client-transport-security', 'peer-transport-security']) delete user[key]
-  const groups = Object.entries(sections(input)).map(([comment, values]) => {
-    const merged: Settings = {}
-    for (const [key, value] of Object.entries(values)) {
-      merged[key] = Object.hasOwn(user, key) ? user[key] : value
-      delete user[key]
-    }
-    return { comment, values: merged }
-  })
-  return [...groups, { comment: 'From the inventory.', values: user }].filter(
-    ({ values }) => Object.keys(values).length,
-  )
+/** Consecutive keys of etcd.yaml, and the lines of the comment above them. */
+type Group = { comment: string[]; values: Settings }
+
+/** Fills and parses the template. The JSON of its values is the key of the cache. */
+const defaultGroups = memoize((values): Group[] => {
+  const { isMap, parseDocument } = yaml()
+  const document = parseDocument(template('etcd.yaml', JSON.parse(values)), { version: '1.1' })
+  if (document.errors.length || !isMap(document.contents))
+    throw failed('runbooks/templates/etcd.yaml does not result in a YAML mapping', {
+      output: document.errors[0]?.message,
+      state: 'no settings were written',
+      next: 'correct the template, then run the same command again',
+    })
+  const groups: Group[] = []
+  for (const { key, value } of document.contents.items) {
+    // The file's header is an earlier paragraph above the first key.
+    const comment = linesOf(key.commentBefore?.split('\n\n').at(-1)).map(line => line.trim())
+    if (comment.length || !groups.length) groups.push({ comment, values: {} })
+    groups.at(-1)!.values[String(key)] = value?.toJS(document)
+  }
+  return groups
+})
+
+const TLS_SECTIONS = ['client-transport-security', 'peer-transport-security']
+
+/**
+ * A member's settings for any style: the template, with `etcd.config` and `joining` merged over it.
+ * A key of the template keeps its place. Other keys come last.
+ * @throws Problem exit 1 if the template is invalid
+ */
+export const settingsGroups = (input: SettingsInput): Group[] => {
+  const { cluster, joining = {} } = input
+  const overrides: Settings = { ...cluster.etcd.config, ...joining }
+  const merge = (key: string, value: unknown) => {
+    if (!Object.hasOwn(overrides, key)) return value
+    return TLS_SECTIONS.includes(key) ? { ...Object(value), ...Object(overrides[key]) } : overrides[key]
+  }
+  const groups = defaultGroups(JSON.stringify(templateValues(input))).map(({ comment, values }) => ({
+    comment,
+    values: Object.fromEntries(Object.entries(values).map(([key, value]) => [key, merge(key, value)])),
+  }))
+
+  // A member without TLS has no TLS sections, also if the inventory adds keys to them.
+  const taken = [...TLS_SECTIONS, ...groups.flatMap(({ values }) => Object.keys(values))]
+  const others = (comment: string, settings: Settings): Group | [] => {
+    const entries = Object.entries(settings).filter(([key]) => !taken.includes(key))
+    return entries.length ? { comment: [comment], values: Object.fromEntries(entries) } : []
+  }
+  return [
+    ...groups,
+    others('Discovery. The members of a new cluster find each other with these keys.', joining),
+    others('From the inventory.', cluster.etcd.config),
+  ].flat()
 }
+
+/** The same settings as one mapping. */
+export const wantedSettings = (input: SettingsInput): Settings =>
+  Object.assign({}, ...settingsGroups(input).map(({ values }) => values))
 
 /** etcd's own default for `quota-backend-bytes`. */
 const DEFAULT_QUOTA = 2 * 1024 ** 3

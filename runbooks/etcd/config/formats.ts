@@ -1,15 +1,18 @@
-import { createRequire } from 'node:module'
 import { HEADER } from '../../../lib/resources/files.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { oneLine } from '../../../lib/util/text.ts'
 import { SECTION_FLAGS } from '../inventory/etcd-keys.ts'
 import { typeOf } from '../inventory/etcd-values.ts'
-import { BOOTSTRAP_ONLY, type Flags, type Settings, type SettingsInput, settingsOf } from './etcd-yaml.ts'
+import {
+  BOOTSTRAP_ONLY,
+  type Flags,
+  type Settings,
+  type SettingsInput,
+  settingsGroups,
+  wantedSettings,
+} from './etcd-yaml.ts'
 import { template } from './template.ts'
-
-const require = createRequire(import.meta.url)
-/** Loaded on first use, to keep --help fast. */
-const yaml = (): typeof import('yaml') => require('yaml')
+import { yaml } from './yaml.ts'
 
 const UNITS: [unit: string, nanoseconds: number][] = [
   ['h', 3600e9],
@@ -82,8 +85,8 @@ export const asYaml = memoize((json): string => {
 export const renderConfig = (input: SettingsInput): string =>
   [
     `${HEADER}\n# Put your own settings under etcd.config in the inventory.\n`,
-    ...settingsOf(input).map(
-      ({ comment, values }) => `${comment && `# ${comment}\n`}${asYaml(JSON.stringify(values))}`,
+    ...settingsGroups(input).map(
+      ({ comment, values }) => comment.map(line => `# ${line}\n`).join('') + asYaml(JSON.stringify(values)),
     ),
   ].join('\n')
 
@@ -106,7 +109,7 @@ export const environmentValue = (value: string): string => `"${value.replace(/["
 /** The complete /etc/default/etcd of a member, for `etcd.style: env` (etcd docs, "Configuration options"). */
 export const renderEnvironment = (input: SettingsInput): string =>
   template('default/etcd', {
-    sections: settingsOf(input).map(({ comment, values }) => ({
+    groups: settingsGroups(input).map(({ comment, values }) => ({
       comment,
       variables: Object.entries(flagsOf(values)).map(([flag, value]) => ({
         name: flag.toUpperCase().replaceAll('-', '_'),
@@ -150,9 +153,7 @@ export const execWords = (line: string): string[] =>
 
 /** The quoted flags of a member, for `etcd.style: flags`. */
 export const renderFlags = (input: SettingsInput): string[] =>
-  settingsOf(input).flatMap(({ values }) =>
-    Object.entries(flagsOf(values)).map(([flag, value]) => execWord(`--${flag}=${value}`)),
-  )
+  Object.entries(flagsOf(wantedSettings(input))).map(([flag, value]) => execWord(`--${flag}=${value}`))
 
 /** The flags of a command line: Go takes one dash or two, and the value after `=` or as the next word. */
 export const readFlags = (command: readonly string[]): Flags => {

@@ -14,7 +14,7 @@ import { wantedCas } from './trusted-cas.ts'
 type PeerGuard = { 'allowed-cn'?: string[]; 'allowed-hostname'?: string[] }
 
 /** Keys for `peer-transport-security`. Empty if peers have their own CA, or if the inventory sets these keys. */
-export const peerGuard = (cluster: ClusterSpec): PeerGuard => {
+export const allowedPeerNames = (cluster: ClusterSpec): PeerGuard => {
   if (isSetInInventory(cluster) || !sharesCa(cluster)) return {}
   return isProvided(cluster, 'peer')
     ? guardFor(readProvided(cluster)!)
@@ -32,7 +32,7 @@ export const requirePeerGuard = (cluster: ClusterSpec): void => {
       because,
       next: 'give peers their own CA (pki.peerCa), or set etcd.style: flags, or use etcd 3.5.15 or later',
     })
-  if (!isSetInInventory(cluster) && !Object.keys(peerGuard(cluster)).length)
+  if (!isSetInInventory(cluster) && !Object.keys(allowedPeerNames(cluster)).length)
     throw usage('etcd cannot distinguish the peer certificates from client certificates', {
       because,
       next: 'reissue all peer certificates with one common name, or one DNS name, that no client has. Or give peers their own CA (peer-ca.pem)',

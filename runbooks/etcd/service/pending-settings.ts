@@ -3,8 +3,8 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { inspect, type Member, serving, tlsPhaseFor } from '../cluster/state.ts'
-import { BOOTSTRAP_ONLY, type Flags } from '../config/etcd-yaml.ts'
-import { flagsIn, STYLES } from '../config/styles.ts'
+import { BOOTSTRAP_ONLY, type Flags, wantedSettings } from '../config/etcd-yaml.ts'
+import { flagsOf } from '../config/formats.ts'
 
 // Settings of the inventory that a runbook with another purpose must not apply.
 
@@ -21,12 +21,11 @@ function withListeners(flags: Flags): Flags {
 /** A member's settings now and in the inventory, each with the keys of the inventory that also need a restart. */
 function settingsOf(member: Member): { now: Flags; wanted: Flags } {
   const { cluster, settings, style, status } = member
-  const { path, render } = STYLES.file
-  const wanted = flagsIn({ [path]: render({ cluster, member, phase: tlsPhaseFor(member) }) })
+  const wanted = flagsOf(wantedSettings({ cluster, member, phase: tlsPhaseFor(member) }))
   return {
     now: { ...withListeners(settings!), 'etcd.style': style!, 'etcd.version': status!.version },
     wanted: {
-      ...withListeners(wanted!),
+      ...withListeners(wanted),
       'etcd.style': cluster.etcd.style,
       'etcd.version': cluster.etcd.version,
     },

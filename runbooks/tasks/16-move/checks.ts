@@ -14,7 +14,7 @@ import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { moveMarker } from '../../etcd/inventory/paths.ts'
 import { minor } from '../../etcd/inventory/releases.ts'
 import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
-import { peerGuard } from '../../etcd/pki/peer-guard.ts'
+import { allowedPeerNames } from '../../etcd/pki/peer-guard.ts'
 
 // A new machine asks the old members on their client ports. 16-move never logs in to their hosts.
 
@@ -33,7 +33,7 @@ export const requireMoveSettings = (cluster: ClusterSpec): void => {
     throw usage('the new members need certificates that the old members accept', {
       next: 'set pki.clientCa and pki.peerCa. kubeadm has one CA for both, in /etc/kubernetes/pki/etcd',
     })
-  if (Object.keys(peerGuard(cluster)).length || cluster.firewall.tool !== 'off')
+  if (Object.keys(allowedPeerNames(cluster)).length || cluster.firewall.tool !== 'off')
     throw usage('the new members would reject the old members', {
       next: 'until the old members have left, set pki.guardPeers: false and firewall: off',
     })

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { parse } from 'yaml'
+import { parse, stringify } from 'yaml'
 import { HEADER } from '../../../../lib/resources/files.ts'
-import { TLS_PHASES } from '../../../../runbooks/etcd/config/etcd-yaml.ts'
+import { type Settings, TLS_PHASES, wantedSettings } from '../../../../runbooks/etcd/config/etcd-yaml.ts'
 import { renderConfig } from '../../../../runbooks/etcd/config/formats.ts'
+import { STYLES } from '../../../../runbooks/etcd/config/styles.ts'
 import { configProblems, keysOf } from '../../../../runbooks/etcd/inventory/etcd-keys.ts'
 import { cluster, member, phaseOfFile } from '../../simulation/cluster-spec.ts'
 import { awkward } from './any-settings.ts'
@@ -19,32 +20,41 @@ test('a plain member has exactly this configuration', () => {
     `${HEADER}
 # Put your own settings under etcd.config in the inventory.
 
+# This member. Its data directory holds the database and the write-ahead log.
 name: etcd1
 data-dir: /var/lib/etcd/etcd1.etcd
 
-# Listen addresses.
+# Clients. etcd binds to the listen URLs, and publishes the advertised URLs.
 listen-client-urls: http://10.0.0.11:2379,http://127.0.0.1:2379
 advertise-client-urls: http://10.0.0.11:2379
+
+# Peers. The members elect a leader and replicate each write over this port.
 listen-peer-urls: http://10.0.0.11:2380
+initial-advertise-peer-urls: http://10.0.0.11:2380
+
+# Metrics and health. Plain http also answers when certificates are broken.
 listen-metrics-urls: http://127.0.0.1:2381
 
-# Bootstrap. etcd reads these only if the data directory is empty.
-initial-advertise-peer-urls: http://10.0.0.11:2380
+# Bootstrap. etcd reads these keys only if the data directory is empty.
 initial-cluster: etcd1=http://10.0.0.11:2380,etcd2=http://10.0.0.12:2380,etcd3=http://10.0.0.13:2380
 initial-cluster-state: new
 initial-cluster-token: demo-1
 
-# Storage. At the quota, the cluster refuses writes.
+# Storage. At the quota, writes fail. Compaction removes old revisions of keys.
 quota-backend-bytes: 2147483648
 auto-compaction-mode: periodic
 auto-compaction-retention: 1h
 
-# Safety.
+# Refuse to add or remove a member if the cluster would lose quorum.
 strict-reconfig-check: true
+
+# A returning member forces no election. It is the default since 3.5.
 pre-vote: true
+
+# The HTTP gateway, for curl and Patroni. It is the default since 3.5.
 enable-grpc-gateway: true
 
-# Logs go to the journal.
+# Logs. systemd sends them to the journal: journalctl -u etcd
 logger: zap
 log-outputs:
   - stderr
@@ -68,52 +78,77 @@ test('a TLS member of an IPv6 cluster with its own log disk has exactly this con
     `${HEADER}
 # Put your own settings under etcd.config in the inventory.
 
+# This member. Its data directory holds the database and the write-ahead log.
 name: a
 data-dir: /var/lib/etcd/a.etcd
 wal-dir: /mnt/wal/a.wal/wal
 
-# Listen addresses.
+# Clients. etcd binds to the listen URLs, and publishes the advertised URLs.
 listen-client-urls: https://[fd00::1]:2379,https://127.0.0.1:2379
 advertise-client-urls: https://[fd00::1]:2379
+
+# Peers. The members elect a leader and replicate each write over this port.
 listen-peer-urls: https://[fd00:1::1]:2380
+initial-advertise-peer-urls: https://[fd00:1::1]:2380
+
+# Metrics and health. Plain http also answers when certificates are broken.
 listen-metrics-urls: http://127.0.0.1:2381
 
-# Mutual TLS for clients and peers.
+# TLS for clients. Each client needs a certificate from the client CA.
 client-transport-security:
   cert-file: /etc/etcd/ssl/server/tls.crt
   key-file: /etc/etcd/ssl/server/tls.key
   trusted-ca-file: /etc/etcd/ssl/client-ca.crt
   client-cert-auth: true
-ClientTLSInfo:
-  CRLFile: /etc/etcd/ssl/revoked.crl
+
+# TLS between members. Each member needs a certificate from the peer CA.
 peer-transport-security:
   cert-file: /etc/etcd/ssl/peer/tls.crt
   key-file: /etc/etcd/ssl/peer/tls.key
   trusted-ca-file: /etc/etcd/ssl/peer-ca.crt
   client-cert-auth: true
+
+# Revoked certificates. Without this file, etcd refuses every connection.
+ClientTLSInfo:
+  CRLFile: /etc/etcd/ssl/revoked.crl
 PeerTLSInfo:
   CRLFile: /etc/etcd/ssl/revoked.crl
 
-# Bootstrap. etcd reads these only if the data directory is empty.
-initial-advertise-peer-urls: https://[fd00:1::1]:2380
+# Bootstrap. etcd reads these keys only if the data directory is empty.
 initial-cluster: a=https://[fd00:1::1]:2380,b=https://[fd00:1::2]:2380
 initial-cluster-state: new
 initial-cluster-token: demo-1
 
-# Storage. At the quota, the cluster refuses writes.
+# Storage. At the quota, writes fail. Compaction removes old revisions of keys.
 quota-backend-bytes: 2147483648
 auto-compaction-mode: periodic
 auto-compaction-retention: 8h
 
-# Safety.
+# Refuse to add or remove a member if the cluster would lose quorum.
 strict-reconfig-check: true
 
-# Logs go to the journal.
+# Logs. systemd sends them to the journal: journalctl -u etcd
 logger: zap
 log-outputs:
   - stderr
 `,
   )
+})
+
+test('a member with the same settings in another order, and without comments, needs no restart', () => {
+  const text = render(cluster(), 'tls')
+  const sorted = stringify(parse(text), { sortMapEntries: true })
+  assert.equal(STYLES.file.effective(sorted), STYLES.file.effective(text))
+})
+
+test('discovery replaces initial-cluster, and a member that joins gets the list of the running cluster', () => {
+  const of = cluster()
+  const settings = (joining: Settings) =>
+    wantedSettings({ cluster: of, member: of.members[0]!, phase: 'tls', joining })
+  const discovering = settings({ 'discovery-srv': 'example.org' })
+  assert.deepEqual([discovering['discovery-srv'], 'initial-cluster' in discovering], ['example.org', false])
+  const joining = { 'initial-cluster': 'a=https://a:2380', 'initial-cluster-state': 'existing' }
+  assert.deepEqual(settings(joining), { ...settings(joining), ...joining })
 })
 
 test('on the way to TLS the client port answers both schemes, loopback too, and peers change last', () => {
@@ -204,7 +239,7 @@ test('the defaults pass the check that user settings must pass, apart from keys 
       problems.map(({ key }) => key),
       [
         ...['name', 'data-dir', 'listen-client-urls', 'advertise-client-urls', 'listen-peer-urls'],
-        ...['listen-metrics-urls', 'initial-advertise-peer-urls', 'initial-cluster', 'initial-cluster-state'],
+        ...['initial-advertise-peer-urls', 'listen-metrics-urls', 'initial-cluster', 'initial-cluster-state'],
         'initial-cluster-token',
         'strict-reconfig-check',
       ],

@@ -56,32 +56,41 @@ test('a plain 3.4 member has exactly these variables', () => {
     `${HEADER}
 # Put your own settings under etcd.config in the inventory.
 
+# This member. Its data directory holds the database and the write-ahead log.
 ETCD_NAME="etcd1"
 ETCD_DATA_DIR="/var/lib/etcd/etcd1.etcd"
 
-# Listen addresses.
+# Clients. etcd binds to the listen URLs, and publishes the advertised URLs.
 ETCD_LISTEN_CLIENT_URLS="http://10.0.0.11:2379,http://127.0.0.1:2379"
 ETCD_ADVERTISE_CLIENT_URLS="http://10.0.0.11:2379"
+
+# Peers. The members elect a leader and replicate each write over this port.
 ETCD_LISTEN_PEER_URLS="http://10.0.0.11:2380"
+ETCD_INITIAL_ADVERTISE_PEER_URLS="http://10.0.0.11:2380"
+
+# Metrics and health. Plain http also answers when certificates are broken.
 ETCD_LISTEN_METRICS_URLS="http://127.0.0.1:2381"
 
-# Bootstrap. etcd reads these only if the data directory is empty.
-ETCD_INITIAL_ADVERTISE_PEER_URLS="http://10.0.0.11:2380"
+# Bootstrap. etcd reads these keys only if the data directory is empty.
 ETCD_INITIAL_CLUSTER="etcd1=http://10.0.0.11:2380,etcd2=http://10.0.0.12:2380,etcd3=http://10.0.0.13:2380"
 ETCD_INITIAL_CLUSTER_STATE="new"
 ETCD_INITIAL_CLUSTER_TOKEN="demo-1"
 
-# Storage. At the quota, the cluster refuses writes.
+# Storage. At the quota, writes fail. Compaction removes old revisions of keys.
 ETCD_QUOTA_BACKEND_BYTES="2147483648"
 ETCD_AUTO_COMPACTION_MODE="periodic"
 ETCD_AUTO_COMPACTION_RETENTION="1h"
 
-# Safety.
+# Refuse to add or remove a member if the cluster would lose quorum.
 ETCD_STRICT_RECONFIG_CHECK="true"
+
+# A returning member forces no election. It is the default since 3.5.
 ETCD_PRE_VOTE="true"
+
+# The HTTP gateway, for curl and Patroni. It is the default since 3.5.
 ETCD_ENABLE_GRPC_GATEWAY="true"
 
-# Logs go to the journal.
+# Logs. systemd sends them to the journal: journalctl -u etcd
 ETCD_LOGGER="zap"
 ETCD_LOG_OUTPUTS="stderr"
 
@@ -100,18 +109,18 @@ test('a 3.6 member with TLS has exactly these flags', () => {
     '--listen-client-urls=https://10.0.0.11:2379,https://127.0.0.1:2379',
     '--advertise-client-urls=https://10.0.0.11:2379',
     '--listen-peer-urls=https://10.0.0.11:2380',
+    '--initial-advertise-peer-urls=https://10.0.0.11:2380',
     '--listen-metrics-urls=http://127.0.0.1:2381',
     '--cert-file=/etc/etcd/ssl/server/tls.crt',
     '--key-file=/etc/etcd/ssl/server/tls.key',
     '--trusted-ca-file=/etc/etcd/ssl/client-ca.crt',
     '--client-cert-auth=true',
-    '--client-crl-file=/etc/etcd/ssl/revoked.crl',
     '--peer-cert-file=/etc/etcd/ssl/peer/tls.crt',
     '--peer-key-file=/etc/etcd/ssl/peer/tls.key',
     '--peer-trusted-ca-file=/etc/etcd/ssl/peer-ca.crt',
     '--peer-client-cert-auth=true',
+    '--client-crl-file=/etc/etcd/ssl/revoked.crl',
     '--peer-crl-file=/etc/etcd/ssl/revoked.crl',
-    '--initial-advertise-peer-urls=https://10.0.0.11:2380',
     '--initial-cluster=etcd1=https://10.0.0.11:2380,etcd2=https://10.0.0.12:2380,etcd3=https://10.0.0.13:2380',
     '--initial-cluster-state=new',
     '--initial-cluster-token=demo-1',

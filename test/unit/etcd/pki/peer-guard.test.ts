@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { peerGuard, requirePeerGuard } from '../../../../runbooks/etcd/pki/peer-guard.ts'
+import { allowedPeerNames, requirePeerGuard } from '../../../../runbooks/etcd/pki/peer-guard.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
 const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {
   cluster.etcd = { ...cluster.etcd, version: '3.5.33', style: 'file', config: {}, ...etcd }
   requirePeerGuard(cluster)
-  return peerGuard(cluster)
+  return allowedPeerNames(cluster)
 }
 
 /** A cluster whose members and clients have certificates from the same CA. */
