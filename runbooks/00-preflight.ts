@@ -18,7 +18,7 @@ import { inspect, isMember, membersOf } from './etcd/cluster/state.ts'
 import { template } from './etcd/config/template.ts'
 import { formatOffset } from './etcd/health/preflight/clock.ts'
 import { fsyncMs } from './etcd/health/preflight/disks.ts'
-import { type Finding, findingsOn, notices, refusal, warnings } from './etcd/health/preflight/findings.ts'
+import { findingsOn, type HostProblem, notices, refusal, warnings } from './etcd/health/preflight/findings.ts'
 import { osRelease } from './etcd/health/preflight/operating-system.ts'
 import { oldLocalRestic, oldResticOn } from './etcd/health/preflight/packages.ts'
 import { mustJoinFirst } from './etcd/health/recovery.ts'
@@ -149,7 +149,7 @@ async function unmanagedHaproxy(host: Host) {
   return (await compare(host, await haproxySettings(host))).map(change => change.unmanaged)
 }
 
-async function tableRows(host: Host, findings: Finding[], dryRun?: boolean) {
+async function tableRows(host: Host, findings: HostProblem[], dryRun?: boolean) {
   const { name, version } = await osRelease(host)
   const { offsetMs } = await host.clock()
   const [volume] = await volumesOf(host)
@@ -180,7 +180,7 @@ async function setUpFirewall(run: Run, machines: Host[], tool: 'nftables' | 'ufw
       ),
       running(firewallUnit, sh`systemctl enable --now etcd-firewall.service --no-block`),
     ],
-    { required: true },
+    { unskippable: true },
   )
   await rolling(
     'Load the firewall rules',

@@ -1,10 +1,10 @@
 import {
-  BEFORE_RESTORE,
   beforeOtherRepairs,
   directory,
   file,
   type Host,
   link,
+  PREPARES_RESTORE,
   paths,
   repairsEtcdctl,
   runbook,
@@ -36,7 +36,7 @@ export default runbook(
     next: zx('02-unit'),
     prepare: requireArchive,
     exceptions: [
-      BEFORE_RESTORE,
+      PREPARES_RESTORE,
       beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'), 'pending-upgrade'),
     ],
   },
@@ -83,10 +83,10 @@ export async function release(host: Host) {
     url => sh`curl -fsSL --connect-timeout 10 --speed-limit 1000 --speed-time 30 -o ${archive} ${url} ||`,
   )
   const script = sh`
-    empty_staging ${staging}
+    recreate_directory ${staging}
     ${urls.length ? [...downloads, sh`downloads_failed ${urls}`] : sh`cp "$SESSION"/${local} ${archive}`}
     require_sha256 ${archive} ${sha256} ${urls.join(' or ') || name}
     tar -xzf ${archive} -C ${staging} --no-same-owner --strip-components=1 --wildcards ${`${folder}/etcd*`}
-    put_release ${staging} ${target} ${etcd.version}`
+    move_verified_binaries ${staging} ${target} ${etcd.version}`
   return { resource: `release ${target}`, how: `install ${etcd.version}`, script, timeout: 600 }
 }

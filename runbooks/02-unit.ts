@@ -1,18 +1,18 @@
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { effectiveUnit, unitValues } from './etcd/config/unit.ts'
 import {
-  BEFORE_RESTORE,
   compare,
   directory,
   type Host,
   inspectMember,
-  isEstablished,
-  type Kernel,
+  isInFormedCluster,
+  type KernelFeatures,
   MANAGED,
   type Member,
   noAutomaticRestart,
   noFile,
   notice,
+  PREPARES_RESTORE,
   paths,
   type Resource,
   readAccount,
@@ -39,7 +39,7 @@ export default runbook(
       'systemd-analyze security etcd.service  # on a member: about 1.1',
     ],
     next: zx('03-datadir'),
-    exceptions: [BEFORE_RESTORE],
+    exceptions: [PREPARES_RESTORE],
   },
   async run => {
     const { members, ensure, report } = run
@@ -73,14 +73,15 @@ export async function etcdUser(host: Host) {
 /** etcd.service. On a member that has not joined yet, it is not enabled: 11-members does that after the promotion. */
 export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   const { cluster } = member
-  const text = (kernel: Kernel) => template('etcd.service', { ...unitValues(cluster, member), ...kernel })
-  const options = { effective: effectiveUnit, mayHide: replacesUnit(cluster) }
-  const startsAtBoot = member.hasData || !(cluster.movingFrom || cluster.members.some(isEstablished))
+  const text = (kernel: KernelFeatures) =>
+    template('etcd.service', { ...unitValues(cluster, member), ...kernel })
+  const options = { restartsIfChanged: effectiveUnit, mayHide: replacesUnit(cluster) }
+  const startsAtBoot = member.hasData || !(cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
   return [
     ...(cluster.etcd.style === 'flags'
       ? settingsFiles(member, phase)
       : [serviceFile('/etc/systemd/system/etcd.service', text, options)]),
-    noFile(paths.removalGuardFile),
+    noFile(paths.removedClusterDropIn),
     noAutomaticRestart('etcd'),
     unit('etcd.service', startsAtBoot ? sh`systemctl enable etcd.service --no-reload` : undefined),
   ]

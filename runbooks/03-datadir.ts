@@ -1,15 +1,15 @@
 import { etcdUser } from './02-unit.ts'
-import { baseDirectory, basesOf, claimBases } from './etcd/cluster/directories.ts'
+import { dataParentDirectory, dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataWithoutSettings } from './etcd/cluster/other-etcd.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import {
-  BEFORE_RESTORE,
   type ClusterState,
   directory,
   firstFailure,
   type Host,
   inspect,
   membersOf,
+  PREPARES_RESTORE,
   paths,
   runbook,
   warning,
@@ -29,7 +29,7 @@ export default runbook(
       'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
     ],
     next: zx('04-cluster'),
-    exceptions: [BEFORE_RESTORE],
+    exceptions: [PREPARES_RESTORE],
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run
@@ -41,17 +41,17 @@ export default runbook(
     )
     if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
 
-    await claimBases(run, members)
+    await giveDataParentsToRoot(run, members)
     await ensure('Create the etcd system user', members, () => [etcdUser])
     await ensure('Create the data directory', members, member => dataDirectories(member))
   },
 )
 
 /** The directories for the data and the write-ahead log. Only the etcd user can read them. */
-export function dataDirectories(host: Host, bases = basesOf(host)) {
+export function dataDirectories(host: Host, bases = dataParents(host)) {
   const ownOnly = { owner: 'etcd', group: 'etcd', mode: '0700' }
   const own = [paths.dataDirectory(host.cluster, host), paths.walDirectory(host.cluster, host)]
-  return [...bases.map(baseDirectory), ...own.flatMap(path => (path ? directory(path, ownOnly) : []))]
+  return [...bases.map(dataParentDirectory), ...own.flatMap(path => (path ? directory(path, ownOnly) : []))]
 }
 
 /** Only a warning, because a restore needs the data directories. The advice leaves out this runbook. */

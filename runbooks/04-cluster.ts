@@ -1,5 +1,5 @@
 import { etcdUnit } from './02-unit.ts'
-import { copyPki } from './etcd/backup/restic/pki.ts'
+import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
@@ -8,7 +8,6 @@ import {
   directory,
   etcdService,
   type Host,
-  handOutFolders,
   hostsWhere,
   inspect,
   inspectMember,
@@ -28,22 +27,23 @@ import {
   smokeTest,
   tlsPhaseFor,
   untilJoined,
+  updateClientCredentials,
   zx,
 } from './etcd/index.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
-import { requirePeerGuard } from './etcd/pki/peer-guard.ts'
-import { loadedCas } from './etcd/pki/trusted-cas.ts'
+import { requireDistinctPeerCertificates } from './etcd/pki/allowed-peer-names.ts'
+import { restartForNewCas } from './etcd/pki/trusted-cas.ts'
 import { discoveryCertificates, readDiscoveryTls } from './etcd/service/discovery.ts'
 import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import {
   beginBootstrap,
-  copyToken,
   finishBootstrap,
-  hasCrashed,
-  isNew,
+  hasExitedSinceStart,
   membersToStart,
+  needsBootstrap,
   prepareHosts,
+  recordBootstrapToken,
 } from './tasks/04-cluster/bootstrap.ts'
 import {
   checkMembers,
@@ -88,13 +88,13 @@ export default runbook(
         reason: 'It starts again without the old keys.',
       },
     ],
-    unrelatedChange: async (run, parent) => [
+    refusesWhenIncluded: async (run, parent) => [
       wouldBootstrap(run),
       wouldChangeSettings(run, await parent.changesSettings?.(run)),
     ],
     prepare: cluster => {
       readDiscoveryTls(cluster)
-      requirePeerGuard(cluster)
+      requireDistinctPeerCertificates(cluster)
     },
   },
   async run => {
@@ -102,12 +102,12 @@ export default runbook(
     const settings = (member: Host) => memberSettings(member, { plaintext: options.own.has('plaintext') })
 
     await checkMembers(run)
-    if (await isNew(cluster)) await prepareHosts(run)
+    if (await needsBootstrap(cluster)) await prepareHosts(run)
     await checkSettings(run)
 
     if (cluster.etcd.discoveryTls)
       await ensure('Install the certificates for the discovery service', members, discoveryCertificates)
-    if (await isNew(cluster)) await beginBootstrap(run)
+    if (await needsBootstrap(cluster)) await beginBootstrap(run)
     else if (options.own.has('new-cluster'))
       await run.report(notice('The cluster already exists, so --new-cluster has no effect'))
 
@@ -129,9 +129,9 @@ export default runbook(
     })
 
     await smokeTest(run)
-    run.atEnd(handOutFolders)
+    run.atEnd(updateClientCredentials)
     // A run that created the CAs may have ended before their copy.
-    run.atEnd(copyPki)
+    run.atEnd(backUpPki)
   },
 )
 
@@ -157,7 +157,7 @@ export function settingsAndUnit(member: Member, phase: TlsPhase): Resource[] {
     ...etcdUnit(member, phase),
     ...(style === 'file' ? [] : [noFile('/etc/etcd/etcd.yaml')]),
     ...(style === 'env' ? [] : [noFile('/etc/default/etcd')]),
-    loadedCas,
+    restartForNewCas,
   ]
 }
 
@@ -168,7 +168,7 @@ async function startMembers(run: Run) {
   const hasData = stopped.every(member => member.hasData && !member.isBootstrapping)
   const options = { ...(hasData ? dataTimeout(cluster) : { timeout: 120 }), ...IF_START_FAILS }
   const start = (member: Member) => sh`
-    ${member.service.ActiveState === 'inactive' && !hasCrashed(member) ? [] : clearFailedStart('etcd.service', paths.startupFiles)}
+    ${member.service.ActiveState === 'inactive' && !hasExitedSinceStart(member) ? [] : clearFailedStart('etcd.service', paths.startupFiles)}
     systemctl start etcd.service --no-block`
 
   // Without quorum, the fastest member would time out while it waits for the slowest member.
@@ -180,7 +180,7 @@ async function startMembers(run: Run) {
   }
 
   const join = (member: Member) => member.change(options)`
-    ${copyToken(member)}
+    ${recordBootstrapToken(member)}
     ${start(member)}
     ${untilJoined(member)}
     until_ok ${`${member.name} is healthy`} etcdctl ${linearizableRead(member)}`

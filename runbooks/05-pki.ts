@@ -1,13 +1,12 @@
 import { relative } from 'node:path'
 import { etcdUser } from './02-unit.ts'
 import {
-  BEFORE_RESTORE,
   beforeOtherRepairs,
   type Host,
   hostsWhere,
   listed,
   names,
-  REQUIRED,
+  PREPARES_RESTORE,
   type Run,
   refused,
   repairsEtcdctl,
@@ -17,8 +16,8 @@ import {
 import { CA_KINDS, caExists, caPaths, isProvided } from './etcd/pki/ca.ts'
 import { ensureCa, onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
 import { hostCertificates } from './etcd/pki/host-certificates.ts'
-import { recordSerials } from './etcd/pki/serial-record.ts'
-import { hasOldCa, mayRunWithOldCas } from './etcd/pki/trusted-cas.ts'
+import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
+import { hasNotLoadedCas, hasOldCa } from './etcd/pki/trusted-cas.ts'
 import { trustProblems, unknownAdminUser, unlockKeys } from './tasks/05-pki/checks.ts'
 import { showCertificates } from './tasks/05-pki/table.ts'
 import { addCasToMembers, addCaToLoadBalancers, removeOldCas } from './tasks/05-pki/trust.ts'
@@ -67,7 +66,7 @@ export default runbook(
         options: ['fetch', 'accept-record'],
         reason: 'It updates `pki/`, and changes no host.',
       },
-      { ...BEFORE_RESTORE, guards: ['split-cluster', 'pending-upgrade'] },
+      { ...PREPARES_RESTORE, guards: ['split-cluster', 'pending-upgrade'] },
       beforeOtherRepairs(repairsEtcdctl('a certificate', 'certificate', 'provided'), 'pending-upgrade'),
     ],
   },
@@ -85,17 +84,17 @@ export default runbook(
     await addCaToLoadBalancers(run)
 
     const withOldCa = await hostsWhere(hosts, hasOldCa)
-    const required = withOldCa.length > 0
+    const unskippable = withOldCa.length > 0
     const certificates = (host: Host) => hostCertificates(host, renewBefore)
     const userAndCertificates = async (host: Host) => [etcdUser, ...(await certificates(host))]
     await ensure('Install the server, peer and admin certificates', members, userAndCertificates, {
-      required,
+      unskippable,
     })
-    await ensure('Install the certificate for health checks', loadBalancers, certificates, { required })
-    await recordSerials(run)
+    await ensure('Install the certificate for health checks', loadBalancers, certificates, { unskippable })
+    await recordCertificateSerials(run)
 
     // Members that needed new certificates first can restart now.
-    if (!options.dryRun) await addCasToMembers(run, await hostsWhere(members, mayRunWithOldCas))
+    if (!options.dryRun) await addCasToMembers(run, await hostsWhere(members, hasNotLoadedCas))
 
     if (withOldCa.length) await removeOldCas(run, withOldCa)
     await showCertificates(run)
@@ -116,7 +115,7 @@ async function createCas({ name, cluster, options, changeLocally, report }: Run)
   const create = async () => {
     for (const kind of missing) await ensureCa(cluster, kind, new Date())
   }
-  await changeLocally(`Create the ${listed(missing)} CA in ${directory}`, create, REQUIRED)
+  await changeLocally(`Create the ${listed(missing)} CA in ${directory}`, create, { unskippable: true })
   // all.ts prints this at its end.
   if (name !== 'all' && !options.dryRun) await report(onlyCopyOfKeys(cluster))
 }

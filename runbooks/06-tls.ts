@@ -11,7 +11,6 @@ import {
   inspectMember,
   names,
   paths,
-  REQUIRED,
   type Run,
   runbook,
   type Service,
@@ -23,14 +22,14 @@ import {
   zx,
 } from './etcd/index.ts'
 import { wrapperValues } from './etcd/install/etcdctl-wrapper.ts'
-import { unguardedMetricsPort } from './etcd/network/firewall/firewall.ts'
+import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
 import { wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
-import { requirePeerGuard } from './etcd/pki/peer-guard.ts'
+import { requireDistinctPeerCertificates } from './etcd/pki/allowed-peer-names.ts'
 import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import { notReadyForTls } from './tasks/06-tls/checks.ts'
-import { handOutFirstFolders } from './tasks/06-tls/clients.ts'
+import { createClientCredentials } from './tasks/06-tls/clients.ts'
 
 // Migrates a running cluster from http to https, with three rolling restarts. All members finish a phase before the next
 // phase starts, so they can always connect to each other. On a cluster that already uses TLS, it only installs etcdctls.
@@ -46,16 +45,16 @@ export default runbook(
       'zx runbooks/06-tls.ts            # migrate; clients must switch to https',
     ],
     next: zx('07-haproxy'),
-    prepare: requirePeerGuard,
+    prepare: requireDistinctPeerCertificates,
     // The migration leaves the unit as it is, and has its own refusal for another style.
-    sideEffects: async run =>
+    refusesSideEffects: async run =>
       (await membersBefore(run.cluster, 'tls')).length > 0 && [
         wouldChangeSettings(run, /^etcd\.(style|version)$/),
         wouldMoveEndpoint(run),
       ],
   },
-  async (run, { keepsPhase = false }: { keepsPhase?: boolean } = {}) => {
-    if (!keepsPhase) await migrate(run)
+  async (run, { skipsMigration = false }: { skipsMigration?: boolean } = {}) => {
+    if (!skipsMigration) await migrate(run)
     await run.ensure('Install the etcdctls wrapper', run.members, etcdctls)
     await smokeTest(run)
   },
@@ -67,27 +66,33 @@ async function migrate(run: Run) {
   const state = await inspect(cluster)
   await check('Check that the members are ready for TLS', notReadyForTls(state))
   await check('Check that the database fits the quota', quotaTooSmall(state))
-  await check('Check that a firewall guards the metrics port', unguardedMetricsPort(members))
+  await check('Check that a firewall guards the metrics port', metricsPortWithoutFirewall(members))
 
   const restart = restartForTls(run, 'Migrate the running cluster to TLS, one member at a time?')
 
   // A member's phase is read from its settings, so the member must run with these settings.
   const interrupted = state.members.filter(member => member.hasUnverifiedChange)
   const resume = restartForTls(run, `A restart was interrupted. Restart ${names(interrupted)} again?`)
-  await rolling('Finish the interrupted restart', interrupted, () => [], resume, REQUIRED)
+  await rolling('Finish the interrupted restart', interrupted, () => [], resume, { unskippable: true })
 
   const httpOnly = await membersBefore(cluster, 'both')
-  await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, REQUIRED)
+  await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, {
+    unskippable: true,
+  })
 
   const httpPeers = await membersBefore(cluster, 'peer')
-  await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, REQUIRED)
+  await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, {
+    unskippable: true,
+  })
 
   const isMigrating = (await membersBefore(cluster, 'tls')).length > 0
   const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
-  await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, REQUIRED)
+  await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, {
+    unskippable: true,
+  })
 
   const stillHttp = await membersBefore(cluster, 'tls')
-  if (stillHttp.length) await handOutFirstFolders(run)
+  if (stillHttp.length) await createClientCredentials(run)
   const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')
   await rolling('Stop serving plain http', stillHttp, settingsFor('tls'), lastRestart)
 }

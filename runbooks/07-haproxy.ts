@@ -1,13 +1,11 @@
 import {
   file,
   type Host,
-  handOutFolders,
   hostsWhere,
   noAutomaticRestart,
   notice,
   osPackage,
   paths,
-  REQUIRED,
   type Run,
   reachable,
   runbook,
@@ -15,8 +13,9 @@ import {
   type Service,
   sh,
   template,
+  updateClientCredentials,
   waitFor,
-  whole,
+  wholeText,
   zx,
 } from './etcd/index.ts'
 import { endDrains } from './etcd/network/drain.ts'
@@ -24,11 +23,11 @@ import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { keepalivedValues } from './etcd/network/keepalived-config.ts'
 import { askBeforeMoving, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
-import { holdersLast, notOneHolder, runsKeepalived } from './etcd/network/virtual-ip.ts'
+import { runsKeepalived, standbyFirst, virtualIpNotOnOneHost } from './etcd/network/virtual-ip.ts'
 import { readProvided } from './etcd/pki/provided.ts'
 import {
+  afterStartup,
   checkLoadBalancers,
-  lasting,
   readFails,
   servesNoClients,
   testLoadBalancers,
@@ -52,7 +51,7 @@ export default runbook(
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     next: zx('08-backup'),
-    unrelatedChange: run => [wouldMoveEndpoint(run), wouldSetUp(run)],
+    refusesWhenIncluded: run => [wouldMoveEndpoint(run), wouldSetUp(run)],
     changesPki: async run => (await formerLoadBalancers(run)).length > 0,
     // Health checks verify the names in provided certificates.
     prepare: cluster => readProvided(cluster),
@@ -63,14 +62,16 @@ export default runbook(
     if (!cluster.loadBalancers.length) {
       await report(notice('the inventory has no loadBalancers, so clients connect to the members'))
       await revokeLoadBalancers(run)
-      return run.atEnd(handOutFolders)
+      return run.atEnd(updateClientCredentials)
     }
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
 
     await checkLoadBalancers(run, hosts)
     await askBeforeMoving(run)
 
-    await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')], REQUIRED)
+    await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')], {
+      unskippable: true,
+    })
     await rolling('Configure HAProxy', hosts, haproxySettings, haproxyService)
     await ensure('Start HAProxy', hosts, () => [
       running('haproxy.service', sh`systemctl enable --now haproxy.service --no-block`),
@@ -78,7 +79,7 @@ export default runbook(
     await endDrains(run)
     await check(
       'Check that HAProxy sees a majority of members',
-      lasting(run, () => hosts.map(backendsDown)),
+      afterStartup(run, () => hosts.map(backendsDown)),
     )
 
     if (cluster.virtualAddress) await setUpKeepalived(run, hosts, cluster.virtualAddress.address)
@@ -86,7 +87,7 @@ export default runbook(
 
     await testLoadBalancers(run, hosts)
     await revokeLoadBalancers(run)
-    run.atEnd(handOutFolders)
+    run.atEnd(updateClientCredentials)
   },
 )
 
@@ -101,7 +102,7 @@ export async function haproxySettings(host: Host) {
       ? [file(paths.keepalivedCheckScript, template('etcd-balancer.sh', haproxy), { mode: '0755' })]
       : []),
     file('/etc/haproxy/haproxy.cfg', template('haproxy.cfg', config), {
-      effective: whole,
+      restartsIfChanged: wholeText,
       checkedBy: 'haproxy -c -f',
       from: 'haproxy',
     }),
@@ -114,9 +115,9 @@ export const haproxyService: Service = {
   unit: 'haproxy.service',
   files: [paths.haproxyConfig, paths.keepalivedCheckScript, paths.haproxyDropIn],
   isRunning: runsHaproxy,
-  order: holdersLast,
+  order: standbyFirst,
   restart: () => sh`
-    note_workers haproxy.service
+    save_worker_pids haproxy.service
     systemctl reload-or-restart haproxy.service || haproxy_failed haproxy.service
     wait_for_new_worker haproxy.service /etc/haproxy/haproxy.cfg
     wait_ready haproxy.service`,
@@ -129,7 +130,7 @@ async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
     file(paths.keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
     noAutomaticRestart('keepalived'),
     file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
-      effective: whole,
+      restartsIfChanged: wholeText,
       checkedBy: 'keepalived_accepts',
       from: 'keepalived',
     }),
@@ -139,7 +140,7 @@ async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
     unit: 'keepalived.service',
     files: [paths.keepalivedConfig, paths.keepalivedDropIn],
     isRunning: runsKeepalived,
-    order: holdersLast,
+    order: standbyFirst,
     restart: () => sh`
       systemctl reload keepalived.service
       wait_ready keepalived.service
@@ -150,16 +151,18 @@ async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
   const starting = await hostsWhere(hosts, async host => !(await runsKeepalived(host)))
   await check(
     'Check that new load balancers serve clients',
-    starting.length > 0 && lasting(run, () => starting.map(servesNoClients)),
+    starting.length > 0 && afterStartup(run, () => starting.map(servesNoClients)),
   )
-  await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')], REQUIRED)
+  await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')], {
+    unskippable: true,
+  })
   // Required, because the example configuration of RHEL's package would claim other addresses.
-  await rolling('Configure keepalived', hosts, settings, service, REQUIRED)
+  await rolling('Configure keepalived', hosts, settings, service, { unskippable: true })
   await ensure('Start keepalived', hosts, () => [
     running('keepalived.service', sh`systemctl enable --now keepalived.service --no-block`),
   ])
   await check(
     'Check that exactly one load balancer holds the virtual IP',
-    lasting(run, () => notOneHolder(cluster)),
+    afterStartup(run, () => virtualIpNotOnOneHost(cluster)),
   )
 }

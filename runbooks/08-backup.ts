@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { Secret } from '../lib/util/secret.ts'
 import { hasBackup } from './etcd/backup/manifest.ts'
-import { copyPki } from './etcd/backup/restic/pki.ts'
+import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { credentialFiles, noCopyService } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
 import { backupProgramValues, backupServiceValues, backupTimerValues } from './etcd/backup/service.ts'
@@ -97,7 +97,7 @@ export default runbook(
     if (cluster.backup.elsewhere) await copyElsewhere(run, cluster.backup.elsewhere, savedOn)
     else
       await ensure('Remove the copy service', await hostsWhere(members, noCopyService), () => [noCopyService])
-    if (options.own.has('now')) await copyPki(run, { ifLost: true })
-    else run.atEnd(copyPki)
+    if (options.own.has('now')) await backUpPki(run, { ifLost: true })
+    else run.atEnd(backUpPki)
   },
 )

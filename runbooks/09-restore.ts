@@ -5,14 +5,14 @@ import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
 import { recheck } from '../lib/steps/wait.ts'
 import { RETRY_OR_CHOOSE_BACKUP, type Source } from './etcd/backup/catalog.ts'
-import { copyPki } from './etcd/backup/restic/pki.ts'
+import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
-import { handOutFolders } from './etcd/clients/hand-out.ts'
+import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { missingAuth } from './etcd/clients/users.ts'
-import { claimBases } from './etcd/cluster/directories.ts'
+import { giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
-import { resumeCommand, unfinishedRestore } from './etcd/cluster/unfinished-restore.ts'
+import { resumeCommand, unfinishedOperation } from './etcd/cluster/unfinished-operation.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { listsEveryMember } from './etcd/health/other-members.ts'
 import { installedEtcd } from './etcd/install/release.ts'
@@ -104,7 +104,7 @@ export default runbook(
         when: {
           text: 'in a split cluster or an unfinished restore, if the inventory lists every member',
           holds: state =>
-            (state.lists.length > 1 || state.members.some(member => member.restoreMarker)) &&
+            (state.lists.length > 1 || state.members.some(member => member.operationMarker)) &&
             listsEveryMember(state),
         },
         reason: '11-members cannot add the other listed machines in these states.',
@@ -122,7 +122,7 @@ export default runbook(
       { guards: ['refused-etcdctl'], options: ['give-up'], reason: 'The restored users may be the cause.' },
     ],
     // This may be a drill, so a restore never writes to a restic repository.
-    skipsAtEnd: [copyPki],
+    skipsAtEnd: [backUpPki],
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: async (cluster, options, prompts) => {
       validateOptions(cluster, options, prompts)
@@ -137,7 +137,7 @@ export default runbook(
     if (options.own.get('snapshot') === 'list') return listBackups(run, await latestBackup(cluster))
 
     // Only a whole restore can resume an interrupted restore.
-    if (usesScratchEtcd(options)) await stopIf(unfinishedRestore(await inspect(cluster)))
+    if (usesScratchEtcd(options)) await stopIf(unfinishedOperation(await inspect(cluster)))
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
     if (!options.own.has('give-up')) {
@@ -145,10 +145,10 @@ export default runbook(
       await chooseScheme(run)
       if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
       await check('Check that the members can be restored', cannotRestore(run))
-      if (!options.own.has('rehearse')) await claimBases(run, includedMembers(run))
+      if (!options.own.has('rehearse')) await giveDataParentsToRoot(run, includedMembers(run))
       if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
       else await restore(run)
-      if (!options.own.has('rehearse')) run.atEnd(handOutFolders)
+      if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
       return
     }
     await giveUp(run)
@@ -258,7 +258,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   await exchangeData(run, withOldData, marker)
   await showOldData(run, unfinished, marker)
   if (withLowerQuota.length)
-    await run.ensure('Raise the quota', withLowerQuota, raisedQuota, { required: true })
+    await run.ensure('Raise the quota', withLowerQuota, raisedQuota, { unskippable: true })
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
   await run.change(

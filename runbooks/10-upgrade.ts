@@ -13,8 +13,8 @@ import backup from './08-backup.ts'
 import { newestBackupOf } from './etcd/backup/manifest.ts'
 import { takeBackup } from './etcd/backup/save.ts'
 import { noRoomForBackup } from './etcd/backup/space.ts'
-import { handOutFolders } from './etcd/clients/hand-out.ts'
 import { demotionRisk } from './etcd/clients/patroni.ts'
+import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
 import { type ClusterState, inspect, inspectMember, type Member, serving } from './etcd/cluster/state.ts'
@@ -23,7 +23,7 @@ import { notServing, raisedAlarms } from './etcd/cluster/writes.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { minor, minorNumber } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { unguardedMetricsPort } from './etcd/network/firewall/firewall.ts'
+import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
 import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { etcdService, leaderLast } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
@@ -59,7 +59,7 @@ export default runbook(
     prepare: validateRehearsal,
     includes: [install, backup, haproxy],
     // A new version can need other settings, but never another port or style.
-    sideEffects: run => wouldChangeSettings(run, /^(?!etcd\.(style|\w+Port)$)/),
+    refusesSideEffects: run => wouldChangeSettings(run, /^(?!etcd\.(style|\w+Port)$)/),
     exceptions: [
       { guards: ['pending-upgrade'], reason: 'It is the upgrade.' },
       {
@@ -79,7 +79,7 @@ export default runbook(
     await check('Check that no alarm is raised', raisedAlarm(state))
     await check('Check that users keep their passwords', passwordsAtRisk(state))
     await check('Check that the database fits the quota', quotaTooSmall(state))
-    await check('Check that a firewall guards the metrics port', unguardedMetricsPort(state.members))
+    await check('Check that a firewall guards the metrics port', metricsPortWithoutFirewall(state.members))
 
     // Only a backup from the oldest version can be restored with that version.
     const oldest = serving(state).filter(member => member.status?.version === oldestVersion(state))
@@ -109,7 +109,7 @@ export default runbook(
 
     // The new health check of HAProxy may work only with the new version.
     if (!options.own.has('canary')) await include(haproxy)
-    run.atEnd(handOutFolders)
+    run.atEnd(updateClientCredentials)
   },
 )
 
@@ -147,7 +147,7 @@ async function upgrade(run: Run<'back' | 'canary'>) {
   const last = planned.filter(member => member === onOtherVersion(state).at(-1))
   const followers = planned.filter(member => !last.includes(member))
   const service = guardedService(run, 'Upgrade')
-  await rolling('Upgrade followers', members, settingsFor(followers), service, { required: true })
+  await rolling('Upgrade followers', members, settingsFor(followers), service, { unskippable: true })
 
   const rollback =
     minorNumber(version) < 6
@@ -203,7 +203,7 @@ async function convertStorage({ cluster, members, options, change, check }: Run)
       member => member.change`
         etcdctl downgrade validate ${target}
         etcdctl downgrade enable ${target}`,
-      { required: true },
+      { unskippable: true },
     )
   if (!options.dryRun)
     await check(
@@ -278,7 +278,7 @@ async function writeRaftSnapshots(run: Run<'canary'>) {
     },
   }
   await rolling('Write a raft snapshot on the current version', members, resourcesOf, withSnapshot, {
-    required: true,
+    unskippable: true,
   })
 }
 

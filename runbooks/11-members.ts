@@ -39,7 +39,7 @@ import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory, leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
-import { recordSerials } from './etcd/pki/serial-record.ts'
+import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { disableMember, enableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from './etcd/service/restart.ts'
@@ -75,7 +75,6 @@ import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
 /** Seconds to stop etcd. */
 const timeout = 120
 /** No step of a join can be skipped. */
-const required = true
 
 export default runbook(
   import.meta,
@@ -132,7 +131,7 @@ export default runbook(
       reachable(cluster.members),
       () => [noFile(leftMarker)],
       {
-        required,
+        unskippable: true,
       },
     )
 
@@ -142,7 +141,7 @@ export default runbook(
     await include(unit)
     await include(datadir, { membersWillJoin: true })
     await include(pki)
-    if (stillMembers.length) await recordSerials(run, { leaving: stillMembers })
+    if (stillMembers.length) await recordCertificateSerials(run, { leaving: stillMembers })
 
     // A member that does not vote blocks every join, so it leaves first. A member that votes helps quorum, so it leaves last.
     state = await inspect(cluster)
@@ -166,7 +165,7 @@ export default runbook(
       await include(pki)
       await revokeCertificates(run)
     }
-    await include(tls, { keepsPhase: true })
+    await include(tls, { skipsMigration: true })
     await include(haproxy)
     await include(backup)
     if (cluster.backup.elsewhere && losesMachine)
@@ -241,7 +240,9 @@ export async function addMembers(
     if (!done.added) await addLearner(run, host, peer)
     // With other settings, an empty member would bootstrap a new cluster.
     if (!done.joined)
-      await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings, { required })
+      await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings, {
+        unskippable: true,
+      })
     if (!done.started) await startLearner(run, host)
     if (!done.promoted) await promoteLearner(run, host, peer)
     await finishJoin(run, host)
@@ -253,7 +254,7 @@ async function emptyDataDirectory({ cluster, options, change, report }: Run, hos
   const { name, hasData } = member
   const data = dataDirectory(cluster, host)
   const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
-  const again = cluster.movingFrom ? '16-move.ts' : '11-members.ts'
+  const again = cluster.oldClusterUrl ? '16-move.ts' : '11-members.ts'
   const marker: Marker = { format: 1, again, stage: 'stopping', timestamp }
 
   if (hasData) await report(keptData(host, timestamp))
@@ -267,14 +268,14 @@ async function emptyDataDirectory({ cluster, options, change, report }: Run, hos
       make_directory ${data} 0700 etcd etcd
       ${writeMarker(host, { ...marker, stage: 'exchanged' })}`
   }
-  await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout, required })
+  await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout, unskippable: true })
 }
 
 /** A learner does not count towards quorum, so a failed join cannot cost the quorum. */
 async function addLearner({ cluster, members, change }: Run, host: Host, peer: Host) {
   const { name } = host
   const url = joiningUrl(await inspectMember(host))
-  const etcdctl = etcdctlAt(cluster.movingFrom)
+  const etcdctl = etcdctlAt(cluster.oldClusterUrl)
   const onFailure = {
     state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
     next: ['start the member that is down, then run this again. To find it:', zx('status')],
@@ -285,9 +286,9 @@ async function addLearner({ cluster, members, change }: Run, host: Host, peer: H
       await peer.change(onFailure)`retry_unless 'member not found' ${etcdctl} member remove ${id}`
     await peer.change(onFailure)`
       retry_unless 'Peer URLs already exists' ${etcdctl} member add ${name} --peer-urls=${url} --learner
-      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.movingFrom ? etcdctl : []}`
+      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.oldClusterUrl ? etcdctl : []}`
   }
-  await change(`Add ${name} as a learner`, [peer], add, { required })
+  await change(`Add ${name} as a learner`, [peer], add, { unskippable: true })
 }
 
 async function startLearner({ cluster, change }: Run, host: Host) {
@@ -300,7 +301,7 @@ async function startLearner({ cluster, change }: Run, host: Host) {
     ${clearFailedStart(UNIT)}
     systemctl start etcd.service --no-block
     ${untilReady(host)}`
-  await change(`Start ${host.name}`, [host], start, { ...dataTimeout(cluster), required })
+  await change(`Start ${host.name}`, [host], start, { ...dataTimeout(cluster), unskippable: true })
 }
 
 /** etcd refuses the promotion until the learner has caught up with the leader. */
@@ -319,7 +320,7 @@ async function promoteLearner({ cluster, change }: Run, host: Host, peer: Host) 
   }
   await change(`Promote ${host.name} when it has all keys`, [peer], promote, {
     ...dataTimeout(cluster),
-    required,
+    unskippable: true,
   })
 }
 
@@ -330,7 +331,7 @@ async function finishJoin({ cluster, change }: Run, host: Host) {
       ${untilHealthy(await inspectMember(host))}
       ${enableMember(host)}`
   }
-  await change(`Resume the backups on ${host.name}`, [host], enable, { timeout, required })
+  await change(`Resume the backups on ${host.name}`, [host], enable, { timeout, unskippable: true })
 }
 
 async function removeMembers(

@@ -40,7 +40,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { day, inspectCertificate } from './etcd/pki/certificate.ts'
 import { asRetired, REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
 import { revokedButInUse, revokeSerials } from './etcd/pki/revocation.ts'
-import { recordSerials } from './etcd/pki/serial-record.ts'
+import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { casNotLoaded } from './etcd/pki/trusted-cas.ts'
 import { etcdService } from './etcd/service/restart.ts'
 import {
@@ -112,7 +112,7 @@ export default runbook(
       ({ certificate }) => run.options.dryRun && !textOf(certificate),
     )
     const toIssue = unwritten.map(({ user }) => ({ kind: 'client', name: user, serial: '00' }) as const)
-    await recordSerials(run, { planned: [...planned, ...toIssue] })
+    await recordCertificateSerials(run, { planned: [...planned, ...toIssue] })
     if (!member)
       throw refused(`No member of ${cluster.name} serves requests, so users and roles cannot be updated`, {
         state: 'revoked certificates stay revoked, and no permission was changed',

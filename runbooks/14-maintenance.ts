@@ -218,7 +218,7 @@ async function compareData(run: Run) {
     })
   }
   for (const member of members)
-    await change(`Hash the keys of ${member.name}`, [member], hash, { ...slow, required: true })
+    await change(`Hash the keys of ${member.name}`, [member], hash, { ...slow, unskippable: true })
   if (!options.dryRun)
     await check('Check that all members have the same data', differentHashes(members, replies))
 }

@@ -26,7 +26,6 @@ import {
   notice,
   paste,
   paths,
-  REQUIRED,
   type Run,
   reachable,
   recheck,
@@ -70,7 +69,7 @@ export default runbook(
       },
     ],
     prepare: (cluster, { own }) => {
-      cluster.movingFrom = requireUrl(own.get('from'))
+      cluster.oldClusterUrl = requireUrl(own.get('from'))
       if (!own.has('back')) requireMoveSettings(cluster)
     },
     // A lost machine must not block the way back.
@@ -94,19 +93,16 @@ export default runbook(
 
     const old = unlistedMembers(state)
     const marker = file(paths.moveMarker, `# ${MANAGED}\n${old.map(({ id }) => `${id}\n`).join('')}`)
-    await ensure(
-      'Record the IDs of the old members',
-      members,
-      () => [marker, noFile(paths.leftMarker)],
-      REQUIRED,
-    )
+    await ensure('Record the IDs of the old members', members, () => [marker, noFile(paths.leftMarker)], {
+      unskippable: true,
+    })
     // 02-unit has left this out. The flags fix the choice of http or https, so they wait for the check of the old cluster.
     if (cluster.etcd.style === 'flags')
-      await ensure('Write the unit of the new members', members, firstUnit, REQUIRED)
+      await ensure('Write the unit of the new members', members, firstUnit, { unskippable: true })
     await addMembers(
       run,
       joining =>
-        `Until the old members leave, quorum needs old and new machines. Add ${names(joining)} to the cluster at ${cluster.movingFrom}?`,
+        `Until the old members leave, quorum needs old and new machines. Add ${names(joining)} to the cluster at ${cluster.oldClusterUrl}?`,
     )
     // The backups of an undone move lack the writes since then.
     await include(backup, { since: paths.moveMarker })
@@ -125,7 +121,7 @@ async function moveBack(run: Run<'clients-updated'>) {
   await check('Check the old cluster', unusableOldCluster(state))
   // etcd removes no serving member if that would cost the quorum, so members that are down leave first.
   const leaving = state.members
-    .filter(member => listEntry(member) || member.restoreMarker || member.hasData)
+    .filter(member => listEntry(member) || member.operationMarker || member.hasData)
     .toSorted((a, b) => Number(!!a.status) - Number(!!b.status))
 
   if (leaving.length) {
@@ -138,7 +134,7 @@ async function moveBack(run: Run<'clients-updated'>) {
         refused(`Clients on ${listed(clients)} use the new members`, {
           next: [
             'point them to the old members, and run this again. If they already have those addresses:',
-            zx('16-move', '--from', cluster.movingFrom, '--back', '--clients-updated'),
+            zx('16-move', '--from', cluster.oldClusterUrl, '--back', '--clients-updated'),
           ],
         }),
     )
@@ -164,22 +160,22 @@ async function leave({ cluster, members, options, change }: Run, host: Host) {
     if (isLeader)
       await host.change`retry_unless 'no leader endpoint given' etcdctl move-leader ${successor.id}`
     if (entry)
-      await peer.change`retry_unless 'member not found' ${etcdctlAt(cluster.movingFrom)} member remove ${entry.id}`
+      await peer.change`retry_unless 'member not found' ${etcdctlAt(cluster.oldClusterUrl)} member remove ${entry.id}`
     if (host.unreachable) return
     await host.change({ timeout: 120 })`
       systemctl disable etcd-backup.timer 2>/dev/null || :
       ${markAsLeft(host)}
       ${stopMember(host)}
       ${renameData(host, timestamp)}
-      remove_file ${paths.restoreMarker(cluster, host)}`
+      remove_file ${paths.operationMarker(cluster, host)}`
   }
   const peers = reachable([host, ...members]).slice(0, 1)
-  await change(`Remove ${host.name} from the cluster`, peers, remove, REQUIRED)
+  await change(`Remove ${host.name} from the cluster`, peers, remove, { unskippable: true })
 }
 
 /** With the old ConfigMap, `kubeadm upgrade` would point kube-apiserver to 127.0.0.1 again. */
-function nextSteps({ members, etcd, movingFrom }: Cluster): Advice {
-  const scheme = movingFrom!.startsWith('https:') ? 'https' : 'http'
+function nextSteps({ members, etcd, oldClusterUrl }: Cluster): Advice {
+  const scheme = oldClusterUrl!.startsWith('https:') ? 'https' : 'http'
   const urls = members.map(({ address }) => url(scheme, address, etcd.clientPort))
   const pki = '/etc/kubernetes/pki'
   return [
@@ -196,6 +192,6 @@ function nextSteps({ members, etcd, movingFrom }: Cluster): Advice {
     'When all clients use the new members, remove the old members:',
     zx('11-members'),
     'Until then, this undoes the move:',
-    zx('16-move', '--from', movingFrom, '--back'),
+    zx('16-move', '--from', oldClusterUrl, '--back'),
   ]
 }

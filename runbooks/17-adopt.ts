@@ -20,7 +20,7 @@ import pki from './05-pki.ts'
 import { etcdctls } from './06-tls.ts'
 import { neverCompacts } from './etcd/cluster/compaction.ts'
 import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
-import { basesOf, claimBases, foreignBackupDirectory } from './etcd/cluster/directories.ts'
+import { dataParents, giveDataParentsToRoot, unsafeBackupDirectory } from './etcd/cluster/directories.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
@@ -31,8 +31,8 @@ import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.t
 import {
   dataDirectory,
   ETCD_USER,
-  guardFile,
-  restoreMarker,
+  operationMarker,
+  packagedUnitDropIn,
   walFilesDirectory,
 } from './etcd/inventory/paths.ts'
 import { ONLY_READS } from './etcd/launcher/exceptions.ts'
@@ -103,7 +103,7 @@ export default runbook(
     await check('Check that the database fits the quota', quotaTooSmall(state))
     if (cluster.install.from === 'package')
       await check('Check that the hosts have the packages of etcd', missingPackages(members))
-    await stopIf(members.map(foreignBackupDirectory))
+    await stopIf(members.map(unsafeBackupDirectory))
     await report(adoptionWarnings(state.members), neverCompacts(cluster))
     const isResumed = state.members.some(member => member.hasUnverifiedChange)
 
@@ -115,7 +115,7 @@ export default runbook(
     await saveSnapshot(run)
     await adoptMembers(run)
     await updatePeerUrls(run)
-    await claimBases(run, members)
+    await giveDataParentsToRoot(run, members)
     await ensure('Install the etcdctls wrapper', members, etcdctls)
     await smokeTest(run)
 
@@ -144,7 +144,7 @@ async function saveSnapshot({ cluster, change }: Run) {
       ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`
   }
   const notes = [{ host: follower.name, what: `file ${path}`, how: 'create' }]
-  await change('Save a snapshot', [follower], save, { ...dataTimeout(cluster), notes, required: true })
+  await change('Save a snapshot', [follower], save, { ...dataTimeout(cluster), notes, unskippable: true })
 }
 
 async function adoptMembers(run: Run) {
@@ -156,16 +156,16 @@ async function adoptMembers(run: Run) {
   const service: Service = {
     ...etcd,
     verb: 'Adopt',
-    files: [...etcd.files, guardFile],
+    files: [...etcd.files, packagedUnitDropIn],
     // Moving the data stops etcd, so it must never happen without the restart.
     isRunning: async () => true,
     confirm: hosts => agree(`Each member restarts once. Adopt ${names(hosts)}, one at a time?`),
     untilStarted: async host => sh`
       ${await etcd.untilStarted!(host)}
       ${idChecks.get(host.name)!}
-      remove_file ${restoreMarker(cluster, host)}`,
+      remove_file ${operationMarker(cluster, host)}`,
   }
-  await rolling('Adopt the members, one at a time', members, managedMember, service, { required: true })
+  await rolling('Adopt the members, one at a time', members, managedMember, service, { unskippable: true })
 }
 
 function requireSameIds(member: Member) {
@@ -181,8 +181,8 @@ async function managedMember(host: Host): Promise<Resource[]> {
   const { cluster } = member
   const phase = cluster.pki.from ? 'tls' : 'plain'
   // After a rollback, the old etcd may need a base directory as its data directory. So it keeps them until the end.
-  const owners = await Promise.all(basesOf(member).map(member.file))
-  const bases = basesOf(member).filter((_, at) => owners[at]?.owner !== ETCD_USER)
+  const owners = await Promise.all(dataParents(member).map(member.file))
+  const bases = dataParents(member).filter((_, at) => owners[at]?.owner !== ETCD_USER)
   const resources = [
     etcdUser,
     // Packages are slow to install, so the old etcd still runs meanwhile.
@@ -221,14 +221,14 @@ async function moveData(member: Member) {
   const target = dataDirectory(cluster, member)
   const moves = unmanaged
     ? [`${unmanaged.data}/member`, `${target}/member`]
-    : linesOf(member.restoreMarker).slice(1)
+    : linesOf(member.operationMarker).slice(1)
   if (unmanaged?.wal) moves.push(unmanaged.wal, walFilesDirectory(cluster, member))
   if (!moves[0]) throw await nothingToAdopt(member)
   return {
     resource: `data ${dirname(moves[0])}`,
     how: `-> ${target}`,
     script: sh`
-      prepare_move ${restoreMarker(cluster, member)} ${ETCD_USER} ${moves}
+      prepare_move ${operationMarker(cluster, member)} ${ETCD_USER} ${moves}
       systemctl stop etcd.service
       move_data`,
     restarts: true,

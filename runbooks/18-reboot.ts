@@ -15,7 +15,7 @@ import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { rebootMarker } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, undrain } from './etcd/network/drain.ts'
-import { holdsVirtualIp, notOneHolder } from './etcd/network/virtual-ip.ts'
+import { holdsVirtualIp, virtualIpNotOnOneHost } from './etcd/network/virtual-ip.ts'
 import { etcdService, untilHealthy } from './etcd/service/restart.ts'
 import { notConnected } from './etcd/service/restart-checks.ts'
 import {
@@ -24,7 +24,7 @@ import {
   hostDown,
   keptBack,
   standbysOf,
-  unfinishedUpgrade,
+  unfinishedPackageUpgrade,
 } from './tasks/18-reboot/checks.ts'
 import {
   hostsOn,
@@ -146,7 +146,7 @@ async function checkAndAsk(run: Run<'upgrade'>, machines: Host[], outdated: Host
     firstFailure(
       [...new Set([...members, ...machines])].map(machine => cannotReboot(run, machine)),
       // An upgrade can finish a failed upgrade.
-      machines.filter(machine => !outdated.includes(machine)).map(unfinishedUpgrade),
+      machines.filter(machine => !outdated.includes(machine)).map(unfinishedPackageUpgrade),
     ),
   )
   if (members.length) await etcd.diagnose?.()
@@ -190,7 +190,7 @@ async function upgrade(run: Run<'upgrade'>, machine: Host) {
 async function reboot(run: Run<'upgrade' | 'boot-timeout'>, machine: Host) {
   const timeout = bootTimeout(run.options)
   const work = async () => {
-    await stopIf(waitFor(run.cluster, () => unfinishedUpgrade(machine)))
+    await stopIf(waitFor(run.cluster, () => unfinishedPackageUpgrade(machine)))
     const oldBoot = await machine.text(BOOT_ID)
     // The shutdown can end the session before the command returns.
     await machine.change`
@@ -236,7 +236,7 @@ async function moveVirtualIp(host: Host) {
       state: `${host.name} still has the virtual IP, and was not rebooted`,
       next: showLog(standby, 'keepalived'),
     })
-  await stopIf(waitFor(host.cluster, () => [notOneHolder(host.cluster), notMoved()]))
+  await stopIf(waitFor(host.cluster, () => [virtualIpNotOnOneHost(host.cluster), notMoved()]))
 }
 
 /** Waits until all services of the machine are healthy, and ends the drain of this run or of a killed run. */
@@ -263,6 +263,6 @@ async function returnToService(run: Run, machine: Host, endDrain?: () => Promise
 
   if (loadBalancer && cluster.virtualAddress) {
     await loadBalancer.change`until_vrrp_settles ${cluster.virtualAddress.address}`
-    await stopIf(waitFor(cluster, () => notOneHolder(cluster)))
+    await stopIf(waitFor(cluster, () => virtualIpNotOnOneHost(cluster)))
   }
 }

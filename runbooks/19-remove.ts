@@ -6,7 +6,6 @@ import { compare } from '../lib/steps/ensure.ts'
 import { type Cluster, type Host, hostsWhere, lastLines, onAll, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
-import { REQUIRED } from '../lib/steps/steps.ts'
 import { listed, names } from '../lib/util/text.ts'
 import {
   type Backup,
@@ -21,7 +20,7 @@ import type { Manifest } from './etcd/backup/manifest.ts'
 import { backUpAndFetch } from './etcd/backup/save.ts'
 import { backupTimeout, runService } from './etcd/backup/service.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
-import { claimBases } from './etcd/cluster/directories.ts'
+import { giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { ofAnotherCluster } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/cluster/marker.ts'
@@ -111,20 +110,26 @@ export default runbook(
     }
 
     const managed = (await inspectMembers(members)).filter(member => member.hasManagedUnit)
-    await claimBases(run, managed)
+    await giveDataParentsToRoot(run, managed)
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
-    await change('Write the marker files', machines, mark, REQUIRED)
+    await change('Write the marker files', machines, mark, { unskippable: true })
 
     await stopCluster(run, needsBackup)
-    await ensure('Stop and disable all managed services', machines, () => stoppedServices, REQUIRED)
+    await ensure('Stop and disable all managed services', machines, () => stoppedServices, {
+      unskippable: true,
+    })
     await renameData(run, timestamp)
 
     // Removing ufw rules can block ssh. So this change also has the rollback timer, but no second question.
     const firewall = { ...firewallService(run), confirm: undefined, blocked: undefined }
-    await rolling('Remove the firewall rules', machines, noFirewall, firewall, REQUIRED)
-    await ensure('Remove managed files, restore replaced files', machines, noManagedFiles, REQUIRED)
-    await ensure('Remove packages and package holds', machines, () => noManagedPackages, REQUIRED)
+    await rolling('Remove the firewall rules', machines, noFirewall, firewall, { unskippable: true })
+    await ensure('Remove managed files, restore replaced files', machines, noManagedFiles, {
+      unskippable: true,
+    })
+    await ensure('Remove packages and package holds', machines, () => noManagedPackages, {
+      unskippable: true,
+    })
     await removeUser(run, machines)
 
     const finish = async (host: Host) => host.change`
@@ -134,14 +139,16 @@ export default runbook(
       ${(await hasPreviousUnit(host)) ? sh`make_directory ${cluster.etcd.dataBase} 0700 etcd etcd` : []}
       remove_file ${markerFile(host)}
       remove_if_empty ${paths.installedPackages} ${paths.stateDirectory}`
-    await change('Remove empty directories and the marker files', machines, finish, REQUIRED)
+    await change('Remove empty directories and the marker files', machines, finish, { unskippable: true })
     if (!options.dryRun) await showWhatStays(run)
   },
 )
 
 /** On a member, this file blocks the other runbooks. */
 function markerFile(host: Host) {
-  return host.role === 'member' ? paths.restoreMarker(host.cluster, host) : `${paths.stateDirectory}/removing`
+  return host.role === 'member'
+    ? paths.operationMarker(host.cluster, host)
+    : `${paths.stateDirectory}/removing`
 }
 
 async function hasSomethingToRemove(host: Host) {
@@ -203,7 +210,7 @@ async function stopCluster(run: RemoveRun, needsBackup: boolean) {
     flush_links
     ${stopMember(member)}`
   const stopping = (members: Host[]) => ({
-    ...REQUIRED,
+    ...{ unskippable: true },
     notes: members.map(({ name }) => ({ host: name, what: 'unit etcd.service', how: 'stop, disable' })),
   })
 
@@ -244,17 +251,21 @@ async function renameData({ members, change }: RemoveRun, timestamp: string) {
   const notes = withData.flatMap(host =>
     dataPaths(host).map(path => ({ host: host.name, what: `data ${path}`, how: `-> ${renamed(path)}` })),
   )
-  await change('Rename the data directories', withData, rename, { ...REQUIRED, notes })
+  await change('Rename the data directories', withData, rename, { ...{ unskippable: true }, notes })
 }
 
 /** A previous unit may use etcd.dataBase itself as its data directory. */
 async function hasPreviousUnit({ cluster, file }: Host) {
-  return (await file(paths.removalGuardFile)) && (await file(cluster.etcd.dataBase))?.group === 'etcd'
+  return (await file(paths.removedClusterDropIn)) && (await file(cluster.etcd.dataBase))?.group === 'etcd'
 }
 
 /** The next system user can get the same ID, and must not be able to read the data. So root takes over the files first. */
 async function removeUser({ cluster, change, report }: RemoveRun, machines: Host[]) {
-  const otherUnits = [paths.removalGuardFile, `${paths.unitFile}.before`, `/lib/systemd/system/${paths.UNIT}`]
+  const otherUnits = [
+    paths.removedClusterDropIn,
+    `${paths.unitFile}.before`,
+    `/lib/systemd/system/${paths.UNIT}`,
+  ]
   const hasUnusedUser = async (host: Host) =>
     (await host.output('getent passwd etcd'))?.includes(MANAGED) &&
     !(await Promise.all(otherUnits.map(host.file))).some(Boolean)
@@ -291,7 +302,7 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
   if (rows.length) table({ columns: ['host', 'keeps', 'path'], rows })
 
   const having = (path: string) => hostsWhere(reachable(members), member => member.file(path))
-  const blocked = await having(paths.removalGuardFile)
+  const blocked = await having(paths.removedClusterDropIn)
   const packaged = await having('/var/lib/dpkg/info/etcd-server.postrm')
   const gone = hosts.filter(host => host.unreachable)
   const backup = await lastBackup(cluster, await memberBackups(cluster))
@@ -309,7 +320,7 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
       warning(`Do not purge the package etcd-server on ${names(packaged)}. A purge deletes /var/lib/etcd.`),
     blocked.length > 0 &&
       notice(`The previous ${paths.UNIT} is back on ${names(blocked)}. This file keeps it from starting without data:
-${paths.removalGuardFile}`),
+${paths.removedClusterDropIn}`),
     backup &&
       notice(`The last backup is from ${utcMinute(backup.at)}: ${describeContent(backup)}.`, {
         next: [

@@ -11,7 +11,7 @@ import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
 import { missingAuth } from './etcd/clients/users.ts'
-import { inspect, isEstablished } from './etcd/cluster/state.ts'
+import { inspect, isInFormedCluster } from './etcd/cluster/state.ts'
 import { refusesWrites } from './etcd/cluster/writes.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { repairsEtcdctl } from './etcd/launcher/exceptions.ts'
@@ -57,7 +57,7 @@ export default runbook(
   async run => {
     const { cluster, options, include, check, report, summary } = run
 
-    const isNew = !(await inspect(cluster)).members.some(isEstablished)
+    const isNew = !(await inspect(cluster)).members.some(isInFormedCluster)
 
     await include(preflight, { membersWillStart: true })
     await include(install)

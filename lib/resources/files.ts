@@ -35,7 +35,7 @@ export const sha256 = (text: string | Buffer): string => createHash('sha256').up
 
 type FileOptions = Partial<Attributes> & {
   /** Returns the part of the text that a running service reads. It restarts only if that part changes. */
-  effective?: (text: string) => string
+  restartsIfChanged?: (text: string) => string
   /** Identifies a managed file that cannot contain a comment. */
   marker?: string
   /** A command that must accept the new file before it replaces the old file. */
@@ -50,8 +50,8 @@ type FileOptions = Partial<Attributes> & {
   secret?: boolean
 }
 
-/** For `effective`: every change of the text needs a restart. */
-export const whole = (text: string): string => text
+/** For `restartsIfChanged`: every change of the text needs a restart. */
+export const wholeText = (text: string): string => text
 
 /** Whether a configuration file is unchanged since the package `name` installed it. */
 export const isAsPackaged = async (host: Host, path: string, name: string): Promise<boolean> =>
@@ -85,7 +85,7 @@ export const file =
   async host => {
     const text = String(bytesOf(content))
     const {
-      effective,
+      restartsIfChanged,
       marker = MANAGED,
       checkedBy,
       from,
@@ -125,7 +125,7 @@ export const file =
         ${checkedBy ? sh`checked_by ${checkedBy.split(' ')}` : []}
         put_file ${words} ${sum} ${upload(content)}`,
       daemonReload: path.startsWith(UNITS),
-      restarts: effective && (!found || effective(before) !== effective(text)),
+      restarts: restartsIfChanged && (!found || restartsIfChanged(before) !== restartsIfChanged(text)),
     }
   }
 

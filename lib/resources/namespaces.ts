@@ -12,14 +12,18 @@ export const namespacesDisabled = async (host: Host, type: 'user' | 'mnt' | 'uts
 }
 
 /** What the kernel of a host allows a sandbox to use. */
-export type Kernel = { hasUserNamespaces: boolean }
+export type KernelFeatures = { hasUserNamespaces: boolean }
 
 /**
  * Like `file`, for a unit whose sandbox depends on the kernel. It reads the kernel's limits in the same round trip as the
  * file, and passes them to `textFor`.
  */
 export const serviceFile =
-  (path: string, textFor: (kernel: Kernel) => string, options?: Parameters<typeof file>[2]): Resource =>
+  (
+    path: string,
+    textFor: (kernel: KernelFeatures) => string,
+    options?: Parameters<typeof file>[2],
+  ): Resource =>
   async host => {
     const [disabled] = await Promise.all([namespacesDisabled(host, 'user'), host.file(path)])
     return file(path, textFor({ hasUserNamespaces: !disabled }), options)(host)

@@ -88,12 +88,12 @@ export const writeAll = async (
   apply: Apply,
   title: string,
   drift: Drift[],
-  required = false,
+  unskippable = false,
 ): Promise<boolean> => {
   if (!drift.length) return false
   const { notes, timeout } = describe(drift)
   const scripts = new Map(drift.map(({ host, changes }) => [host, scriptOf(changes)]))
-  return apply(title, { notes, timeout, required }, () =>
+  return apply(title, { notes, timeout, unskippable }, () =>
     steps.mutate(title, [...scripts.keys()], notes, host => host.change({ timeout })`${scripts.get(host)!}`),
   )
 }
@@ -113,13 +113,14 @@ export const ensure = async (
   title: string,
   hosts: Host[],
   resourcesOf: ResourcesOf,
-  { required = false } = {},
+  { unskippable = false } = {},
 ) => {
   if (!hosts.length) return
   await steps.step(title, hosts, async (apply, confirm) => {
     // Hosts can change while --confirm waits for an answer, so they are compared again afterwards.
     if (steps.options.confirm && (await findDrift(steps, hosts, resourcesOf)).length) await confirm()
-    if (!(await writeAll(steps, apply, title, await findDrift(steps, hosts, resourcesOf), required))) return
+    if (!(await writeAll(steps, apply, title, await findDrift(steps, hosts, resourcesOf), unskippable)))
+      return
     const [remaining] = await findDrift(steps, hosts, resourcesOf)
     if (remaining) throw stillDiffers(remaining)
   })

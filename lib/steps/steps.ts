@@ -25,7 +25,7 @@ type ChangeOptions = {
   /** What changes, for the dry run and the report. The default is the title. */
   notes?: ChangeNote[]
   /** Later steps depend on this step, so skipping it with --confirm stops the run. */
-  required?: boolean
+  unskippable?: boolean
   /** Nothing of this step outlasts the run. So it does not count as a change, and it also runs in a dry run. */
   temporary?: boolean
 }
@@ -77,7 +77,7 @@ export const createSteps = (
   const step = async (
     stepTitle: string,
     hosts: { name: string }[],
-    body: (apply: Apply, confirm: (required?: boolean) => Promise<boolean>) => Promise<unknown>,
+    body: (apply: Apply, confirm: (unskippable?: boolean) => Promise<boolean>) => Promise<unknown>,
   ): Promise<void> => {
     interrupts.checkpoint(lastChange)
     const end = progress.startStep(
@@ -87,21 +87,21 @@ export const createSteps = (
     const changes: ChangeNote[] = []
     let isWanted: boolean | undefined
     let isPlanned = false
-    const confirm = async (required = false) => {
+    const confirm = async (unskippable = false) => {
       interrupts.checkpoint(lastChange)
       requireLock(stepTitle)
       if (options.confirm) isWanted ??= await ask(stepTitle, prompts.before)
-      if (isWanted === false && required)
+      if (isWanted === false && unskippable)
         throw interrupted(`Stopped before “${stepTitle}”: later steps depend on it`)
       return isWanted !== false
     }
 
     const apply: Apply = async (
       title,
-      { timeout = COMMAND_TIMEOUT, notes = [], required, temporary },
+      { timeout = COMMAND_TIMEOUT, notes = [], unskippable, temporary },
       work,
     ) => {
-      if (!(await confirm(required))) return false
+      if (!(await confirm(unskippable))) return false
       if (dryRun && !temporary) {
         if (hosts.length) await plan(title, work)
         log.planned.push(...notes)
@@ -219,6 +219,3 @@ export const createSteps = (
   return { forRunbooks, step, mutate, excuse, options, emit, progress, log }
 }
 export type Steps = ReturnType<typeof createSteps>
-
-/** Options for a step that later steps depend on. */
-export const REQUIRED = { required: true }

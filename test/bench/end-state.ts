@@ -1,6 +1,6 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { hasStartGuard } from '../../runbooks/etcd/config/unit.ts'
+import { refusesStartWithoutData } from '../../runbooks/etcd/config/unit.ts'
 import { network } from '../lab/addresses.ts'
 import { diskOf } from '../lab/disk.ts'
 import { existing } from '../lab/state.ts'
@@ -23,7 +23,7 @@ const effective = (content: Buffer): Buffer =>
           .toString('latin1')
           .split('\n')
           .map(line => line.trimEnd())
-          .filter(line => line && !/^\s*#(?!!)/.test(line) && !hasStartGuard(line))
+          .filter(line => line && !/^\s*#(?!!)/.test(line) && !refusesStartWithoutData(line))
           .join('\n'),
         'latin1',
       )
@@ -81,7 +81,7 @@ const TEXTS =
 const unguarded = (text: string): string =>
   text
     .split('\n')
-    .filter(line => !hasStartGuard(line))
+    .filter(line => !refusesStartWithoutData(line))
     .join('\n')
 
 /** Saves the files that the runbooks wrote, as `directory`/HOST/PATH with their modes. */

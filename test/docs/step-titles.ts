@@ -65,6 +65,6 @@ export const stepTitles = (runbook: URL, { readOnly, changesPki }: Partial<EtcdR
     ...(readOnly ? [] : [GUARDS_STEP]),
     ...around('checkPki'),
     ...titlesIn('default', runbook),
-    ...around('handOutFolders', 'copyPki'),
+    ...around('updateClientCredentials', 'backUpPki'),
   ]
 }

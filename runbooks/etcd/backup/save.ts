@@ -41,7 +41,7 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
       member.change({ ...dataTimeout(run.cluster), timeout, growth })`
         ${marker}
         ${runService(backupService)}`,
-    { timeout, required: manual },
+    { timeout, unskippable: manual },
   )
   return member
 }
@@ -60,7 +60,7 @@ export const backUpAndFetch = async (run: Run, hosts: Host[]): Promise<Host> => 
   }
   await run.changeLocally('Fetch the snapshot to this machine', fetch, {
     ...dataTimeout(run.cluster),
-    required: true,
+    unskippable: true,
   })
   if (path) await run.report(notice(`the snapshot is at ${path}`))
   return member

@@ -12,12 +12,12 @@ import { asWord } from './answers.ts'
 // A user who controls a directory can replace any path below it with a link. So root writes only below root's directories.
 
 /** etcd.dataBase and etcd.walBase. */
-export const basesOf = ({ cluster: { etcd } }: Host) => [
+export const dataParents = ({ cluster: { etcd } }: Host) => [
   ...new Set([etcd.dataBase, etcd.walBase ?? etcd.dataBase]),
 ]
 
 /** Root keeps its marker files and restored data here, so etcd may only pass through. A shared directory of root stays. */
-export const baseDirectory = (path: string) => async (host: Host) => {
+export const dataParentDirectory = (path: string) => async (host: Host) => {
   const found = await host.file(path)
   const others = sh`ls -A ${path} | grep -v -e ${`^${host.name}[.]`} -e ^lost+found`
   if (found?.owner === 'root' && found.mode === '0755' && (await host.output(others))) return
@@ -32,14 +32,14 @@ const isWritableByOthers = ({ type, group, mode }: File): boolean => {
 }
 
 /** The first part of a path that another user controls, or ''. It follows eight links. The `exempt` paths may belong to etcd. */
-const foreignPart = async (host: Host, path: string, exempt: string[], links = 8): Promise<string> => {
+const unsafePart = async (host: Host, path: string, exempt: string[], links = 8): Promise<string> => {
   const parts = [...path.matchAll(/\/[^/]+/g)].map(part => path.slice(0, part.index + part[0].length))
   for (const [at, found] of (await Promise.all(parts.map(host.file))).entries()) {
     const part = parts[at]!
     if (!found || (exempt.includes(part) && found.owner === ETCD_USER)) continue
     if (found.owner !== 'root' || isWritableByOthers(found) || !links) return asWord(part)
     const resolved = found.target && posix.resolve(part, '..', found.target) + path.slice(part.length)
-    if (resolved) return foreignPart(host, resolved, exempt, links - 1)
+    if (resolved) return unsafePart(host, resolved, exempt, links - 1)
   }
   return ''
 }
@@ -57,27 +57,27 @@ const repair = (host: Host, path: string, part: string, found?: File): Advice =>
 }
 
 /** Another user controls one of these directories, or a directory above it. The `exempt` paths may belong to etcd. */
-export const foreignDirectory = async (host: Host, paths: string[], exempt: string[] = []) => {
-  const parts = await Promise.all(paths.map(path => foreignPart(host, path, exempt)))
+export const unsafeDirectory = async (host: Host, paths: string[], exempt: string[] = []) => {
+  const parts = await Promise.all(paths.map(path => unsafePart(host, path, exempt)))
   const part = parts.find(Boolean)
   if (!part) return
   const [path, found] = [paths[parts.indexOf(part)]!, await host.file(part)]
-  const isOldBase = basesOf(host).includes(part) && found?.owner === ETCD_USER
+  const isOldBase = dataParents(host).includes(part) && found?.owner === ETCD_USER
   return refused(`A user other than root can change ${part} on ${host.name}`, {
     because: `root writes to ${path}, and that user could redirect the writes with a link`,
     next: isOldBase ? zx('03-datadir') : repair(host, path, part, found),
   })
 }
 
-/** `foreignDirectory` for the binaries and the data. By default the bases may still belong to etcd. */
-export const foreignDirectories = (host: Host, exempt = basesOf(host)) => {
+/** `unsafeDirectory` for the binaries and the data. By default the bases may still belong to etcd. */
+export const unsafeDirectories = (host: Host, exempt = dataParents(host)) => {
   const { directory, bin } = host.cluster.install
-  return foreignDirectory(host, [directory, bin, ...basesOf(host)], exempt)
+  return unsafeDirectory(host, [directory, bin, ...dataParents(host)], exempt)
 }
 
 /** Only the runbooks that write backups read this directory, because a hung mount must not block a repair. */
-export const foreignBackupDirectory = (host: Host) =>
-  foreignDirectory(host, [backupDirectory(host.cluster)], basesOf(host))
+export const unsafeBackupDirectory = (host: Host) =>
+  unsafeDirectory(host, [backupDirectory(host.cluster)], dataParents(host))
 
 /** Root did not create a marker file or the staging directory. The etcd user could do that while it owned etcd.dataBase. */
 export const plantedFiles = (host: Host) =>
@@ -92,10 +92,10 @@ export const plantedFiles = (host: Host) =>
   })
 
 /** The step before root writes next to the data. It takes the bases from the etcd user, and restarts nothing. */
-export const claimBases = async ({ ensure }: Run, members: Host[]): Promise<void> => {
-  await stopIf(members.map(host => foreignDirectory(host, basesOf(host), basesOf(host))))
-  const ofEtcd = await hostsWhere(members, host => foreignDirectory(host, basesOf(host)))
-  const bases = (host: Host) => basesOf(host).map(baseDirectory)
-  await ensure('Give the parent of the data to root', ofEtcd, bases, { required: true })
+export const giveDataParentsToRoot = async ({ ensure }: Run, members: Host[]): Promise<void> => {
+  await stopIf(members.map(host => unsafeDirectory(host, dataParents(host), dataParents(host))))
+  const ofEtcd = await hostsWhere(members, host => unsafeDirectory(host, dataParents(host)))
+  const bases = (host: Host) => dataParents(host).map(dataParentDirectory)
+  await ensure('Give the parent of the data to root', ofEtcd, bases, { unskippable: true })
   await stopIf(members.map(plantedFiles))
 }

@@ -8,7 +8,7 @@ import { leftMarker } from '../inventory/paths.ts'
 import { UPDATE_INVENTORY } from './member-list.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 import { hostsInMove } from './unfinished-move.ts'
-import { resumeCommand } from './unfinished-restore.ts'
+import { resumeCommand } from './unfinished-operation.ts'
 
 // A machine that leaves on purpose gets a marker file. Without it, its renamed data would look like lost data.
 

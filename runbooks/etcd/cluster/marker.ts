@@ -2,7 +2,7 @@ import type { Options } from '../../../lib/cli/options.ts'
 import { sha256 } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
-import { restoreMarker } from '../inventory/paths.ts'
+import { operationMarker } from '../inventory/paths.ts'
 import { HEX_ID, hasForm, INTEGER, optional, parseRecord, SHA256 } from './answers.ts'
 import type { Member } from './state.ts'
 
@@ -61,7 +61,7 @@ export const parseMarker = (json?: string): Marker | undefined => {
 }
 
 /** Undefined unless the member's data is being replaced. */
-export const markerOf = (member: Member): Marker | undefined => parseMarker(member.restoreMarker)
+export const markerOf = (member: Member): Marker | undefined => parseMarker(member.operationMarker)
 
 /** `20261121T100000Z` */
 export const timestampOf = (date: Date): string => `${date.toISOString().slice(0, 19).replace(/[-:]/g, '')}Z`
@@ -74,7 +74,7 @@ export const writeJson = (path: string, value: object): Script => {
 
 /** Creates or replaces the marker file. */
 export const writeMarker = (host: Host, marker: Marker): Script =>
-  writeJson(restoreMarker(host.cluster, host), marker)
+  writeJson(operationMarker(host.cluster, host), marker)
 
 /** The timestamp for the names that a run gives. A dry run cannot know it. */
 export const timestampFor = ({ dryRun }: Options): string => (dryRun ? '<time>' : timestampOf(new Date()))

@@ -151,7 +151,7 @@ const unmanagedMembers = (members: Member[]): Problem | undefined => {
 
 /** A member's host runs an etcd that these runbooks did not set up, or has its data. An unfinished run explains both. */
 export const unmanagedEtcd = async (members: Member[]): Promise<Problem | undefined> => {
-  const unmarked = members.filter(member => !member.restoreMarker)
+  const unmarked = members.filter(member => !member.operationMarker)
   return (await otherEtcdData(unmarked)) ?? unmanagedMembers(unmarked)
 }
 

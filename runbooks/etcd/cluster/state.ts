@@ -34,7 +34,7 @@ type Facts = {
   isBootstrapping: boolean
   /** The texts of the marker files next to the data directory. */
   bootstrapMarker?: string
-  restoreMarker?: string
+  operationMarker?: string
   /** When 11-members or 16-move --back took this machine out of the cluster: `2026-11-21 10:00`, in UTC. */
   leftAt?: string
   /** The texts of the configuration file, the environment file and the unit, by path. */
@@ -93,7 +93,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
     data: host.file(`${paths.dataDirectory(cluster, host)}/member`),
     wal: host.file(paths.walFilesDirectory(cluster, host)),
     bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
-    restoreMarker: host.text(paths.restoreMarker(cluster, host)),
+    operationMarker: host.text(paths.operationMarker(cluster, host)),
     leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, host)),
     texts: Promise.all(SETTINGS_FILES.map(host.text)),
     status: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),
@@ -136,9 +136,9 @@ export const inspect = async (cluster: Cluster): Promise<ClusterState> => {
   const [follower] = state.lists.length ? [] : serving(state)
   const list = follower && readMemberList(await follower.output(sh`${follower.etcdctl} member list -w json`))
   if (list) state.lists = [list]
-  if (cluster.movingFrom && !state.lists.length) {
+  if (cluster.oldClusterUrl && !state.lists.length) {
     const [host] = reachable(state.members)
-    const etcdctl = etcdctlAt(cluster.movingFrom)
+    const etcdctl = etcdctlAt(cluster.oldClusterUrl)
     const old = readMemberList(await host?.output(sh`${etcdctl} member list -w json`))
     if (old) state.lists = [old]
   }
@@ -181,7 +181,7 @@ export const quorum = (size: number): number => Math.floor(size / 2) + 1
 export const isStopped = (member: Member): boolean => !member.isActive && !member.hasUnverifiedChange
 
 /** The member belongs to a cluster that has formed, so its data must not be lost. */
-export const isEstablished = (member: Member): boolean =>
+export const isInFormedCluster = (member: Member): boolean =>
   (member.hasData || member.isActive) && !member.isBootstrapping
 
 /** The work of an etcd that is still starting, such as `loading its database`. Undefined if etcd only waits, or is not starting. */
@@ -204,4 +204,4 @@ export const tlsPhaseFor = ({ tlsPhase, cluster }: Member, plaintext = false): T
   tlsPhase ??
   TLS_PHASES.findLast(phase => cluster.members.some(peer => peer.tlsPhase === phase)) ??
   cluster.restoredPhase ??
-  (plaintext || cluster.movingFrom?.startsWith('http:') ? 'plain' : 'tls')
+  (plaintext || cluster.oldClusterUrl?.startsWith('http:') ? 'plain' : 'tls')

@@ -6,7 +6,7 @@ import { moveMarker } from '../inventory/paths.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import { listEntry, unlistedMembers } from './member-list.ts'
 import type { ClusterState, Member } from './state.ts'
-import { resumeCommand } from './unfinished-restore.ts'
+import { resumeCommand } from './unfinished-operation.ts'
 
 // From 16-move until 11-members, the cluster also has old members, which another tool runs.
 

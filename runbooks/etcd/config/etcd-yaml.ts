@@ -6,7 +6,7 @@ import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
 import { type Scheme, url } from '../inventory/formats.ts'
 import { dataDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
-import { allowedPeerNames } from '../pki/peer-guard.ts'
+import { allowedPeerNames } from '../pki/allowed-peer-names.ts'
 import { template } from './template.ts'
 import { yaml } from './yaml.ts'
 

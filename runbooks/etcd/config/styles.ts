@@ -1,5 +1,5 @@
 import { MANAGED } from '../../../lib/resources/files.ts'
-import type { Kernel } from '../../../lib/resources/namespaces.ts'
+import type { KernelFeatures } from '../../../lib/resources/namespaces.ts'
 import type { EtcdStyle } from '../inventory/cluster.ts'
 import { configFile, environmentFile, unitFile } from '../inventory/paths.ts'
 import type { Flags, SettingsInput } from './etcd-yaml.ts'
@@ -34,7 +34,7 @@ export const STYLES = {
   },
   flags: {
     path: unitFile,
-    render: (input: SettingsInput, kernel?: Kernel) =>
+    render: (input: SettingsInput, kernel?: KernelFeatures) =>
       renderUnit(input.cluster, input.member, kernel, renderFlags(input)),
     read: (text: string) => readFlags(commandOf(text)),
     effective: effectiveUnit,

@@ -111,7 +111,7 @@ const majoritySetBack = (member: Member): Problem => {
 /** The member cannot rejoin with its data. For a stopped member without quorum, `lostData` has the advice instead. */
 export const mustBeReplaced = async (member: Member): Promise<Problem | undefined> => {
   const { cluster, name } = member
-  if (member.restoreMarker !== undefined) return
+  if (member.operationMarker !== undefined) return
   const intact = serving(cluster).filter(other => other !== member && other.hasData)
   const canJoin = intact.length >= quorum(cluster.members.length)
   const details = {

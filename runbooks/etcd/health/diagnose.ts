@@ -9,10 +9,10 @@ import { lostPeerAddresses, newAddress } from '../cluster/identity.ts'
 import { clientUrl, listEntry } from '../cluster/member-list.ts'
 import { readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, type Member, serving, startupTask } from '../cluster/state.ts'
-import { unfinishedRunbook } from '../cluster/unfinished-restore.ts'
+import { unfinishedRunbook } from '../cluster/unfinished-operation.ts'
 import { isStalled } from '../cluster/writes.ts'
 import * as paths from '../inventory/paths.ts'
-import { loadedCas } from '../pki/trusted-cas.ts'
+import { restartForNewCas } from '../pki/trusted-cas.ts'
 import { mustBeReplaced, survivorsOf } from './data.ts'
 import { etcdctlFault, explainEtcdctl } from './etcdctl-faults.ts'
 import { lostData, nothingToJoin, removedCluster } from './recovery.ts'
@@ -46,7 +46,7 @@ const diagnoseMember = async (host: Member) => {
   const { endpoint, ...facts } = await gather({
     endpoint: queryEndpoint(host),
     etcdctlFault: etcdctlFault(host),
-    hasUnloadedCas: loadedCas(host).then(Boolean),
+    hasUnloadedCas: restartForNewCas(host).then(Boolean),
     // A member that keeps crashing also loads for a moment.
     task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
     lostWal: mustBeReplaced(host),

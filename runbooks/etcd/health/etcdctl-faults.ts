@@ -9,7 +9,7 @@ import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
 import { clientCaFile, pair, revokedFile } from '../inventory/paths.ts'
 import { isProvided } from '../pki/ca.ts'
 import { readableCertificates } from '../pki/certificate.ts'
-import { loadedCas } from '../pki/trusted-cas.ts'
+import { restartForNewCas } from '../pki/trusted-cas.ts'
 import { howToRenew } from './status/certificates.ts'
 
 // Why etcdctl fails on the host of a running member. Each restart and each restore waits for that etcdctl.
@@ -77,7 +77,7 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
   // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
   const closed = error.includes('client preface') ? 'it closes the connection' : undefined
   const [, alert = closed] = /remote error: tls: ([^"\\\n]+)/.exec(error) ?? []
-  if (alert && (await loadedCas(member)))
+  if (alert && (await restartForNewCas(member)))
     return fault(
       'certificate',
       `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,

@@ -1,6 +1,6 @@
 import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
-import { type ClusterState, isEstablished, type Member, serving } from '../cluster/state.ts'
+import { type ClusterState, isInFormedCluster, type Member, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
 import { compareVersions, minor } from '../inventory/releases.ts'
 import { setDataAside } from './data.ts'
@@ -11,7 +11,7 @@ type MemberVersion = { member: Member; version: string }
 
 /** The versions of the serving members. If none serves, each member with data counts with the version in its unit. */
 const versionsOf = (state: ClusterState): Promise<MemberVersion[]> =>
-  onAll(serving(state).length ? serving(state) : state.members.filter(isEstablished), async member => ({
+  onAll(serving(state).length ? serving(state) : state.members.filter(isInFormedCluster), async member => ({
     member,
     version: member.status?.version || (await installedEtcd(member)).version,
   }))
@@ -38,7 +38,7 @@ export const newerData = async (state: ClusterState): Promise<Problem | undefine
         ? ['Only for a downgrade on purpose:', zx('10-upgrade', '--back')]
         : [
             'Only to restore a backup with the older version, first rename the data:',
-            state.members.filter(isEstablished).map(member => setDataAside(member, 'newer')),
+            state.members.filter(isInFormedCluster).map(member => setDataAside(member, 'newer')),
           ],
     ],
   })

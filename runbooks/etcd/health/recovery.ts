@@ -190,7 +190,7 @@ const dataOfRemovedCluster = async (state: ClusterState, done?: string): Promise
 
 /** 19-remove has removed the cluster, and these members were not set up since then. It may have left out a minority. */
 export const removedCluster = async (state: ClusterState): Promise<Problem | undefined> => {
-  if (state.members.some(member => member.restoreMarker)) return
+  if (state.members.some(member => member.operationMarker)) return
   const left = state.members.filter(member => member.hasData || member.hasManagedUnit)
   const isLeftOut = ({ hasData, status }: Member) => hasData && !status
   if (left.length >= quorum(state.members.length) || !left.every(isLeftOut)) return

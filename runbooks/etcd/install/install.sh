@@ -17,7 +17,7 @@ print_manifest() { # DIRECTORY: the name, size, time and SHA-256 of each binary
 }
 
 # Shown as: create the empty directory $1
-empty_staging() { # DIRECTORY
+recreate_directory() { # DIRECTORY
   rm -rf "$1"
   mkdir -p "$1"
 }
@@ -36,7 +36,7 @@ require_sha256() { # ARCHIVE SHA256 SOURCE
 }
 
 # Shown as: check that the binaries have the version $3, and move them to $2
-put_release() { # STAGING DIRECTORY VERSION
+move_verified_binaries() { # STAGING DIRECTORY VERSION
   staging=$1
   rm -f "$staging/archive.tar.gz"
   for program in "$staging/etcd" "$staging/etcdctl" "$staging"/etcd*; do

@@ -8,7 +8,7 @@ import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
 import { template } from '../config/template.ts'
-import { guardDirectory, guardFile, manifestFile, program, UNIT } from '../inventory/paths.ts'
+import { manifestFile, packagedUnitDropIn, program, UNIT, unitDropInDirectory } from '../inventory/paths.ts'
 import { releaseOf } from '../inventory/releases.ts'
 import { BINARIES, matchesManifest } from './manifest.ts'
 
@@ -90,8 +90,8 @@ export async function missingPackages(members: Host[]) {
 
 /** The package's unit would bootstrap a single-member cluster, at installation and at each boot. Write this first. */
 const blockedPackageUnit = (): Resource[] => [
-  directory(guardDirectory),
-  file(guardFile, template('etcd.service.d/etcd-runbooks.conf')),
+  directory(unitDropInDirectory),
+  file(packagedUnitDropIn, template('etcd.service.d/etcd-runbooks.conf')),
 ]
 
 const holdWithApt = (packages: Package[], reinstall: boolean) => {

@@ -74,10 +74,10 @@ export const binary = (cluster: ClusterSpec, name: Program) =>
 /** Size, time and sha256 of the packaged binaries. A release has its manifest in its own directory. */
 export const manifestFile = (cluster: ClusterSpec) => `${cluster.install.directory}/packages.manifest`
 /** A drop-in that blocks the package's unit until the managed unit is installed. */
-export const guardDirectory = `${unitFile}.d`
-export const guardFile = `${guardDirectory}/etcd-runbooks.conf`
+export const unitDropInDirectory = `${unitFile}.d`
+export const packagedUnitDropIn = `${unitDropInDirectory}/etcd-runbooks.conf`
 /** A drop-in that 19-remove leaves. It blocks the unit that the managed unit had replaced. */
-export const removalGuardFile = `${guardDirectory}/removed-cluster.conf`
+export const removedClusterDropIn = `${unitDropInDirectory}/removed-cluster.conf`
 
 export const dataDirectory = (cluster: ClusterSpec, member: HostSpec) =>
   `${cluster.etcd.dataBase}/${member.name}.etcd`
@@ -93,7 +93,7 @@ export const walFilesDirectory = (cluster: ClusterSpec, member: HostSpec) => {
 export const bootstrapMarker = (cluster: ClusterSpec, member: HostSpec) =>
   `${dataDirectory(cluster, member)}.bootstrapping`
 /** Exists from before a restore stops the member until the member is verified. Then it becomes `.restored`. */
-export const restoreMarker = (cluster: ClusterSpec, member: HostSpec) =>
+export const operationMarker = (cluster: ClusterSpec, member: HostSpec) =>
   `${dataDirectory(cluster, member)}.restoring`
 export const restoredMarker = (cluster: ClusterSpec, member: HostSpec) =>
   `${dataDirectory(cluster, member)}.restored`

@@ -1,28 +1,28 @@
 import type { Problems } from '../../../lib/errors/problem.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { foreignDirectories, plantedFiles } from '../cluster/directories.ts'
+import { plantedFiles, unsafeDirectories } from '../cluster/directories.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { renamedCluster, severalClusters } from '../cluster/identity.ts'
 import { unmountedData, unmountedDisks } from '../cluster/mounts.ts'
 import { unmanagedEtcd } from '../cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from '../cluster/state.ts'
 import { unfinishedMove } from '../cluster/unfinished-move.ts'
-import { unfinishedRestore } from '../cluster/unfinished-restore.ts'
+import { unfinishedOperation } from '../cluster/unfinished-operation.ts'
 import { refusedEtcdctl } from '../health/etcdctl-faults.ts'
 import { newerData, pendingUpgrade } from '../health/minor-version.ts'
 import { differentMembers } from '../health/other-members.ts'
 import { removedCluster } from '../health/recovery.ts'
-import { outdatedCopyOfPki } from '../pki/outdated.ts'
+import { outdatedCopyOfPki } from '../pki/old-directory.ts'
 
 /** What the guards need to know about the runbook that the operator started. */
 export type Guarded = {
   /** The runbooks that it includes. Each one names the changes that are its own job. */
-  includes?: { unrelatedChange?: (run: Run, parent: Guarded) => Problems }[]
+  includes?: { refusesWhenIncluded?: (run: Run, parent: Guarded) => Problems }[]
   /** The new settings of etcd that it may take to 04-cluster, by their flag names. */
   changesSettings?: (run: Run) => RegExp | Promise<RegExp>
   /** Refuses a change that its own steps would make in passing, because they write whole files. */
-  sideEffects?: (run: Run) => Problems
+  refusesSideEffects?: (run: Run) => Problems
 }
 
 type Guard = {
@@ -45,7 +45,7 @@ export const GUARDS = {
   },
   'unfinished-run': {
     refuses: 'Another runbook was interrupted while it replaced, moved or renamed the data of a member.',
-    check: inspected((state, run) => unfinishedRestore(state, run.name)),
+    check: inspected((state, run) => unfinishedOperation(state, run.name)),
   },
   'former-member': {
     refuses: 'The inventory lists a machine that has left the cluster.',
@@ -98,14 +98,14 @@ export const GUARDS = {
   },
   'unsafe-directory': {
     refuses: 'Another user than root can change the directory of the binaries, or a parent of the data.',
-    check: ({ members }) => reachable(members).map(member => foreignDirectories(member)),
+    check: ({ members }) => reachable(members).map(member => unsafeDirectories(member)),
   },
   'unrelated-change': {
     refuses:
       'The run would also bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint.',
     check: (run, runbook) => [
-      runbook.includes?.map(part => part.unrelatedChange?.(run, runbook)),
-      runbook.sideEffects?.(run),
+      runbook.includes?.map(part => part.refusesWhenIncluded?.(run, runbook)),
+      runbook.refusesSideEffects?.(run),
     ],
   },
   'refused-etcdctl': {

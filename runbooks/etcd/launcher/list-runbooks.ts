@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { argv } from 'zx'
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
-import { launcher } from './launcher.ts'
+import { launcher } from './command-name.ts'
 
 // bin/zx runs this if it gets no script, or a script that does not exist.
 

@@ -4,18 +4,18 @@ import { isMain, wordsAfter } from '../../../lib/cli/argv.ts'
 import type { Name } from '../../../lib/cli/options.ts'
 import type { Problems } from '../../../lib/errors/problem.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
-import { checkPki, copyPki } from '../backup/restic/pki.ts'
-import { handOutFolders } from '../clients/hand-out.ts'
+import { backUpPki, checkPki } from '../backup/restic/pki.ts'
+import { updateClientCredentials } from '../clients/update-folders.ts'
 import { checkGuards, type Exception, ONLY_READS } from './exceptions.ts'
 import type { Guarded } from './guards.ts'
 
 /** What a runbook declares for the guards. `Own` has the names of its options. */
-type Safety<Own extends string = string> = Pick<Guarded, 'changesSettings' | 'sideEffects'> & {
+type Safety<Own extends string = string> = Pick<Guarded, 'changesSettings' | 'refusesSideEffects'> & {
   includes?: EtcdRunbook[]
   /** A runbook has every guard of guards.ts that is not named here. Its included runbooks do not repeat them. */
   exceptions?: Exception<Own>[]
   /** Refuses a change that this runbook must not make as a part of `parent`, which has another purpose. */
-  unrelatedChange?: (run: Run, parent: Guarded) => Problems
+  refusesWhenIncluded?: (run: Run, parent: Guarded) => Problems
   /**
    * Whether it issues or revokes certificates. It then fetches a missing `pki/`, and refuses an old one, also as a part of
    * a runbook with an exception. The run ends with the client folders and the copy of `pki/`.
@@ -48,8 +48,8 @@ export const runbook = <Declared extends string = never, Variables = never>(
     await Promise.all([definition.prefetch?.(run), !run.isIncluded && passGuards(run)])
     if (await definition.changesPki?.(run)) {
       await checkPki(run)
-      run.atEnd(handOutFolders)
-      run.atEnd(copyPki)
+      run.atEnd(updateClientCredentials)
+      run.atEnd(backUpPki)
     }
     return script(run, variables)
   }

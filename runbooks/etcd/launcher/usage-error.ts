@@ -4,7 +4,7 @@ import { type Problem, usage } from '../../../lib/errors/problem.ts'
 import { emitter, jsonLines } from '../../../lib/output/events.ts'
 import { terminal } from '../../../lib/output/terminal.ts'
 import { command } from '../../../lib/util/quote.ts'
-import { launcher } from './launcher.ts'
+import { launcher } from './command-name.ts'
 
 /** `words` are all arguments of zx, and `at` is the position of the script. */
 export const optionsBeforeScript = (words: string[], at: number): Problem => {

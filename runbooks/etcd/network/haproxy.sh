@@ -42,7 +42,7 @@ haproxy_command() { # SOCKET COMMAND
 }
 
 # Shown as: note the running workers of $1
-note_workers() { # UNIT
+save_worker_pids() { # UNIT
   haproxy_workers "$1" >"$SESSION/before"
   reloaded_at=$(date +%s)
 }

@@ -24,13 +24,13 @@ export const holdsVirtualIp = async (host: Host): Promise<boolean> => {
 }
 
 /** Standby hosts come first, so a bad change fails before it reaches clients. */
-export const holdersLast = async (hosts: Host[]): Promise<Host[]> => {
+export const standbyFirst = async (hosts: Host[]): Promise<Host[]> => {
   const holders = await hostsWhere(hosts, holdsVirtualIp)
   return [...hosts.filter(host => !holders.includes(host)), ...holders]
 }
 
 /** Several load balancers hold the virtual IP, or none does. The cluster must have a `virtualAddress`. */
-export const notOneHolder = async (cluster: Cluster): Promise<Problem | undefined> => {
+export const virtualIpNotOnOneHost = async (cluster: Cluster): Promise<Problem | undefined> => {
   const { loadBalancers } = cluster
   const { address } = cluster.virtualAddress!
   const holders = await hostsWhere(reachable(loadBalancers), holdsVirtualIp)

@@ -79,7 +79,7 @@ export const retiredCas = (cluster: Cluster): Recorded[] => {
  * The step that writes the record to the hosts. It first updates the record in the PKI directory.
  * `planned`: entries that a dry run has not written there.
  */
-export const recordSerials = async (
+export const recordCertificateSerials = async (
   { cluster, hosts, options, ensure }: Run,
   { leaving = [] as Host[], planned = [] as Recorded[] } = {},
 ) => {

@@ -1,5 +1,5 @@
 import { type Advice, type Problem, refused } from '../../../lib/errors/problem.ts'
-import { directory, file, whole } from '../../../lib/resources/files.ts'
+import { directory, file, wholeText } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -50,7 +50,7 @@ export const trustedCas = async (host: Host, { keepOld }: { keepOld: boolean }):
     // A different order alone must not cause a restart.
     const isCurrent = !missing.length && (keepOld || !old.length)
     const cas = new Set(isCurrent ? found : [...wanted, ...(keepOld ? old : [])])
-    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', effective: whole })
+    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', restartsIfChanged: wholeText })
   }),
 ]
 
@@ -75,20 +75,20 @@ export const hasNewerCas = async (host: Host): Promise<boolean> => {
 }
 
 /** A running member has loaded its CA files. etcd reads them only at startup. */
-export const loadedCas: Resource = async host => {
+export const restartForNewCas: Resource = async host => {
   if (!(await hasNewerCas(host)) || (await host.unit(paths.UNIT)).ActiveState !== 'active') return
   return { resource: 'service', how: 'restart: it has not loaded its CAs yet', restarts: true }
 }
 
 /** Whether a member may still run with other CAs than its files contain. */
-export const mayRunWithOldCas = async (host: Host): Promise<boolean> =>
-  (await Promise.all([hasUnverifiedChange(host, paths.UNIT), loadedCas(host)])).some(Boolean)
+export const hasNotLoadedCas = async (host: Host): Promise<boolean> =>
+  (await Promise.all([hasUnverifiedChange(host, paths.UNIT), restartForNewCas(host)])).some(Boolean)
 
 /** A host would refuse certificates from a new CA. New and unreachable hosts pass. `next` is the advice. */
 export const casNotLoaded = async (host: Host, next?: Advice): Promise<Problem | undefined> => {
   if (host.unreachable) return
   const lacksCa = (await readCaFiles(host)).some(({ found, missing }) => found.length && missing.length)
-  if (!lacksCa && !(host.role === 'member' && (await mayRunWithOldCas(host)))) return
+  if (!lacksCa && !(host.role === 'member' && (await hasNotLoadedCas(host)))) return
   return refused(`${host.name} has not loaded every CA that the inventory has`, {
     because: 'it would refuse certificates from a new CA',
     state: 'no certificate was changed',

@@ -45,4 +45,4 @@ export const enableMember = (host: Host): Script => sh`
   systemctl enable etcd.service
   flush_links
   ${RESUME_BACKUPS}
-  switch_in ${paths.restoreMarker(host.cluster, host)} ${paths.restoredMarker(host.cluster, host)}`
+  switch_in ${paths.operationMarker(host.cluster, host)} ${paths.restoredMarker(host.cluster, host)}`

@@ -6,7 +6,7 @@ import { type Script, sh } from '../../../lib/steps/script.ts'
 import { RETRY_OR_CHOOSE_BACKUP, type Source } from '../backup/catalog.ts'
 import { fetchFromRepository } from '../backup/restic/copies.ts'
 import { uploadSnapshot } from '../backup/upload.ts'
-import { foreignDirectory } from '../cluster/directories.ts'
+import { unsafeDirectory } from '../cluster/directories.ts'
 import { tooLittleSpace } from '../cluster/disk-space.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
@@ -18,7 +18,7 @@ import { backupDirectory, scratchDirectory } from '../inventory/paths.ts'
 /** Options for the steps and commands of a scratch etcd. They also run in a dry run. */
 export const scratchWork = (cluster: Cluster) => ({
   ...dataTimeout(cluster),
-  required: true,
+  unskippable: true,
   temporary: true,
   state: 'the cluster and its backups are unchanged',
 })
@@ -55,7 +55,7 @@ const workspaceOn = async (cluster: Cluster, member?: Host): Promise<Workspace> 
   const follower = serving(await inspect(cluster)).find(({ status }) => !status?.isLeader)
   const host: Host = member ?? follower ?? reachable(cluster.members)[0]!
   // A dry run also gets here, and must not change an owner.
-  await stopIf(foreignDirectory(host, [cluster.etcd.dataBase]))
+  await stopIf(unsafeDirectory(host, [cluster.etcd.dataBase]))
   return { host, directory: scratchDirectory(cluster, host) }
 }
 

@@ -27,12 +27,15 @@ export const settingsFiles = (
     // etcd refuses all clients if its settings name a missing list.
     ...(phase === 'plain' ? [] : [revocationList]),
     path === unitFile
-      ? serviceFile(path, kernel => render(input, kernel), { effective, mayHide: replacesUnit(cluster) })
+      ? serviceFile(path, kernel => render(input, kernel), {
+          restartsIfChanged: effective,
+          mayHide: replacesUnit(cluster),
+        })
       : file(path, render(input), {
           group: ETCD_USER,
           mode: '0640',
           ...(path === environmentFile && { from: 'etcd-server' }),
-          effective,
+          restartsIfChanged: effective,
         }),
   ]
 }

@@ -21,7 +21,7 @@ import {
   inspect,
   inspectMember,
   inspectMembers,
-  isEstablished,
+  isInFormedCluster,
   isStopped,
   tlsPhaseFor,
 } from '../../etcd/cluster/state.ts'
@@ -35,8 +35,8 @@ import { checkMembers, checkSettings } from './checks.ts'
 // The first start of a cluster. Marker files let an interrupted bootstrap resume.
 
 /** No member belongs to a cluster that has formed. */
-export async function isNew(cluster: Cluster) {
-  return !(await inspect(cluster)).members.some(isEstablished)
+export async function needsBootstrap(cluster: Cluster) {
+  return !(await inspect(cluster)).members.some(isInFormedCluster)
 }
 
 /** Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start. */
@@ -82,7 +82,7 @@ async function writeBootstrapMarkers({ cluster, change }: Run) {
 
   const mark = async (member: Member) => {
     // A disk may have been mounted while --confirm waited for an answer.
-    if (!(await isNew(cluster)))
+    if (!(await needsBootstrap(cluster)))
       throw refused('A member has its data again', { next: 'run the same command again' })
     // systemd must not start etcd with the old token. The unit is enabled again with the new settings.
     if (member.settings && (await member.file(unitFile)))
@@ -91,7 +91,7 @@ async function writeBootstrapMarkers({ cluster, change }: Run) {
         flush_links`
     await member.change`mark_bootstrap ${bootstrapMarker(cluster, member)} ${token}`
   }
-  await change('Write the bootstrap marker files', unmarked, mark, { required: true })
+  await change('Write the bootstrap marker files', unmarked, mark, { unskippable: true })
 }
 
 /** A member can register only once with a token. So if etcd exits during discovery, all members need a new token. */
@@ -99,15 +99,16 @@ async function createDiscoveryToken({ cluster, members, change }: Run) {
   const state = await inspect(cluster)
   if (members.length < cluster.members.length || isDiscoveryDone(state)) return
   const first = members.slice(0, 1)
-  const required = { required: true }
 
   if (bootstrapToken(state)) {
-    if (!state.members.some(hasCrashed)) return
+    if (!state.members.some(hasExitedSinceStart)) return
     const discard = (member: Host) => member.change`mark_bootstrap ${bootstrapMarker(cluster, member)}`
-    await change('Discard the used discovery token', first, discard, required)
+    await change('Discard the used discovery token', first, discard, { unskippable: true })
   }
 
-  const started = (await inspectMembers(members)).filter(member => member.hasProcess || hasCrashed(member))
+  const started = (await inspectMembers(members)).filter(
+    member => member.hasProcess || hasExitedSinceStart(member),
+  )
   const stop = (member: Host) =>
     member.change({
       timeout: RESTART_TIMEOUT,
@@ -115,14 +116,14 @@ async function createDiscoveryToken({ cluster, members, change }: Run) {
       test ! -e ${walFilesDirectory(cluster, member)} || die 'the cluster has formed meanwhile; run the same command again'
       systemctl stop etcd.service
       systemctl reset-failed etcd.service 2>/dev/null || :`
-  await change('Stop members that use the old token', started, stop, required)
+  await change('Stop members that use the old token', started, stop, { unskippable: true })
 
   const onFailure = {
     state: 'nothing was started',
     next: `check that ${names(first)} reaches the discovery service, then run the same command again`,
   }
   const create = (member: Host) => member.change(onFailure)`${requestToken(member)}`
-  await change(`Create a discovery token for ${members.length} members`, first, create, required)
+  await change(`Create a discovery token for ${members.length} members`, first, create, { unskippable: true })
 }
 
 /** Without the marker files, an empty member can no longer start. So they stay until every member runs. */
@@ -130,7 +131,7 @@ export async function finishBootstrap(run: Run) {
   const { cluster, options, check, change, changeLocally } = run
   const { members } = await inspect(cluster)
   // A dry run has written no marker file, and has started no member.
-  const isPreview = options.dryRun && (await isNew(cluster))
+  const isPreview = options.dryRun && (await needsBootstrap(cluster))
   const marked = members.filter(member => member.isBootstrapping || isPreview)
   if (!marked.length || !members.every(member => member.isActive || isPreview)) return
   await check(
@@ -141,7 +142,7 @@ export async function finishBootstrap(run: Run) {
   await updatePeerUrls(run)
 
   const record = () => recordBootstrap(cluster)
-  await changeLocally('Record on this machine that the cluster exists', record, { required: true })
+  await changeLocally('Record on this machine that the cluster exists', record, { unskippable: true })
 
   const unmark = (member: Host) => member.change`remove_file ${bootstrapMarker(cluster, member)}`
   await change('Remove the bootstrap marker files', marked, unmark)
@@ -155,7 +156,7 @@ export async function finishBootstrap(run: Run) {
 }
 
 /** etcd has exited at least once since these runbooks started it. */
-export function hasCrashed({ service }: Member) {
+export function hasExitedSinceStart({ service }: Member) {
   return (
     service.ActiveState === 'failed' || service.SubState === 'auto-restart' || Number(service.NRestarts) > 0
   )
@@ -167,7 +168,7 @@ async function noLeader(host: Host) {
 }
 
 /** Each member gets a copy of the token, so the bootstrap can resume without the first member. */
-export function copyToken(member: Member) {
+export function recordBootstrapToken(member: Member) {
   const token = member.isBootstrapping && !member.hasWal && bootstrapToken(member.cluster)
   return token && token !== tokenOn(member)
     ? sh`mark_bootstrap ${bootstrapMarker(member.cluster, member)} ${token}`
@@ -177,5 +178,7 @@ export function copyToken(member: Member) {
 /** An empty member starts only in a bootstrap. 11-members adds it to an existing cluster. */
 export async function membersToStart({ cluster, members }: Run) {
   const stopped = (await inspectMembers(members)).filter(isStopped)
-  return (await isNew(cluster)) ? stopped : stopped.filter(member => member.hasData || member.isBootstrapping)
+  return (await needsBootstrap(cluster))
+    ? stopped
+    : stopped.filter(member => member.hasData || member.isBootstrapping)
 }

@@ -11,7 +11,7 @@ import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import {
   inspect,
   inspectMember,
-  isEstablished,
+  isInFormedCluster,
   isStopped,
   membersOf,
   serving,
@@ -19,7 +19,7 @@ import {
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/recovery.ts'
-import { unguardedMetricsPort } from '../../etcd/network/firewall/firewall.ts'
+import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall.ts'
 import { wrongDnsRecords } from '../../etcd/service/dns-srv.ts'
 import { missingCertificates, notReady } from '../../etcd/service/prerequisites.ts'
 
@@ -58,7 +58,7 @@ export async function checkSettings(run: Run<'plaintext'>) {
     ),
   )
   await check('Check that the database fits the quota', quotaTooSmall(state))
-  await check('Check that a firewall guards the metrics port', unguardedMetricsPort(members))
+  await check('Check that a firewall guards the metrics port', metricsPortWithoutFirewall(members))
 }
 
 /** Members have lost their data. --new-cluster overrides this only if no member has any data. */
@@ -79,7 +79,8 @@ async function emptyMembers(state: ClusterState, members: Member[], newCluster: 
 
 /** --limit leaves out a member of a new cluster. */
 function partialBootstrap({ members }: ClusterState, chosen: Member[]) {
-  if (members.some(isEstablished) || !members.some(member => !member.unreachable && isStopped(member))) return
+  if (members.some(isInFormedCluster) || !members.some(member => !member.unreachable && isStopped(member)))
+    return
   const missing = members.filter(member => !chosen.includes(member))
   if (!missing.length) return
   return refused(`A new cluster needs all of its members, but ${names(missing)} would be missing`, {
@@ -92,7 +93,7 @@ export async function checkVersions({ cluster, members, check }: Run) {
   const state = await inspect(cluster)
   await check(
     'Check that the members can run this version',
-    state.members.some(isEstablished) && wouldEndUpgrade(state, membersOf(state, members)),
+    state.members.some(isInFormedCluster) && wouldEndUpgrade(state, membersOf(state, members)),
   )
 }
 

@@ -6,9 +6,9 @@ import { hostsOf } from '../../../lib/steps/spec.ts'
 import { adminUsers, isAuthEnabled, readUsersAndRoles } from '../../etcd/clients/users.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
 import { etcdctlOn } from '../../etcd/install/etcdctl-wrapper.ts'
+import { requireDistinctPeerCertificates } from '../../etcd/pki/allowed-peer-names.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { uncoveredSourceAddress } from '../../etcd/pki/host-names.ts'
-import { requirePeerGuard } from '../../etcd/pki/peer-guard.ts'
 import { prepareCertificates } from '../../etcd/pki/prepare.ts'
 import { pairFor } from '../../etcd/pki/provided.ts'
 import { casNotLoaded } from '../../etcd/pki/trusted-cas.ts'
@@ -43,5 +43,5 @@ export async function unknownAdminUser(cluster: Cluster) {
 /** Also verifies the CAs and the certificates in pki.from. @throws Problem exit 2 */
 export const unlockKeys: NonNullable<Definition['prepare']> = async (cluster, options, prompts) => {
   await prepareCertificates(cluster, options, prompts)
-  requirePeerGuard(cluster)
+  requireDistinctPeerCertificates(cluster)
 }

@@ -13,10 +13,10 @@ import { isManagedCa } from '../../etcd/pki/ca.ts'
 import { certificatesIn } from '../../etcd/pki/certificate.ts'
 import { hasCertificates } from '../../etcd/pki/host-certificates.ts'
 import {
+  hasNotLoadedCas,
   hasOldCa,
-  loadedCas,
-  mayRunWithOldCas,
   readCaFiles,
+  restartForNewCas,
   trustedCas,
   wantedCas,
 } from '../../etcd/pki/trusted-cas.ts'
@@ -27,19 +27,19 @@ import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
 
 export async function addCasToMembers(run: Run, members: Host[]) {
   const caFiles = (host: Host) => trustedCas(host, { keepOld: true })
-  const loaded: Resource = async host => ((await runsWithTls(host)) ? loadedCas(host) : undefined)
+  const loaded: Resource = async host => ((await runsWithTls(host)) ? restartForNewCas(host) : undefined)
   // The check before a restart verifies the certificates with these files. So a lost file comes back first.
   const withLostFile = await hostsWhere(
     members,
     async host => (await readCaFiles(host)).some(({ found }) => !found.length) && runsWithTls(host),
   )
   if (withLostFile.length)
-    await run.ensure('Replace lost CA files', withLostFile, caFiles, { required: true })
+    await run.ensure('Replace lost CA files', withLostFile, caFiles, { unskippable: true })
   // A member with current CA files and a bad certificate needs a new certificate before it can restart.
   const ready = await hostsWhere(members, async host => {
     const [changes, mustRestart] = await Promise.all([
       compare(host, await caFiles(host)),
-      mayRunWithOldCas(host),
+      hasNotLoadedCas(host),
     ])
     return changes.length || !mustRestart || !(await unusableCertificate(host, new Date()))
   })
@@ -48,7 +48,7 @@ export async function addCasToMembers(run: Run, members: Host[]) {
     ready,
     async host => [...(await caFiles(host)), loaded],
     restartForCas(run, effectOfNewCas(run.cluster), 'to load the CAs'),
-    { required: true },
+    { unskippable: true },
   )
 }
 
@@ -66,7 +66,7 @@ export function addCaToLoadBalancers({ loadBalancers, rolling }: Run) {
         (await hasHaproxy(host)) &&
         (await host.file(balancerSsl.check)) !== undefined,
     },
-    { required: true },
+    { unskippable: true },
   )
 }
 
@@ -76,7 +76,7 @@ export async function removeOldCas(run: Run, withOldCa: Host[]) {
   // A running HAProxy may still present a certificate from the old CA.
   const withHaproxy = await hostsWhere(run.loadBalancers, hasHaproxy)
   await rolling('Load the new certificate into HAProxy', withHaproxy, haproxySettings, haproxyService, {
-    required: true,
+    unskippable: true,
   })
 
   // So may the hosts outside --limit.

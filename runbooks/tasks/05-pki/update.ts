@@ -5,7 +5,7 @@ import { pkiRepository } from '../../etcd/backup/restic/credentials.ts'
 import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { localRecord, writeLocalRecord } from '../../etcd/pki/local-record.ts'
-import { describeEntries, missingEntries, outdatedPki } from '../../etcd/pki/outdated.ts'
+import { describeEntries, missingEntries, outdatedPki } from '../../etcd/pki/old-directory.ts'
 
 type PkiRun = Run<'fetch' | 'accept-record'>
 

@@ -3,7 +3,7 @@ import { firstFailure, NOT_SET_UP, type Problems, refused } from '../../../lib/e
 import { sourceTowards } from '../../../lib/resources/network.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
-import { type ClusterState, isEstablished, type Member, serving } from '../../etcd/cluster/state.ts'
+import { type ClusterState, isInFormedCluster, type Member, serving } from '../../etcd/cluster/state.ts'
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import { isProvided } from '../../etcd/pki/ca.ts'
@@ -24,7 +24,7 @@ export function notReadyForTls(state: ClusterState): Problems {
   const down = members.filter(member => !serving(state).includes(member))
   if (down.length)
     return refused(`${names(down)} ${down[1] ? 'are' : 'is'} not serving`, {
-      kind: members.some(isEstablished) ? undefined : NOT_SET_UP,
+      kind: members.some(isInFormedCluster) ? undefined : NOT_SET_UP,
       because: 'a migration needs every member',
       next: ['find the cause:', zx('status'), 'or start a stopped member:', next],
     })

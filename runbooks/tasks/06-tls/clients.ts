@@ -2,10 +2,10 @@ import { warning } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { clientFolders, usesGateway } from '../../etcd/clients/access.ts'
-import { folderNames, updateFolders } from '../../etcd/clients/hand-out.ts'
+import { folderNames, updateFolders } from '../../etcd/clients/update-folders.ts'
 
 /** Clients need their certificates while the members still serve http. 13-client-access works only afterwards. */
-export async function handOutFirstFolders(run: Run) {
+export async function createClientCredentials(run: Run) {
   const folders = clientFolders(run.cluster)
   if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
   const steps = [

@@ -23,7 +23,7 @@ import { backupService, pair } from '../../etcd/inventory/paths.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
 import { hasHaproxy } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
-import { notOneHolder, virtualIpInUse } from '../../etcd/network/virtual-ip.ts'
+import { virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 
 /** A new load balancer opens a port to the cluster. But a machine that gets a new member may also get its HAProxy. */
@@ -46,7 +46,7 @@ export async function wouldSetUp({ name, cluster, loadBalancers }: Run) {
 }
 
 /** The problems that remain after a service had time to start. A dry run starts nothing, so it does not wait. */
-export function lasting({ cluster, options }: Run, problems: () => Problems) {
+export function afterStartup({ cluster, options }: Run, problems: () => Problems) {
   return options.dryRun ? problems() : waitFor(cluster, problems)
 }
 
@@ -139,6 +139,6 @@ export async function testLoadBalancers({ cluster, verify }: Run, hosts: Host[])
     await verify('Read from the cluster at the virtual IP', hosts, async host => {
       await stopIf(waitFor(cluster, () => readFails(cluster, virtualIp)))
       await host.change`until_vrrp_settles ${virtualIp}`
-      await stopIf(waitFor(cluster, () => notOneHolder(cluster)))
+      await stopIf(waitFor(cluster, () => virtualIpNotOnOneHost(cluster)))
     })
 }

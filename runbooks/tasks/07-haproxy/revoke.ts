@@ -3,7 +3,11 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { asRetired, retire } from '../../etcd/pki/local-record.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
-import { readSerialRecord, recordSerials, unusedCertificates } from '../../etcd/pki/serial-record.ts'
+import {
+  readSerialRecord,
+  recordCertificateSerials,
+  unusedCertificates,
+} from '../../etcd/pki/serial-record.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
 
 /** The --yes of an upgrade or a rotation does not agree to a revocation. */
@@ -41,10 +45,10 @@ export async function revokeLoadBalancers(run: Run) {
       `The old ${owners} can no longer serve clients, and all clients reconnect once. Revoke the certificates?`,
     )
     await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due), {
-      required: true,
+      unskippable: true,
     })
   }
   const revoked = () => revokeSerials(former.map(({ serial }) => serial))
   await rolling('Revoke the certificates of former load balancers', members, revoked, etcdService(run))
-  await recordSerials(run, { planned: due.map(asRetired) })
+  await recordCertificateSerials(run, { planned: due.map(asRetired) })
 }

@@ -7,12 +7,12 @@ import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { credentialFiles } from '../../etcd/backup/restic/service.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
-import { foreignBackupDirectory } from '../../etcd/cluster/directories.ts'
+import { unsafeBackupDirectory } from '../../etcd/cluster/directories.ts'
 import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 export async function checkBackups({ cluster, members: hosts, options, check, report }: Run<'now'>) {
   const members = membersOf(await inspect(cluster), hosts)
-  await stopIf(members.map(member => [foreignBackupDirectory(member), loggedCredentials(member)]))
+  await stopIf(members.map(member => [unsafeBackupDirectory(member), loggedCredentials(member)]))
   await check('Check that etcd is installed', members.map(notInstalled))
   await check('Check the backup schedule', members.map(invalidSchedule), missingCopyProgram(members))
   // An old restic must not prevent a local backup in an emergency. Its copy is refused later.

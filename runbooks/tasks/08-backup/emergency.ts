@@ -3,7 +3,7 @@ import { isManaged, UNITS } from '../../../lib/resources/files.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { backUpAndFetch } from '../../etcd/backup/save.ts'
-import { foreignBackupDirectory, foreignDirectories } from '../../etcd/cluster/directories.ts'
+import { unsafeBackupDirectory, unsafeDirectories } from '../../etcd/cluster/directories.ts'
 import { renamedCluster } from '../../etcd/cluster/identity.ts'
 import { inspectMembers } from '../../etcd/cluster/state.ts'
 import { reportDiagnosis } from '../../etcd/health/members.ts'
@@ -25,12 +25,12 @@ export async function backUpDespiteGuards(run: Run): Promise<boolean> {
   const ready = await hostsWhere(
     members,
     async member =>
-      (await isManaged(member, UNITS + backupService)) && !(await foreignBackupDirectory(member)),
+      (await isManaged(member, UNITS + backupService)) && !(await unsafeBackupDirectory(member)),
   )
   if (!ready.length) {
     await run.check(
       'Check that root owns the directories',
-      run.members.map(host => foreignDirectories(host)),
+      run.members.map(host => unsafeDirectories(host)),
     )
     return false
   }

@@ -33,12 +33,12 @@ export async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Ho
     if (!(await exists)) {
       await report(verified.length > 0 && warning(`${elsewhere.repository} is gone, with all earlier copies`))
       await changeLocally('Create the restic repository', () => createRepository(elsewhere), {
-        required: true,
+        unskippable: true,
       })
     }
   }
   const resources = (member: Host) => copyServiceResources(member, elsewhere)
-  await ensure('Install restic and the copy service', members, resources, { required: true })
+  await ensure('Install restic and the copy service', members, resources, { unskippable: true })
   // A new machine has no package lists, so its version is known only now.
   await stopIf(members.map(oldResticOn))
 

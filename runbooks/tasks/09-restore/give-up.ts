@@ -6,8 +6,8 @@ import { recheck } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import { markerOf, writeMarker } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, quorum } from '../../etcd/cluster/state.ts'
-import { resumeCommand } from '../../etcd/cluster/unfinished-restore.ts'
-import { dataDirectory, restoreMarker, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
+import { dataDirectory, operationMarker, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { dataPaths, oldDataPath, RESUME_BACKUPS, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy } from '../../etcd/service/restart.ts'
 import type { RestoreRun } from './options.ts'
@@ -95,7 +95,7 @@ async function rollBack({ cluster, check, change, agree }: RestoreRun, marker: R
 
   const finish = (host: Host) => host.change(options)`
     ${RESUME_BACKUPS}
-    remove_file ${restoreMarker(cluster, host)}`
+    remove_file ${operationMarker(cluster, host)}`
   await change('Resume the backups and remove the marker files', marked, finish, QUICK)
 }
 
@@ -131,7 +131,7 @@ export async function cancelGiveUp(
     'Cancel the rollback, because the restored cluster has run',
     await hostsWhere(members, stageOf),
     cancel,
-    { ...QUICK, required: true },
+    { ...QUICK, unskippable: true },
   )
   return resumed
 }

@@ -7,9 +7,9 @@ import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'
 import { dataPaths } from '../../etcd/service/replace-data.ts'
 
 /** Options for the steps of a restore. Each step depends on the step before, so --confirm cannot skip any. */
-export const QUICK = { required: true, timeout: 120 }
+export const QUICK = { unskippable: true, timeout: 120 }
 /** Like `QUICK`, for steps that take longer with more data. */
-export const slow = (cluster: Cluster) => ({ required: true, ...dataTimeout(cluster) })
+export const slow = (cluster: Cluster) => ({ unskippable: true, ...dataTimeout(cluster) })
 
 /** The directory in which a member prepares a restore. It is next to the data directory, so a rename moves the data in. */
 export const staging = (host: Host): string => restoreStaging(host.cluster, host)

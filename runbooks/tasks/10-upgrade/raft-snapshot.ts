@@ -44,7 +44,10 @@ export const frequentSnapshots = async (host: Host): Promise<Resource[]> => {
     flags: text.replace(/ --snapshot-count=\S+/, '').replace(/^(ExecStart=\S+)/m, '$1 --snapshot-count=1'),
   }
   return [
-    file(path, changed[style], { effective, ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }) }),
+    file(path, changed[style], {
+      restartsIfChanged: effective,
+      ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }),
+    }),
   ]
 }
 

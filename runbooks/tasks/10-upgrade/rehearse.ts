@@ -48,7 +48,7 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
     planned,
     () => [directory(cluster.install.directory), release],
     {
-      required: true,
+      unskippable: true,
     },
   )
   await check('Check that the members can restart', etcdService(run).blocked?.(planned[0]))

@@ -21,13 +21,13 @@ import { settingsFiles } from '../../etcd/service/settings.ts'
 
 /** The other members that serve. They run the etcdctl commands of a join. In 16-move, the member asks the old cluster itself. */
 export const servingPeers = (member: Member): Member[] =>
-  member.cluster.movingFrom ? [member] : serving(member.cluster).filter(other => other !== member)
+  member.cluster.oldClusterUrl ? [member] : serving(member.cluster).filter(other => other !== member)
 
 /** Why a member must join, as words that follow its name. Undefined if it has joined, or if no other member serves. */
 export const reasonToJoin = async (member: Member): Promise<string | undefined> => {
   if (markerOf(member)) return 'joins: an interrupted run resumes'
   // A dry run cannot ask the old cluster yet.
-  if (member.cluster.movingFrom && !member.hasData) return 'joins'
+  if (member.cluster.oldClusterUrl && !member.hasData) return 'joins'
   if (member.unreachable || !servingPeers(member).length || !member.cluster.lists.length) return
   const entry = listEntry(member)
   if (!member.hasData) return entry?.name ? 'is replaced: its data directory is empty' : 'joins'

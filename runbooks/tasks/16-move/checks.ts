@@ -14,7 +14,7 @@ import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { moveMarker } from '../../etcd/inventory/paths.ts'
 import { minor } from '../../etcd/inventory/releases.ts'
 import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
-import { allowedPeerNames } from '../../etcd/pki/peer-guard.ts'
+import { allowedPeerNames } from '../../etcd/pki/allowed-peer-names.ts'
 
 // A new machine asks the old members on their client ports. 16-move never logs in to their hosts.
 
@@ -29,7 +29,7 @@ export const requireUrl = (url = ''): string => {
 /** @throws Problem exit 2 for settings with which old and new members would reject each other */
 export const requireMoveSettings = (cluster: ClusterSpec): void => {
   const { from, clientCa, peerCa } = cluster.pki
-  if (cluster.movingFrom!.startsWith('https:') && !from && !(clientCa && peerCa))
+  if (cluster.oldClusterUrl!.startsWith('https:') && !from && !(clientCa && peerCa))
     throw usage('the new members need certificates that the old members accept', {
       next: 'set pki.clientCa and pki.peerCa. kubeadm has one CA for both, in /etc/kubernetes/pki/etcd',
     })
@@ -41,16 +41,16 @@ export const requireMoveSettings = (cluster: ClusterSpec): void => {
 
 const asker = ({ members }: ClusterState) => reachable(members)[0]!
 
-const statusAt = async (cluster: ClusterState, url = cluster.movingFrom) => {
+const statusAt = async (cluster: ClusterState, url = cluster.oldClusterUrl) => {
   const etcdctl = etcdctlAt(url)
   return readEndpointStatus(await asker(cluster).output(sh`${etcdctl} endpoint status -w json`))
 }
 
 /** --from is not an old member, the new machines have a cluster of their own, or an old member does not serve. */
 export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem | undefined> => {
-  const { movingFrom, members, lists } = cluster
+  const { oldClusterUrl, members, lists } = cluster
   const old = unlistedMembers(cluster)
-  const etcdctl = etcdctlAt(movingFrom)
+  const etcdctl = etcdctlAt(oldClusterUrl)
   const login = await asker(cluster).output(sh`${etcdctl} role list 2>&1 >/dev/null || :`)
   if (/user name|permission denied/.test(login ?? ''))
     return refused('The old cluster has authentication on, and the runbooks cannot log in', {
@@ -59,14 +59,14 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
     })
   const status = await statusAt(cluster)
   if (!status || !lists.length)
-    return refused(`No cluster answers at ${movingFrom}`, {
+    return refused(`No cluster answers at ${oldClusterUrl}`, {
       output: await asker(cluster).output(sh`${etcdctl} member list 2>&1 | tail -n 3`),
       state,
       next: 'check the URL, the quorum of the old cluster, and that pki.clientCa is its CA',
     })
   // A machine that was down during --back still has its data, and its record of the old members.
   const withOtherData = await hostsWhere(
-    members.filter(member => member.hasData && !member.restoreMarker && !listEntry(member)),
+    members.filter(member => member.hasData && !member.operationMarker && !listEntry(member)),
     async member => !linesOf(await member.text(moveMarker)).includes(status.memberId),
   )
   if (withOtherData.length || lists.some(({ id }) => id !== status.clusterId))
@@ -82,7 +82,7 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
       next: 'give the new members names that the old members do not have',
     })
   if (!old.some(({ id }) => id === status.memberId))
-    return refused(`${movingFrom} is a member of the inventory, not an old member`, {
+    return refused(`${oldClusterUrl} is a member of the inventory, not an old member`, {
       state,
       next: ['correct --from. To see whether old members are left:', zx('status')],
     })
@@ -93,10 +93,13 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
 }
 
 /** By default, etcd advertises localhost. A learner would then be added, but could never start. */
-const unusableUrl = ({ movingFrom = '' }: ClusterState, { id, name, peerUrls, clientUrls }: ListedMember) => {
+const unusableUrl = (
+  { oldClusterUrl = '' }: ClusterState,
+  { id, name, peerUrls, clientUrls }: ListedMember,
+) => {
   const urls = [...peerUrls, ...clientUrls]
   const local = urls.find(url => /^(localhost$|127\.|0\.0\.0\.0$|::1?$)/.test(hostIn(url)))
-  const scheme = new URL(movingFrom).protocol
+  const scheme = new URL(oldClusterUrl).protocol
   if (local)
     return refused(`The old member ${name} advertises ${local}, which other machines cannot reach`, {
       state,

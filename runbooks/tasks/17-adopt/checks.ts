@@ -19,7 +19,7 @@ import { isOn } from './settings.ts'
 
 /** The member is managed, and no interrupted adoption has left its marker file. */
 export const isAdopted = (member: Member): boolean =>
-  member.hasManagedUnit && member.hasData && member.restoreMarker === undefined
+  member.hasManagedUnit && member.hasData && member.operationMarker === undefined
 
 /** `tls` needs TLS with a CA for both clients and peers. */
 export const tlsUsage = ({ settings }: UnmanagedProcess): 'plain' | 'partial' | 'tls' => {
@@ -56,7 +56,7 @@ export const nothingToAdopt = async (member: Member): Promise<Problem> => {
 /** Every reason why a member cannot be adopted. */
 export const notAdoptable = (member: Member): Problems => {
   const { name, status, unmanaged } = member
-  if (!unmanaged) return member.restoreMarker === undefined && !isAdopted(member) && nothingToAdopt(member)
+  if (!unmanaged) return member.operationMarker === undefined && !isAdopted(member) && nothingToAdopt(member)
   const { settings, user, source } = unmanaged
   const unsupported = status && checkVersion(status.version).refuse
   return [

@@ -12,7 +12,7 @@ import type { Member } from '../../etcd/cluster/state.ts'
 import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { unitLines } from '../../etcd/config/formats.ts'
 import { renderUnit } from '../../etcd/config/unit.ts'
-import { guardDirectory, LOG_STREAMS } from '../../etcd/inventory/paths.ts'
+import { LOG_STREAMS, unitDropInDirectory } from '../../etcd/inventory/paths.ts'
 import { tlsUsage } from './checks.ts'
 import { isOn } from './settings.ts'
 
@@ -80,7 +80,7 @@ const warningsFor = async (member: Member, name: string): Promise<string[]> => {
     ...changesForClients(member, unmanaged),
     logFiles.length > 0 && `etcd will log to the journal instead of ${listed(logFiles.map(asWord))}`,
     directives.length > 0 &&
-      `the new unit does not have ${listed([...new Set(directives)])}. To keep a line, put it into a drop-in in ${guardDirectory}.`,
+      `the new unit does not have ${listed([...new Set(directives)])}. To keep a line, put it into a drop-in in ${unitDropInDirectory}.`,
     caKey && `the CA key is on the host (${caKey}). Move it to a safe place.`,
     jobs &&
       `etcdctl is called in ${linesOf(jobs).join(', ')}. 08-backup and 14-maintenance can replace such jobs.`,

@@ -57,7 +57,7 @@ export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<
 }
 
 /** A machine may not boot with a half-installed kernel or boot loader. */
-export const unfinishedUpgrade = async (machine: Host): Promise<Problem | undefined> => {
+export const unfinishedPackageUpgrade = async (machine: Host): Promise<Problem | undefined> => {
   const [manager, packages] = await Promise.all([
     machine.output('running_package_manager'),
     machine.output('unfinished_packages'),

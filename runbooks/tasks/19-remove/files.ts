@@ -110,10 +110,11 @@ const binaries = async (host: Host): Promise<Resource[]> => {
 /** Without the managed unit, an adopted unit or a package's unit could start an empty etcd for the old clients. */
 const blockedOldUnit: Resource = async host => {
   const oldUnits = [`${paths.unitFile}.before`, `/lib/systemd/system/${paths.UNIT}`]
-  const isReplaced = (await isManaged(host, paths.unitFile)) || (await isManaged(host, paths.guardFile))
+  const isReplaced =
+    (await isManaged(host, paths.unitFile)) || (await isManaged(host, paths.packagedUnitDropIn))
   if (!isReplaced || !(await Promise.all(oldUnits.map(host.file))).some(Boolean)) return
   const values = { cluster: host.cluster.name, dataDirectory: paths.dataDirectory(host.cluster, host) }
-  return file(paths.removalGuardFile, template('etcd.service.d/removed-cluster.conf', values))(host)
+  return file(paths.removedClusterDropIn, template('etcd.service.d/removed-cluster.conf', values))(host)
 }
 
 /** A machine without managed files, except those of the firewall. The services must be stopped first. */
@@ -121,7 +122,7 @@ export const noManagedFiles = async (host: Host): Promise<Resource[]> => {
   const { cluster } = host
   const withHeader = [
     paths.unitFile,
-    paths.guardFile,
+    paths.packagedUnitDropIn,
     UNITS + paths.backupTimer,
     UNITS + paths.backupService,
     paths.haproxyDropIn,
@@ -162,9 +163,12 @@ export const ownDirectories = (host: Host): string[] => {
   const { bin, directory } = cluster.install
   return [
     ...[bin, dirname(paths.backupScript(cluster)), directory].filter(path => path.includes('etcd')),
-    ...[paths.guardFile, paths.haproxyDropIn, paths.keepalivedDropIn, paths.keepalivedCheckScript].map(
-      dirname,
-    ),
+    ...[
+      paths.packagedUnitDropIn,
+      paths.haproxyDropIn,
+      paths.keepalivedDropIn,
+      paths.keepalivedCheckScript,
+    ].map(dirname),
     paths.discoverySsl,
     sslDirectory,
     paths.etcdDirectory,

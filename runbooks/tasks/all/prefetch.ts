@@ -74,7 +74,7 @@ const onMember = (cluster: Cluster) => {
     texts: [
       ...paths.startupFiles,
       paths.certificateRecord.member,
-      paths.removalGuardFile,
+      paths.removedClusterDropIn,
       `${paths.releaseDirectory(cluster)}/.manifest`,
       ...pairs.flatMap(({ certificate, directory }) => [certificate, `${directory}/.sums`]),
     ],

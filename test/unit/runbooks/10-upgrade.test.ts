@@ -172,7 +172,7 @@ test('a rehearsal creates a new install.directory that the etcd user can enter',
   w.skip('Start a scratch etcd with the snapshot')
   const moved = { ...NEXT, install: { ...NEXT.install, directory: '/srv/etcd' } }
   await assert.rejects(w.run(runbook, ['--rehearse', '--confirm'], moved))
-  assert.match(w.log.join('\n'), /etcd1: make_directory \/srv\/etcd 0755 .*etcd1: put_release/s)
+  assert.match(w.log.join('\n'), /etcd1: make_directory \/srv\/etcd 0755 .*etcd1: move_verified_binaries/s)
 })
 
 test('a canary is upgraded alone, and can be rolled back', async () => {

@@ -7,7 +7,7 @@ import { $ } from 'zx'
 import { zx } from '../../../lib/errors/problem.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { unfinishedMove } from '../../../runbooks/etcd/cluster/unfinished-move.ts'
-import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-restore.ts'
+import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-operation.ts'
 import { moveMarker, unitFile, walFilesDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
 import { cannotMove, requireUrl } from '../../../runbooks/tasks/16-move/checks.ts'
 import { adviceText } from '../simulation/advice.ts'
@@ -77,7 +77,7 @@ const refusal = ({
     probe_ports: `10.0.0.1/2380 ${port}`,
   }
   return asked(demo, [{ outputs, ...first }, { outputs }, { outputs }], async state => {
-    const moving = { ...state, movingFrom: FROM }
+    const moving = { ...state, oldClusterUrl: FROM }
     return (await cannotMove(await inspect(moving)))?.message ?? 'none'
   })
 }

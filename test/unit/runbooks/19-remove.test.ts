@@ -94,7 +94,7 @@ test('19 keeps the data and unmanaged files, and blocks a restored unit, also af
     paths.haproxyConfig,
     `${paths.haproxyConfig}.before`,
     paths.unitFile,
-    paths.removalGuardFile,
+    paths.removedClusterDropIn,
   ])
   assert.equal(files.get(paths.unitFile)?.text, 'old unit')
   assert.match(reference.state(), /etcd3\.etcd\.removed-\w+\/member/)
@@ -103,7 +103,7 @@ test('19 keeps the data and unmanaged files, and blocks a restored unit, also af
 
   const result = (w: World) => w.state().replace(/removed-\d\w+/g, '')
   for await (const { w, at } of killedRuns(moments(reference.log.length, 6), adopted, w => w.run(remove))) {
-    if (filesOn(w).has(paths.restoreMarker(demo, demo.members[2]!)))
+    if (filesOn(w).has(paths.operationMarker(demo, demo.members[2]!)))
       await assert.rejects(w.run(install), /19-remove is not finished/)
     await w.run(remove)
     assert.equal(result(w), result(reference), `killed after ${at} commands`)
@@ -161,7 +161,7 @@ test('the last member saves the writes since the first backup, after the other m
 test('a resumed removal warns if no member can save the last writes', async () => {
   const w = await running()
   const marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp: '20261121T100000Z' }
-  w.write('etcd3', paths.restoreMarker(demo, demo.members[2]!), JSON.stringify(marker))
+  w.write('etcd3', paths.operationMarker(demo, demo.members[2]!), JSON.stringify(marker))
   for (const { name } of demo.members) w.crash(name)
   await w.run(remove)
   assert.match(JSON.stringify(w.events), /The last backup may lack writes/)
@@ -197,7 +197,7 @@ const REFUSALS: [message: string, cause: (w: World) => unknown, ...words: string
   ['etcd3 belongs to the cluster shop', edit(paths.unitFile, 'of demo', 'of shop')],
   ['etcd3 has its data in /srv/', edit(paths.configFile, '/var/lib/', '/srv/')],
   ['etcd3 has an etcd that these runbooks do not manage', edit(paths.unitFile, HEADER, '')],
-  ['09-restore is not finished', w => w.write('etcd3', paths.restoreMarker(demo, demo.members[2]!), '{}')],
+  ['09-restore is not finished', w => w.write('etcd3', paths.operationMarker(demo, demo.members[2]!), '{}')],
   ['No member can save a last backup', w => demo.members.map(({ name }) => w.crash(name))],
   [
     'etcd1 has no backup service',

@@ -67,7 +67,7 @@ export const FILE_FUNCTIONS: ShellFunctions = {
   set_attributes: (m, [path, mode, owner, group]) =>
     put(m, path!, [], { ...m.files.get(path!), mode: mode!, owner: owner!, group: group! }),
   put_link: (m, [path, target]) => put(m, path!, [], { type: 'link', target }),
-  put_release: (m, [, directory]) => {
+  move_verified_binaries: (m, [, directory]) => {
     const programs = ['etcd', 'etcdctl', 'etcdutl']
     for (const name of programs) put(m, `${directory}/${name}`, ['0755'])
     put(m, `${directory}/.manifest`, [], { text: programs.map(name => `${name} 0 0 sum`).join('\n') })

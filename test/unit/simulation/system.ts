@@ -54,8 +54,8 @@ export const SYSTEM_COMMANDS: ShellFunctions = {
 
 const SUCCEEDING = [
   ...[':', 'exec', 'export', 'umask', 'unset', 'sync', 'flush_links', 'systemctl reset-failed'],
-  ...['is_loaded', 'note_workers', 'require_token_url', 'wait_closed'],
-  ...['empty_staging', 'rmdir', 'curl', 'require_sha256', 'tar'],
+  ...['is_loaded', 'save_worker_pids', 'require_token_url', 'wait_closed'],
+  ...['recreate_directory', 'rmdir', 'curl', 'require_sha256', 'tar'],
 ]
 
 /** Commands that change nothing that the simulation has. They are not in the log, and no kill comes before them. */

@@ -72,6 +72,6 @@ export const fetchFromRepository = async (
   await run.changeLocally(
     'Fetch the backup from the restic repository',
     () => receiveBackup(cluster, manifest, emit, source),
-    { ...dataTimeout(cluster), required: true, temporary: inDryRun },
+    { ...dataTimeout(cluster), unskippable: true, temporary: inDryRun },
   )
 }

@@ -17,7 +17,7 @@ import { makeUntracked } from '../../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { LOCAL_RECORD } from '../../pki/local-record.ts'
-import { FETCH_PKI, outdatedPki } from '../../pki/outdated.ts'
+import { FETCH_PKI, outdatedPki } from '../../pki/old-directory.ts'
 import { pkiRepository, requireOwnPkiPassword } from './credentials.ts'
 import { createRepository, restic, resticSnapshots } from './repository.ts'
 
@@ -83,7 +83,7 @@ const uploadAndReadBack = async (cluster: ClusterSpec): Promise<void> => {
 }
 
 /** For `run.atEnd` in a run that can create keys. With `ifLost`, it also checks that the repository still has a copy. */
-export const copyPki = async (run: Run, { ifLost = false } = {}): Promise<void> => {
+export const backUpPki = async (run: Run, { ifLost = false } = {}): Promise<void> => {
   const { cluster } = run
   if (!hasPkiToCopy(cluster)) return
   const isLost = async () =>
@@ -136,7 +136,7 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
   await run.changeLocally(
     `Restore the CAs from their copy of ${newest.time.slice(0, 10)}`,
     () => withDownload(cluster, newest.id, moveIn),
-    { required: true },
+    { unskippable: true },
   )
   if (run.options.dryRun) return
   return [

@@ -2,7 +2,7 @@ import { type Advice, adviceLines, distinct } from '../../../../lib/errors/advic
 import { allProblems, notice, type Problem, refused, warning } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../../lib/steps/host.ts'
 import { listed } from '../../../../lib/util/text.ts'
-import { foreignBackupDirectory } from '../../cluster/directories.ts'
+import { unsafeBackupDirectory } from '../../cluster/directories.ts'
 import { isMember } from '../../cluster/state.ts'
 import { clockSkew } from './clock.ts'
 import { diskProblems, fsyncProblem } from './disks.ts'
@@ -14,10 +14,10 @@ import { serviceProblems } from './services.ts'
 import { sudoLogProblem } from './sudo-log.ts'
 
 /** A problem and the name of its host. The message leaves out that name, so equal findings can be merged. */
-export type Finding = { host: string; problem: Problem }
+export type HostProblem = { host: string; problem: Problem }
 
 /** Runs all checks. Members must come from `inspect`. Each check starts its reads together, so they share a round trip. */
-export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promise<Finding[]> => {
+export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promise<HostProblem[]> => {
   const findings = await onAll(hosts, async host => {
     const problems = await allProblems([
       systemProblems(host),
@@ -27,7 +27,7 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
       sudoLogProblem(host),
       networkProblems(host),
       diskProblems(host),
-      isMember(host) && foreignBackupDirectory(host),
+      isMember(host) && unsafeBackupDirectory(host),
       isMember(host) && [!dryRun && fsyncProblem(host), existingEtcdProblems(host), downloadProblem(host)],
     ])
     return problems.map(problem => ({ host: host.name, problem }))
@@ -35,11 +35,13 @@ export const findingsOn = async (hosts: Host[], { dryRun = false } = {}): Promis
   return findings.flat()
 }
 
-const hostsIn = (findings: Finding[]) => listed([...new Set(findings.map(({ host }) => host))])
+const hostsIn = (findings: HostProblem[]) => listed([...new Set(findings.map(({ host }) => host))])
 
 /** One sentence and one piece of advice for each finding, with all hosts that have it. */
-export const merged = (findings: Finding[]): { sentence: string; next: Advice; equal: Finding[] }[] => {
-  const textOf = ({ problem }: Finding) =>
+export const merged = (
+  findings: HostProblem[],
+): { sentence: string; next: Advice; equal: HostProblem[] }[] => {
+  const textOf = ({ problem }: HostProblem) =>
     [problem.message, problem.details.because].filter(Boolean).join(': ')
   return [...new Set(findings.map(textOf))].map(text => {
     const equal = findings.filter(finding => textOf(finding) === text)
@@ -52,19 +54,19 @@ export const merged = (findings: Finding[]): { sentence: string; next: Advice; e
 }
 
 /** The merged warnings. */
-export const warnings = (findings: Finding[]): Problem[] =>
+export const warnings = (findings: HostProblem[]): Problem[] =>
   merged(findings.filter(({ problem }) => problem.level === 'warn')).map(({ sentence, next }) =>
     warning(sentence, { next }),
   )
 
 /** The merged notices. */
-export const notices = (findings: Finding[]): Problem[] =>
+export const notices = (findings: HostProblem[]): Problem[] =>
   merged(findings.filter(({ problem }) => problem.level === 'info')).map(({ sentence, next }) =>
     notice(sentence, { next }),
   )
 
 /** One error (exit 5) with all failures, so the operator can fix them together. */
-export const refusal = (findings: Finding[]): Problem | undefined => {
+export const refusal = (findings: HostProblem[]): Problem | undefined => {
   const failures = findings.filter(({ problem }) => problem.level === 'fail')
   const problems = merged(failures)
   if (!problems.length) return

@@ -1,6 +1,6 @@
 import { hostsWhere, onAll, reachable } from '../../../../lib/steps/host.ts'
 import { listed, names } from '../../../../lib/util/text.ts'
-import { type ClusterState, isEstablished } from '../../cluster/state.ts'
+import { type ClusterState, isInFormedCluster } from '../../cluster/state.ts'
 import { closedPorts } from '../../network/closed-ports.ts'
 import { hasHaproxy } from '../../network/haproxy.ts'
 import { fail, warn } from '../finding.ts'
@@ -11,7 +11,7 @@ import type { Finding } from './table.ts'
  * A load balancer that no member reaches is urgent, because keepalived can still move the virtual IP there.
  */
 export const portFindings = async (state: ClusterState): Promise<Finding[]> => {
-  const members = reachable(state.members).filter(isEstablished)
+  const members = reachable(state.members).filter(isInFormedCluster)
   const hosts = [...members, ...(await hostsWhere(reachable(state.loadBalancers), hasHaproxy))]
   const all = (await onAll(members, member => closedPorts(member, hosts))).flat()
   return hosts.flatMap(host => {

@@ -10,7 +10,7 @@ import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
 import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
-import { foreignBackupDirectory, foreignDirectories, plantedFiles } from '../../cluster/directories.ts'
+import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
 import { hexId, readAlarms } from '../../cluster/etcdctl-json.ts'
 import { formerMembers } from '../../cluster/former-members.ts'
 import { parseMarker } from '../../cluster/marker.ts'
@@ -19,8 +19,8 @@ import { inspect, type Member } from '../../cluster/state.ts'
 import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
-import { configuredVirtualIp, holdsVirtualIp, notOneHolder } from '../../network/virtual-ip.ts'
-import { outdatedCopyOfPki } from '../../pki/outdated.ts'
+import { configuredVirtualIp, holdsVirtualIp, virtualIpNotOnOneHost } from '../../network/virtual-ip.ts'
+import { outdatedCopyOfPki } from '../../pki/old-directory.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
 import { newerData, pendingUpgrade } from '../minor-version.ts'
@@ -82,11 +82,7 @@ const readUpkeep = (host: Member, now: Date) =>
   gather({
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
-    unsafePaths: allProblems([
-      plantedFiles(host),
-      foreignDirectories(host, []),
-      foreignBackupDirectory(host),
-    ]),
+    unsafePaths: allProblems([plantedFiles(host), unsafeDirectories(host, []), unsafeBackupDirectory(host)]),
     /** The time of the last restore on this member, or empty. */
     restoredAt: host
       .text(paths.restoredMarker(host.cluster, host))
@@ -143,7 +139,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     missingAuth: missingAuth(cluster),
     backupPeriod: schedulePeriod(state.members),
     closedPorts: portFindings(state),
-    virtualIpProblem: state.virtualAddress && notOneHolder(state),
+    virtualIpProblem: state.virtualAddress && virtualIpNotOnOneHost(state),
   })
   // Every member reports all alarms of the cluster. The ID is 0 if etcd names no member.
   const errors = diagnosis.members.flatMap(({ status }) => status?.errors ?? [])

@@ -1,5 +1,5 @@
 import { type Problems, refused, zx } from '../../../../lib/errors/problem.ts'
-import { file, noFile, whole } from '../../../../lib/resources/files.ts'
+import { file, noFile, wholeText } from '../../../../lib/resources/files.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
@@ -22,7 +22,7 @@ export const firewallSettings = async (host: Host, tool: 'nftables' | 'ufw'): Pr
   const values = ruleValues(ssh, openPorts(host.cluster, host.machine))
   return [
     file(firewallRules[tool], template(tool === 'ufw' ? 'firewall.ufw' : 'firewall.nft', values), {
-      effective: whole,
+      restartsIfChanged: wholeText,
       shown: true,
     }),
     noFile(firewallRules[tool === 'ufw' ? 'nftables' : 'ufw'], { restarts: true }),
@@ -31,7 +31,7 @@ export const firewallSettings = async (host: Host, tool: 'nftables' | 'ufw'): Pr
 }
 
 /** `monitoring.from` would open the metrics port before the managed firewall has a rule for it. */
-export const unguardedMetricsPort = (members: Host[]): Problems => {
+export const metricsPortWithoutFirewall = (members: Host[]): Problems => {
   const { firewall, monitoring } = members[0]?.cluster ?? {}
   return (
     Boolean(monitoring?.from.length) &&

@@ -4,11 +4,11 @@ import type { Problem } from '../../../../lib/errors/problem.ts'
 import { firstFailure } from '../../../../lib/errors/problem.ts'
 import { withTimestamp } from '../../../../runbooks/etcd/cluster/bootstrap-token.ts'
 import { renamedCluster, severalClusters } from '../../../../runbooks/etcd/cluster/identity.ts'
-import { unfinishedRestore } from '../../../../runbooks/etcd/cluster/unfinished-restore.ts'
+import { unfinishedOperation } from '../../../../runbooks/etcd/cluster/unfinished-operation.ts'
 import { newerData, pendingUpgrade } from '../../../../runbooks/etcd/health/minor-version.ts'
 import { differentMembers } from '../../../../runbooks/etcd/health/other-members.ts'
 import { url } from '../../../../runbooks/etcd/inventory/formats.ts'
-import { restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { operationMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { notReady } from '../../../../runbooks/etcd/service/prerequisites.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
@@ -18,9 +18,9 @@ const three = clusterOf(3)
 const UNITS = '/etc/systemd/system'
 
 test('an unfinished restore is refused with the command that resumes it', async () => {
-  const mark = restoreMarker(three, three.members[1]!)
+  const mark = operationMarker(three, three.members[1]!)
   const found = (text?: string) =>
-    asked(three, [{}, { texts: { [mark]: text } }], unfinishedRestore) as Promise<Problem>
+    asked(three, [{}, { texts: { [mark]: text } }], unfinishedOperation) as Promise<Problem>
   assert.equal(await found(), undefined)
   const { exit, message, details } = await found('{"format":1,"again":"09-restore.ts --without etcd3"}\n')
   assert.deepEqual([exit, message], [5, '09-restore is not finished on etcd2'])

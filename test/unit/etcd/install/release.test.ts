@@ -44,7 +44,10 @@ test('a release is fetched for the architecture of its machine, from each site i
   assert.deepEqual(text.match(/(?<=curl .*)https:\S+/g), [`https://one/${archive}`, `https://two/${archive}`])
   assert.match(
     text,
-    new RegExp(`require_sha256 \\S+ ${SUM} .*linux-arm64/etcd.*put_release \\S+ ${DIRECTORY} 3.5.33$`, 's'),
+    new RegExp(
+      `require_sha256 \\S+ ${SUM} .*linux-arm64/etcd.*move_verified_binaries \\S+ ${DIRECTORY} 3.5.33$`,
+      's',
+    ),
   )
 })
 

@@ -12,7 +12,7 @@ const own = (script: (run: Run) => Promise<unknown>) => runbook(FILE, ABOUT, scr
 
 test('a runbook of one’s own refuses to start while a restore is unfinished', async () => {
   const w = simulate(demo)
-  w.write('etcd2', paths.restoreMarker(demo, demo.members[1]!), '{"format":1,"again":"09-restore.ts"}')
+  w.write('etcd2', paths.operationMarker(demo, demo.members[1]!), '{"format":1,"again":"09-restore.ts"}')
   const book = own(async () => assert.fail('the script has started'))
   await assert.rejects(w.run(book), { exit: 5, message: '09-restore is not finished on etcd2' })
 })

@@ -4,7 +4,7 @@ import { unreachable } from '../../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../../lib/resources/files.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { keepalivedValues } from '../../../../runbooks/etcd/network/keepalived-config.ts'
-import { holdersLast, notOneHolder } from '../../../../runbooks/etcd/network/virtual-ip.ts'
+import { standbyFirst, virtualIpNotOnOneHost } from '../../../../runbooks/etcd/network/virtual-ip.ts'
 import { type Answers, answering, hasKeepalived, holdsVirtualIp, inventory } from './fixture.ts'
 
 const ETH0 = '2: eth0    inet 10.0.0.21/24 brd 10.0.0.255 scope global eth0'
@@ -60,7 +60,8 @@ const SET_UP = { ...hasKeepalived('lb1'), ...hasKeepalived('lb2') }
 const SERVES = { 'etcd1 output member_status': 'id 1\nhasLeader 1' }
 
 test('exactly one host must hold a configured virtual IP while a member serves', async () => {
-  const isHeld = async (answers: Answers) => (await notOneHolder(await answering(answers)))?.message ?? 'fine'
+  const isHeld = async (answers: Answers) =>
+    (await virtualIpNotOnOneHost(await answering(answers)))?.message ?? 'fine'
   const one = { ...SET_UP, ...SERVES, ...holdsVirtualIp('lb1') }
   assert.equal(await isHeld(one), 'fine')
   assert.match(
@@ -75,7 +76,7 @@ test('exactly one host must hold a configured virtual IP while a member serves',
 
 test('the holder of the virtual IP reloads last', async () => {
   const order = async (answers: Answers) =>
-    (await holdersLast((await answering(answers)).loadBalancers)).map(({ name }) => name)
+    (await standbyFirst((await answering(answers)).loadBalancers)).map(({ name }) => name)
   assert.deepEqual(await order({ ...SET_UP, ...holdsVirtualIp('lb1') }), ['lb2', 'lb1'])
   assert.deepEqual(await order({ ...SET_UP, ...holdsVirtualIp('lb2') }), ['lb1', 'lb2'])
   assert.deepEqual(await order(SET_UP), ['lb1', 'lb2'])

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { notice, Problem, refused, warning } from '../../../../lib/errors/problem.ts'
-import { directory, file, MANAGED, whole } from '../../../../lib/resources/files.ts'
+import { directory, file, MANAGED, wholeText } from '../../../../lib/resources/files.ts'
 import { running, unit } from '../../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
 import type { Service } from '../../../../lib/steps/rolling-restart.ts'
@@ -33,7 +33,7 @@ const service: Service = {
 const deploy =
   (value: string, more: Partial<Service> = {}) =>
   async ({ members, ensure, rolling, verify, agree }: Run) => {
-    const settings = file(configFile, `# ${MANAGED}\nvalue: ${value}\n`, { effective: whole })
+    const settings = file(configFile, `# ${MANAGED}\nvalue: ${value}\n`, { restartsIfChanged: wholeText })
     await ensure('Create the directory', members, () => [directory('/etc/etcd')])
     await rolling('Write the settings', members, () => [settings], {
       ...service,
@@ -218,11 +218,11 @@ test('a run fails if it cannot cancel the rollback timer', async () => {
   )
 })
 
-test('with --confirm a skipped step changes nothing, and a required step stops the run', async () => {
+test('with --confirm a skipped step changes nothing, and an unskippable step stops the run', async () => {
   const w = simulate(demo)
   w.skip('Stop')
-  const stop = (required: boolean) => (run: Run) =>
-    run.change('Stop', run.members, () => assert.fail('called'), { required })
+  const stop = (unskippable: boolean) => (run: Run) =>
+    run.change('Stop', run.members, () => assert.fail('called'), { unskippable })
   assert.equal(await w.run(stop(false), ['--confirm']), 0)
   await assert.rejects(w.run(stop(true), ['--confirm']), { exit: 130 })
 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { type Marker, parseMarker, timestampOf } from '../../../../runbooks/etcd/cluster/marker.ts'
-import { resumeCommand } from '../../../../runbooks/etcd/cluster/unfinished-restore.ts'
+import { resumeCommand } from '../../../../runbooks/etcd/cluster/unfinished-operation.ts'
 import { sameHashes } from '../../../../runbooks/tasks/09-restore/checks.ts'
 import { adviceText } from '../../simulation/advice.ts'
 

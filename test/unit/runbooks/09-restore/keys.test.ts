@@ -7,7 +7,7 @@ import { type Table, tableLines } from '../../../../lib/output/table.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
-import { binary, restoredMarker, restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { binary, operationMarker, restoredMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
@@ -55,7 +55,7 @@ const stop = (w: World) => {
   for (const machine of w.machines.values()) machine.runs = false
 }
 const fillDisk = (w: World) => Object.assign(w.machines.get('etcd2')!, { free: 1e6 })
-const interrupt = (w: World) => w.write('etcd1', restoreMarker(w.cluster, w.cluster.members[0]!), '{}')
+const interrupt = (w: World) => w.write('etcd1', operationMarker(w.cluster, w.cluster.members[0]!), '{}')
 
 const refusals: [string, string[], Record<string, number>, RegExp, ((w: World) => unknown)?][] = [
   ['no quorum', KEYS, {}, /^5 No member is serving/, stop],

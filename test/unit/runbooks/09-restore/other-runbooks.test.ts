@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { operationMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { simulate } from '../../simulation/simulation.ts'
@@ -14,7 +14,7 @@ test('an unfinished restore stops every other runbook that changes hosts', async
     const { name } = book
     if (book.readOnly || name === '09-restore') continue
     const w = simulate(demo)
-    w.write('etcd2', restoreMarker(demo, demo.members[1]!), '{"format":1,"again":"09-restore.ts"}')
+    w.write('etcd2', operationMarker(demo, demo.members[1]!), '{"format":1,"again":"09-restore.ts"}')
     await assert.rejects(w.run(book), { exit: 5, message: /09-restore .* etcd2/ }, name)
     assert.deepEqual(w.log, [], name)
   }

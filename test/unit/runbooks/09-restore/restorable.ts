@@ -66,7 +66,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
   const dataOf = (host: HostSpec) => paths.dataDirectory(demo, host)
   const machineOf = ({ name }: HostSpec) => w.machines.get(name)!
   const keysOf = (host: HostSpec) => machineOf(host).files.get(`${dataOf(host)}/member`)?.text
-  const markerOf = (host: HostSpec) => machineOf(host).files.get(paths.restoreMarker(demo, host))?.text
+  const markerOf = (host: HostSpec) => machineOf(host).files.get(paths.operationMarker(demo, host))?.text
   const up = () => demo.members.filter(host => machineOf(host).runs)
   /** The running members of this host's cluster. */
   const runningPeers = (host: HostSpec) => up().filter(other => keysOf(other) === keysOf(host))

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
-import { resumeCommand } from '../../../../runbooks/etcd/cluster/unfinished-restore.ts'
-import { configFile, restoreMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { resumeCommand } from '../../../../runbooks/etcd/cluster/unfinished-operation.ts'
+import { configFile, operationMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { restorable } from './restorable.ts'
 
@@ -73,6 +73,6 @@ test('the command that resumes a restore keeps --without, also next to other opt
   w.switchOff('etcd3')
   w.skip('Stop all members')
   await assert.rejects(w.restore('--plaintext', '--without', 'etcd3', '--confirm'), { exit: 130 })
-  const marker = w.machines.get('etcd1')!.files.get(restoreMarker(w.cluster, w.cluster.members[0]!))!
+  const marker = w.machines.get('etcd1')!.files.get(operationMarker(w.cluster, w.cluster.members[0]!))!
   assert.deepEqual(resumeCommand(JSON.parse(marker.text!)).args, ['--without', 'etcd3'])
 })

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { read } from '../../../../runbooks/etcd/inventory/load.ts'
-import { restoreMarker, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { operationMarker, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { clusterAt } from '../../../../runbooks/tasks/17-adopt/inventory.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type More, simulate } from '../../simulation/simulation.ts'
@@ -91,7 +91,7 @@ export const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}, 
         w.write(name, marker!, `{"again":"17-adopt.ts"}\n${from}\n${to}\n`),
       move_data: (m, _, host) => {
         if (m.runs) return 'etcd still runs'
-        const [, from, to] = m.files.get(restoreMarker(spec, host))!.text!.split('\n')
+        const [, from, to] = m.files.get(operationMarker(spec, host))!.text!.split('\n')
         if (m.files.has(from!)) m.files.set(to!, m.files.get(from!)!)
         m.files.delete(from!)
       },

@@ -70,7 +70,7 @@ const isExcepted = async (w: Secured, { book, words }: Column, inventory: Cluste
 /** The state is not in the way of a runbook that resumes its own work, or that includes no runbook with a job of its own. */
 const doesNotApply = ({ book }: Column, guard: GuardName, refusal: RegExp) =>
   (guard === 'unfinished-run' && refusal.source.startsWith(book.name)) ||
-  (guard === 'unrelated-change' && !book.includes?.some(part => part.unrelatedChange))
+  (guard === 'unrelated-change' && !book.includes?.some(part => part.refusesWhenIncluded))
 
 /** The cells of one row that neither refuse without a change, nor are an exception. */
 const wrongCells = async (

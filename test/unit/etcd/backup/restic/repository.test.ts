@@ -11,7 +11,7 @@ import {
   environmentOf,
   requireOwnPkiPassword,
 } from '../../../../../runbooks/etcd/backup/restic/credentials.ts'
-import { copyPki } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
+import { backUpPki } from '../../../../../runbooks/etcd/backup/restic/pki.ts'
 import {
   createRepository,
   repositoryExists,
@@ -360,9 +360,12 @@ test('another password for the copy of the CAs is tested by the next run', async
     pki: { ...pki, directory },
     backup: { ...backup, elsewhere: { ...elsewhere, pki: { repository: 'rest:pki', passwordFile } } },
   })
-  assert.deepEqual([await w.run(copyPki), await w.run(copyPki)], [1, 0])
+  assert.deepEqual([await w.run(backUpPki), await w.run(backUpPki)], [1, 0])
   writeFileSync(passwordFile, 'wrong')
-  await assert.rejects(w.run(copyPki), ({ details }: Problem) => details.because === 'the password is wrong')
+  await assert.rejects(
+    w.run(backUpPki),
+    ({ details }: Problem) => details.because === 'the password is wrong',
+  )
 })
 
 test('a fetch that does not help is not advised again', async () => {

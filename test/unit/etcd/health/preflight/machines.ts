@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { Unit } from '../../../../../lib/ssh/batch.ts'
 import type { Clock } from '../../../../../lib/ssh/connection.ts'
 import { inspect } from '../../../../../runbooks/etcd/cluster/state.ts'
-import { type Finding, findingsOn } from '../../../../../runbooks/etcd/health/preflight/findings.ts'
+import { findingsOn, type HostProblem } from '../../../../../runbooks/etcd/health/preflight/findings.ts'
 import type { ClusterSpec, HostSpec } from '../../../../../runbooks/etcd/inventory/cluster.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { cluster as demo, loadBalancer } from '../../../simulation/cluster-spec.ts'
@@ -107,7 +107,7 @@ export const answersOf = (given: Record<string, Machine>) => (host: HostSpec, qu
 export const foundWith = async (
   given: Record<string, Machine>,
   inventory = cluster(),
-): Promise<Finding[]> => {
+): Promise<HostProblem[]> => {
   const state = await inspect(await fakeCluster(inventory, host => query => answersOf(given)(host, query)))
   return findingsOn([...state.members, ...state.loadBalancers])
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { type Problem, unreachable } from '../../../../../lib/errors/problem.ts'
 import preflight from '../../../../../runbooks/00-preflight.ts'
 import { dataDirectory, firewallRules } from '../../../../../runbooks/etcd/inventory/paths.ts'
-import { unguardedMetricsPort } from '../../../../../runbooks/etcd/network/firewall/firewall.ts'
+import { metricsPortWithoutFirewall } from '../../../../../runbooks/etcd/network/firewall/firewall.ts'
 import { planOf } from '../../../simulation/plan.ts'
 import type { More } from '../../../simulation/simulation.ts'
 import { type Answers, inventory, simulateServices } from '../fixture.ts'
@@ -62,7 +62,7 @@ test('the metrics port opens only behind a rule', async () => {
   const w = running()
   const monitored = guarded('nftables', 'monitoring: { from: 10.0.0.5 }')
   const check = (spec = monitored) =>
-    w.run(run => run.check('', unguardedMetricsPort(run.members)), ETCD1, spec)
+    w.run(run => run.check('', metricsPortWithoutFirewall(run.members)), ETCD1, spec)
   w.write('etcd1', firewallRules.nftables, 'tcp dport 23810 accept')
   await check(NFTABLES)
   await assert.rejects(check(), /No firewall guards the metrics port on etcd1 yet/)

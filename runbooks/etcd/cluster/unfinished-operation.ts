@@ -11,14 +11,14 @@ export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): Run
 }
 
 /** The command that resumes a data swap on this member. A damaged marker file also counts. */
-export const unfinishedRunbook = ({ restoreMarker }: Member): RunbookCommand | undefined => {
-  if (restoreMarker === undefined) return
-  const again = /"again":"([^"]+)"/.exec(restoreMarker)?.[1]
-  return resumeCommand({ again }, restoreMarker.includes('"stage":"giving-up"') && '--give-up')
+export const unfinishedRunbook = ({ operationMarker }: Member): RunbookCommand | undefined => {
+  if (operationMarker === undefined) return
+  const again = /"again":"([^"]+)"/.exec(operationMarker)?.[1]
+  return resumeCommand({ again }, operationMarker.includes('"stage":"giving-up"') && '--give-up')
 }
 
 /** Another runbook than `running` (`run.name`) was interrupted while it replaced the data of a member. */
-export const unfinishedRestore = ({ members }: ClusterState, running?: string): Problem | undefined => {
+export const unfinishedOperation = ({ members }: ClusterState, running?: string): Problem | undefined => {
   const runbookOf = (member: Member) => unfinishedRunbook(member)?.runbook
   const affected = members.filter(member => runbookOf(member) && runbookOf(member) !== running)
   const [first] = affected

@@ -11,18 +11,18 @@ import { wantedCas } from './trusted-cas.ts'
 // If one CA signs client and peer certificates, a client can impersonate a member. etcd then needs a name that only peer
 // certificates have (etcd docs, "Transport security model", peer-cert-allowed-cn).
 
-type PeerGuard = { 'allowed-cn'?: string[]; 'allowed-hostname'?: string[] }
+type AllowedPeerNames = { 'allowed-cn'?: string[]; 'allowed-hostname'?: string[] }
 
 /** Keys for `peer-transport-security`. Empty if peers have their own CA, or if the inventory sets these keys. */
-export const allowedPeerNames = (cluster: ClusterSpec): PeerGuard => {
+export const allowedPeerNames = (cluster: ClusterSpec): AllowedPeerNames => {
   if (isSetInInventory(cluster) || !sharesCa(cluster)) return {}
   return isProvided(cluster, 'peer')
-    ? guardFor(readProvided(cluster)!)
+    ? nameOfOnlyPeers(readProvided(cluster)!)
     : { 'allowed-cn': [peerCommonName(cluster)] }
 }
 
 /** @throws Problem exit 2 if a client could impersonate a member */
-export const requirePeerGuard = (cluster: ClusterSpec): void => {
+export const requireDistinctPeerCertificates = (cluster: ClusterSpec): void => {
   if (!sharesCa(cluster)) return
   const { style, version } = cluster.etcd
   const name = nameOf(new X509Certificate(wantedCas(cluster, 'peer')).subject)
@@ -52,7 +52,7 @@ const sharesCa = (cluster: ClusterSpec): boolean => {
 }
 
 /** Finds a common name, or else a DNS name, that is in all peer certificates and in no client certificate. */
-const guardFor = ({ pairs, files }: Provided): PeerGuard => {
+const nameOfOnlyPeers = ({ pairs, files }: Provided): AllowedPeerNames => {
   const filesFor = (...uses: Use[]) =>
     pairs.flatMap(({ need, file }) => (uses.includes(need.use) ? file : []))
   const leaves = (of: ProvidedFile[]) => of.flatMap(({ certificates: [leaf] }) => leaf ?? [])

@@ -17,7 +17,7 @@ import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import access from '../../../../runbooks/13-client-access.ts'
 import monitoring from '../../../../runbooks/15-monitoring.ts'
 import all from '../../../../runbooks/all.ts'
-import { copyPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
+import { backUpPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
 import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { balancerSsl, certificateRecord, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -159,7 +159,7 @@ test('no runbook uses a copy that lacks a revocation, also if the members have n
 
   const elsewhere = { repository: 'rest:a', passwordFile: '/none', keepDaily: 1, prune: true }
   const withRestic = { ...copy, backup: { ...copy.backup, elsewhere: { ...elsewhere, pki: elsewhere } } }
-  for (const runbook of [backup, (run => copyPki(run)) as Runbook['script']])
+  for (const runbook of [backup, (run => backUpPki(run)) as Runbook['script']])
     await isRefused(w, withRestic, /team-a/, runbook)
 })
 

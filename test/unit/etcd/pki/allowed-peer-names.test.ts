@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { allowedPeerNames, requirePeerGuard } from '../../../../runbooks/etcd/pki/peer-guard.ts'
+import {
+  allowedPeerNames,
+  requireDistinctPeerCertificates,
+} from '../../../../runbooks/etcd/pki/allowed-peer-names.ts'
 import { CLIENTS, MEMBERS, providedCertificates, type Request } from './openssl.ts'
 
 const guard = (cluster: ClusterSpec, etcd: Partial<ClusterSpec['etcd']> = {}) => {
   cluster.etcd = { ...cluster.etcd, version: '3.5.33', style: 'file', config: {}, ...etcd }
-  requirePeerGuard(cluster)
+  requireDistinctPeerCertificates(cluster)
   return allowedPeerNames(cluster)
 }
 

@@ -15,14 +15,14 @@ import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
-import { copyPki } from '../backup/restic/pki.ts'
+import { backUpPki } from '../backup/restic/pki.ts'
 import { unlistedMembers } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
 import { configuredPort } from '../network/haproxy.ts'
 import { configuredVirtualIp } from '../network/virtual-ip.ts'
-import { outdatedPki } from '../pki/outdated.ts'
-import { recordSerials } from '../pki/serial-record.ts'
+import { outdatedPki } from '../pki/old-directory.ts'
+import { recordCertificateSerials } from '../pki/serial-record.ts'
 import { casNotLoaded } from '../pki/trusted-cas.ts'
 import { type ClientFolder, clientFolders } from './access.ts'
 import {
@@ -49,7 +49,7 @@ const compareFolders = async (cluster: ClusterSpec, folders: ClientFolder[]) => 
  * For `run.atEnd`: updates the existing client folders, and names each folder that its client needs again.
  * It reads no host while the folders are up to date.
  */
-export const handOutFolders = async (run: Run): Promise<void> => {
+export const updateClientCredentials = async (run: Run): Promise<void> => {
   const folders = existingFolders(run.cluster)
   if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
 
@@ -84,8 +84,8 @@ export const updateFolders = async (run: Run, folders: ClientFolder[]): Promise<
     )
   else {
     for (const folder of outdated) await ensureClientFolder(run, folder)
-    await recordSerials(run)
-    run.atEnd(copyPki)
+    await recordCertificateSerials(run)
+    run.atEnd(backUpPki)
   }
   return !obstacle
 }

@@ -9,7 +9,7 @@ import tls from '../../../../runbooks/06-tls.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
 import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
 import { ensureClientFolder } from '../../../../runbooks/etcd/clients/folder.ts'
-import { handOutFolders } from '../../../../runbooks/etcd/clients/hand-out.ts'
+import { updateClientCredentials } from '../../../../runbooks/etcd/clients/update-folders.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
@@ -52,7 +52,7 @@ test('a new CA and its --finish each name every folder once', async () => {
     assert.match(text, /Restart APISIX.*Restart kube-apiserver/s)
     assert.doesNotMatch(text, /endpoints/)
     const { probes } = w.counts
-    assert.deepEqual([await w.run(handOutFolders), warnings(w), w.counts.probes], [0, '', probes])
+    assert.deepEqual([await w.run(updateClientCredentials), warnings(w), w.counts.probes], [0, '', probes])
   }
 })
 
@@ -72,10 +72,10 @@ test('another load balancer port is handed out when HAProxy has it, to the clien
   const { w, demo } = await withFolders(true)
   demo.haproxy = { ...demo.haproxy, port: 12379 }
   w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:2379`)
-  assert.equal(await w.run(handOutFolders), 0)
+  assert.equal(await w.run(updateClientCredentials), 0)
   assert.match(warnings(w), /^Cannot update .* lb1 does not listen.*\nzx runbooks\/all.ts$/)
   w.write('lb1', haproxyConfig, `${HEADER}\n    bind *:12379`)
-  await w.run(handOutFolders)
+  await w.run(updateClientCredentials)
   assert.deepEqual(named(warnings(w)), ['production', 'billing'])
 })
 
@@ -86,7 +86,7 @@ test('the next run names the folders of killed runs, also after a kill between t
   demo.authentication = false
   await w.run(writeFolders)
   rmSync(clientFolders(demo)[3]!.path, { recursive: true })
-  assert.equal(await w.run(handOutFolders), 1 + 3, 'one folder, and the record of each member')
+  assert.equal(await w.run(updateClientCredentials), 1 + 3, 'one folder, and the record of each member')
   assert.deepEqual(named(warnings(w)), ['production', 'billing'])
 })
 
@@ -111,7 +111,7 @@ for (const [name, change, expected] of unchanged)
     const { w, demo } = await withFolders()
     const edited = { ...demo, members: [...demo.members] }
     await change(edited)
-    assert.equal(await w.run(handOutFolders, [], edited), 0)
+    assert.equal(await w.run(updateClientCredentials, [], edited), 0)
     assert.match(warnings(w), expected)
   })
 
