@@ -1,27 +1,31 @@
-import {
-  beforeOtherRepairs,
-  directory,
-  file,
-  type Host,
-  link,
-  PREPARES_RESTORE,
-  paths,
-  repairsEtcdctl,
-  runbook,
-  sh,
-  template,
-  zx,
-} from './etcd/index.ts'
+// Installs etcd on each member. Nothing starts or restarts: each version has its own directory, and the unit names it.
+//
+// By hand, for version 3.6.17:
+//   1. Download https://github.com/etcd-io/etcd/releases/download/v3.6.17/etcd-v3.6.17-linux-amd64.tar.gz,
+//      check its sha256, and unpack its three programs.
+//   2. Put them on PATH.
+//
+// The result, all owned by root:
+//   /opt/etcd/3.6.17/etcd       the server
+//   /opt/etcd/3.6.17/etcdctl    its client
+//   /opt/etcd/3.6.17/etcdutl    the tool that checks and restores snapshot files
+//   /opt/etcd/bin/              a link to each of them
+//   /etc/profile.d/etcd.sh      from templates/profile.d/etcd.sh
+
+import { EXCEPTIONS } from './tasks/01-install/guards.ts'
+import { zx } from '../lib/errors/problem.ts'
+import { directory, file, link } from '../lib/resources/files.ts'
+import type { Host } from '../lib/steps/host.ts'
+import { sh } from '../lib/steps/script.ts'
+import { template } from './etcd/config/template.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { matchesManifest } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
+import * as paths from './etcd/inventory/paths.ts'
+import { beforeOtherRepairs, PREPARES_RESTORE, repairsEtcdctl } from './etcd/launcher/exceptions.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { installPackages } from './tasks/01-install/packages.ts'
 
-/** The path of a binary of a release, or of a package. */
-const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
-
-// Installs etcd, etcdctl and etcdutl from a release archive, or from the distribution's packages (install.from).
-// Nothing restarts: the unit names the directory of its version, and 04-cluster changes the unit.
 export default runbook(
   import.meta,
   {
@@ -35,22 +39,21 @@ export default runbook(
     ],
     next: zx('02-unit'),
     prepare: requireArchive,
-    exceptions: [
-      PREPARES_RESTORE,
-      beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'), 'pending-upgrade'),
-    ],
+    exceptions: EXCEPTIONS,
   },
   async run => {
     const { cluster, members, ensure } = run
     const { etcd, install } = cluster
 
+    // 1. Install the programs, from a release archive or from the distribution's packages.
     if (install.from === 'package') await installPackages(run)
     else
       await ensure(`Install etcd ${etcd.version} and check its sha256`, members, () => [
         directory(install.directory),
-        release,
+        unpackedRelease,
       ])
 
+    // 2. Put them on PATH.
     await ensure('Add the etcd binaries to PATH', members, () => [
       directory(install.bin),
       ...binariesOf(etcd.version).map(binaryLink),
@@ -59,19 +62,8 @@ export default runbook(
   },
 )
 
-/** The unit of an unmanaged etcd may start this path, so its program cannot be moved away. 17-adopt keeps it as .before. */
-const binaryLink = (name: ReturnType<typeof binariesOf>[number]) => async (host: Host) => {
-  const { cluster } = host
-  const change = await link(
-    `${cluster.install.bin}/${name}`,
-    paths.binary(cluster, name),
-    MANAGED_BINARY,
-  )(host)
-  return change && cluster.adopting ? { ...change, unmanaged: undefined } : change
-}
-
 /** Each version has its own directory. It gets its binaries only after they are verified. */
-export async function release(host: Host) {
+export async function unpackedRelease(host: Host) {
   const { etcd, install } = host.cluster
   const target = paths.releaseDirectory(host.cluster)
   if (await matchesManifest(host, target, `${target}/.manifest`)) return
@@ -89,4 +81,18 @@ export async function release(host: Host) {
     tar -xzf ${archive} -C ${staging} --no-same-owner --strip-components=1 --wildcards ${`${folder}/etcd*`}
     move_verified_binaries ${staging} ${target} ${etcd.version}`
   return { resource: `release ${target}`, how: `install ${etcd.version}`, script, timeout: 600 }
+}
+
+/** The path of a binary of a release, or of a package. */
+const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
+
+/** The unit of an unmanaged etcd may start this path, so its program cannot be moved away. 17-adopt keeps it as .before. */
+const binaryLink = (name: ReturnType<typeof binariesOf>[number]) => async (host: Host) => {
+  const { cluster } = host
+  const change = await link(
+    `${cluster.install.bin}/${name}`,
+    paths.binary(cluster, name),
+    MANAGED_BINARY,
+  )(host)
+  return change && cluster.adopting ? { ...change, unmanaged: undefined } : change
 }

@@ -1,32 +1,32 @@
+// Prepares systemd to run etcd on each member. Nothing starts or restarts: 04-cluster does that.
+//
+// By hand:
+//   1. Create the system user etcd, without a login.
+//   2. Write the unit, and enable it. The unit confines etcd to its data directory.
+//
+// The result:
+//   /etc/systemd/system/etcd.service                   from templates/etcd.service
+//   /etc/etcd/                                         for the settings and the certificates (0755 root:root)
+//   /etc/needrestart/conf.d/etcd-runbooks-etcd.conf    keeps an update of packages from restarting all members
+
+import { notice, zx } from '../lib/errors/problem.ts'
+import { directory, MANAGED, noFile } from '../lib/resources/files.ts'
+import { type KernelFeatures, serviceFile } from '../lib/resources/namespaces.ts'
+import { unit } from '../lib/resources/systemd.ts'
+import { readAccount } from '../lib/resources/users.ts'
+import { compare, type Resource } from '../lib/steps/ensure.ts'
+import type { Host } from '../lib/steps/host.ts'
+import { sh } from '../lib/steps/script.ts'
+import { inspectMember, isInFormedCluster, type Member, tlsPhaseFor } from './etcd/cluster/state.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
+import { noAutomaticRestart } from './etcd/config/needrestart.ts'
+import { template } from './etcd/config/template.ts'
 import { effectiveUnit, unitValues } from './etcd/config/unit.ts'
-import {
-  compare,
-  directory,
-  type Host,
-  inspectMember,
-  isInFormedCluster,
-  type KernelFeatures,
-  MANAGED,
-  type Member,
-  noAutomaticRestart,
-  noFile,
-  notice,
-  PREPARES_RESTORE,
-  paths,
-  type Resource,
-  readAccount,
-  runbook,
-  serviceFile,
-  sh,
-  template,
-  tlsPhaseFor,
-  unit,
-  zx,
-} from './etcd/index.ts'
+import * as paths from './etcd/inventory/paths.ts'
+import { PREPARES_RESTORE } from './etcd/launcher/exceptions.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { replacesUnit, settingsFiles } from './etcd/service/settings.ts'
 
-// Creates the user etcd, and writes and enables etcd.service. Nothing starts or restarts: 04-cluster does that.
 export default runbook(
   import.meta,
   {
@@ -44,7 +44,10 @@ export default runbook(
   async run => {
     const { members, ensure, report } = run
 
+    // 1. Create the user.
     await ensure('Create the etcd system user', members, () => [etcdUser])
+
+    // 2. Write the unit. The unit of a running member is left to 04-cluster, which can restart the member safely.
     await ensure('Write and enable the hardened unit', members, async host => {
       const member = await inspectMember(host)
       const resources = [directory('/etc/etcd'), ...etcdUnit(member, tlsPhaseFor(member))]
@@ -76,14 +79,15 @@ export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   const text = (kernel: KernelFeatures) =>
     template('etcd.service', { ...unitValues(cluster, member), ...kernel })
   const options = { restartsIfChanged: effectiveUnit, mayHide: replacesUnit(cluster) }
-  const startsAtBoot = member.hasData || !(cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
+  const mustJoinFirst = !member.hasData && (cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
   return [
     ...(cluster.etcd.style === 'flags'
       ? settingsFiles(member, phase)
       : [serviceFile('/etc/systemd/system/etcd.service', text, options)]),
+    // 19-remove may have left this drop-in, which blocks every start.
     noFile(paths.removedClusterDropIn),
     noAutomaticRestart('etcd'),
-    unit('etcd.service', startsAtBoot ? sh`systemctl enable etcd.service --no-reload` : undefined),
+    unit('etcd.service', mustJoinFirst ? undefined : sh`systemctl enable etcd.service --no-reload`),
   ]
 }
 

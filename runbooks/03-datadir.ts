@@ -1,22 +1,24 @@
+// Creates the directory in which each member keeps its database and its write-ahead log.
+// No runbook empties or deletes it: a directory that must go is renamed.
+//
+// By hand, on etcd1:
+//   install -d -o root -g etcd -m 0710 /var/lib/etcd
+//   install -d -o etcd -g etcd -m 0700 /var/lib/etcd/etcd1.etcd
+//
+// Root owns the parent, because root keeps marker files and restored data next to the data directory.
+
+import { firstFailure, warning, zx } from '../lib/errors/problem.ts'
+import { directory } from '../lib/resources/files.ts'
+import type { Host } from '../lib/steps/host.ts'
 import { etcdUser } from './02-unit.ts'
 import { dataParentDirectory, dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataWithoutSettings } from './etcd/cluster/other-etcd.ts'
+import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
 import { lostData } from './etcd/health/recovery.ts'
-import {
-  type ClusterState,
-  directory,
-  firstFailure,
-  type Host,
-  inspect,
-  membersOf,
-  PREPARES_RESTORE,
-  paths,
-  runbook,
-  warning,
-  zx,
-} from './etcd/index.ts'
+import * as paths from './etcd/inventory/paths.ts'
+import { PREPARES_RESTORE } from './etcd/launcher/exceptions.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 
-// Creates /var/lib/etcd/<member>.etcd. No runbook empties or deletes it: a directory that must go is renamed.
 export default runbook(
   import.meta,
   {
@@ -34,6 +36,7 @@ export default runbook(
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run
 
+    // 1. Look for data that is already there, or that is missing.
     const state = await inspect(cluster)
     await check(
       'Check for data of another cluster',
@@ -41,6 +44,7 @@ export default runbook(
     )
     if (!membersWillJoin) await check('Check for members that lost their data', warnOfLostData(state))
 
+    // 2. Create the directories. A package or an earlier installation may have given /var/lib/etcd to the user etcd.
     await giveDataParentsToRoot(run, members)
     await ensure('Create the etcd system user', members, () => [etcdUser])
     await ensure('Create the data directory', members, member => dataDirectories(member))
@@ -48,10 +52,10 @@ export default runbook(
 )
 
 /** The directories for the data and the write-ahead log. Only the etcd user can read them. */
-export function dataDirectories(host: Host, bases = dataParents(host)) {
+export function dataDirectories(host: Host, parents = dataParents(host)) {
   const ownOnly = { owner: 'etcd', group: 'etcd', mode: '0700' }
   const own = [paths.dataDirectory(host.cluster, host), paths.walDirectory(host.cluster, host)]
-  return [...bases.map(dataParentDirectory), ...own.flatMap(path => (path ? directory(path, ownOnly) : []))]
+  return [...parents.map(dataParentDirectory), ...own.flatMap(path => (path ? directory(path, ownOnly) : []))]
 }
 
 /** Only a warning, because a restore needs the data directories. The advice leaves out this runbook. */

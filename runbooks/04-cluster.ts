@@ -1,60 +1,51 @@
+// Starts a new cluster, or applies changed settings to a running cluster. templates/etcd.yaml has the settings.
+//
+// By hand, for a new cluster:
+//   1. Install the certificates first, as in 05-pki.ts.
+//   2. Create a marker file on each member, such as /var/lib/etcd/etcd1.etcd.bootstrapping.
+//      Without data and without this file, the unit refuses to start etcd.
+//   3. Write /etc/etcd/etcd.yaml (0640 root:etcd). Run `systemctl start etcd --no-block` on all members: a member
+//      is ready only with quorum, which is a majority of the members. Then remove the marker files.
+//
+// By hand, for a running cluster:
+//   4. Change the settings of one member, and run `systemctl restart etcd`. Wait until it is healthy before the
+//      next member. The leader is last, and first transfers its leadership with `etcdctl move-leader`.
+//
+// In both cases:
+//   5. Write a key on one member, and read it on another member.
+
+import { beforeStart, IF_START_FAILS, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
+import { notice, zx } from '../lib/errors/problem.ts'
+import { directory, noFile } from '../lib/resources/files.ts'
+import type { Resource } from '../lib/steps/ensure.ts'
+import { type Host, hostsWhere } from '../lib/steps/host.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { sh } from '../lib/steps/script.ts'
 import { etcdUnit } from './02-unit.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
+import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
-import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import {
-  clearFailedStart,
-  dataTimeout,
-  directory,
-  etcdService,
-  type Host,
-  hostsWhere,
   inspect,
   inspectMember,
   inspectMembers,
-  isStopped,
-  linearizableRead,
   type Member,
-  noFile,
-  notice,
-  paths,
-  type Resource,
-  type Run,
-  repairsEtcdctl,
-  runbook,
   serving,
-  sh,
-  smokeTest,
   tlsPhaseFor,
-  untilJoined,
-  updateClientCredentials,
-  zx,
-} from './etcd/index.ts'
+} from './etcd/cluster/state.ts'
+import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
-import { requireDistinctPeerCertificates } from './etcd/pki/allowed-peer-names.ts'
+import { dataTimeout } from './etcd/inventory/data-timeout.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { restartForNewCas } from './etcd/pki/trusted-cas.ts'
-import { discoveryCertificates, readDiscoveryTls } from './etcd/service/discovery.ts'
-import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
+import { discoveryCertificates } from './etcd/service/discovery.ts'
+import { etcdService, linearizableRead, untilJoined } from './etcd/service/restart.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
-import {
-  beginBootstrap,
-  finishBootstrap,
-  hasExitedSinceStart,
-  membersToStart,
-  needsBootstrap,
-  prepareHosts,
-  recordBootstrapToken,
-} from './tasks/04-cluster/bootstrap.ts'
-import {
-  checkMembers,
-  checkSettings,
-  checkVersions,
-  IF_START_FAILS,
-  isRunning,
-} from './tasks/04-cluster/checks.ts'
-import { wouldBootstrap } from './tasks/04-cluster/unrelated-changes.ts'
+import { smokeTest } from './etcd/service/smoke-test.ts'
+import { beginBootstrap, finishBootstrap, needsBootstrap } from './tasks/04-cluster/bootstrap.ts'
+import { checkLocalFiles, checkVersions } from './tasks/04-cluster/checks.ts'
+import { EXCEPTIONS, unrelatedChanges } from './tasks/04-cluster/guards.ts'
 
-// Writes each member's settings, starts the stopped members together, and restarts the running members one at a time.
 export default runbook(
   import.meta,
   {
@@ -72,45 +63,21 @@ export default runbook(
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS, as in the tutorial',
     ],
     next: zx('05-pki'),
-    exceptions: [
-      {
-        guards: ['old-pki', 'unmounted-disk', 'unsafe-directory', 'refused-etcdctl'],
-        when: {
-          text: 'while a member with data is stopped',
-          holds: ({ members }) => members.some(one => one.hasData && isStopped(one)),
-        },
-        reason: 'Starting a stopped member is always allowed.',
-      },
-      repairsEtcdctl('the settings', 'settings'),
-      {
-        guards: ['removed-cluster'],
-        options: ['new-cluster'],
-        reason: 'It starts again without the old keys.',
-      },
-    ],
-    refusesWhenIncluded: async (run, parent) => [
-      wouldBootstrap(run),
-      wouldChangeSettings(run, await parent.changesSettings?.(run)),
-    ],
-    prepare: cluster => {
-      readDiscoveryTls(cluster)
-      requireDistinctPeerCertificates(cluster)
-    },
+    exceptions: EXCEPTIONS,
+    refusesWhenIncluded: unrelatedChanges,
+    prepare: checkLocalFiles,
   },
   async run => {
     const { cluster, members, options, ensure, rolling } = run
     const settings = (member: Host) => memberSettings(member, { plaintext: options.own.has('plaintext') })
 
-    await checkMembers(run)
-    if (await needsBootstrap(cluster)) await prepareHosts(run)
-    await checkSettings(run)
+    // 1. Check first, because a reboot starts etcd with whatever is on the disk. A new cluster gets its certificates here.
+    await checkAndPrepare(run)
 
-    if (cluster.etcd.discoveryTls)
-      await ensure('Install the certificates for the discovery service', members, discoveryCertificates)
+    // 2. Only a new cluster: write the marker files, which allow its empty members to start.
     if (await needsBootstrap(cluster)) await beginBootstrap(run)
-    else if (options.own.has('new-cluster'))
-      await run.report(notice('The cluster already exists, so --new-cluster has no effect'))
 
+    // 3. Stopped members get their settings, and start together. The marker files go once every member has a leader.
     const wasRunning = await hostsWhere(members, isRunning)
     await ensure('Write the settings of stopped members', await membersToStart(run), async member =>
       (await isRunning(member)) ? [] : settings(member),
@@ -118,19 +85,18 @@ export default runbook(
     await startMembers(run)
     await finishBootstrap(run)
 
-    // A member that has crashed during this run still has its old settings, so it restarts too.
+    // 4. Running members restart one at a time, if their settings differ. So does a member that has just crashed.
+    // etcdService keeps quorum, drains each member in HAProxy, and restarts the leader last.
     const running = await hostsWhere(members, async host => wasRunning.includes(host) || isRunning(host))
     await checkVersions(run)
-    await rolling('Update the settings of running members', running, settings, {
-      // Keeps quorum, drains each member in HAProxy, and restarts the leader last, after `etcdctl move-leader`.
-      ...etcdService(run, quotaTooSmall),
-      isRunning: async () => true,
-      restart: () => sh`systemctl restart etcd.service --no-block`,
-    })
+    const etcd = { ...etcdService(run, quotaTooSmall), isRunning: async () => true }
+    await rolling('Update the settings of running members', running, settings, etcd)
 
+    // 5. Write, read and delete a key, each on another member.
     await smokeTest(run)
+
+    // The endpoints in the clients' files may have changed. A killed run may have created CAs without their backup.
     run.atEnd(updateClientCredentials)
-    // A run that created the CAs may have ended before their copy.
     run.atEnd(backUpPki)
   },
 )
@@ -146,8 +112,8 @@ export async function memberSettings(host: Host, { plaintext = false } = {}) {
 }
 
 /**
- * etcd.style decides where the settings are. `file` is /etc/etcd/etcd.yaml, from templates/etcd.yaml. `env` fills
- * templates/default/etcd, and `flags` puts them into templates/etcd.service. The files of another style are removed.
+ * The settings of templates/etcd.yaml, in the place that etcd.style names: `file` is /etc/etcd/etcd.yaml, `env` is
+ * /etc/default/etcd, and `flags` is the unit. The files of another style are removed.
  */
 export function settingsAndUnit(member: Member, phase: TlsPhase): Resource[] {
   const { style } = member.cluster.etcd
@@ -168,11 +134,11 @@ async function startMembers(run: Run) {
   const hasData = stopped.every(member => member.hasData && !member.isBootstrapping)
   const options = { ...(hasData ? dataTimeout(cluster) : { timeout: 120 }), ...IF_START_FAILS }
   const start = (member: Member) => sh`
-    ${member.service.ActiveState === 'inactive' && !hasExitedSinceStart(member) ? [] : clearFailedStart('etcd.service', paths.startupFiles)}
+    ${beforeStart(member)}
     systemctl start etcd.service --no-block`
 
-  // Without quorum, the fastest member would time out while it waits for the slowest member.
-  if (hasData && stopped.length > 1 && !serving(await inspect(cluster)).length) {
+  // After an outage, each member first loads its database. Otherwise the fastest member would time out on the slowest.
+  if (hasData && stopped.length > 1 && (await isOutage(cluster))) {
     const load = (member: Member) => member.change(options)`
       ${start(member)}
       until_answering etcd.service ${cluster.etcd.metricsPort}`
@@ -180,7 +146,6 @@ async function startMembers(run: Run) {
   }
 
   const join = (member: Member) => member.change(options)`
-    ${recordBootstrapToken(member)}
     ${start(member)}
     ${untilJoined(member)}
     until_ok ${`${member.name} is healthy`} etcdctl ${linearizableRead(member)}`

@@ -1,18 +1,46 @@
+// Creates two CAs in pki/<cluster> on this machine, and installs certificates from them. The CA keys stay here.
+// etcd loads a new certificate at the next handshake, but reads its CAs only at startup.
+//
+// certificate  CA         common name      names (SANs)                 usages      why
+// -----------  ---------  ---------------  ---------------------------  ----------  -----------------------------------
+// client CA    itself     any              -                            CA          signs for the client port, 2379
+// peer CA      itself     any              -                            CA          signs for the peer port, 2380. So a
+//                                                                                   client cannot impersonate a member
+// server       client CA  etcd1 server     name and address of the      serverAuth  HAProxy passes TLS through, and
+//                                          member and of each load      clientAuth  backups use 127.0.0.1. etcd's HTTP
+//                                          balancer, the virtual IP,                gateway also presents it as a client
+//                                          localhost, 127.0.0.1, ::1
+// peer         peer CA    demo etcd peer   name and address of the      serverAuth  a member accepts and opens connections.
+//                                          member                       clientAuth  Peers verify its source address
+// admin        client CA  root             -                            clientAuth  for etcdctl and backups. With
+//                                                                                   authentication on, the name is the user
+// check        client CA  haproxy-check    -                            clientAuth  for HAProxy's health checks
+//
+// Keys are ECDSA P-256. A CA has the key usages keyCertSign and cRLSign, and lasts 10 years, because replacing it
+// restarts every member. The others have digitalSignature and last one year: a renewal needs no restart.
+// Each host has its own keys. etcd/pki/profiles.ts builds these certificates.
+//
+// The result. Certificates have mode 0644, and keys 0600:
+//   on a member          /etc/etcd/ssl/client-ca.crt, peer-ca.crt
+//                        /etc/etcd/ssl/server/tls.{crt,key}    the user etcd owns the key
+//                        /etc/etcd/ssl/peer/tls.{crt,key}      the user etcd owns the key
+//                        /etc/etcd/ssl/client/tls.{crt,key}    the admin certificate. Root owns the key
+//                        /etc/etcd/ssl/revoked.crl             revoked serial numbers; empty at first
+//   on a load balancer   /etc/haproxy/etcd/client-ca.crt
+//                        /etc/haproxy/etcd/check/tls.pem       the certificate, then its key. Root owns it
+//
+// server, peer, client and check are symbolic links, so that one rename replaces a certificate together with its key.
+// By hand, plain directories work too. docs/certificates.md explains how to use openssl, cfssl or mkcert instead.
+
+import { EXCEPTIONS } from './tasks/05-pki/guards.ts'
 import { relative } from 'node:path'
+import { refused, zx } from '../lib/errors/problem.ts'
+import { type Host, hostsWhere } from '../lib/steps/host.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { listed, names } from '../lib/util/text.ts'
 import { etcdUser } from './02-unit.ts'
-import {
-  beforeOtherRepairs,
-  type Host,
-  hostsWhere,
-  listed,
-  names,
-  PREPARES_RESTORE,
-  type Run,
-  refused,
-  repairsEtcdctl,
-  runbook,
-  zx,
-} from './etcd/index.ts'
+import { beforeOtherRepairs, PREPARES_RESTORE, repairsEtcdctl } from './etcd/launcher/exceptions.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { CA_KINDS, caExists, caPaths, isProvided } from './etcd/pki/ca.ts'
 import { ensureCa, onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
 import { hostCertificates } from './etcd/pki/host-certificates.ts'
@@ -23,17 +51,6 @@ import { showCertificates } from './tasks/05-pki/table.ts'
 import { addCasToMembers, addCaToLoadBalancers, removeOldCas } from './tasks/05-pki/trust.ts'
 import { isUpdate, requireCopyToFetch, updatePki } from './tasks/05-pki/update.ts'
 
-// Creates two CAs in pki/<cluster>, and installs certificates from them. The keys are generated here, and stored only on
-// their host. etcd loads a new certificate at the next handshake, but reads its CAs only at startup.
-//
-//   /etc/etcd/ssl/client-ca.crt, peer-ca.crt    the CAs. With two CAs, a client cannot impersonate a member
-//   /etc/etcd/ssl/server/tls.{crt,key}          from the client CA, for the member's and the load balancers' addresses
-//   /etc/etcd/ssl/peer/tls.{crt,key}            from the peer CA, for the member's addresses
-//   /etc/etcd/ssl/client/tls.{crt,key}          from the client CA, with CN=root, for etcdctl and backups
-//   /etc/haproxy/etcd/check/tls.pem             from the client CA, for health checks
-//
-// server, peer, client and check are symbolic links, so that one rename replaces a certificate together with its key.
-// etcd/pki/profiles.ts has their exact contents. docs/certificates.md explains how to use openssl, cfssl or mkcert instead.
 export default runbook(
   import.meta,
   {
@@ -60,29 +77,25 @@ export default runbook(
       return unlockKeys(cluster, options, prompts)
     },
     changesPki: run => !isUpdate(run),
-    exceptions: [
-      {
-        guards: 'all',
-        options: ['fetch', 'accept-record'],
-        reason: 'It updates `pki/`, and changes no host.',
-      },
-      { ...PREPARES_RESTORE, guards: ['split-cluster', 'pending-upgrade'] },
-      beforeOtherRepairs(repairsEtcdctl('a certificate', 'certificate', 'provided'), 'pending-upgrade'),
-    ],
+    exceptions: EXCEPTIONS,
   },
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
     if (isUpdate(run)) return updatePki(run)
+
+    // 1. Check that this machine has the CAs that the hosts already trust.
     await check('Check which CAs the hosts trust', trustProblems(run))
     if (isProvided(cluster, 'client'))
       await check('Check that the admin certificate names an etcd user', unknownAdminUser(cluster))
 
-    // Every host trusts a CA before it sees a certificate from that CA.
+    // 2. Create the CAs. Every host trusts a CA before it sees a certificate from that CA.
     await createCas(run)
     await addCasToMembers(run, members)
     await addCaToLoadBalancers(run)
 
+    // 3. Issue the certificates that are missing, that lack a name, or that have a third of their lifetime left.
+    // Each host gets the list of serial numbers, so that the certificates of a lost machine can be revoked.
     const withOldCa = await hostsWhere(hosts, hasOldCa)
     const unskippable = withOldCa.length > 0
     const certificates = (host: Host) => hostCertificates(host, renewBefore)
@@ -93,10 +106,10 @@ export default runbook(
     await ensure('Install the certificate for health checks', loadBalancers, certificates, { unskippable })
     await recordCertificateSerials(run)
 
-    // Members that needed new certificates first can restart now.
+    // 4. Only if a CA is replaced: members that needed new certificates first can restart now. Then the old CA goes.
     if (!options.dryRun) await addCasToMembers(run, await hostsWhere(members, hasNotLoadedCas))
-
     if (withOldCa.length) await removeOldCas(run, withOldCa)
+
     await showCertificates(run)
   },
 )

@@ -1,38 +1,43 @@
+// Makes etcdctl work with TLS on each member. A cluster that still uses http is first migrated to https.
+//
+// A new cluster has TLS from its first start. So it needs only /opt/etcd/bin/etcdctls, from templates/etcdctls.sh.
+// That wrapper runs:
+//   etcdctl --endpoints=https://10.0.0.11:2379,https://10.0.0.12:2379,https://10.0.0.13:2379 \
+//     --cacert=/etc/etcd/ssl/client-ca.crt --cert=/etc/etcd/ssl/client/tls.crt --key=/etc/etcd/ssl/client/tls.key
+//
+// By hand, the migration takes three rolling restarts. All members finish one before the next begins, so they can
+// always connect to each other:
+//   a. Add the certificates to etcd.yaml, and list both http and https in the client URLs.
+//   b. Switch each peer URL to https, in etcd.yaml and with `etcdctl member update`.
+//   c. Switch HAProxy's health checks and all clients to https. Then remove http from the client URLs.
+
+import { membersBefore, unrelatedChanges } from './tasks/06-tls/checks.ts'
+import { zx } from '../lib/errors/problem.ts'
+import { file } from '../lib/resources/files.ts'
+import { type Cluster, type Host, hostsWhere } from '../lib/steps/host.ts'
+import type { Service } from '../lib/steps/rolling-restart.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { sh } from '../lib/steps/script.ts'
+import { names } from '../lib/util/text.ts'
 import { haproxyService, haproxySettings } from './07-haproxy.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
+import { inspect, inspectMember } from './etcd/cluster/state.ts'
 import { TLS_PHASES, type TlsPhase } from './etcd/config/etcd-yaml.ts'
-import {
-  type Cluster,
-  etcdService,
-  file,
-  type Host,
-  hostsWhere,
-  inspect,
-  inspectMember,
-  names,
-  paths,
-  type Run,
-  runbook,
-  type Service,
-  sh,
-  smokeTest,
-  template,
-  untilHealthy,
-  updatePeerUrl,
-  zx,
-} from './etcd/index.ts'
+import { template } from './etcd/config/template.ts'
 import { wrapperValues } from './etcd/install/etcdctl-wrapper.ts'
+import * as paths from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
 import { wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
 import { requireDistinctPeerCertificates } from './etcd/pki/allowed-peer-names.ts'
 import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
+import { etcdService, untilHealthy, updatePeerUrl } from './etcd/service/restart.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
+import { smokeTest } from './etcd/service/smoke-test.ts'
 import { notReadyForTls } from './tasks/06-tls/checks.ts'
 import { createClientCredentials } from './tasks/06-tls/clients.ts'
 
-// Migrates a running cluster from http to https, with three rolling restarts. All members finish a phase before the next
-// phase starts, so they can always connect to each other. On a cluster that already uses TLS, it only installs etcdctls.
 export default runbook(
   import.meta,
   {
@@ -46,15 +51,13 @@ export default runbook(
     ],
     next: zx('07-haproxy'),
     prepare: requireDistinctPeerCertificates,
-    // The migration leaves the unit as it is, and has its own refusal for another style.
-    refusesSideEffects: async run =>
-      (await membersBefore(run.cluster, 'tls')).length > 0 && [
-        wouldChangeSettings(run, /^etcd\.(style|version)$/),
-        wouldMoveEndpoint(run),
-      ],
+    refusesSideEffects: unrelatedChanges,
   },
   async (run, { skipsMigration = false }: { skipsMigration?: boolean } = {}) => {
+    // 1. Migrate the members that still serve http. A new cluster has none.
     if (!skipsMigration) await migrate(run)
+
+    // 2. Install the wrapper, and test the cluster.
     await run.ensure('Install the etcdctls wrapper', run.members, etcdctls)
     await smokeTest(run)
   },
@@ -75,22 +78,24 @@ async function migrate(run: Run) {
   const resume = restartForTls(run, `A restart was interrupted. Restart ${names(interrupted)} again?`)
   await rolling('Finish the interrupted restart', interrupted, () => [], resume, { unskippable: true })
 
+  // a. Clients can use both schemes. Peers still use http.
   const httpOnly = await membersBefore(cluster, 'both')
   await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, {
     unskippable: true,
   })
 
+  // b. Peers use https.
   const httpPeers = await membersBefore(cluster, 'peer')
   await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, {
     unskippable: true,
   })
 
+  // c. HAProxy and the clients switch to https. Then the members close http.
   const isMigrating = (await membersBefore(cluster, 'tls')).length > 0
   const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
   await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, {
     unskippable: true,
   })
-
   const stillHttp = await membersBefore(cluster, 'tls')
   if (stillHttp.length) await createClientCredentials(run)
   const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')
@@ -102,13 +107,6 @@ export async function etcdctls(host: Host) {
   const { cluster, tlsPhase = 'tls' } = await inspectMember(host)
   const text = template('etcdctls.sh', wrapperValues(cluster, host, tlsPhase))
   return [file(paths.wrapperFile(cluster), text, { mode: '0755' })]
-}
-
-/** The members that have not reached this phase. In a dry run, a new member has no phase yet. */
-async function membersBefore(cluster: Cluster, phase: TlsPhase) {
-  return (await inspect(cluster)).members.filter(
-    ({ tlsPhase }) => tlsPhase && TLS_PHASES.indexOf(tlsPhase) < TLS_PHASES.indexOf(phase),
-  )
 }
 
 function settingsFor(phase: TlsPhase) {

@@ -1,28 +1,36 @@
-import {
-  file,
-  type Host,
-  hostsWhere,
-  noAutomaticRestart,
-  notice,
-  osPackage,
-  paths,
-  type Run,
-  reachable,
-  runbook,
-  running,
-  type Service,
-  sh,
-  template,
-  updateClientCredentials,
-  waitFor,
-  wholeText,
-  zx,
-} from './etcd/index.ts'
+// Gives clients one address that stays the same when members change. HAProxy passes TLS through to the healthy
+// members, so it cannot read the traffic. Its health checks need the certificate from 05-pki.ts.
+//
+// By hand, on each load balancer:
+//   1. Install the package haproxy. Write its files, and check them with `haproxy -c -f /etc/haproxy/haproxy.cfg`.
+//      Then run `systemctl daemon-reload`, `systemctl enable haproxy` and `systemctl restart haproxy`.
+//   2. Only with several load balancers: let keepalived keep a virtual IP on a healthy one (virtualAddress).
+//   3. Read from the cluster through the load balancer, on port 2379.
+//
+// The result:
+//   /etc/haproxy/haproxy.cfg                                    from templates/haproxy.cfg
+//   /etc/systemd/system/haproxy.service.d/etcd-runbooks.conf    from templates/haproxy.service.d
+//   /etc/keepalived/keepalived.conf                             from templates/keepalived.conf
+
+import { notice, zx } from '../lib/errors/problem.ts'
+import { file, wholeText } from '../lib/resources/files.ts'
+import { osPackage } from '../lib/resources/packages.ts'
+import { running } from '../lib/resources/systemd.ts'
+import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
+import type { Service } from '../lib/steps/rolling-restart.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { sh } from '../lib/steps/script.ts'
+import { waitFor } from '../lib/steps/wait.ts'
+import { updateClientCredentials } from './etcd/clients/update-folders.ts'
+import { noAutomaticRestart } from './etcd/config/needrestart.ts'
+import { template } from './etcd/config/template.ts'
+import * as paths from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains } from './etcd/network/drain.ts'
 import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { keepalivedValues } from './etcd/network/keepalived-config.ts'
-import { askBeforeMoving, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
+import { confirmChangedEndpoint, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
 import { runsKeepalived, standbyFirst, virtualIpNotOnOneHost } from './etcd/network/virtual-ip.ts'
 import { readProvided } from './etcd/pki/provided.ts'
 import {
@@ -36,8 +44,6 @@ import {
 import { removeKeepalived } from './tasks/07-haproxy/remove-keepalived.ts'
 import { formerLoadBalancers, revokeLoadBalancers } from './tasks/07-haproxy/revoke.ts'
 
-// Gives clients one address that stays the same when members change. HAProxy passes TLS through to the healthy members.
-// With virtualAddress, keepalived keeps that virtual IP on one healthy load balancer.
 export default runbook(
   import.meta,
   {
@@ -67,8 +73,9 @@ export default runbook(
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
 
     await checkLoadBalancers(run, hosts)
-    await askBeforeMoving(run)
+    await confirmChangedEndpoint(run)
 
+    // 1. Install and configure HAProxy. A running HAProxy is reloaded, on one load balancer at a time.
     await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')], {
       unskippable: true,
     })
@@ -76,15 +83,18 @@ export default runbook(
     await ensure('Start HAProxy', hosts, () => [
       running('haproxy.service', sh`systemctl enable --now haproxy.service --no-block`),
     ])
+    // A killed restart may have left a member without new connections.
     await endDrains(run)
     await check(
       'Check that HAProxy sees a majority of members',
       afterStartup(run, () => hosts.map(backendsDown)),
     )
 
+    // 2. Set up the virtual IP, or remove it.
     if (cluster.virtualAddress) await setUpKeepalived(run, hosts, cluster.virtualAddress.address)
     else await removeKeepalived(run, hosts)
 
+    // 3. Read through each load balancer. Then revoke the load balancers that the inventory no longer lists.
     await testLoadBalancers(run, hosts)
     await revokeLoadBalancers(run)
     run.atEnd(updateClientCredentials)

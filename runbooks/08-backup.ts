@@ -1,4 +1,29 @@
+// Takes a backup on each member every hour. A snapshot of any one member has all keys of the cluster.
+//
+// By hand, one backup is:
+//   etcdctl --endpoints=https://127.0.0.1:2379 --cacert=… --cert=… --key=… snapshot save FILE
+//   etcdutl snapshot restore FILE --data-dir=SCRATCH    # a test: the snapshot must be usable
+// The backup program does both with the admin certificate, and then removes old snapshots.
+//
+// To schedule it, on each member:
+//   1. Create the backup directory, and install the program.
+//   2. Write the service and the timer. Run `systemctl daemon-reload` and `systemctl enable --now etcd-backup.timer`.
+//   3. Take the first backup: `systemctl start etcd-backup`.
+//
+// The result, all owned by root, for the cluster demo:
+//   /var/backups/etcd/demo/                    0700: the snapshots, each with a manifest in JSON
+//   /opt/etcd/libexec/etcd-backup              0700: from templates/etcd-backup.sh
+//   /etc/systemd/system/etcd-backup.service    from templates/etcd-backup.service
+//   /etc/systemd/system/etcd-backup.timer      from templates/etcd-backup.timer
+
+import { EXCEPTIONS } from './tasks/08-backup/guards.ts'
 import { dirname } from 'node:path'
+import { zx } from '../lib/errors/problem.ts'
+import { directory, file } from '../lib/resources/files.ts'
+import { serviceFile } from '../lib/resources/namespaces.ts'
+import { running } from '../lib/resources/systemd.ts'
+import { hostsWhere } from '../lib/steps/host.ts'
+import { sh } from '../lib/steps/script.ts'
 import { Secret } from '../lib/util/secret.ts'
 import { hasBackup } from './etcd/backup/manifest.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
@@ -6,26 +31,15 @@ import { credentialFiles, noCopyService } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
 import { backupProgramValues, backupServiceValues, backupTimerValues } from './etcd/backup/service.ts'
 import { backupRoom } from './etcd/backup/space.ts'
+import { template } from './etcd/config/template.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
-import {
-  directory,
-  file,
-  hostsWhere,
-  paths,
-  runbook,
-  running,
-  serviceFile,
-  sh,
-  template,
-  zx,
-} from './etcd/index.ts'
+import * as paths from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { readProvided } from './etcd/pki/provided.ts'
 import { checkBackups } from './tasks/08-backup/checks.ts'
 import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
 import { copyElsewhere } from './tasks/08-backup/restic.ts'
 
-// Installs a timer on each member. It runs templates/etcd-backup.sh, which saves a snapshot with `etcdctl snapshot save`,
-// tests it with `etcdutl snapshot restore`, and then removes old snapshots. `systemctl start etcd-backup` takes one now.
 export default runbook(
   import.meta,
   {
@@ -40,15 +54,7 @@ export default runbook(
       'systemctl list-timers etcd-backup.timer',
     ],
     next: ({ own }) => [zx('status'), !own.has('now') && zx('08-backup', '--now')],
-    exceptions: [
-      {
-        guards: 'all',
-        options: ['now'],
-        reason:
-          'A backup only needs a member with the data of this cluster. Where a guard would refuse, the run warns, and leaves an installed backup service as it is.',
-      },
-      { guards: ['unfinished-move'], reason: 'The new members need their backups during the move.' },
-    ],
+    exceptions: EXCEPTIONS,
     prepare: cluster => {
       // Provided certificates decide which address the backup program connects to.
       readProvided(cluster)
@@ -58,9 +64,11 @@ export default runbook(
   async (run, { since }: { since?: string } = {}) => {
     const { cluster, members, options, ensure } = run
 
+    // A backup must also work in an emergency, when the rest of this runbook would be refused.
     if (options.own.has('now') && (await backUpDespiteGuards(run))) return
     await checkBackups(run)
 
+    // 1. Install the program.
     await ensure('Install the backup program', members, async member => {
       const values = backupProgramValues(cluster, member, await backupRoom(member))
       const text = template('etcd-backup.sh', values)
@@ -76,6 +84,8 @@ export default runbook(
         }),
       ]
     })
+
+    // 2. Schedule it.
     await ensure(`Start the backup timer: ${cluster.backup.schedule}`, members, member => [
       serviceFile('/etc/systemd/system/etcd-backup.service', kernel =>
         template('etcd-backup.service', { ...backupServiceValues(cluster, member), ...kernel }),
@@ -87,13 +97,14 @@ export default runbook(
       running('etcd-backup.timer', sh`systemctl enable --now etcd-backup.timer --no-block`),
     ])
 
+    // 3. Take the first backup, to prove that the program works. --now also fetches a backup to this machine.
     if (!members.length) return
     const isFirst = !(await hostsWhere(members, member => hasBackup(member, since))).length
     if (isFirst || options.own.has('now')) await reportDiagnosis(run)
     const savedOn = options.own.has('now') ? await backUpAndFetch(run, members) : undefined
     if (isFirst && !savedOn) await takeBackup(run, members)
 
-    // The copies come last, so a broken repository cannot prevent a local backup.
+    // 4. With backup.elsewhere, copy the backups to restic. That is last, so a broken repository cannot prevent a local backup.
     if (cluster.backup.elsewhere) await copyElsewhere(run, cluster.backup.elsewhere, savedOn)
     else
       await ensure('Remove the copy service', await hostsWhere(members, noCopyService), () => [noCopyService])

@@ -1,3 +1,15 @@
+// Replaces the data of all members with a snapshot. Writes after that snapshot are lost, but the old data is kept.
+//
+// By hand:
+//   1. Choose a snapshot, and copy the same file to every member.
+//   2. On each member, run `etcdutl snapshot restore` into a new directory. The old cluster keeps serving.
+//   3. Stop all members.
+//   4. Rename each old data directory, and move the new directory into its place.
+//   5. Start all members. They form a new cluster, with a new ID.
+//
+// A marker file next to each data directory records the progress, so an interrupted restore resumes.
+// To bring back only deleted keys, use --keys: no member stops. That and the other options are in tasks/09-restore.
+
 import { type Problems, stopIf, zx } from '../lib/errors/problem.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { showLog } from '../lib/ssh/arguments.ts'
@@ -14,10 +26,8 @@ import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.t
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand, unfinishedOperation } from './etcd/cluster/unfinished-operation.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
-import { listsEveryMember } from './etcd/health/other-members.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
-import { ONLY_READS } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import {
   dataPaths,
@@ -32,6 +42,7 @@ import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from './
 import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
 import { cancelGiveUp, giveUp, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
+import { EXCEPTIONS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
@@ -61,7 +72,6 @@ import {
 import { testNewCluster } from './tasks/09-restore/test-cluster.ts'
 import { versionMismatch } from './tasks/09-restore/version.ts'
 
-// The steps of --keys, --rehearse, --set-up, --give-up and --from-survivor are in tasks/09-restore.
 export default runbook(
   import.meta,
   {
@@ -96,31 +106,7 @@ export default runbook(
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
     ],
     wholeCluster: true,
-    exceptions: [
-      { ...ONLY_READS, options: ['snapshot list'] },
-      { guards: ['split-cluster'], reason: 'It makes one cluster of all members, at their new addresses.' },
-      {
-        guards: ['other-members'],
-        when: {
-          text: 'in a split cluster or an unfinished restore, if the inventory lists every member',
-          holds: state =>
-            (state.lists.length > 1 || state.members.some(member => member.operationMarker)) &&
-            listsEveryMember(state),
-        },
-        reason: '11-members cannot add the other listed machines in these states.',
-      },
-      {
-        guards: ['newer-data', 'pending-upgrade', 'old-pki'],
-        reason: 'A restore uses the installed etcd, and must work without the CA keys.',
-      },
-      { guards: ['removed-cluster'], options: ['set-up'], reason: 'It brings a removed cluster back.' },
-      {
-        guards: ['other-members'],
-        options: ['keys', 'all-keys', 'give-up'],
-        reason: 'It starts no new cluster.',
-      },
-      { guards: ['refused-etcdctl'], options: ['give-up'], reason: 'The restored users may be the cause.' },
-    ],
+    exceptions: EXCEPTIONS,
     // This may be a drill, so a restore never writes to a restic repository.
     skipsAtEnd: [backUpPki],
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
@@ -140,23 +126,25 @@ export default runbook(
     if (usesScratchEtcd(options)) await stopIf(unfinishedOperation(await inspect(cluster)))
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
-    if (!options.own.has('give-up')) {
-      const interrupted = await interruptedRestore(cluster)
-      await chooseScheme(run)
-      if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
-      await check('Check that the members can be restored', cannotRestore(run))
-      if (!options.own.has('rehearse')) await giveDataParentsToRoot(run, includedMembers(run))
-      if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
-      else await restore(run)
-      if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
-      return
+    if (options.own.has('give-up')) return giveUp(run)
+
+    const interrupted = await interruptedRestore(cluster)
+    await chooseScheme(run)
+    if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
+    await check('Check that the members can be restored', cannotRestore(run))
+    if (!options.own.has('rehearse')) {
+      await giveDataParentsToRoot(run, includedMembers(run))
+      run.atEnd(updateClientCredentials)
     }
-    await giveUp(run)
+    if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
+    else await restore(run)
   },
 )
 
 async function restore(run: RestoreRun) {
   const { options, check } = run
+
+  // 1. Choose the snapshot.
   await reportDiagnosis(run)
   const snapshot = options.own.has('from-survivor')
     ? await snapshotOfSurvivor(run)
@@ -165,9 +153,11 @@ async function restore(run: RestoreRun) {
   await check('Check that the installed etcd can start the snapshot', versionMismatch(run, snapshot))
   if (options.own.has('rehearse')) return rehearseRestore(run, snapshot)
 
+  // 2. Restore it next to the old data.
   const newCluster = await planNewCluster(run, snapshot)
   await prepareData(run, newCluster, snapshot)
 
+  // Show what the restore changes, and ask. No member has stopped so far.
   const marker = await markerFor(run, newCluster, snapshot)
   await showComparison(run, snapshot, marker.revision)
   // A snapshot from a member was confirmed before it was fetched.
@@ -254,11 +244,16 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   const withLowerQuota = (await inspectMembers(notStarted)).filter(hasLowerQuota)
   const earlierUse = await patroniUse(run.cluster)
 
+  // 3. Stop all members.
   await stopOldCluster(run, withOldData, marker, notReady)
+
+  // 4. Exchange the directories.
   await exchangeData(run, withOldData, marker)
   await showOldData(run, unfinished, marker)
   if (withLowerQuota.length)
     await run.ensure('Raise the quota', withLowerQuota, raisedQuota, { unskippable: true })
+
+  // 5. Start the new cluster, and test it.
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
   await run.change(

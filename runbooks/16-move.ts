@@ -1,3 +1,11 @@
+import { type Advice, paste } from '../lib/errors/advice.ts'
+import { notice, refused, zx } from '../lib/errors/problem.ts'
+import { file, MANAGED, noFile } from '../lib/resources/files.ts'
+import { type Cluster, type Host, reachable } from '../lib/steps/host.ts'
+import type { Run } from '../lib/steps/run.ts'
+import { recheck } from '../lib/steps/wait.ts'
+import { command } from '../lib/util/quote.ts'
+import { listed, names } from '../lib/util/text.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit, { etcdUnit } from './02-unit.ts'
@@ -9,32 +17,11 @@ import { connectedClients } from './etcd/clients/endpoints.ts'
 import { markAsLeft } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
+import { etcdctlAt, inspect, inspectMember, tlsPhaseFor } from './etcd/cluster/state.ts'
 import { oldMembers } from './etcd/cluster/unfinished-move.ts'
-import {
-  type Advice,
-  type Cluster,
-  command,
-  etcdctlAt,
-  file,
-  type Host,
-  inspect,
-  inspectMember,
-  listed,
-  MANAGED,
-  names,
-  noFile,
-  notice,
-  paste,
-  paths,
-  type Run,
-  reachable,
-  recheck,
-  refused,
-  runbook,
-  tlsPhaseFor,
-  zx,
-} from './etcd/index.ts'
 import { url } from './etcd/inventory/formats.ts'
+import * as paths from './etcd/inventory/paths.ts'
+import { runbook } from './etcd/launcher/runbook.ts'
 import { disableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { cannotMove, requireMoveSettings, requireUrl, unusableOldCluster } from './tasks/16-move/checks.ts'
 

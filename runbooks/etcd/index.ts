@@ -1,4 +1,4 @@
-// The one import of a runbook: the steps and resources of lib, and what most runbooks need of etcd.
+// One import for your own runbooks: see CONTRIBUTING.md. The runbooks here import each name from its own file.
 export * from '../../lib/errors/problem.ts'
 export * from '../../lib/resources/files.ts'
 export * from '../../lib/resources/namespaces.ts'

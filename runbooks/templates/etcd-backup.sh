@@ -1,21 +1,27 @@
 #!/bin/sh
 # Managed by etcd-runbooks. A change made here is undone by the next run.
+# {% # Such as demo, etcd1, 10.0.0.11 and /var/backups/etcd/demo. %}
 CLUSTER={{cluster}}
 MEMBER={{member}}
 ADDRESS={{address}}
 DIRECTORY={{directory}}
+# {% # 127.0.0.1:2379, without a scheme. %}
 ENDPOINT={{endpoint}}
 CA=/etc/etcd/ssl/client-ca.crt
 CERTIFICATE=/etc/etcd/ssl/client/tls.crt
 KEY=/etc/etcd/ssl/client/tls.key
 SETTINGS='/etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service'
 COPY_STATE=/var/lib/etcd-backup-copy
+# {% # Such as /opt/etcd/3.6.17/etcdctl and /opt/etcd/3.6.17/etcdutl. etcd 3.4 restores with etcdctl. %}
 ETCDCTL={{etcdctl}}
 RESTORER={{restorer}}
+# {% # The defaults are 24 and 7. %}
 KEEP_HOURLY={{keepHourly}}
 KEEP_DAILY={{keepDaily}}
+# {% # The free space that a backup needs: 4 databases and 256000000 bytes on etcd's disk, or 2 and 128000000 on another. %}
 ROOM_DATABASES={{room.databases}}
 ROOM_SPARE={{room.spare}}
+# {% # The defaults are '' (no command), /var/lib/prometheus/node-exporter (used if it exists) and 1800 (seconds). %}
 COPY={{copy}}
 TEXTFILES={{textfiles}}
 STEP_TIMEOUT={{stepTimeout}}

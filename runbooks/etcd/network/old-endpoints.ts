@@ -21,7 +21,7 @@ async function oldEndpoints(
 }
 
 /** `removeKeepalived` asks before it removes the virtual IP. */
-export async function askBeforeMoving(run: Run) {
+export async function confirmChangedEndpoint(run: Run) {
   const old = await oldEndpoints(run)
   if (old) await run.agree(`Clients at ${old} will get no answer. Move to the endpoint in the inventory?`)
 }

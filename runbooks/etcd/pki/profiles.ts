@@ -157,8 +157,14 @@ const memberNeeds = (cluster: ClusterSpec, member: HostSpec): Need[] => {
 }
 
 const clientNeed = (use: Use, what: string, because: string, ...names: string[]): Need => ({
-  ...{ use, what, because, names },
-  ...{ kind: 'client', purposes: ['clientAuth'], sans: [], oneOf: [] },
+  use,
+  what,
+  because,
+  names,
+  kind: 'client',
+  purposes: ['clientAuth'],
+  sans: [],
+  oneOf: [],
 })
 const admin = clientNeed(
   'admin',

@@ -1,5 +1,6 @@
 import { zx } from '../../../lib/errors/advice.ts'
 import { failed, notice, refused } from '../../../lib/errors/problem.ts'
+import { clearFailedStart } from '../../../lib/resources/systemd.ts'
 import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
@@ -26,30 +27,18 @@ import {
   tlsPhaseFor,
 } from '../../etcd/cluster/state.ts'
 import { lostData, recordBootstrap } from '../../etcd/health/recovery.ts'
-import { bootstrapMarker, unitFile, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { bootstrapMarker, startupFiles, unitFile, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { requestToken } from '../../etcd/service/discovery.ts'
 import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
 import { checkMembers, checkSettings } from './checks.ts'
+
 // The first start of a cluster. Marker files let an interrupted bootstrap resume.
 
 /** No member belongs to a cluster that has formed. */
 export async function needsBootstrap(cluster: Cluster) {
   return !(await inspect(cluster)).members.some(isInFormedCluster)
-}
-
-/** Step by step, 04 comes before 05, and 00 is optional. But both must come before the first start. */
-export async function prepareHosts(run: Run<'plaintext'>) {
-  if (run.isIncluded || run.options.own.has('plaintext')) return
-  if (!(await missingCertificates(await inspectMembers(run.members)))) return
-  await run.prepare(pki)
-  if ((await hostsWhere(run.hosts, lacksNamesOrFirewall)).length) {
-    await run.report(notice('The hosts lack their names or firewall rules, so 00-preflight runs first.'))
-    await run.include(preflight)
-  }
-  await run.report(notice('The new cluster has no certificates yet, so 05-pki runs first.'))
-  await run.include(pki)
 }
 
 /** Allows the empty members to start, and gives them a token that no earlier bootstrap had. */
@@ -167,18 +156,3 @@ async function noLeader(host: Host) {
   if (!status) return failed(`${host.name} has no leader`, { next: zx('status') })
 }
 
-/** Each member gets a copy of the token, so the bootstrap can resume without the first member. */
-export function recordBootstrapToken(member: Member) {
-  const token = member.isBootstrapping && !member.hasWal && bootstrapToken(member.cluster)
-  return token && token !== tokenOn(member)
-    ? sh`mark_bootstrap ${bootstrapMarker(member.cluster, member)} ${token}`
-    : []
-}
-
-/** An empty member starts only in a bootstrap. 11-members adds it to an existing cluster. */
-export async function membersToStart({ cluster, members }: Run) {
-  const stopped = (await inspectMembers(members)).filter(isStopped)
-  return (await needsBootstrap(cluster))
-    ? stopped
-    : stopped.filter(member => member.hasData || member.isBootstrapping)
-}

@@ -1,3 +1,4 @@
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { zx } from '../../../lib/errors/advice.ts'
 import { firstFailure, PERMANENT, refused } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -20,8 +21,16 @@ import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/recovery.ts'
 import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall.ts'
+import { requireDistinctPeerCertificates } from '../../etcd/pki/allowed-peer-names.ts'
+import { readDiscoveryTls } from '../../etcd/service/discovery.ts'
 import { wrongDnsRecords } from '../../etcd/service/dns-srv.ts'
 import { missingCertificates, notReady } from '../../etcd/service/prerequisites.ts'
+
+/** @throws Problem exit 2 if a certificate or a key on this machine is unusable */
+export function checkLocalFiles(cluster: ClusterSpec) {
+  readDiscoveryTls(cluster)
+  requireDistinctPeerCertificates(cluster)
+}
 
 /** All checks come before the first write, because a reboot starts etcd with whatever is on the disk. */
 export async function checkMembers(run: Run<'new-cluster'>) {
@@ -97,12 +106,3 @@ export async function checkVersions({ cluster, members, check }: Run) {
   )
 }
 
-export const IF_START_FAILS = {
-  state: 'started members keep running, and systemd retries the other members',
-  next: [
-    'if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:',
-    zx('status'),
-  ],
-}
-
-export const isRunning = async (host: Host) => !isStopped(await inspectMember(host))

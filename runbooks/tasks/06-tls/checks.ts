@@ -60,3 +60,17 @@ async function refusedPeerCertificate(member: Member) {
     })
   })
 }
+
+/** The members that have not reached this phase. In a dry run, a new member has no phase yet. */
+export async function membersBefore(cluster: Cluster, phase: TlsPhase) {
+  return (await inspect(cluster)).members.filter(
+    ({ tlsPhase }) => tlsPhase && TLS_PHASES.indexOf(tlsPhase) < TLS_PHASES.indexOf(phase),
+  )
+}
+
+/** The migration leaves the unit as it is, and has its own refusal for another style. */
+export const unrelatedChanges = async (run: Run) =>
+  (await membersBefore(run.cluster, 'tls')).length > 0 && [
+    wouldChangeSettings(run, /^etcd\.(style|version)$/),
+    wouldMoveEndpoint(run),
+  ]

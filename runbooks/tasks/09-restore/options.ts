@@ -7,7 +7,8 @@ import { isBackupName } from '../../etcd/backup/manifest.ts'
 import { requireSameCluster, type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { includedHosts } from '../../etcd/inventory/without.ts'
 
-type Own =
+/** The names of the options of 09-restore. */
+export type Own =
   | 'snapshot'
   | 'keys'
   | 'all-keys'

@@ -6,7 +6,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { count, duration, names } from '../../../lib/util/text.ts'
-import { release } from '../../01-install.ts'
+import { unpackedRelease } from '../../01-install.ts'
 import { memberBackups, pickLatest, sourceOf } from '../../etcd/backup/catalog.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
 import { binary } from '../../etcd/inventory/paths.ts'
@@ -46,7 +46,7 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
   await ensure(
     `Install etcd ${version} next to the running version`,
     planned,
-    () => [directory(cluster.install.directory), release],
+    () => [directory(cluster.install.directory), unpackedRelease],
     {
       unskippable: true,
     },

@@ -1,6 +1,7 @@
 # shellcheck shell=dash
 # Managed by etcd-runbooks. A change made here is undone by the next run.
 
+# {% # bin is /opt/etcd/bin. etcdctls is /opt/etcd/bin/etcdctls, which 06-tls installs. %}
 case ":$PATH:" in
   *:{{bin}}:*) ;;
   *) PATH=$PATH:{{bin}}; export PATH ;;

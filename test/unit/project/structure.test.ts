@@ -54,6 +54,14 @@ test('a file imports only from its own layer and from lower layers, and from no 
   assert.deepEqual([...withoutLayer, ...wrong], [])
 })
 
+test('only the runbooks of operators import etcd/index.ts', () => {
+  const importers = [...sources.keys()].filter(path => importsOf(path).includes('runbooks/etcd/index.ts'))
+  assert.deepEqual(
+    importers.filter(path => !/^runbooks\/[2-9]\d-/.test(path)),
+    [],
+  )
+})
+
 test('shell functions are called in the same direction', () => {
   const definitions = [...SHELL_FILES].flatMap(([path, text]) =>
     // Names without an underscore are also ordinary words.

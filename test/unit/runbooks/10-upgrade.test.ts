@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { directory } from '../../../lib/resources/files.ts'
 import type { Run, Runbook } from '../../../lib/steps/run.ts'
-import { release } from '../../../runbooks/01-install.ts'
+import { unpackedRelease } from '../../../runbooks/01-install.ts'
 import startCluster, { memberSettings } from '../../../runbooks/04-cluster.ts'
 import upgrade from '../../../runbooks/10-upgrade.ts'
 import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
@@ -119,7 +119,7 @@ const started = async (spec = cluster(), backup?: Manifest, v2Key?: string) => {
   await w.run(({ ensure, members }) =>
     ensure('Start', members, async host => [
       directory(spec.install.directory),
-      release,
+      unpackedRelease,
       ...(await memberSettings(host, { plaintext: true })),
       runningEtcd,
     ]),

@@ -44,7 +44,8 @@ test('the fixed paths and units in the templates are those of paths.ts', () => {
   const fixed = /\/(?:etc|run|var|usr)\/[\w./-]*(?:etcd|haproxy)[\w./-]*|\b(?:etcd[\w-]*|haproxy)\.service/g
   // Only the template itself uses these.
   const own = /^\/run\/etcd-|^\/etc\/prometheus\//
-  const found = withoutClients.flatMap(name => source(name).match(fixed) ?? [])
+  const withoutNotes = (name: string) => source(name).replace(/\{% #.*%\}/g, '')
+  const found = withoutClients.flatMap(name => withoutNotes(name).match(fixed) ?? [])
   assert.ok(found.length > 20)
   assert.deepEqual(
     found.filter(path => !own.test(path) && !known.includes(path)),

@@ -15,7 +15,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { render } from '../../../../lib/steps/script.ts'
 import { command } from '../../../../lib/util/quote.ts'
-import { release } from '../../../../runbooks/01-install.ts'
+import { unpackedRelease } from '../../../../runbooks/01-install.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked } from '../../simulation/fake-members.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
@@ -25,7 +25,7 @@ const DIRECTORY = '/opt/etcd/3.5.33'
 const change = async (answers: Answers, install: object = {}) => {
   const demo = cluster({ sha256: { amd64: SUM, arm64: SUM } })
   const of = { ...demo, install: { ...demo.install, url: 'https://one', ...install } }
-  return asked(of, [answers], ({ members }) => release(members[0]!))
+  return asked(of, [answers], ({ members }) => unpackedRelease(members[0]!))
 }
 const programs = ['etcd', 'etcdctl', 'etcdutl']
 const there = (manifest: string, sizes: Record<string, number> = {}): Answers => ({
@@ -106,7 +106,7 @@ const scene = (t: TestContext, version = '3.5.30', links: Record<string, string>
   const from = async (sources: object, sha256: string) => {
     const demo = cluster({ version: '3.5.30', sha256: { amd64: sha256 } })
     Object.assign(demo.install, { directory: box.at('work'), ...sources })
-    const due = await asked(demo, [], ({ members }) => release(members[0]!))
+    const due = await asked(demo, [], ({ members }) => unpackedRelease(members[0]!))
     return box.run([due!.script!])
   }
   const install = (bytes: Buffer = archive, wanted = sum(bytes)) => {

@@ -1,0 +1,40 @@
+import { isStopped, serving } from '../../etcd/cluster/state.ts'
+
+// Which members start, and what they need first.
+
+export const IF_START_FAILS = {
+  state: 'started members keep running, and systemd retries the other members',
+  next: [
+    'if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:',
+    zx('status'),
+  ],
+}
+
+export const isRunning = async (host: Host) => !isStopped(await inspectMember(host))
+
+/** No member serves clients. */
+export const isOutage = async (cluster: Cluster) => !serving(await inspect(cluster)).length
+
+/** An empty member starts only in a bootstrap. 11-members adds it to an existing cluster. */
+export async function membersToStart({ cluster, members }: Run) {
+  const stopped = (await inspectMembers(members)).filter(isStopped)
+  return (await needsBootstrap(cluster))
+    ? stopped
+    : stopped.filter(member => member.hasData || member.isBootstrapping)
+}
+
+/** The commands before `systemctl start`. They end the retries of a member that has failed. */
+export function beforeStart(member: Member) {
+  const isClean = member.service.ActiveState === 'inactive' && !hasExitedSinceStart(member)
+  return sh`
+    ${recordBootstrapToken(member)}
+    ${isClean ? [] : clearFailedStart('etcd.service', startupFiles)}`
+}
+
+/** Each member gets a copy of the token, so the bootstrap can resume without the first member. */
+function recordBootstrapToken(member: Member) {
+  const token = member.isBootstrapping && !member.hasWal && bootstrapToken(member.cluster)
+  return token && token !== tokenOn(member)
+    ? sh`mark_bootstrap ${bootstrapMarker(member.cluster, member)} ${token}`
+    : []
+}
