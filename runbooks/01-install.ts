@@ -12,7 +12,6 @@
 //   /opt/etcd/bin/              a link to each of them
 //   /etc/profile.d/etcd.sh      from templates/profile.d/etcd.sh
 
-import { EXCEPTIONS } from './tasks/01-install/guards.ts'
 import { zx } from '../lib/errors/problem.ts'
 import { directory, file, link } from '../lib/resources/files.ts'
 import type { Host } from '../lib/steps/host.ts'
@@ -22,8 +21,8 @@ import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { matchesManifest } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
 import * as paths from './etcd/inventory/paths.ts'
-import { beforeOtherRepairs, PREPARES_RESTORE, repairsEtcdctl } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { EXCEPTIONS } from './tasks/01-install/guards.ts'
 import { installPackages } from './tasks/01-install/packages.ts'
 
 export default runbook(

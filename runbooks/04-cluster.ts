@@ -14,8 +14,7 @@
 // In both cases:
 //   5. Write a key on one member, and read it on another member.
 
-import { beforeStart, IF_START_FAILS, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
-import { notice, zx } from '../lib/errors/problem.ts'
+import { zx } from '../lib/errors/problem.ts'
 import { directory, noFile } from '../lib/resources/files.ts'
 import type { Resource } from '../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
@@ -25,26 +24,20 @@ import { etcdUnit } from './02-unit.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
-import {
-  inspect,
-  inspectMember,
-  inspectMembers,
-  type Member,
-  serving,
-  tlsPhaseFor,
-} from './etcd/cluster/state.ts'
+import { inspectMember, inspectMembers, type Member, tlsPhaseFor } from './etcd/cluster/state.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { restartForNewCas } from './etcd/pki/trusted-cas.ts'
-import { discoveryCertificates } from './etcd/service/discovery.ts'
 import { etcdService, linearizableRead, untilJoined } from './etcd/service/restart.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import { beginBootstrap, finishBootstrap, needsBootstrap } from './tasks/04-cluster/bootstrap.ts'
 import { checkLocalFiles, checkVersions } from './tasks/04-cluster/checks.ts'
 import { EXCEPTIONS, unrelatedChanges } from './tasks/04-cluster/guards.ts'
+import { checkAndPrepare } from './tasks/04-cluster/prepare.ts'
+import { beforeStart, IF_START_FAILS, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
 
 export default runbook(
   import.meta,

@@ -32,14 +32,12 @@
 // server, peer, client and check are symbolic links, so that one rename replaces a certificate together with its key.
 // By hand, plain directories work too. docs/certificates.md explains how to use openssl, cfssl or mkcert instead.
 
-import { EXCEPTIONS } from './tasks/05-pki/guards.ts'
 import { relative } from 'node:path'
 import { refused, zx } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { listed, names } from '../lib/util/text.ts'
 import { etcdUser } from './02-unit.ts'
-import { beforeOtherRepairs, PREPARES_RESTORE, repairsEtcdctl } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { CA_KINDS, caExists, caPaths, isProvided } from './etcd/pki/ca.ts'
 import { ensureCa, onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
@@ -47,6 +45,7 @@ import { hostCertificates } from './etcd/pki/host-certificates.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { hasNotLoadedCas, hasOldCa } from './etcd/pki/trusted-cas.ts'
 import { trustProblems, unknownAdminUser, unlockKeys } from './tasks/05-pki/checks.ts'
+import { EXCEPTIONS } from './tasks/05-pki/guards.ts'
 import { showCertificates } from './tasks/05-pki/table.ts'
 import { addCasToMembers, addCaToLoadBalancers, removeOldCas } from './tasks/05-pki/trust.ts'
 import { isUpdate, requireCopyToFetch, updatePki } from './tasks/05-pki/update.ts'

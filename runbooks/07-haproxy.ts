@@ -16,9 +16,8 @@ import { notice, zx } from '../lib/errors/problem.ts'
 import { file, wholeText } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
 import { running } from '../lib/resources/systemd.ts'
-import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
+import { type Host, reachable } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
-import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { waitFor } from '../lib/steps/wait.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
@@ -29,19 +28,11 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains } from './etcd/network/drain.ts'
 import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
-import { keepalivedValues } from './etcd/network/keepalived-config.ts'
 import { confirmChangedEndpoint, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
-import { runsKeepalived, standbyFirst, virtualIpNotOnOneHost } from './etcd/network/virtual-ip.ts'
+import { standbyFirst } from './etcd/network/virtual-ip.ts'
 import { readProvided } from './etcd/pki/provided.ts'
-import {
-  afterStartup,
-  checkLoadBalancers,
-  readFails,
-  servesNoClients,
-  testLoadBalancers,
-  wouldSetUp,
-} from './tasks/07-haproxy/checks.ts'
-import { removeKeepalived } from './tasks/07-haproxy/remove-keepalived.ts'
+import { afterStartup, checkLoadBalancers, testLoadBalancers, wouldSetUp } from './tasks/07-haproxy/checks.ts'
+import { removeKeepalived, setUpKeepalived } from './tasks/07-haproxy/keepalived.ts'
 import { formerLoadBalancers, revokeLoadBalancers } from './tasks/07-haproxy/revoke.ts'
 
 export default runbook(
@@ -90,7 +81,7 @@ export default runbook(
       afterStartup(run, () => hosts.map(backendsDown)),
     )
 
-    // 2. Set up the virtual IP, or remove it.
+    // 2. Set up the virtual IP, or remove it. The commands are in tasks/07-haproxy/keepalived.ts.
     if (cluster.virtualAddress) await setUpKeepalived(run, hosts, cluster.virtualAddress.address)
     else await removeKeepalived(run, hosts)
 
@@ -132,47 +123,4 @@ export const haproxyService: Service = {
     wait_for_new_worker haproxy.service /etc/haproxy/haproxy.cfg
     wait_ready haproxy.service`,
   unavailable: host => waitFor(host.cluster, () => backendsDown(host)),
-}
-
-async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
-  const { cluster, check, ensure, rolling } = run
-  const settings = async (host: Host) => [
-    file(paths.keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
-    noAutomaticRestart('keepalived'),
-    file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
-      restartsIfChanged: wholeText,
-      checkedBy: 'keepalived_accepts',
-      from: 'keepalived',
-    }),
-  ]
-  const service: Service = {
-    verb: 'Reload keepalived on',
-    unit: 'keepalived.service',
-    files: [paths.keepalivedConfig, paths.keepalivedDropIn],
-    isRunning: runsKeepalived,
-    order: standbyFirst,
-    restart: () => sh`
-      systemctl reload keepalived.service
-      wait_ready keepalived.service
-      until_vrrp_settles ${virtualIp}`,
-    unavailable: () => waitFor(cluster, () => readFails(cluster, virtualIp)),
-  }
-  // keepalived tests HAProxy only on loopback, so it would take the virtual IP behind a closed port.
-  const starting = await hostsWhere(hosts, async host => !(await runsKeepalived(host)))
-  await check(
-    'Check that new load balancers serve clients',
-    starting.length > 0 && afterStartup(run, () => starting.map(servesNoClients)),
-  )
-  await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')], {
-    unskippable: true,
-  })
-  // Required, because the example configuration of RHEL's package would claim other addresses.
-  await rolling('Configure keepalived', hosts, settings, service, { unskippable: true })
-  await ensure('Start keepalived', hosts, () => [
-    running('keepalived.service', sh`systemctl enable --now keepalived.service --no-block`),
-  ])
-  await check(
-    'Check that exactly one load balancer holds the virtual IP',
-    afterStartup(run, () => virtualIpNotOnOneHost(cluster)),
-  )
 }

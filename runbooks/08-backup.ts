@@ -16,7 +16,6 @@
 //   /etc/systemd/system/etcd-backup.service    from templates/etcd-backup.service
 //   /etc/systemd/system/etcd-backup.timer      from templates/etcd-backup.timer
 
-import { EXCEPTIONS } from './tasks/08-backup/guards.ts'
 import { dirname } from 'node:path'
 import { zx } from '../lib/errors/problem.ts'
 import { directory, file } from '../lib/resources/files.ts'
@@ -38,6 +37,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { readProvided } from './etcd/pki/provided.ts'
 import { checkBackups } from './tasks/08-backup/checks.ts'
 import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
+import { EXCEPTIONS } from './tasks/08-backup/guards.ts'
 import { copyElsewhere } from './tasks/08-backup/restic.ts'
 
 export default runbook(

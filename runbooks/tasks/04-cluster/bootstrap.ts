@@ -1,16 +1,11 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { failed, notice, refused } from '../../../lib/errors/problem.ts'
-import { clearFailedStart } from '../../../lib/resources/systemd.ts'
+import { failed, refused } from '../../../lib/errors/problem.ts'
 import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
-import { hostsWhere } from '../../../lib/steps/host.ts'
 import { RESTART_TIMEOUT } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
-import preflight, { lacksNamesOrFirewall } from '../../00-preflight.ts'
-import pki from '../../05-pki.ts'
 import {
   bootstrapToken,
   isDiscoveryDone,
@@ -27,10 +22,9 @@ import {
   tlsPhaseFor,
 } from '../../etcd/cluster/state.ts'
 import { lostData, recordBootstrap } from '../../etcd/health/recovery.ts'
-import { bootstrapMarker, startupFiles, unitFile, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { bootstrapMarker, unitFile, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { requestToken } from '../../etcd/service/discovery.ts'
 import { updatePeerUrls } from '../../etcd/service/peer-urls.ts'
-import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
 import { checkMembers, checkSettings } from './checks.ts'
 
@@ -155,4 +149,3 @@ async function noLeader(host: Host) {
   const { status } = await inspectMember(host)
   if (!status) return failed(`${host.name} has no leader`, { next: zx('status') })
 }
-

@@ -1,7 +1,5 @@
-import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { zx } from '../../../lib/errors/advice.ts'
 import { firstFailure, PERMANENT, refused } from '../../../lib/errors/problem.ts'
-import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
@@ -9,17 +7,11 @@ import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import { dataWithoutSettings } from '../../etcd/cluster/other-etcd.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
-import {
-  inspect,
-  inspectMember,
-  isInFormedCluster,
-  isStopped,
-  membersOf,
-  serving,
-} from '../../etcd/cluster/state.ts'
+import { inspect, isInFormedCluster, isStopped, membersOf, serving } from '../../etcd/cluster/state.ts'
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
 import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/recovery.ts'
+import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall.ts'
 import { requireDistinctPeerCertificates } from '../../etcd/pki/allowed-peer-names.ts'
 import { readDiscoveryTls } from '../../etcd/service/discovery.ts'
@@ -105,4 +97,3 @@ export async function checkVersions({ cluster, members, check }: Run) {
     state.members.some(isInFormedCluster) && wouldEndUpgrade(state, membersOf(state, members)),
   )
 }
-

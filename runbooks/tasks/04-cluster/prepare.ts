@@ -1,6 +1,13 @@
-import { checkMembers, checkSettings } from './checks.ts'
+import { notice } from '../../../lib/errors/problem.ts'
+import { hostsWhere } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import preflight, { lacksNamesOrFirewall } from '../../00-preflight.ts'
 import pki from '../../05-pki.ts'
+import { inspectMembers } from '../../etcd/cluster/state.ts'
+import { discoveryCertificates } from '../../etcd/service/discovery.ts'
+import { missingCertificates } from '../../etcd/service/prerequisites.ts'
+import { needsBootstrap } from './bootstrap.ts'
+import { checkMembers, checkSettings } from './checks.ts'
 
 /** Checks the members and their settings. A new cluster also gets what it needs before its first start. */
 export async function checkAndPrepare(run: Run<'plaintext' | 'new-cluster'>) {

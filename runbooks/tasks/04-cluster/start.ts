@@ -1,4 +1,19 @@
-import { isStopped, serving } from '../../etcd/cluster/state.ts'
+import { zx } from '../../../lib/errors/problem.ts'
+import { clearFailedStart } from '../../../lib/resources/systemd.ts'
+import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { bootstrapToken, tokenOn } from '../../etcd/cluster/bootstrap-token.ts'
+import {
+  inspect,
+  inspectMember,
+  inspectMembers,
+  isStopped,
+  type Member,
+  serving,
+} from '../../etcd/cluster/state.ts'
+import { bootstrapMarker, startupFiles } from '../../etcd/inventory/paths.ts'
+import { hasExitedSinceStart, needsBootstrap } from './bootstrap.ts'
 
 // Which members start, and what they need first.
 

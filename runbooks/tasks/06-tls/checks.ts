@@ -1,13 +1,23 @@
 import { zx } from '../../../lib/errors/advice.ts'
 import { firstFailure, NOT_SET_UP, type Problems, refused } from '../../../lib/errors/problem.ts'
 import { sourceTowards } from '../../../lib/resources/network.ts'
-import { reachable } from '../../../lib/steps/host.ts'
+import { type Cluster, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
-import { type ClusterState, isInFormedCluster, type Member, serving } from '../../etcd/cluster/state.ts'
+import {
+  type ClusterState,
+  inspect,
+  isInFormedCluster,
+  type Member,
+  serving,
+} from '../../etcd/cluster/state.ts'
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
+import { TLS_PHASES, type TlsPhase } from '../../etcd/config/etcd-yaml.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
+import { wouldMoveEndpoint } from '../../etcd/network/old-endpoints.ts'
 import { isProvided } from '../../etcd/pki/ca.ts'
 import { inspectCertificate, sanValue } from '../../etcd/pki/certificate.ts'
+import { wouldChangeSettings } from '../../etcd/service/pending-settings.ts'
 
 export function notReadyForTls(state: ClusterState): Problems {
   const { members, etcd } = state

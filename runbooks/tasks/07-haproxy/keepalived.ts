@@ -1,15 +1,67 @@
-import { isManaged } from '../../../lib/resources/files.ts'
+import { file, isManaged, wholeText } from '../../../lib/resources/files.ts'
+import { osPackage } from '../../../lib/resources/packages.ts'
+import { running } from '../../../lib/resources/systemd.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import type { Service } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed } from '../../../lib/util/text.ts'
+import { noAutomaticRestart } from '../../etcd/config/needrestart.ts'
+import { template } from '../../etcd/config/template.ts'
+import * as paths from '../../etcd/inventory/paths.ts'
+import { keepalivedValues } from '../../etcd/network/keepalived-config.ts'
 import {
-  keepalivedCheckScript,
-  keepalivedConfig,
-  keepalivedDropIn,
-  keepalivedUnit,
-} from '../../etcd/inventory/paths.ts'
-import { configuredVirtualIp } from '../../etcd/network/virtual-ip.ts'
+  configuredVirtualIp,
+  runsKeepalived,
+  standbyFirst,
+  virtualIpNotOnOneHost,
+} from '../../etcd/network/virtual-ip.ts'
+import { afterStartup, readFails, servesNoClients } from './checks.ts'
+
+/** Installs keepalived, which keeps the virtual IP on one healthy load balancer. */
+export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
+  const { cluster, check, ensure, rolling } = run
+  const settings = async (host: Host) => [
+    file(paths.keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
+    noAutomaticRestart('keepalived'),
+    file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
+      restartsIfChanged: wholeText,
+      checkedBy: 'keepalived_accepts',
+      from: 'keepalived',
+    }),
+  ]
+  const service: Service = {
+    verb: 'Reload keepalived on',
+    unit: 'keepalived.service',
+    files: [paths.keepalivedConfig, paths.keepalivedDropIn],
+    isRunning: runsKeepalived,
+    order: standbyFirst,
+    restart: () => sh`
+      systemctl reload keepalived.service
+      wait_ready keepalived.service
+      until_vrrp_settles ${virtualIp}`,
+    unavailable: () => waitFor(cluster, () => readFails(cluster, virtualIp)),
+  }
+  // keepalived tests HAProxy only on loopback, so it would take the virtual IP behind a closed port.
+  const starting = await hostsWhere(hosts, async host => !(await runsKeepalived(host)))
+  await check(
+    'Check that new load balancers serve clients',
+    starting.length > 0 && afterStartup(run, () => starting.map(servesNoClients)),
+  )
+  await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')], {
+    unskippable: true,
+  })
+  // Required, because the example configuration of RHEL's package would claim other addresses.
+  await rolling('Configure keepalived', hosts, settings, service, { unskippable: true })
+  await ensure('Start keepalived', hosts, () => [
+    running('keepalived.service', sh`systemctl enable --now keepalived.service --no-block`),
+  ])
+  await check(
+    'Check that exactly one load balancer holds the virtual IP',
+    afterStartup(run, () => virtualIpNotOnOneHost(cluster)),
+  )
+}
 
 /** An unmanaged keepalived stays. keepalived.conf is removed last, so a killed run resumes. */
 export async function removeKeepalived({ agree, change }: Run, hosts: Host[]) {
@@ -27,10 +79,10 @@ export async function removeKeepalived({ agree, change }: Run, hosts: Host[]) {
     async host => host.change`
       systemctl disable --now keepalived.service
       flush_links
-      forget_old ${keepalivedUnit}
-      ${await remove(host, keepalivedCheckScript)}
-      ${await remove(host, keepalivedDropIn)}
+      forget_old ${paths.keepalivedUnit}
+      ${await remove(host, paths.keepalivedCheckScript)}
+      ${await remove(host, paths.keepalivedDropIn)}
       systemctl daemon-reload
-      remove_file ${keepalivedConfig}`,
+      remove_file ${paths.keepalivedConfig}`,
   )
 }
