@@ -257,17 +257,19 @@ async function writeInventory(run: Run) {
   const { name, yaml, pkiFolder } = await inventoryEntry(members)
   const { file } = cluster.inventory
   const updated = () => withEntry(file, name, yaml, textOf(file))
-  // A host has chosen the name. If another cluster has it, this refuses before a file gets into that cluster's folder.
-  const isListed = updated() === textOf(file)
+  const add = () => {
+    mkdirSync(dirname(file), { recursive: true })
+    replaceFile(file, updated(), existsSync(file) ? statSync(file).mode & 0o777 : 0o644)
+  }
+  // The entry comes before the certificates. So after a kill, it shows that their folder belongs to this cluster.
+  if (updated() !== textOf(file)) {
+    await stopIf(takenPkiFolder(cluster, name))
+    await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, add, { unskippable: true })
+  }
   if (pkiFolder) await copyCertificates(run, members, pkiFolder)
 
   const review = command`less ${run.options.hosts}`
   run.suggest([review, zx('17-adopt', '--cluster', name, '--dry-run')])
-  if (isListed) return
-  await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, () => {
-    mkdirSync(dirname(file), { recursive: true })
-    replaceFile(file, updated(), existsSync(file) ? statSync(file).mode & 0o777 : 0o644)
-  })
 }
 
 async function copyCertificates({ cluster, changeLocally }: Run, members: NamedMember[], pkiFolder: string) {

@@ -27,14 +27,21 @@ export const hasPeerEndpoint = (endpoint: string, { peerUrls }: ListedMember): b
 export const listEntry = (
   member: Member,
   entries = member.cluster.lists[0]?.members ?? [],
-): ListedMember | undefined =>
-  entries.find(({ name }) => name === member.name) ??
-  entries.find(entry => hasPeerEndpoint(peerEndpoint(member), entry)) ??
-  entries.find(({ id }) => member.unmanaged && id === member.status?.id)
+): ListedMember | undefined => {
+  const hasId = ({ id }: ListedMember) => id === member.status?.id
+  const hasEndpoint = (entry: ListedMember) => hasPeerEndpoint(peerEndpoint(member), entry)
+  // Each member chooses its name and URLs, so several entries can claim them.
+  const best = (claims: ListedMember[]) => claims.find(hasId) ?? claims.find(hasEndpoint) ?? claims[0]
+  return (
+    best(entries.filter(({ name }) => name === member.name)) ??
+    best(entries.filter(hasEndpoint)) ??
+    (member.unmanaged && entries.find(hasId))
+  )
+}
 
 /** Members of the cluster that the inventory does not list. */
 export const unlistedMembers = ({ lists, members }: ClusterState): ListedMember[] =>
-  (lists[0]?.members ?? []).filter(entry => !members.some(member => listEntry(member, [entry])))
+  (lists[0]?.members ?? []).filter(entry => !members.some(member => listEntry(member) === entry))
 
 /** The host name or address in a URL, without brackets. */
 export const hostIn = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '')

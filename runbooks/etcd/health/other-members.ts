@@ -27,9 +27,12 @@ const missingEntries = ({ members, lists }: ClusterState): ListedMember[] => {
   // With DNS discovery, an entry has a number as its name until the member starts.
   const isNew = members.some(member => member.isBootstrapping)
   return lists
-    .flatMap(list => list.members)
+    .flatMap(({ members: entries }) =>
+      entries.filter(
+        entry => !members.some(one => one.name === entry.name && listEntry(one, entries) === entry),
+      ),
+    )
     .filter(({ name, clientUrls }) => name && (!isNew || clientUrls.length))
-    .filter(({ name }) => !members.some(member => member.name === name))
     .filter(({ id }, at, all) => at === all.findIndex(entry => entry.id === id))
 }
 

@@ -32,9 +32,9 @@ const ECDSA_WITH_SHA256 = Buffer.from('300a06082a8648ce3d040302', 'hex')
 
 /** Encodes hexadecimal serial numbers as a version 2 CRL in DER, which every etcd reads (RFC 5280 section 5.1). */
 export const encodeCrl = (serials: string[]): Buffer => {
-  // A first bit of 1 would make the number negative.
+  // DER allows a leading zero only before a first bit of 1. With any other, etcd refuses the list and every client.
   const number = (serial: string) =>
-    value(TYPE.integer, Buffer.from(/^[89A-F]/.test(serial) ? `00${serial}` : serial, 'hex'))
+    value(TYPE.integer, Buffer.from(serial.replace(/^(00)+(?=.)/, '').replace(/^(?=[89A-F])/, '00'), 'hex'))
   const entries = serials.map(serial => value(TYPE.sequence, number(serial), FIXED_DATE))
   const issuer = value(TYPE.sequence)
   const content = value(

@@ -36,9 +36,9 @@ export type Recorded = {
 const LINE =
   /^(?:(load-balancer|client|ca):([\w.@-]+)|([a-z\d-]+) ([\w.:-]+)) ((?:[\dA-F]{2}){1,32})( local)?( retired)?( unconfirmed)?$/gm
 
-/** Invalid lines are ignored. */
+/** Invalid lines are ignored. Only the fingerprint of a CA can start with a zero byte. */
 export const parseRecord = (text = ''): Recorded[] =>
-  [...text.matchAll(LINE)].map(
+  [...text.matchAll(LINE)].filter(([, kind, , , , serial = '']) => kind === 'ca' || !serial.startsWith('00')).map(
     ([, kind = 'member', name, member, address, serial = '', local, retired, unconfirmed]) => ({
       kind: kind as Recorded['kind'],
       name: name ?? member!,

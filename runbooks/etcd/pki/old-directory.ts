@@ -3,7 +3,7 @@ import { relative } from 'node:path'
 import { type Advice, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { listed, names } from '../../../lib/util/text.ts'
+import { listed, listedFew, names } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, type CaKind, caPaths, isExternalCa } from './ca.ts'
 import { hasNextCa, managedCas } from './ca-lifecycle.ts'
@@ -124,7 +124,7 @@ const describeEntry = ({ kind, name, isRetired }: Recorded): string =>
 
 /** `a certificate of the client crm and the revocation of the client shop` */
 export const describeEntries = (entries: Recorded[]): string =>
-  listed([...new Set(entries.map(describeEntry))])
+  listedFew([...new Set(entries.map(describeEntry))], 50)
 
 const lacksEntries = async (cluster: Cluster) => {
   const missing = await missingEntries(cluster)

@@ -1,4 +1,6 @@
 import { dirname } from 'node:path'
+import { refused } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { file, HEADER } from '../../../lib/resources/files.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
@@ -24,36 +26,56 @@ import { wantedCas } from './trusted-cas.ts'
 // A lost machine cannot be asked for its certificates, and a copy of the PKI directory may be old. So every member
 // records the certificates of all hosts and clients, and the retired CAs. A load balancer records only its own.
 
-/** The record that one host has. */
-export const recordOn = async (host: Host) => parseRecord(await host.text(certificateRecord[host.role]))
+/** Entries of a record. Five members that renew their certificates every month reach it after 100 years. */
+const MAX_ENTRIES = 20_000
 
-/** Serial numbers of all certificates that this machine has or had. Empty for an unreachable host. */
-export const serialsOf = async (host: Host): Promise<string[]> => {
+/** The record that one host has. A record that is too long is cut after its first surplus entry. */
+export const recordOn = async (host: Host) =>
+  parseRecord((await host.text(certificateRecord[host.role]))?.split('\n', MAX_ENTRIES + 2).join('\n'))
+
+/** A renewal leaves the previous version of each of the three pairs on disk. */
+const MAX_PREVIOUS = 20
+
+const serialsOnDisk = async (host: Host): Promise<string[]> => {
   if (host.unreachable) return []
-  // A renewal leaves the previous pair on disk.
-  const { current, previous, record } = await gather({
+  const { current, previous } = await gather({
     current: installedCertificates(host),
     previous: host.output(`cat ${dirname(certificateRecord[host.role])}/.*-*/tls.crt`),
-    record: recordOn(host),
   })
-  const onDisk = [...Object.values(current), ...splitPem(previous ?? '')]
+  return [...Object.values(current), ...splitPem(previous ?? '').slice(0, MAX_PREVIOUS)]
     .flatMap(pem => inspectCertificate(pem ?? '') ?? [])
-    .filter(({ isCa }) => !isCa)
-  return [...onDisk, ...record.filter(({ isLocal }) => isLocal)].map(({ serial }) => serial)
+    .flatMap(({ isCa, serial }) => (isCa ? [] : serial))
+}
+
+/** Serial numbers of all certificates that this machine has or had, by its own account. Empty for an unreachable host. */
+export const serialsOf = async (host: Host): Promise<string[]> => {
+  if (host.unreachable) return []
+  const [onDisk, record] = await Promise.all([serialsOnDisk(host), recordOn(host)])
+  return [...onDisk, ...record.flatMap(({ isLocal, serial }) => (isLocal ? serial : []))]
 }
 
 const entriesOf = async (host: Host): Promise<Recorded[]> =>
-  (await serialsOf(host)).map(serial => hostEntry(host, serial))
+  (await serialsOnDisk(host)).map(serial => hostEntry(host, serial))
+
+const tooLong = (host: Host) =>
+  refused(`The record of certificates on ${host.name} is too long`, {
+    because: `the members have recorded more than ${MAX_ENTRIES} certificates. A compromised member can forge entries`,
+    next: ['remove the forged lines, or shut that machine down. To read the record:', onHost(host, `less ${certificateRecord.member}`)],
+  })
 
 /**
  * The records of all members and of the PKI directory, without CAs, and the certificates on the hosts and on `leaving`.
  * Clients and retirements come only from the PKI directory, so a member cannot forge them.
+ * @throws Problem exit 5 if the members have recorded too many certificates
  */
 export const readSerialRecord = async (cluster: Cluster, leaving: Host[] = []): Promise<Recorded[]> => {
+  const members = reachable(cluster.members)
   const [recorded, found] = await Promise.all([
-    onAll(reachable(cluster.members), recordOn),
+    onAll(members, recordOn),
     onAll([...hostsOf(cluster), ...leaving], entriesOf),
   ])
+  const sizes = recorded.map(({ length }) => length)
+  if (mergeRecords(recorded.flat()).length > MAX_ENTRIES) throw tooLong(members[sizes.indexOf(Math.max(...sizes))]!)
   const ofHosts = recorded.flat().filter(({ kind, isRetired }) => kind !== 'client' && !isRetired)
   return mergeRecords([...ofHosts, ...found.flat(), ...localRecord(cluster)]).filter(
     ({ kind }) => kind !== 'ca',
@@ -93,8 +115,9 @@ export const recordCertificateSerials = async (
   await ensure('Record the serial numbers on every host', reachable(hosts), async host => {
     const path = certificateRecord[host.role]
     const [own, directory] = await Promise.all([serialsOf(host), host.file(dirname(path))])
+    const ownSerials = new Set(own)
     const entries = [...all, ...cas]
-      .map(one => ({ ...one, isLocal: own.includes(one.serial) }))
+      .map(one => ({ ...one, isLocal: ownSerials.has(one.serial) }))
       .filter(({ isLocal }) => isLocal || host.role === 'member')
     // A dry run has not created the directory.
     return directory || (options.dryRun && !leaving.length)
@@ -115,12 +138,13 @@ export const unusedCertificates = async (cluster: Cluster, kind: Recorded['kind'
   const users = kind === 'member' && !isProvided(cluster, 'client') ? cluster.members : hostsOf(cluster)
   const [all, inUse] = await Promise.all([readSerialRecord(cluster), onAll(users, serialsOf)])
   const reserved = all.filter(one => one.kind === 'client' || mayReturn.includes(one.name))
-  const kept = [...inUse.flat(), ...reserved.map(({ serial }) => serial)]
+  const kept = new Set([...inUse.flat(), ...reserved.map(({ serial }) => serial)])
   const unused = all.filter(
-    one => one.kind === kind && !kept.includes(one.serial) && one.serial.length >= UNIQUE_DIGITS,
+    one => one.kind === kind && !kept.has(one.serial) && one.serial.length >= UNIQUE_DIGITS,
   )
+  const withConfirmed = new Set(unused.flatMap(({ name, isUnconfirmed }) => (isUnconfirmed ? [] : name)))
   const isGone = (name: string) =>
-    unused.some(one => one.name === name && !one.isUnconfirmed) ||
+    withConfirmed.has(name) ||
     (kind === 'load-balancer' && !cluster.loadBalancers.some(host => host.name === name))
   return unused.filter(({ name }) => isGone(name))
 }

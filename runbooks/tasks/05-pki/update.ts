@@ -6,6 +6,7 @@ import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { localRecord, writeLocalRecord } from '../../etcd/pki/local-record.ts'
 import { describeEntries, missingEntries, outdatedPki } from '../../etcd/pki/old-directory.ts'
+import { readSerialRecord } from '../../etcd/pki/serial-record.ts'
 
 type PkiRun = Run<'fetch' | 'accept-record'>
 
@@ -25,8 +26,9 @@ export async function updatePki(run: PkiRun) {
   run.suggest([])
   if (options.own.has('fetch')) return checkPki(run, { replace: Boolean(await outdatedPki(cluster)) })
 
-  // No record can replace the key of a CA.
-  const missing = (await missingEntries(cluster)).filter(({ kind }) => kind !== 'ca')
+  // No record can replace the key of a CA. A member that calls its certificate a client's would keep it from revocation.
+  const ofMembers = new Set((await readSerialRecord(cluster)).flatMap(({ kind, serial }) => (kind === 'member' ? serial : [])))
+  const missing = (await missingEntries(cluster)).filter(({ kind, serial }) => kind !== 'ca' && !(kind === 'client' && ofMembers.has(serial)))
   if (missing.length) {
     await agree(
       `Later runs revoke the clients and load balancers that the inventory lacks, and give certificates to all that it lists. Accept ${describeEntries(missing)}?`,

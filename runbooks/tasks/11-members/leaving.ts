@@ -26,7 +26,9 @@ export const leavingHosts = async (state: ClusterState): Promise<HostSpec[]> => 
     name,
     clientUrls: [url('https', address!, state.etcd.clientPort)],
   }))
-  return [...unlistedMembers(state), ...removed].flatMap(entry => hostAt(state.members[0]!, entry) ?? [])
+  // An entry that claims the name of a listed member could also claim its address.
+  const unlisted = unlistedMembers(state).filter(({ name }) => !state.members.some(one => one.name === name))
+  return [...unlisted, ...removed].flatMap(entry => hostAt(state.members[0]!, entry) ?? [])
 }
 
 /**

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { Problem, refused, usage } from '../../../lib/errors/problem.ts'
@@ -166,6 +167,14 @@ export const certificateFiles = (members: NamedMember[]) => {
     ]),
   ]
 }
+
+/** A host has chosen the name. With the folder of another cluster, it would get certificates for that cluster. */
+export const takenPkiFolder = ({ inventory }: ClusterSpec, name: string): Problem | false =>
+  existsSync(join(inventory.directory, 'pki', name)) &&
+  refused(`pki/${name} belongs to another cluster, or to an earlier cluster with the same name`, {
+    because: 'the hosts have chosen this name, with their initial-cluster-token',
+    next: USE_OWN_FOLDER,
+  })
 
 /** Another file would not help if the entry itself is invalid. */
 const requireValid = (file: string, entry: string) => {

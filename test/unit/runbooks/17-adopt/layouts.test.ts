@@ -138,6 +138,18 @@ test('--from copies no file into the folder of a cluster with the same name', as
   assert.ok(!existsSync(`${folder}/pki`))
 })
 
+for (const [setup, path] of [
+  [DEBIAN, 'client-ca.key'],
+  [KUBESPRAY, 'adopted/admin-key.pem'],
+] as const)
+  test(`a host cannot choose a name whose folder has ${path} of a cluster in another inventory`, async () => {
+    const { run, folder, file } = discovery(unmanaged(setup))
+    mkdirSync(`${folder}/pki/etcd/adopted`, { recursive: true })
+    writeFileSync(`${folder}/pki/etcd/${path}`, 'key')
+    await assert.rejects(run(), { exit: 5, message: /pki.etcd belongs to another cluster/ })
+    assert.ok(!existsSync(file))
+  })
+
 for (const [owners, expected] of [
   ['/usr/bin/etcd etcd 3.5.33\n/usr/bin/etcdctl etcd 3.5.33', 'package etcd'],
   ['/usr/bin/etcd etcd-server 3.5.33-1', 'package etcd-server etcd-client'],
