@@ -38,8 +38,9 @@ const LINE =
 
 /** Invalid lines are ignored. Only the fingerprint of a CA can start with a zero byte. */
 export const parseRecord = (text = ''): Recorded[] =>
-  [...text.matchAll(LINE)].filter(([, kind, , , , serial = '']) => kind === 'ca' || !serial.startsWith('00')).map(
-    ([, kind = 'member', name, member, address, serial = '', local, retired, unconfirmed]) => ({
+  [...text.matchAll(LINE)]
+    .filter(([, kind, , , , serial = '']) => kind === 'ca' || !serial.startsWith('00'))
+    .map(([, kind = 'member', name, member, address, serial = '', local, retired, unconfirmed]) => ({
       kind: kind as Recorded['kind'],
       name: name ?? member!,
       address,
@@ -47,8 +48,7 @@ export const parseRecord = (text = ''): Recorded[] =>
       isLocal: Boolean(local),
       isRetired: Boolean(retired),
       ...(unconfirmed && { isUnconfirmed: true }),
-    }),
-  )
+    }))
 
 /** Sorted lines, so that equal records are equal files. */
 export const formatRecord = (entries: Recorded[]): string =>

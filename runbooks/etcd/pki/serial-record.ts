@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { refused } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
 import { file, HEADER } from '../../../lib/resources/files.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -60,7 +60,10 @@ const entriesOf = async (host: Host): Promise<Recorded[]> =>
 const tooLong = (host: Host) =>
   refused(`The record of certificates on ${host.name} is too long`, {
     because: `the members have recorded more than ${MAX_ENTRIES} certificates. A compromised member can forge entries`,
-    next: ['remove the forged lines, or shut that machine down. To read the record:', onHost(host, `less ${certificateRecord.member}`)],
+    next: [
+      'remove the forged lines, or shut that machine down. To read the record:',
+      onHost(host, `less ${certificateRecord.member}`),
+    ],
   })
 
 /**
@@ -75,7 +78,8 @@ export const readSerialRecord = async (cluster: Cluster, leaving: Host[] = []): 
     onAll([...hostsOf(cluster), ...leaving], entriesOf),
   ])
   const sizes = recorded.map(({ length }) => length)
-  if (mergeRecords(recorded.flat()).length > MAX_ENTRIES) throw tooLong(members[sizes.indexOf(Math.max(...sizes))]!)
+  if (mergeRecords(recorded.flat()).length > MAX_ENTRIES)
+    throw tooLong(members[sizes.indexOf(Math.max(...sizes))]!)
   const ofHosts = recorded.flat().filter(({ kind, isRetired }) => kind !== 'client' && !isRetired)
   return mergeRecords([...ofHosts, ...found.flat(), ...localRecord(cluster)]).filter(
     ({ kind }) => kind !== 'ca',

@@ -27,8 +27,12 @@ export async function updatePki(run: PkiRun) {
   if (options.own.has('fetch')) return checkPki(run, { replace: Boolean(await outdatedPki(cluster)) })
 
   // No record can replace the key of a CA. A member that calls its certificate a client's would keep it from revocation.
-  const ofMembers = new Set((await readSerialRecord(cluster)).flatMap(({ kind, serial }) => (kind === 'member' ? serial : [])))
-  const missing = (await missingEntries(cluster)).filter(({ kind, serial }) => kind !== 'ca' && !(kind === 'client' && ofMembers.has(serial)))
+  const ofMembers = new Set(
+    (await readSerialRecord(cluster)).flatMap(({ kind, serial }) => (kind === 'member' ? serial : [])),
+  )
+  const missing = (await missingEntries(cluster)).filter(
+    ({ kind, serial }) => kind !== 'ca' && !(kind === 'client' && ofMembers.has(serial)),
+  )
   if (missing.length) {
     await agree(
       `Later runs revoke the clients and load balancers that the inventory lacks, and give certificates to all that it lists. Accept ${describeEntries(missing)}?`,
