@@ -55,6 +55,7 @@ import {
   inventoryEntry,
   type NamedMember,
   nameMembers,
+  takenPkiFolder,
   USE_OWN_FOLDER,
   withEntry,
 } from './tasks/17-adopt/inventory.ts'

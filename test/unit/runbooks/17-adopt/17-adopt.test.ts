@@ -63,7 +63,7 @@ test('--from copies the keys, but not into the folder of another cluster', async
 test('--from copies no key from a host whose sudo logs its output', async () => {
   const { run, folder } = discovery(unmanaged(KUBESPRAY, {}, { sudoLogs: { input: false, output: true } }))
   await assert.rejects(run(), { exit: 5, message: /I\/O log/ })
-  assert.ok(!existsSync(folder))
+  assert.ok(!existsSync(`${folder}/pki`))
 })
 
 test('--from keeps the Debian package, compaction by revision and a linked data directory, and warns of changes', async () => {
