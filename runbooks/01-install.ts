@@ -1,5 +1,8 @@
 // Installs etcd on each member. Nothing starts or restarts: each version has its own directory, and the unit names it.
 //
+// The inventory, hosts.yaml, lists the machines. The examples in these scripts are for its cluster demo, with the
+// members etcd1 to etcd3 at 10.0.0.11 to 10.0.0.13. templates/README.md explains the syntax of the templates.
+//
 // By hand, for version 3.6.17:
 //   1. Download https://github.com/etcd-io/etcd/releases/download/v3.6.17/etcd-v3.6.17-linux-amd64.tar.gz,
 //      check its sha256, and unpack its three programs.

@@ -2,12 +2,13 @@
 //
 // By hand:
 //   1. Create the system user etcd, without a login.
-//   2. Write the unit, and enable it. The unit confines etcd to its data directory.
+//   2. Write the unit, which confines etcd to its data directory. Run `systemctl daemon-reload` and
+//      `systemctl enable etcd`.
 //
 // The result:
 //   /etc/systemd/system/etcd.service                   from templates/etcd.service
 //   /etc/etcd/                                         for the settings and the certificates (0755 root:root)
-//   /etc/needrestart/conf.d/etcd-runbooks-etcd.conf    keeps an update of packages from restarting all members
+//   /etc/needrestart/conf.d/etcd-runbooks-etcd.conf    optional: keeps an update of packages from restarting all members
 
 import { notice, zx } from '../lib/errors/problem.ts'
 import { directory, MANAGED, noFile } from '../lib/resources/files.ts'

@@ -1,7 +1,7 @@
 // Starts a new cluster, or applies changed settings to a running cluster. templates/etcd.yaml has the settings.
 //
 // By hand, for a new cluster:
-//   1. Install the certificates first, as in 05-pki.ts.
+//   1. Install the certificates first, as in 05-pki.ts. This script runs 05-pki itself if they are missing.
 //   2. Create a marker file on each member, such as /var/lib/etcd/etcd1.etcd.bootstrapping.
 //      Without data and without this file, the unit refuses to start etcd.
 //   3. Write /etc/etcd/etcd.yaml (0640 root:etcd). Run `systemctl start etcd --no-block` on all members: a member
@@ -9,10 +9,14 @@
 //
 // By hand, for a running cluster:
 //   4. Change the settings of one member, and run `systemctl restart etcd`. Wait until it is healthy before the
-//      next member. The leader is last, and first transfers its leadership with `etcdctl move-leader`.
+//      next member. The leader is last, and first transfers its leadership with `etcdctls move-leader ID`.
 //
 // In both cases:
-//   5. Write a key on one member, and read it on another member.
+//   5. Check the members, and write and read a key. etcdctls is etcdctl with the certificates: see 06-tls.ts.
+//        etcdctls endpoint health             # whether each member is healthy
+//        etcdctls endpoint status -w table    # which member is the leader
+//        etcdctls put /hello world
+//        etcdctls get /hello
 
 import { zx } from '../lib/errors/problem.ts'
 import { directory, noFile } from '../lib/resources/files.ts'

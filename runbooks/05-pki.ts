@@ -1,31 +1,34 @@
 // Creates two CAs in pki/<cluster> on this machine, and installs certificates from them. The CA keys stay here.
 // etcd loads a new certificate at the next handshake, but reads its CAs only at startup.
 //
-// certificate  CA         common name      names (SANs)                 usages      why
-// -----------  ---------  ---------------  ---------------------------  ----------  -----------------------------------
-// client CA    itself     any              -                            CA          signs for the client port, 2379
-// peer CA      itself     any              -                            CA          signs for the peer port, 2380. So a
-//                                                                                   client cannot impersonate a member
-// server       client CA  etcd1 server     name and address of the      serverAuth  HAProxy passes TLS through, and
-//                                          member and of each load      clientAuth  backups use 127.0.0.1. etcd's HTTP
-//                                          balancer, the virtual IP,                gateway also presents it as a client
-//                                          localhost, 127.0.0.1, ::1
-// peer         peer CA    demo etcd peer   name and address of the      serverAuth  a member accepts and opens connections.
-//                                          member                       clientAuth  Peers verify its source address
-// admin        client CA  root             -                            clientAuth  for etcdctl and backups. With
-//                                                                                   authentication on, the name is the user
-// check        client CA  haproxy-check    -                            clientAuth  for HAProxy's health checks
+// certificate  signed by  common name     names (SANs)                       usages                  lifetime
+// -----------  ---------  --------------  ---------------------------------  ----------------------  --------
+// client CA    itself     any             none                               keyCertSign, cRLSign    10 years
+// peer CA      itself     any             none                               keyCertSign, cRLSign    10 years
+// server       client CA  etcd1 server    name and address of the member     serverAuth, clientAuth  1 year
+//                                         and of each load balancer, the
+//                                         virtual IP, localhost, 127.0.0.1, ::1
+// peer         peer CA    demo etcd peer  name and address of the member     serverAuth, clientAuth  1 year
+// admin        client CA  root            none                               clientAuth              1 year
+// check        client CA  haproxy-check   none                               clientAuth              1 year
 //
-// Keys are ECDSA P-256. A CA has the key usages keyCertSign and cRLSign, and lasts 10 years, because replacing it
-// restarts every member. The others have digitalSignature and last one year: a renewal needs no restart.
-// Each host has its own keys. etcd/pki/profiles.ts builds these certificates.
+// Why:
+//   two CAs    A client's certificate must not open the peer port, 2380. There it could impersonate a member.
+//   server     For the client port, 2379. HAProxy passes TLS through, so clients verify the load balancer's address.
+//              Backups connect to 127.0.0.1. etcd's HTTP gateway presents it to etcd itself, so it needs clientAuth.
+//   peer       A member both accepts and opens connections. Its peers verify the source address against the names.
+//   admin      For etcdctl and backups. With authentication on, the common name is the etcd user.
+//   check      For HAProxy's health checks. No etcd user has this name.
+//   lifetimes  A new CA needs a restart of every member. A new certificate needs none.
 //
-// The result. Certificates have mode 0644, and keys 0600:
+// Keys are ECDSA P-256, and each host has its own. etcd/pki/profiles.ts builds these certificates.
+//
+// The result. Directories have mode 0755, certificates 0644, and files with a key 0600:
 //   on a member          /etc/etcd/ssl/client-ca.crt, peer-ca.crt
 //                        /etc/etcd/ssl/server/tls.{crt,key}    the user etcd owns the key
 //                        /etc/etcd/ssl/peer/tls.{crt,key}      the user etcd owns the key
-//                        /etc/etcd/ssl/client/tls.{crt,key}    the admin certificate. Root owns the key
-//                        /etc/etcd/ssl/revoked.crl             revoked serial numbers; empty at first
+//                        /etc/etcd/ssl/client/tls.{crt,key}    admin, the client on this host. Root owns the key
+//                        /etc/etcd/ssl/revoked.crl             a CRL. By hand, leave it out: see templates/etcd.yaml
 //   on a load balancer   /etc/haproxy/etcd/client-ca.crt
 //                        /etc/haproxy/etcd/check/tls.pem       the certificate, then its key. Root owns it
 //

@@ -1,7 +1,7 @@
 // Makes etcdctl work with TLS on each member. A cluster that still uses http is first migrated to https.
 //
-// A new cluster has TLS from its first start. So it needs only /opt/etcd/bin/etcdctls, from templates/etcdctls.sh.
-// That wrapper runs:
+// A new cluster has TLS from its first start. So it needs only /opt/etcd/bin/etcdctls (0755), from
+// templates/etcdctls.sh. That wrapper runs:
 //   etcdctl --endpoints=https://10.0.0.11:2379,https://10.0.0.12:2379,https://10.0.0.13:2379 \
 //     --cacert=/etc/etcd/ssl/client-ca.crt --cert=/etc/etcd/ssl/client/tls.crt --key=/etc/etcd/ssl/client/tls.key
 //
@@ -39,7 +39,7 @@ export default runbook(
   import.meta,
   {
     title: 'TLS',
-    summary: 'Migrate a running cluster to TLS',
+    summary: 'Install etcdctls; migrate http to TLS',
     wholeCluster: true,
     takes: ['allow-downtime'],
     examples: [

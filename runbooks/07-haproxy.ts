@@ -10,6 +10,7 @@
 // The result:
 //   /etc/haproxy/haproxy.cfg                                    from templates/haproxy.cfg
 //   /etc/systemd/system/haproxy.service.d/etcd-runbooks.conf    from templates/haproxy.service.d
+//   /etc/needrestart/conf.d/etcd-runbooks-haproxy.conf          optional: keeps an update of packages from restarting it
 //   /etc/keepalived/keepalived.conf                             from templates/keepalived.conf
 
 import { notice, zx } from '../lib/errors/problem.ts'

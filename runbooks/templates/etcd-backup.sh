@@ -1,6 +1,6 @@
 #!/bin/sh
 # Managed by etcd-runbooks. A change made here is undone by the next run.
-# {% # Such as demo, etcd1, 10.0.0.11 and /var/backups/etcd/demo. %}
+# {% # Each value is quoted for the shell. Such as demo, etcd1, 10.0.0.11 and /var/backups/etcd/demo. %}
 CLUSTER={{cluster}}
 MEMBER={{member}}
 ADDRESS={{address}}

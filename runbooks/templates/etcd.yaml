@@ -53,6 +53,7 @@ peer-transport-security:
 {% # The file is a CRL in DER format. By hand, leave out both keys until you revoke a certificate. %}
 ClientTLSInfo:
   CRLFile: /etc/etcd/ssl/revoked.crl
+{% # hasOwnPeerCrl is false, unless etcd.config names another file. %}
 {% unless hasOwnPeerCrl %}
 PeerTLSInfo:
   CRLFile: /etc/etcd/ssl/revoked.crl
@@ -78,6 +79,7 @@ auto-compaction-retention: 1h
 # Refuse to add or remove a member if the cluster would lose quorum.
 {% # No initial corruption check: it stalls the peers of a starting member (docs/decisions/023). %}
 strict-reconfig-check: true
+{% # Only etcd 3.4 needs the next two keys. Later versions have both on by default. %}
 {% if needsPreVote %}
 
 # A returning member forces no election. It is the default since 3.5.
@@ -90,6 +92,7 @@ enable-grpc-gateway: true
 {% endif %}
 
 # Logs. systemd sends them to the journal: journalctl -u etcd
+{% # A healthy member may warn about "a single port" for HTTP and gRPC, and about a "simple token". Both are expected. %}
 logger: zap
 log-outputs:
   - stderr

@@ -11,7 +11,7 @@ all={{allEndpoints}}
 export NO_PROXY='*'
 # etcdctl fails if a setting is both an option and a variable.
 unset ETCDCTL_API ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_INSECURE_TRANSPORT ETCDCTL_INSECURE_SKIP_TLS_VERIFY ETCDCTL_DISCOVERY_SRV ETCDCTL_DISCOVERY_SRV_NAME
-# {% # etcdctl 3.6 has only API v3, and prints a warning if the variable is set. %}
+# {% # True before 3.6. etcdctl 3.6 has only API v3, and prints a warning if the variable is set. %}
 # {% if needsApiVersion %}
 ETCDCTL_API=3
 export ETCDCTL_API

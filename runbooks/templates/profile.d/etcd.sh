@@ -6,7 +6,7 @@ case ":$PATH:" in
   *:{{bin}}:*) ;;
   *) PATH=$PATH:{{bin}}; export PATH ;;
 esac
-# {% # etcdctl 3.6 has only API v3, and prints a warning if the variable is set. %}
+# {% # True before 3.6. etcdctl 3.6 has only API v3, and prints a warning if the variable is set. %}
 # {% if needsApiVersion %}
 ETCDCTL_API=3
 export ETCDCTL_API
