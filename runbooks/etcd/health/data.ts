@@ -16,20 +16,22 @@ export type DataFault =
   | 'a corrupt database'
   | 'data that was set back in time'
 
-/** Clients choose the keys and server names that etcd logs. A quote in them is escaped, so each pattern has a quote. */
-const LAST_START = `journalctl -u ${UNIT} -n 200 -o cat --no-pager |
-  grep -E '^panic: |"level":"(panic|fatal)"|"msg":"(request [a-z ]*cluster ID mismatch|ready to serve client requests)"' | tail -n 2`
-
 // Only errors about the content of a file. A full disk or a wrong owner is not a reason to replace data.
 const CORRUPT_WAL =
   /wal(pb)?: (crc mismatch|max entry size|file not found|snapshot (not found|mismatch)|slice bounds)|proto: (illegal|wrong)|cannot use none as id|state\.commit \d+ is out of range/
 const CORRUPT_DATABASE =
   /invalid database|checksum error|file size too small|invalid (freelist )?page|freepages: failed|Page expected to be|failed to find database snapshot file/
 
+/** The message and the error of a JSON line, or all of another line. Other fields can have a client's text. */
+const causeIn = (line: string): string =>
+  line.startsWith('{') ? (line.match(/"(msg|error|panic)":"([^"\\]|\\.)*/g) ?? []).join() : line
+
 /** The fatal error of the last start, or the line that shows its success. A panic repeats a log entry without its cause. */
 const lastStart = async (member: Member): Promise<string> => {
-  const [last = '', previous = ''] = ((await member.output(LAST_START)) ?? '').split('\n').reverse()
-  return previous.includes(`"msg":"${last.replace('panic: ', '')}"`) ? previous : last
+  const [last = '', previous = ''] = ((await member.output(sh`last_start ${UNIT}`)) ?? '')
+    .split('\n')
+    .reverse()
+  return causeIn(previous.includes(`"msg":"${last.replace('panic: ', '')}"`) ? previous : last)
 }
 
 /** Undefined until etcd has loaded its data. It needs no leader. */

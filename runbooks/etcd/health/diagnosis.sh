@@ -8,7 +8,7 @@ health_pages() { # ADDRESS CLIENT_PORT METRICS_PORT: prints /health from the por
 # Since 3.5.5, etcd hashes all keys while it compacts, and logs the result. An earlier process may have had other data.
 # `endpoint hashkv` has this hash too, but after a restart it reads the whole database instead.
 last_compaction_hash() { # UNIT: prints the log line
-  journalctl -q "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")" -r -n 50000 -o cat |
+  newest_json_lines 50000 "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value "$1")" |
     grep -m 1 -F '"msg":"storing new hash"'
 }
 

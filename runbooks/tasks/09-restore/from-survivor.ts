@@ -103,7 +103,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
 }
 
 /** The database does not contain the cluster ID, but etcd logs it at each start. */
-const LOGGED_CLUSTER_ID = `journalctl -u ${UNIT} -n 5000 -o cat | grep -o '"cluster-id":"[0-9a-f]*' | tail -n 1 | cut -d '"' -f 4`
+const LOGGED_CLUSTER_ID = `newest_json_lines 5000 -u ${UNIT} | grep -o '"cluster-id":"[0-9a-f]*' | head -n 1 | cut -d '"' -f 4`
 
 /** A survivor that was stopped, cut off or set back can be older than a backup from another member. */
 async function newerBackup(run: RestoreRun, host: Host, revision: number): Promise<Backup | undefined> {

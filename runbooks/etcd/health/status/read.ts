@@ -58,7 +58,7 @@ const readDiskPercent = async (host: Host): Promise<number | undefined> => {
 }
 
 /** etcd logs each fsync that takes more than a second (wal.warnSyncDuration). */
-const SLOW_FSYNCS = `journalctl -u ${paths.UNIT} --since -15min -n 5000 -o cat | grep -c '"msg":"slow fdatasync"'`
+const SLOW_FSYNCS = `newest_json_lines 5000 -u ${paths.UNIT} --since -15min | grep -c '"msg":"slow fdatasync"'`
 
 /** systemd's result, if the last run of a service failed. */
 const readFailure = async (host: Host, service: string): Promise<string | undefined> => {

@@ -148,7 +148,7 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
     const survivor = node.disk.files.get(survivorFile(node))?.text
     const own = backups.get(node) ?? []
     if (script.includes('"cluster-id"')) return raft.dataOf(node)?.cluster.toString()
-    if (/^(journalctl|last_etcd_errors)/.test(script)) return node.journal
+    if (/^(last_start|newest_json_lines|last_etcd_errors)/.test(script)) return node.journal
     if (script.startsWith('ip -o addr'))
       return addressesOf(node)
         .map(one => `2: eth0 inet ${one}/24`)

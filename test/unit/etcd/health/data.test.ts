@@ -14,7 +14,7 @@ const cannotOpen = (error: string) =>
 const crashes = (log: string, outputs = {}, ActiveState = 'activating'): Overrides => ({
   ...DOWN,
   units: { 'etcd.service': { ActiveState, SubState: 'auto-restart' } },
-  outputs: { 'journalctl -u': log, ...outputs },
+  outputs: { last_start: log, ...outputs },
 })
 const NO_LEADER = { status: { leaderId: '0' } }
 const at = (id: number, revision: number, probe_commit = ''): Overrides => ({
@@ -88,6 +88,10 @@ const HARMLESS: [string, Hosts][] = [
   ['a wrong owner', { etcd3: crashes(cannotOpen('permission denied')) }],
   ['the error of an earlier start', { etcd3: crashes(`${TORN}\npanic: another cause`) }],
   ['a log that etcd has loaded since', { etcd3: crashes(TORN, { current_revision: '7' }) }],
+  [
+    'a key that names a fault',
+    { etcd3: crashes('{"level":"fatal","msg":"failed","key":"invalid database"}') },
+  ],
   ['a stopped unit', { etcd3: crashes(TORN, {}, 'inactive') }],
   ['an old member that can still vote', { etcd1: NO_LEADER, etcd2: NO_SSH, etcd3: crashes(SET_BACK) }],
   ['a follower that was read after the leader', { etcd1: leaderThatReads(11), etcd3: at(3, 11) }],

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
+import { stubLog } from '../../simulation/journal.ts'
 import { needs } from '../../simulation/needs.ts'
 import { call, sandbox, shellFunctions } from '../../simulation/sandbox.ts'
 
@@ -12,20 +13,20 @@ const ready = [call(['wait_joined', 'etcd.service'])]
 const FAILING = 'echo ActiveState=activating SubState=auto-restart NRestarts=1'
 
 test('a failed start prints the last errors of the service', async t => {
-  const { run, stub } = sandbox(t)
-  stub('systemctl', FAILING)
-  stub('journalctl', 'echo "invalid value"')
-  const { code, stderr } = await run(ready)
+  const box = sandbox(t)
+  box.stub('systemctl', FAILING)
+  stubLog(box, 'invalid value')
+  const { code, stderr } = await box.run(ready)
   assert.equal(code, 1)
   assert.equal(stderr, 'invalid value\netcd.service does not stay up\n')
 })
 
 test('a refused setting is printed from any log format', async t => {
   const refused = async (...lines: string[]) => {
-    const { run, stub } = sandbox(t)
-    stub('systemctl', FAILING)
-    stub('journalctl', `cat <<'END'\n${lines.join('\n')}\nEND`)
-    return (await run(ready)).stderr.split('\n')[0]
+    const box = sandbox(t)
+    box.stub('systemctl', FAILING)
+    stubLog(box, ...lines)
+    return (await box.run(ready)).stderr.split('\n')[0]
   }
   // etcd 3.5.30, from a file and by a flag
   assert.equal(
@@ -90,10 +91,11 @@ for (const [later, error] of [
   [`${RUNNING}=2`, /timed out waiting until it is healthy/],
 ] as const)
   test(`a wait after the unit was ready with two earlier restarts: ${later}`, async t => {
-    const { at, run, stub } = sandbox(t)
+    const box = sandbox(t)
+    const { at, run, stub } = box
     stub('systemctl', `if [ -e ${at('asked')} ]; then echo ${later}; else echo ${RUNNING}=2; fi`)
     stub('etcdctl', `: >${at('asked')}; exit 1`)
-    stub('journalctl', 'echo bad cipher')
+    stubLog(box, 'bad cipher')
     stub('sleep', 'kill -TERM $PPID')
     assert.match((await run([...ready, healthy])).stderr, error)
   })

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { ProcessOutput } from 'zx'
 import { lastLines } from '../../../../lib/steps/host.ts'
 import { CRASHES } from '../../simulation/crashes.ts'
+import { stubLog } from '../../simulation/journal.ts'
 import { call, sandbox } from '../../simulation/sandbox.ts'
 
 test("the causes of two failed downloads survive curl's long explanation", () => {
@@ -20,11 +21,12 @@ for (const [cause, stack] of CRASHES)
   })
 
 test('shell functions also cut the stack before they choose the last lines', async t => {
-  const { run, stub, write, at } = sandbox(t)
+  const box = sandbox(t)
+  const { run, stub, write, at } = box
   stub('crash', `cat ${at('crash')}; exit 2`)
-  stub('journalctl', `cat ${at('crash')}`)
   for (const [cause, stack] of CRASHES) {
     write('crash', `${cause}\n${stack}\n`)
+    stubLog(box, ...`${cause}\n${stack}`.split('\n'))
     for (const words of [
       ['retry', '1', 'failed', 'crash'],
       ['unit_failed', 'a.service'],

@@ -227,8 +227,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     functions: { ...functions, ...more.functions },
     output: (m, script, host) => {
       const staged = (name: string) => m.files.get(`${paths.restoreStaging(demo, host)}/${name}`)?.text
-      if (script.startsWith('journalctl'))
-        return script.includes('cluster-id') ? play.loggedClusterId : play.journal
+      if (script.startsWith('last_start')) return play.journal
+      if (script.includes('"cluster-id"')) return play.loggedClusterId
       if (script.startsWith('ls ') && m.files.has(script.slice(3))) return script.slice(3)
       if (script.startsWith('saved_survivor')) return staged('survivor')
       if (script === listManifests(demo))
