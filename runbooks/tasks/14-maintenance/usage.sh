@@ -2,12 +2,12 @@
 # Adds up the sizes of keys and values on a member. Values only pass through a pipe.
 
 # Keys are printed with \xNN escapes, which `etcdctl txn` reads. An argument of get cannot hold a NUL.
-# A long key is decoded line by line, because awk copies a text to append to it.
+# A key is kept in short parts, because awk copies a text to append to it.
 page_sizes() { # START LIMIT: prints "BYTES KEY" for each key, then "end KEYS_LEFT BYTES"
   printf '\nget --consistency=s --limit=%s -- "%s" "\\x00"\n\n\n' "$2" "$1" |
     etcdctl txn --command-timeout=2m -w json | tr '"' '\n' | fold -b -w 4096 | awk '
     BEGIN { for (at = 1; at <= 64; at++) digit[substr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/", at, 1)] = at - 1 }
-    function decode(text,   at, bits, pending, byte, is_plain, out) {
+    function add_to_key(text,   at, bits, pending, byte, is_plain, out) {
       for (at = 1; at <= length(text); at++) {
         pending = pending * 64 + digit[substr(text, at, 1)]
         if ((bits += 6) < 8) continue
@@ -15,16 +15,20 @@ page_sizes() { # START LIMIT: prints "BYTES KEY" for each key, then "end KEYS_LE
         pending %= 2 ^ bits
         is_plain = byte > 32 && byte < 127 && byte != 34 && byte != 92
         out = out sprintf(is_plain ? "%c" : "\\x%02x", byte)
+        if (length(out) > 200) { key[++parts] = out; out = "" }
       }
-      return out
+      key[++parts] = out
     }
-    function end_key() { if (key != "") { print int(size), key; total += size; keys++ }; key = ""; size = 0 }
+    function end_key(   at) {
+      if (parts) { printf "%d ", size; for (at = 1; at <= parts; at++) printf "%s", key[at]; print ""; total += size; keys++ }
+      parts = size = 0
+    }
     # Base64 comes in groups of four characters, so it never equals one of these names.
     $0 == "key" { end_key() }
     /^(key|value|count|succeeded)$/ { field = $0; answered = 1; next }
     field == "count" { count = substr($0, 2) + 0 }
     /^[,}]/ || field == "count" || field == "succeeded" { field = "" }
-    field && $0 != ":" { sub(/=+$/, ""); size += int(length() * 3 / 4); if (field == "key") key = key decode($0) }
+    field && $0 != ":" { sub(/=+$/, ""); size += int(length() * 3 / 4); if (field == "key") add_to_key($0) }
     END { end_key(); if (answered && count >= keys) printf "end %d %d\n", count - keys, total }'
 }
 

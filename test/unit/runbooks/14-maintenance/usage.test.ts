@@ -76,10 +76,10 @@ test('a read that ends early has no total', async t => {
 
 test('a very long key does not stall the count', async t => {
   const box = sandbox(t)
-  const key = 'a b'.repeat(400_000)
+  const key = '\x01'.repeat(1_500_000)
   box.write('page', JSON.stringify({ kvs: [{ key: btoa(key) }], count: 1 }))
   box.stub('etcdctl', `cat ${box.at('page')}`)
   // The limit is on processor time, so other processes do not matter.
-  await box.run([sh`ulimit -t 10`, sh`page_sizes a 1 >${box.at('sizes')}`])
-  assert.ok(box.read('sizes') === `${key.length} ${key.replaceAll(' ', '\\x20')}\nend 0 ${key.length}\n`)
+  await box.run([sh`ulimit -t 4`, sh`page_sizes a 1 >${box.at('sizes')}`])
+  assert.ok(box.read('sizes') === `${key.length} ${'\\x01'.repeat(key.length)}\nend 0 ${key.length}\n`)
 })
