@@ -10,11 +10,12 @@ limit_file_size() {
 
 # Sets $next to the start of the next page, or to END. It uses txn, because an argument of get cannot hold a NUL.
 read_page() { # FILE OPTIONS START END ETCDCTL...
-  page=$1 request="get $2 -- $3 $4" next=$4
+  page=$1 request="get $2 -- $3 $4" from=$3 next=$4
   shift 4
-  printf '\n%s\n\n\n' "$request" | (limit_file_size && "$@" txn --command-timeout=2m -w fields >"$page")
+  printf '\n%s\n\n\n' "$request" | (limit_file_size && "$@" txn --command-timeout=2m -w fields >"$page") ||
+    die "cannot read the keys from $(printf %.80s "$from") on"
   case $(tail -n 2 "$page" | grep '^"More"') in
-    *true) next=$(sed -n 's/^"Key" : \(.*\)"$/\1\\x00"/p' "$page" | tail -n 1) ;;
+    *true) next=$(grep '^"Key"' "$page" | tail -n 1 | sed 's/^"Key" : //; s/"$/\\x00"/') ;;
     *false) ;;
     *) die "the disk of $PWD is too full to compare the keys" ;;
   esac
@@ -87,7 +88,7 @@ compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BY
 }
 
 list_keys() { # LIST LIMIT: prints the number of keys, then the first keys
-  wc -l <"$1" && head -n "$2" "$1" | sed -E 's/^(.{200}).+/\1.../'
+  wc -l <"$1" && head -n "$2" "$1" | cut -b -201 | sed -E 's/^(.{200}).+/\1.../'
 }
 
 # Writes the keys only if no client has changed them since the comparison. Sets $result to written, conflicts or oversized.
@@ -122,6 +123,7 @@ for_each_batch() { # DIRECTORY TXN_COMMAND...: passes each transaction of the co
       sed -n "${line}p" "$batch" >single
       commit_batch single "$@"
       [ "$result" = written ] || cut -f 1 single >>"$result"
+      [ "$result" != oversized ] || sed 's/\\\\/x/g; s/\\x../x/g' transaction | wc -c >>request-bytes
     done
   done
 }

@@ -1,8 +1,8 @@
 import { type Advice, zx } from '../../../lib/errors/advice.ts'
-import { failed, NO_CHANGE, notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
+import { failed, NO_CHANGE, notice, Problem, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
-import { bytes, count } from '../../../lib/util/text.ts'
+import { bytes, count, linesOf } from '../../../lib/util/text.ts'
 import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
@@ -11,6 +11,7 @@ import { clientUrl } from '../../etcd/cluster/member-list.ts'
 import { currentQuota, fitsQuota, largestDatabase, raiseQuota } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
+import { minorNumber } from '../../etcd/inventory/releases.ts'
 import {
   createWorkspace,
   removeScratchEtcd,
@@ -38,6 +39,9 @@ import { slow } from './staging.ts'
 const MAX_OPERATIONS = 128
 /** Bytes that the database needs for a key, besides its name and its value. */
 const KEY_OVERHEAD = 64
+
+/** Bytes that etcdctl sends at most before 3.6 (defaultMaxCallSendMsgSize in clientv3). */
+const MAX_SENT = 2 * 1024 ** 2
 
 /** Where the keys come from. `again` restores the same keys, and `next` leads to other sources. */
 type Origin = { name: string; revision?: number; size: number; again: Advice; next: Advice }
@@ -137,8 +141,11 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
   await change(
     `Compare ${name} with the cluster`,
     [host],
-    () => host.change(scratchWork(cluster))`
-      compare_keys ${directory} ${url} ${revision ?? 'backup'} ${limits} ${actionsOf(run).changed} ${ranges}`,
+    () =>
+      host.change(scratchWork(cluster))`
+      compare_keys ${directory} ${url} ${revision ?? 'backup'} ${limits} ${actionsOf(run).changed} ${ranges}`.catch(
+        explainLongKeys,
+      ),
     scratchWork(cluster),
   )
   const limit = options.verbose ? 10_000 : 10
@@ -153,6 +160,19 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
   })
 }
 type Difference = Awaited<ReturnType<typeof compareKeys>>
+
+/** The request for a page has the two keys at its ends. */
+function explainLongKeys(error: unknown): never {
+  if (!(error instanceof Problem) || !error.details.output?.includes('larger than max')) throw error
+  const { host, output, state } = error.details
+  throw failed('Some keys are too long for the comparison', {
+    host,
+    output,
+    because: 'the names of two keys together exceed the request limit',
+    state,
+    next: 'run this again with longer prefixes in --keys, which leave out the key above',
+  })
+}
 
 async function showDifference(run: RestoreRun, { name }: Origin, difference: Difference) {
   const actions = actionsOf(run)
@@ -281,17 +301,23 @@ async function unwrittenKeys(scratch: Workspace, planned: number, again: Advice)
       next: ['to overwrite those changes too, stop the clients and run:', again],
     })
   if (!oversized.total) return
+  const { host, directory } = scratch
   const { requestBytes } = await endpointFor(scratch)
+  const sizes = linesOf(await host.text(`${directory}/request-bytes`)).map(Number)
+  const needed = Math.max(requestBytes, ...sizes)
+  const canSend = Math.max(...sizes) < MAX_SENT || minorNumber(host.cluster.etcd.version) >= 6
   return failed(`Skipped ${count(oversized.total, 'key')} above the request limit`, {
     output: oversized.keys.join('\n'),
     because:
-      'a transaction is slightly larger than the original write. Before etcd 3.6, etcdctl also sends at most 2 MiB',
+      'a transaction has the value, and the name of the key twice. Before etcd 3.6, etcdctl sends at most 2 MiB',
     state,
-    next: [
-      `set max-request-bytes: ${requestBytes + 65536} or more under etcd.config, and apply it:`,
-      zx('all'),
-      'then restore the other keys:',
-      again,
-    ],
+    next: canSend
+      ? [
+          `set max-request-bytes: ${needed + 65536} or more under etcd.config, and apply it:`,
+          zx('all'),
+          'then restore the other keys:',
+          again,
+        ]
+      : 'their clients must write these keys again. Only etcd 3.6 or later can restore all of them',
   })
 }

@@ -194,6 +194,39 @@ test('a key that was not written fails the run, and the advice names the same ba
     )
 })
 
+test('the advice for a skipped key has the size of its transaction', async t => {
+  const box = sandbox(t)
+  mkdirSync(box.at('batches'))
+  box.write('batches/1', `"${'\\xff'.repeat(1000)}"\t0\t"a"\n`)
+  box.stub('refuse', 'echo request is too large >&2; exit 1')
+  await box.run([sh`for_each_batch ${box.directory} refuse`])
+  assert.match(box.read('request-bytes') ?? '', /^20\d\d\n$/)
+
+  const adviceFor = (size: number) =>
+    comparing({ deleted: 1, oversized: 1, 'request-bytes': size })
+      .restore(KEYS)
+      .then(String, ({ details }: Problem) => adviceText(details.next))
+  assert.match(await adviceFor(1_800_000), /^set max-request-bytes: 1865536 /)
+  assert.match(await adviceFor(2_200_000), /^their clients must write these keys again/)
+})
+
+test('keys that are too long for a comparison are named, with the way out', async t => {
+  const box = sandbox(t)
+  box.stub('refuse', 'echo trying to send message larger than max >&2; exit 1')
+  const { stderr } = await box.run(
+    [sh`read_page page --limit=1 ${`"/a/${'x'.repeat(999)}"`} b refuse`].map(
+      call => sh`cd ${box.directory}; ${call}`,
+    ),
+  )
+  assert.match(stderr, /larger than max\ncannot read the keys from "\/a\/x{76} on\n$/)
+
+  await assert.rejects(
+    comparing({}, { compare_keys: () => stderr }).restore(KEYS),
+    ({ message, details }: Problem) =>
+      /^Some keys are too long.*"\/a\/x.*--keys/s.test(message + details.output + adviceText(details.next)),
+  )
+})
+
 test('the list has one line for each backup in a narrow window', async () => {
   const w = comparing({})
   await w.restore(['--snapshot', 'list'])
