@@ -36,9 +36,11 @@ metrics() { # PORT SED_SCRIPT
 }
 
 # If the inventory has a new metrics port, etcd still listens on the port in its settings.
-member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader
-  page=$(metrics "$1" "$STATUS") ||
-    page=$(metrics "$(loaded_settings | sed -nE 's/.*listen[-_]metrics[-_]urls[=: "]+[^ ]*:([0-9]+).*/\1/Ip' | tail -n 1)" "$STATUS") || return
+member_status() { # METRICS_PORT COMMAND...: also runs COMMAND on the leader. Prints `timeout` if the metrics take too long
+  page=$(metrics "$1" "$STATUS") || case $? in
+    124) page=timeout ;;
+    *) page=$(metrics "$(loaded_settings | sed -nE 's/.*listen[-_]metrics[-_]urls[=: "]+[^ ]*:([0-9]+).*/\1/Ip' | tail -n 1)" "$STATUS") || return ;;
+  esac
   printf '%s\n' "$page"
   shift
   case $page in *'isLeader 1'*) "$@" || : ;; esac

@@ -2,8 +2,12 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
+import { flagsIn } from '../config/styles.ts'
+import { configFile, environmentFile, unitFile } from '../inventory/paths.ts'
 import { asWord } from './answers.ts'
 import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
+
+export const SETTINGS_FILES = [configFile, environmentFile, unitFile]
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
 export type MemberStatus = {
@@ -30,6 +34,11 @@ export type MemberStatus = {
 export const statusFromMetrics = async (host: Host): Promise<MemberStatus | undefined> => {
   const { metricsPort } = host.cluster.etcd
   const page = await host.output(sh`member_status ${metricsPort} etcdctl member list -w json`)
+  // Each `client-api-version` header of a client adds a line to the metrics, until etcd restarts.
+  if (page === 'timeout') {
+    const texts = await Promise.all(SETTINGS_FILES.map(async path => [path, await host.text(path)]))
+    return statusFromEtcdctl(host, ['etcdctl'], flagsIn(Object.fromEntries(texts)) ?? {})
+  }
   const values = (key: string) => linesAfter(page, `${key} `).map(asWord)
   const number = (key: string) => Number(values(key)[0])
   if (number('hasLeader') !== 1) return
@@ -49,7 +58,7 @@ export const statusFromMetrics = async (host: Host): Promise<MemberStatus | unde
   }
 }
 
-/** Reads the status of an unmanaged member, which may have no metrics port. All its peers count as connected. */
+/** Reads the status without metrics, which an unmanaged member may lack. All its peers count as connected. */
 export const statusFromEtcdctl = async (
   host: Host,
   etcdctl: string[],

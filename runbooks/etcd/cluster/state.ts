@@ -10,7 +10,7 @@ import type { EtcdStyle } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
 import { dataDirectory } from '../inventory/paths.ts'
 import { type MemberList, readMemberList } from './etcdctl-json.ts'
-import { type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
+import { type MemberStatus, SETTINGS_FILES, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
 
 /** What is on a member's host. On an unreachable host everything is false or empty, so check `unreachable` first. */
@@ -74,7 +74,6 @@ const UNKNOWN: Facts = {
   settingsTexts: {},
   etcdctl: ['etcdctl'],
 }
-const SETTINGS_FILES = [paths.configFile, paths.environmentFile, paths.unitFile]
 
 /** A spare machine can have the marker file of another member or cluster. That file does not count. */
 const timeOfLeaving = (text: string | undefined, { name, cluster }: Host): string | undefined => {

@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { serving } from '../../../../runbooks/etcd/cluster/state.ts'
+import { clusterOf } from '../../simulation/cluster-spec.ts'
+import { asked, listOf } from '../../simulation/fake-members.ts'
+import { call, sandbox } from '../../simulation/sandbox.ts'
+
+test('a member whose metrics take too long is asked with etcdctl', async t => {
+  const { run, stub, read } = sandbox(t)
+  stub('ss', 'echo LISTEN')
+  stub('timeout', 'exit 124')
+  await run([call(['member_status', '2381', 'true'])])
+
+  const status = { header: { cluster_id: 9, member_id: 1 }, version: '3.5.33', leader: 1 }
+  const outputs = {
+    member_status: read('printed')!.trim(),
+    'endpoint status': `${JSON.stringify([{ Status: status }])}\n${listOf(['etcd1'])}`,
+  }
+  const names = await asked(clusterOf(1), [{ unit: { ActiveState: 'active' }, outputs }], state =>
+    serving(state).map(({ name }) => name),
+  )
+  assert.deepEqual(names, ['etcd1'])
+})
