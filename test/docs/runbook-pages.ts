@@ -3,7 +3,6 @@ import { optionLabel, optionsOf } from '../../lib/cli/options.ts'
 import type { EtcdRunbook as Runbook } from '../../runbooks/etcd/launcher/runbook.ts'
 import { markdownTable } from './markdown.ts'
 import { commandsBlock, recordedRuns } from './recorded-commands.ts'
-import { stepTitles } from './step-titles.ts'
 
 const root = new URL('../../', import.meta.url)
 
@@ -19,16 +18,9 @@ export const runbooks = async (): Promise<Runbook[]> => {
   return modules.map(module => module.default)
 }
 
-const numbered = (lines: string[]) => lines.map((line, at) => `${at + 1}. ${line}`).join('\n')
-
 const optionsSection = (book: Runbook): string[] => {
   const rows = optionsOf(book).map(([option, description]) => [`\`${optionLabel(option)}\``, description])
   return ['## Options', markdownTable(['option', 'what it does'], rows)]
-}
-
-const stepsSection = (book: Runbook): string[] => {
-  const titles = stepTitles(new URL(`runbooks/${book.name}.ts`, root), book)
-  return titles.length ? ['## Steps', 'A run leaves out the steps that do not apply.', numbered(titles)] : []
 }
 
 /** The text that people write. A new runbook starts with its summary. */
@@ -63,7 +55,6 @@ const pages = (books: Runbook[]): Map<string, string> =>
         descriptionOf(book),
         ...optionsSection(book),
         ...commandsSection(book),
-        ...stepsSection(book),
         '## More',
         `The script: [runbooks/${book.name}.ts](../../runbooks/${book.name}.ts). Exit codes and safety rules: [safety](../safety.md).`,
         [linkTo('Before', books[at - 1]), linkTo('Next', books[at + 1])].filter(Boolean).join(' · '),

@@ -27,13 +27,8 @@ test('Every runbook has a page, and no page is left of one that is gone', () => 
   )
 })
 
-test('A page lists the steps of local functions, of imported functions and of included runbooks, and links to its neighbours', () => {
-  const page = (name: string) => readFileSync(new URL(`${name}.md`, PAGES), 'utf8')
-  assert.match(
-    page('04-cluster'),
-    /`--plaintext`.*\n2\. Check the members.*\. Start etcd\n.*Before: \[03 .*Next: \[05 /s,
-  )
-  assert.match(page('all'), /Run \[05-pki\].*\n\d+\. Run \[04-cluster\]/)
+test('A page has the options of its runbook, and links to its neighbours', () => {
+  assert.match(textOf('docs/runbooks/04-cluster.md'), /`--plaintext`.*Before: \[03 .*Next: \[05 /s)
 })
 
 test('Every runbook shows what it runs, and each recorded command is still in the source', async () => {

@@ -3,18 +3,21 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { stripVTControlCharacters } from 'node:util'
 import { transcript } from '../../../docs/readme-picture.ts'
-import { collectPages } from '../../../docs/runbook-pages.ts'
+import { filesIn, textOf } from './files.ts'
 
 // A transcript may be cut short, but what it shows must still be what the runbooks say.
 
 const root = new URL('../../../../', import.meta.url)
 
-/** Sentences of the lab, which has no page. */
-const lab = ['Start the hosts', 'Write the inventory']
-const known = [...(await collectPages()).values()]
-  .flatMap(page => [...page.matchAll(/^\d+\. (.+)$/gm)].map(([, sentence]) => sentence!))
-  .concat(lab)
-  .map(title => new RegExp(`^${title.replace(/[^\w …]/g, '\\$&').replaceAll('…', '.+')}$`))
+const LAB_STEPS = ['Start the hosts', 'Write the inventory']
+
+/** The strings in the source that could be the title of a step. A value in a string matches any text. */
+const known = ['lib', 'runbooks']
+  .flatMap(folder => filesIn(folder, /\.ts$/))
+  .flatMap(file => [...textOf(file).matchAll(/(['"`])([A-Z][a-z]+,? [\w/].*?)\1/g)])
+  .map(([, , text = '']) => text.replace(/\$\{.*?\}/g, '…').replace(/[^\w …]/g, '\\$&'))
+  .concat(LAB_STEPS)
+  .map(title => new RegExp(`^${title.replaceAll('…', '.+')}$`))
 
 const transcripts = new Map(
   ['docs/onboarding.md', 'docs/safety.md'].map(page => [page, readFileSync(new URL(page, root), 'utf8')]),
