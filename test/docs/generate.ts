@@ -1,10 +1,10 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { ROOT } from '../lab/paths.ts'
 import { SAFETY_PAGE, safetyPage } from './guards-section.ts'
 import { example, jsonSchema } from './inventory-example.ts'
 import { PICTURE, picture, saveRecording } from './readme-picture.ts'
-import { saveCommands, withCommands } from './recorded-commands.ts'
+import { saveCommands } from './recorded-commands.ts'
 import { collectPages, PAGES } from './runbook-pages.ts'
 import { currentPage } from './scenarios-page.ts'
 
@@ -13,8 +13,6 @@ const { commands, picture: newRun } = parseArgs({
   options: { commands: { type: 'string' }, picture: { type: 'string' } },
 }).values
 if (commands) saveCommands(commands)
-const tutorial = `${ROOT}docs/onboarding.md`
-writeFileSync(tutorial, withCommands(readFileSync(tutorial, 'utf8')))
 writeFileSync(`${ROOT}hosts.example.yaml`, example())
 writeFileSync(`${ROOT}docs/hosts.schema.json`, jsonSchema())
 mkdirSync(PAGES, { recursive: true })

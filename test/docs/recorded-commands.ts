@@ -1,20 +1,24 @@
 import { readFileSync, writeFileSync } from 'node:fs'
+import { basename } from 'node:path'
 import { groupCommands } from '../../lib/output/command-list.ts'
 import type { Of, Stamped } from '../../lib/output/events.ts'
 import { commandLines } from '../../lib/output/lines.ts'
 import { layout } from '../../lib/output/screen.ts'
 import { linesOf } from '../../lib/util/text.ts'
 import { ROOT } from '../lab/paths.ts'
-import { withMade } from './generated-section.ts'
+import { type RecordedFile, recordedFile } from './recorded-files.ts'
 
-// The commands of real runs, for "What it runs" and for the tutorial. record-commands.sh makes the runs.
+// The commands of real runs, for "What it runs". record-commands.sh makes the runs.
 
 const FILE = `${ROOT}docs/runbooks/commands.json`
 
 type Step = { title: string; lines: string[] }
-export type RecordedRun = { runbook: string; situation: string; steps: Step[] }
+export type RecordedRun = { runbook: string; situation: string; steps: Step[]; files: RecordedFile[] }
 
-export const recordedRuns = (): RecordedRun[] => JSON.parse(readFileSync(FILE, 'utf8'))
+/** The runs of each part of record-commands.sh. */
+const recordedParts = (): Record<string, RecordedRun[]> => JSON.parse(readFileSync(FILE, 'utf8'))
+
+export const recordedRuns = (): RecordedRun[] => Object.values(recordedParts()).flat()
 
 /** A step of an included runbook is only named, because that runbook has its own page. */
 const stepsIn = (events: Stamped[], runbook: string): Step[] => {
@@ -41,20 +45,25 @@ const stepsIn = (events: Stamped[], runbook: string): Step[] => {
   return steps
 }
 
-/** `log` has a line with the situation before the events of each run. The lab's names become those of the README. */
+/**
+ * Replaces the part that has the name of the file `log`. For each run, that file has a line with the situation, and then
+ * its events and its files as JSON lines. The lab's names become those of the README.
+ */
 export const saveCommands = (log: string): void => {
   const text = readFileSync(log, 'utf8')
     .replace(/http:\/\/10\.213\.\d+\.1:8000\/etcd/g, 'https://mirror.example.com/etcd')
     .replace(/10\.213\.\d+\.101\b/g, '10.0.0.21')
     .replace(/10\.213\.\d+\./g, '10.0.0.')
     .replaceAll('docs-commands', 'demo')
-  const runs = text.split(/^(?=[^{\n])/m).map(part => {
-    const [situation = '', ...lines] = linesOf(part)
-    const events: Stamped[] = lines.map(line => JSON.parse(line))
+  const runs = text.split(/^(?=[^{\n])/m).map(run => {
+    const [situation = '', ...lines] = linesOf(run)
+    const entries: (Stamped | RecordedFile)[] = lines.map(line => JSON.parse(line))
+    const events = entries.filter(entry => 'event' in entry)
+    const files = entries.flatMap(entry => ('event' in entry ? [] : recordedFile(entry)))
     const { runbook } = events[0] as Of<'start'>
-    return { runbook, situation, steps: stepsIn(events, runbook) }
+    return { runbook, situation, steps: stepsIn(events, runbook), files }
   })
-  writeFileSync(FILE, `${JSON.stringify(runs, null, 1)}\n`)
+  writeFileSync(FILE, `${JSON.stringify({ ...recordedParts(), [basename(log)]: runs }, null, 1)}\n`)
 }
 
 /** A Markdown code block. */
@@ -64,11 +73,3 @@ export const commandsBlock = ({ steps }: RecordedRun): string =>
     ...steps.flatMap(({ title, lines }) => [`● ${title}`, ...lines.map(line => `  ${line}`)]),
     '```',
   ].join('\n')
-
-/** Fills each `<!-- The commands of 02-unit -->` with the first recorded run of that runbook. */
-export const withCommands = (page: string): string =>
-  [...page.matchAll(/<!-- The commands of ([\w-]+)\. -->/g)].reduce((text, [marker, name]) => {
-    const block = commandsBlock(recordedRuns().find(({ runbook }) => runbook === name)!)
-    const folded = `<details><summary>The commands behind this step</summary>\n\n${block}\n</details>\n`
-    return withMade(text, marker, folded, `the marker of ${name} has no end`)
-  }, page)

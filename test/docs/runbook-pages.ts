@@ -3,6 +3,7 @@ import { optionLabel, optionsOf } from '../../lib/cli/options.ts'
 import type { EtcdRunbook as Runbook } from '../../runbooks/etcd/launcher/runbook.ts'
 import { markdownTable } from './markdown.ts'
 import { commandsBlock, recordedRuns } from './recorded-commands.ts'
+import { fileSection } from './recorded-files.ts'
 
 const root = new URL('../../', import.meta.url)
 
@@ -27,7 +28,17 @@ const optionsSection = (book: Runbook): string[] => {
 const descriptionOf = ({ name, summary }: Runbook): string => {
   const page = new URL(`${name}.md`, PAGES)
   const text = existsSync(page) ? readFileSync(page, 'utf8') : ''
-  return /^## What it does\n\n(.*?)\n\n## Options$/ms.exec(text)?.[1] ?? `${summary}.`
+  return (
+    /^## What it does\n\n(.*?)\n\n## (What it writes|What it runs|Options)$/ms.exec(text)?.[1] ??
+    `${summary}.`
+  )
+}
+
+const filesSection = ({ name }: Runbook): string[] => {
+  const files = recordedRuns().flatMap(run => (run.runbook === name ? run.files : []))
+  const intro =
+    'These files are from a real run. The cluster `demo` has three members, 10.0.0.11 to 10.0.0.13, and the load balancer 10.0.0.21.'
+  return files.length ? ['## What it writes', intro, ...files.map(fileSection)] : []
 }
 
 const commandsSection = ({ name, readOnly }: Runbook): string[] => {
@@ -53,8 +64,9 @@ const pages = (books: Runbook[]): Map<string, string> =>
         ['```', ...book.examples, '```'].join('\n'),
         '## What it does',
         descriptionOf(book),
-        ...optionsSection(book),
+        ...filesSection(book),
         ...commandsSection(book),
+        ...optionsSection(book),
         '## More',
         `The script: [runbooks/${book.name}.ts](../../runbooks/${book.name}.ts). Exit codes and safety rules: [safety](../safety.md).`,
         [linkTo('Before', books[at - 1]), linkTo('Next', books[at + 1])].filter(Boolean).join(' · '),

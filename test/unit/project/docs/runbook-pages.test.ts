@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { recordedRuns, withCommands } from '../../../docs/recorded-commands.ts'
+import { recordedRuns } from '../../../docs/recorded-commands.ts'
+import { recordedFile, templateSha256 } from '../../../docs/recorded-files.ts'
 import { collectPages, PAGES } from '../../../docs/runbook-pages.ts'
 import { filesIn, textOf } from './files.ts'
 
@@ -37,5 +38,21 @@ test('Every runbook shows what it runs, and each recorded command is still in th
   const lines = recordedRuns().flatMap(({ steps }) => steps.flatMap(step => step.lines))
   const verbs = lines.join('\n').match(/(?<=\$ )(systemctl [a-z-]+|[a-z_]+ (?=[^=]))/g)!
   for (const verb of new Set(verbs)) assert.ok(source.includes(verb), `${verb}: run npm run docs:record`)
-  assert.equal(withCommands(textOf('docs/onboarding.md')), textOf('docs/onboarding.md'), 'run: npm run docs')
+})
+
+test('The pages of 01 to 08 show the files of a real run, and the commands, before the options', () => {
+  for (const page of filesIn('docs/runbooks', /^0[1-8]/))
+    assert.match(textOf(page), /^## What it writes$.*^## What it runs$.*^## Options$/ms, page)
+  assert.match(textOf('docs/runbooks/04-cluster.md'), /^listen-peer-urls: https:/m)
+})
+
+test('No template has changed since its file was recorded', () => {
+  for (const { template, templateSha256: recorded } of recordedRuns().flatMap(run => run.files))
+    if (template)
+      assert.equal(templateSha256(template), recorded, `${template}: run npm run docs:record -- setup`)
+})
+
+test('A private key is not recorded', () => {
+  const lines = ['-----BEGIN EC PRIVATE KEY-----']
+  assert.throws(() => recordedFile({ title: 'tls.pem', host: 'lb1', lines }), /has a private key/)
 })
