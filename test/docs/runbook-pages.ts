@@ -37,7 +37,7 @@ const descriptionOf = ({ name, summary }: Runbook): string => {
 const filesSection = ({ name }: Runbook): string[] => {
   const files = recordedRuns().flatMap(run => (run.runbook === name ? run.files : []))
   const intro =
-    'These files are from a real run. The cluster `demo` has three members, 10.0.0.11 to 10.0.0.13, and the load balancer 10.0.0.21.'
+    'These files are from a real run. The members are etcd1 to etcd3 (10.0.0.11 to 10.0.0.13), and the load balancer is lb1 (10.0.0.21).'
   return files.length ? ['## What it writes', intro, ...files.map(fileSection)] : []
 }
 
