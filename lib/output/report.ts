@@ -188,9 +188,24 @@ export const report = (events: Stamped[]): string => {
 
   step?.commands.push(...[...pending.values()].flat())
   const isNews = ({ status, commands, notes }: Step) => status !== 'ok' || commands.length + notes.length > 0
-  const changes = books.flatMap(({ steps }) =>
-    steps.filter(({ status }) => !['ok', 'skipped'].includes(status)),
-  )
+  // A planned test of the result has the status `would-change`, but no changes.
+  const isChange = ({ status, changes }: Step) =>
+    status === 'failed' || (status !== 'ok' && changes.length > 0)
+  const changes = books.flatMap(({ steps }) => steps.filter(isChange))
+  const changedBooks = books.filter(({ steps }) => steps.some(isChange))
+  const bookMarkup = ({ name, title, steps, tables }: Book) => {
+    const unchanged = steps.filter(one => !isNews(one))
+    return (
+      steps.length + tables.length > 0 &&
+      sectionMarkup(
+        html`<small>${name}</small>${title}`,
+        steps.filter(isNews).map(detailsMarkup),
+        tables,
+        unchanged.length > 0 &&
+          html`<details><summary>${count(unchanged.length, 'step')} without a change</summary>${unchanged.map(one => stepMarkup(one, false))}</details>`,
+      )
+    )
+  }
 
   return html`<!doctype html>
 <html lang="en">
@@ -216,21 +231,10 @@ ${factsMarkup([
 ])}
 ${remarks.length > 0 && sectionMarkup('Read this first', remarks)}
 ${adviceLines(end?.next).length > 0 && sectionMarkup('Next', nextMarkup(end?.next))}
-${tables.length > 0 && sectionMarkup('The cluster now', tables)}
 ${changes.length > 0 && sectionMarkup(start?.dryRun ? 'What would change' : 'What changed', changes.map(overviewMarkup))}
-${books.map(({ name, title, steps, tables }) => {
-  const unchanged = steps.filter(one => !isNews(one))
-  return (
-    steps.length + tables.length > 0 &&
-    sectionMarkup(
-      html`<small>${name}</small>${title}`,
-      steps.filter(isNews).map(detailsMarkup),
-      tables,
-      unchanged.length > 0 &&
-        html`<details><summary>${count(unchanged.length, 'step')} without a change</summary>${unchanged.map(one => stepMarkup(one, false))}</details>`,
-    )
-  )
-})}
+${changedBooks.map(bookMarkup)}
+${tables.length > 0 && sectionMarkup('The cluster now', tables)}
+${books.filter(one => !changedBooks.includes(one)).map(bookMarkup)}
 ${timings.length > 0 && sectionMarkup('Connections', tableMarkup(timingTable(timings)))}
 <footer>Every event of this run is in events.jsonl, next to this page.</footer>
 </main></body>

@@ -92,8 +92,7 @@ export const sharedTerminal = (stream: Output, total: number, quiet = false) => 
         // Findings are more specific than the final error of a status run.
         if (event.event === 'error' && !self.status) errors.push(event.message)
         if (event.event === 'step-end' && ['changed', 'would-change'].includes(event.status))
-          for (const { what, how } of event.changes.length ? event.changes : [{ what: event.title, how: '' }])
-            changes.add(what === 'action' ? how : what)
+          for (const { what, how } of event.changes) changes.add(what === 'action' ? how : what)
         if (event.event === 'status') {
           self.status = event
           errors.unshift(...event.findings.map(({ message }) => message))

@@ -86,7 +86,8 @@ test('a row prefers errors to changes, and changes to the cluster’s status', (
   const held: Event = { ...step, status: 'ok', changes: [] }
   assert.deepEqual(hear(warning, held).news, ['etcd2 is down'], 'seen after the run')
   assert.deepEqual(hear(warning, changed, changed).news, ['unit etcd.service'])
-  assert.deepEqual(hear(warning, { ...step, status: 'changed', changes: [] }).news, ['Start'])
+  const verification: Event = { ...step, status: 'would-change', changes: [] }
+  assert.deepEqual(hear(changed, verification).news, ['unit etcd.service'])
   assert.deepEqual(hear(changed, error).news, ['failed'])
   const status = { health: 'degraded' as const, summary: '', members: [member], loadBalancers: [] }
   assert.deepEqual(hear({ event: 'status', ...status, findings: [finding] }, error), {
