@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module'
-import { count, linesOf, plain, wrap } from '../util/text.ts'
+import { count, linesOf, plain, wrap, wrapAfter } from '../util/text.ts'
 import type { ChangeNote } from './events.ts'
 import { redact } from './redact.ts'
 import type { Layout } from './screen.ts'
@@ -87,7 +87,9 @@ export const changeLines = (layout: Layout, changes: ChangeNote[]): string[] =>
       return [
         `      ${head}`,
         ...below.map(line => `        ${line}`.trimEnd()),
-        ...(diff !== undefined && others.length ? [`      ${others.join(', ')}  the same change`] : []),
+        ...(diff !== undefined && others.length
+          ? wrapAfter('      ', `${others.join(', ')}  the same change`, layout.width)
+          : []),
       ]
     },
   )

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util'
 import { Chalk } from 'chalk'
-import { displayWidth, duration, pad, plain, truncate } from '../util/text.ts'
+import { displayWidth, duration, pad, plain, truncate, wrapAfter } from '../util/text.ts'
 import { type Bar, barLine, barText } from './bar.ts'
 
 /** A place to print: process.stdout, or anything with `write`. */
@@ -24,6 +24,10 @@ export const wantsColor = (stream: Output, env: Environment = process.env): bool
 /** Whether lines may be rewritten in place: a terminal that can move its cursor. */
 export const canRewrite = (stream: Output, env: Environment = process.env): boolean =>
   stream.isTTY === true && env['TERM'] !== 'dumb'
+
+/** The width of the window. Undefined without a terminal. A pty whose size was never set reports 0. */
+export const columnsOf = (stream: Output): number | undefined =>
+  stream.isTTY ? stream.columns || 80 : undefined
 
 /** Longer lines are hard to read, even in a wide window. */
 const WIDEST = 93
@@ -53,7 +57,7 @@ export type Layout = ReturnType<typeof layout>
  */
 export const region = (stream: Output) => {
   let shown: string[] = []
-  const columns = () => Math.max(20, stream.columns ?? 80)
+  const columns = () => Math.max(20, stream.columns || 80)
   /** Counts rows at the current width, because a resized window rewraps the lines. */
   const rowsOf = (lines: string[]) =>
     lines.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns())), 0)
@@ -103,7 +107,7 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
   const draw = () => {
     if (!running || !rewrites || pausedAt !== undefined) return
     const { paint } = layout()
-    const room = Math.max(20, stream.columns ?? 80) - 1
+    const room = Math.max(20, stream.columns || 80) - 1
     const time = ` ${duration(Date.now() - running.since)}`
     const lastLines = [...running.lastLines].slice(-MOST_HOSTS)
     const names = Math.max(0, ...[...lastLines, ...bars].map(([host]) => host.length))
@@ -121,7 +125,8 @@ export const liveLines = (stream: Output, rewrites: boolean, layout: () => Layou
     if (!running || pausedAt !== undefined) return
     const [host, line] = [...running.lastLines].at(-1) ?? []
     const waited = duration(Date.now() - running.since)
-    stream.write(`  … still waiting: ${running.title} (${waited})${host ? `   ${host}: ${line}` : ''}\n`)
+    const text = `still waiting: ${running.title} (${waited})${host ? `   ${host}: ${line}` : ''}`
+    stream.write(`${wrapAfter('  … ', text, layout().width).join('\n')}\n`)
     for (const bar of currentBars()) stream.write(`      ${bar.host}: ${barText(bar)}\n`)
   }
   return {

@@ -29,7 +29,7 @@ export const table = (columns: string[], rows: string[][], width = Number.POSITI
   const names = head.slice(1).map(name => `  ${name}`)
   const column = Math.max(0, ...names.map(displayWidth)) + GAP
   const block = ([first = '', ...rest]: string[]) => [
-    first,
+    ...wrap(first, width),
     ...rest.flatMap((cell, i) => hangingIndent(pad(names[i]!, column), wrap(cell, width - column))),
   ]
   const longestWord = Math.max(0, ...body.flatMap(row => row.at(-1)!.split(' ').map(displayWidth)))

@@ -125,3 +125,7 @@ export const hangingIndent = (head: string, lines: string[]): string[] => {
   const indent = ' '.repeat(displayWidth(plain(head)))
   return lines.map((line, i) => (i ? indent : head) + line)
 }
+
+/** Wraps a text to the right of `head`. `width` includes the head. */
+export const wrapAfter = (head: string, text: string, width: number): string[] =>
+  hangingIndent(head, wrap(text, width - displayWidth(plain(head))))

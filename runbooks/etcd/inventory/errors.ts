@@ -75,20 +75,29 @@ export const warningAt = (location: Location, message: string, brief?: string): 
     kind: brief && 'brief',
   })
 
-const WIDTH = 110
+/** With its line number and two `…`, a quoted line has at most 80 columns. */
+const WIDTH = 71
+/** Characters before the error that a long line keeps. */
+const CONTEXT = 30
 
-/** Two lines of the file, with carets below the error. */
+/** Two lines of the file, with carets below the error. Long lines are cut at spaces, if they have any. */
 const excerpt = (text: string, [start, end]: Range): string[] => {
   const [line, column] = position(text, start)
   const lines = text.split(/\r?\n/, line)
-  const from = Math.max(0, column - WIDTH + 20)
-  const numbered = (number: number) =>
-    `${String(number).padStart(4)} | ${sanitize(lines[number - 1]!).slice(from, from + WIDTH)}`.trimEnd()
-  const carets = Math.min(end - start, lines.at(-1)!.length - column + 1, WIDTH - column + 1 + from)
+  const [last, at] = [sanitize(lines.at(-1)!), column - 1]
+  const isInView = Math.min(at + end - start, last.length) <= WIDTH || at <= CONTEXT
+  const from = isInView ? 0 : at - CONTEXT + last.slice(at - CONTEXT, at).indexOf(' ') + 1
+  const numbered = (number: number) => {
+    const rest = sanitize(lines[number - 1]!).slice(from)
+    const cut = rest.length > WIDTH ? `${rest.slice(0, WIDTH + 1).replace(/ \S{0,20}$|.$/, '')}…` : rest
+    return `${String(number).padStart(4)} | ${from && rest ? '…' : ''}${cut}`.trimEnd()
+  }
+  const indent = at - from + (from ? 1 : 0)
+  const carets = Math.min(end - start, last.length - at, WIDTH - at + from)
   return [
     ...(line > 1 ? [numbered(line - 1)] : []),
     numbered(line),
-    `     | ${' '.repeat(column - 1 - from)}${'^'.repeat(Math.max(1, carets))}`,
+    `     | ${' '.repeat(indent)}${'^'.repeat(Math.max(1, carets))}`,
   ]
 }
 

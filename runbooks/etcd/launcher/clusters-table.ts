@@ -2,6 +2,7 @@ import { type ExitCode, worst } from '../../../lib/errors/exit-codes.ts'
 import type { ClusterRow, Of, Stamped } from '../../../lib/output/events.ts'
 import {
   canRewrite,
+  columnsOf,
   type Layout,
   layout,
   liveLines,
@@ -58,7 +59,7 @@ export const clusterLines = (layout: Layout, { clusters, exit, ms }: Of<'cluster
 
 /** The terminal for parallel runs. The output of each cluster is printed in one piece, at its end or before a question. */
 export const sharedTerminal = (stream: Output, total: number, quiet = false) => {
-  const view = () => layout(stream.isTTY ? (stream.columns ?? 80) : undefined, wantsColor(stream), false)
+  const view = () => layout(columnsOf(stream), wantsColor(stream), false)
   const live = liveLines(stream, canRewrite(stream), view)
   let ended = 0
   let hasPrinted = false
@@ -130,7 +131,7 @@ export const sharedTerminal = (stream: Output, total: number, quiet = false) => 
 
   return {
     one,
-    say: (line: string) => print(`${line}\n`),
+    say: (line: string) => print(`${wrap(line, view().width).join('\n')}\n`),
     sink: (event: Stamped): void => {
       if (event.event !== 'clusters' || (quiet && !event.exit && !event.clusters.some(needsAttention))) return
       live.end()

@@ -29,8 +29,13 @@ if (missing) {
   process.exitCode = 2
   const meant = closestRunbook(basename(missing, '.ts'))
   const what = missing.startsWith('-') ? `in ${missing}` : missing
-  print(`There is no script ${what}${meant ? `; did you mean: ${commandOf(meant)}` : ''} (exit 2)\n`)
+  print(`There is no script ${what} (exit 2)${meant ? `. Did you mean:\n${commandOf(meant)}` : ''}\n`)
 }
-const column = Math.max(...names.map(name => commandOf(name).length)) + 2
-for (const name of names) print(commandOf(name).padEnd(column) + summaryOf(name))
+// A summary has at most 41 characters.
+const [COLUMN, WIDTH] = [39, 80]
+for (const name of names) {
+  const [command, summary] = [commandOf(name), summaryOf(name)]
+  const line = `${command}  `.padEnd(COLUMN) + summary
+  print(line.length <= WIDTH ? line : `${command}\n${' '.repeat(COLUMN)}${summary}`)
+}
 print('\nAdd --help to a runbook for its examples and options.')

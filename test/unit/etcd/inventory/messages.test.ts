@@ -49,6 +49,19 @@ test('A misspelled key is one error with an excerpt, also with Windows line endi
     ])
 })
 
+test('An excerpt of a long line fits 80 columns, has whole words, and keeps its carets below the error', () => {
+  const addresses = [1, 2, 3, 4, 5, 6, 7].map(n => `etcd${n}: 10.0.0.1${n}`)
+  for (const at of addresses.keys()) {
+    const members = `    members: { ${addresses.with(at, 'a/b: 10.0.0.9').join(', ')} }`
+    const error = usageError(() => loaded(`clusters:\n  demo: # ${'comment '.repeat(20)}\n${members}`))
+    const [before = '', line = '', carets = ''] = error.split('\n').slice(1)
+    assert.doesNotMatch([before, line, carets].join('\n'), /.{81}/)
+    assert.equal(line.slice(carets.indexOf('^'), carets.length), 'a/b')
+    assert.match(line, /…/)
+    for (const word of line.slice(7).match(/[^ …]+/g)!) assert.ok(members.split(' ').includes(word), line)
+  }
+})
+
 test('The first ten errors are printed, in the order of the file', () => {
   const messages = messagesOf(withLines(...Array.from({ length: 12 }, (_, n) => `zz${n}zzz: 1`)))
   assert.match(messages[0]!, /^7:5: .*`zz0zzz`/)

@@ -101,6 +101,13 @@ test('a row prefers errors to changes, and changes to the cluster’s status', (
   })
 })
 
+test('the message after Ctrl-C fits the window', () => {
+  let text = ''
+  const stream = { write: (part: string) => (text += part), isTTY: true, columns: 80 }
+  sharedTerminal(stream, 2, true).say('Finishing the running clusters first. '.repeat(3))
+  assert.doesNotMatch(text, /.{81}/)
+})
+
 test('an inventory warning is shown without its location', () => {
   const beside = sharedTerminal({ write: () => {} }, 1).one('demo')
   beside.sink({

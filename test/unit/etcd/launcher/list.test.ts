@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { version } from '../../../../runbooks/etcd/launcher/help.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 
 const cwd = fileURLToPath(new URL('../../../../', import.meta.url))
-const env = { ...process.env, PATH: `${cwd}bin:${process.env.PATH}` }
-const zx = (words: string[], input = '') => {
+const zx = (words: string[], input = '', PATH = `${cwd}bin:${process.env.PATH}`) => {
+  const env = { ...process.env, PATH }
   const { status, stdout, stderr } = spawnSync('bin/zx', words, { cwd, env, input, encoding: 'utf8' })
   return { status, stdout, stderr }
 }
@@ -25,6 +26,12 @@ test('zx and zx --help list every runbook with its summary in 80 columns, all an
   assert.deepEqual(zx(['--help']), { status, stdout, stderr: '' })
 })
 
+test('the list also fits 80 columns with a longer command than zx', () => {
+  const { stdout } = zx([], '', dirname(process.execPath))
+  assert.match(stdout, /^bin\/zx runbooks\/all\.ts /)
+  assert.doesNotMatch(stdout, /.{81}/)
+})
+
 test('zx --version prints the version of the runbooks', () => {
   assert.equal(zx(['--version']).stdout, `${version()}\n`)
 })
@@ -33,8 +40,9 @@ test('a script that does not exist is exit 2 with the one that was meant, and th
   for (const wrong of ['runbooks/04-clustr.ts', 'cluster']) {
     const { status, stderr } = zx([wrong, '--yes'])
     assert.equal(status, 2)
-    const [first, , ...rest] = stderr.split('\n')
-    assert.equal(first, `There is no script ${wrong}; did you mean: zx runbooks/04-cluster.ts (exit 2)`)
+    const [first, meant, , ...rest] = stderr.split('\n')
+    assert.equal(first, `There is no script ${wrong} (exit 2). Did you mean:`)
+    assert.equal(meant, 'zx runbooks/04-cluster.ts')
     assert.equal(rest.filter(line => line.startsWith('zx ')).length, names.length)
   }
 })

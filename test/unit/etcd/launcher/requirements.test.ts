@@ -19,7 +19,7 @@ test('an old Node.js is refused', () => {
 test('a missing or outdated package is refused with npm ci', () => {
   const clone = temporaryFolder()
   for (const file of ['bin/zx', 'package.json']) cpSync(file, `${clone}/${file}`)
-  const message = /^The npm package chalk .*\nnpm ci\n$/
+  const message = /^The npm package chalk .*\nRun this in .*:\nnpm ci\n$/
   refuses([`${clone}/bin/zx`], message)
   mkdirSync(`${clone}/node_modules/chalk`, { recursive: true })
   writeFileSync(`${clone}/node_modules/chalk/package.json`, '{ "version": "1.0.0" }')
