@@ -3,7 +3,7 @@ import { type Advice, adviceLines } from '../errors/problem.ts'
 import { count, notable, plain } from '../util/text.ts'
 import { type CommandGroup, groupCommands } from './command-list.ts'
 import { grouped, withNewFiles } from './diff.ts'
-import type { ChangeNote, Event, Of, Stamped } from './events.ts'
+import type { ChangeNote, Commit, Event, Of, Stamped } from './events.ts'
 import { DETAILS, nextLines, resultOf, STATUS, timingTable } from './lines.ts'
 import type { Table } from './table.ts'
 
@@ -33,6 +33,12 @@ const resultMarkup = (end: Of<'end'> | undefined): Markup => {
 
 const factsMarkup = (facts: [name: string, value: Part][]): Markup =>
   html`<dl class="facts">${facts.map(([name, value]) => value && html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`
+
+const commitMarkup = (commit?: Commit): Part => {
+  if (!commit) return undefined
+  if (commit.state === 'untracked') return ', not tracked by git'
+  return html`, commit <code>${commit.id}</code>${commit.state === 'modified' && html` <b class="changed">with uncommitted changes</b>`}`
+}
 
 /** A wide table scrolls horizontally. */
 const tableMarkup = ({ columns, rows }: Table): Markup =>
@@ -227,7 +233,8 @@ ${factsMarkup([
   ['version', start && `etcd ${start.etcd}`],
   ['members', start?.members.join(', ')],
   ['load balancers', start?.loadBalancers.join(', ')],
-  ['inventory', start?.inventory],
+  ['inventory', start && [start.inventory, commitMarkup(start.commits?.inventory)]],
+  ['runbooks', start?.version && [start.version, commitMarkup(start.commits?.runbooks)]],
 ])}
 ${remarks.length > 0 && sectionMarkup('Read this first', remarks)}
 ${adviceLines(end?.next).length > 0 && sectionMarkup('Next', nextMarkup(end?.next))}

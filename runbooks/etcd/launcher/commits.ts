@@ -1,0 +1,40 @@
+import { spawnSync } from 'node:child_process'
+import { realpathSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { Commit } from '../../../lib/output/events.ts'
+import { attempt, memoize } from '../../../lib/util/functions.ts'
+
+/** Without the lock on the index, a run cannot make the operator's own git command fail. */
+const STATUS =
+  '--no-optional-locks --literal-pathspecs status --porcelain=v2 --branch --no-ahead-behind -uall --ignored'
+
+/**
+ * The checked-out commit, and whether it has this file and these paths next to it as they are now.
+ * Undefined if the file is not in a repository, or if git fails.
+ */
+export const commitOf = (file: string, neighbours: string[] = []): Commit | undefined => {
+  const path = attempt(() => realpathSync(file))
+  if (!path) return
+  const words = ['-c', 'status.relativePaths', '-c', 'core.quotePath=false', ...STATUS.split(' '), '--']
+  const { status, stdout } = spawnSync('git', [...words, basename(path), ...neighbours], {
+    cwd: dirname(path),
+    encoding: 'utf8',
+    timeout: 10_000,
+  })
+  if (status !== 0) return
+  // See “Porcelain Format Version 2” in git-status(1): `#` is a header, `?` is untracked, and `!` is ignored.
+  const lines = stdout.trimEnd().split('\n')
+  const [, id] = /^# branch\.oid (\w+)$/m.exec(stdout) ?? []
+  if (!id || ['?', '!'].some(sign => lines.includes(`${sign} ${basename(path)}`)))
+    return { state: 'untracked' }
+  return { id, state: lines.some(line => !/^[#!]/.test(line)) ? 'modified' : 'clean' }
+}
+
+const PACKAGE = fileURLToPath(new URL('../../../package.json', import.meta.url))
+
+/** The commits of the runbooks and of an inventory file. All clusters of a run share the two calls of git. */
+export const commitsOf = memoize(inventory => ({
+  runbooks: commitOf(PACKAGE, ['package-lock.json', 'bin', 'lib', 'runbooks']),
+  inventory: commitOf(inventory),
+}))
