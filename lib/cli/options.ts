@@ -162,6 +162,40 @@ const requireValidCombination = (parsed: minimist.ParsedArgs, { excludes, requir
       throw usage(`--${option} applies only with --${others.join(' or --')}`, { next: 'see --help' })
 }
 
+/** The options of ansible-playbook that have another name here. */
+const ANSIBLE = new Map<string, Common>([
+  ['check', 'dry-run'],
+  ['C', 'dry-run'],
+  ['diff', 'dry-run'],
+  ['D', 'dry-run'],
+  ['inventory', 'hosts'],
+  ['i', 'hosts'],
+  ['l', 'limit'],
+  ['step', 'confirm'],
+])
+
+/** The error for a word that is neither an option nor a value, with what the operator may have meant. */
+const unknownWord = (word: string, runbook: OptionSpec) => {
+  const valid = optionsOf(runbook).map(([option]) => nameOf(option))
+  // A word processor turns two hyphens into a dash.
+  const name = word.replace(/^[-–—]+|=.*/g, '')
+  const bare = (text: string) => text.replace(/[-_]/g, '')
+  const exact = valid.find(option => bare(option) === bare(name) || option === ANSIBLE.get(name))
+  if (!exact && !word.startsWith('-')) {
+    const host = valid.includes('limit') ? ` For a host, use --limit ${word}.` : ''
+    return usage(`${word} needs an option before it`, {
+      next: /\.ya?ml$/.test(word)
+        ? `use --hosts ${quote(word)}`
+        : `for a cluster, use --cluster ${word}.${host} For other options, see --help`,
+    })
+  }
+  // The most similar option would mean the opposite.
+  const meant = exact ?? (name.startsWith('no-') ? undefined : nearest(name, valid))
+  return usage(`${word} is not an option of this runbook${meant ? `; did you mean --${meant}?` : ''}`, {
+    next: 'see --help',
+  })
+}
+
 /** Parses the command-line arguments. @throws Problem exit 2, with the most similar valid option */
 export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
   /** The form of each value. A flag has none. */
@@ -187,21 +221,7 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
   requirePlainFlags(words, flags)
   // `_` also has the words after `--`. A --dry-run there must not be ignored.
   const [first] = [...unknown, ...parsed._.map(String)]
-  if (first !== undefined) {
-    if (!first.startsWith('-'))
-      throw usage(`${first} needs an option before it`, {
-        next: /\.ya?ml$/.test(first)
-          ? `use --hosts ${quote(first)}`
-          : `for a cluster, use --cluster ${first}. For other options, see --help`,
-      })
-    const name = first.replace(/^--?/, '').replace(/=.*/, '')
-    const valid = optionsOf(runbook).map(([option]) => nameOf(option))
-    // The most similar option would mean the opposite.
-    const known = name.startsWith('no-') ? undefined : nearest(name, valid)
-    throw usage(`${first} is not an option of this runbook${known ? `; did you mean --${known}?` : ''}`, {
-      next: 'see --help',
-    })
-  }
+  if (first !== undefined) throw unknownWord(first, runbook)
   for (const [option, why] of Object.entries(unsupportedOptions(runbook)))
     if (parsed[option])
       throw usage(`--${option} does not apply to this runbook: ${why}`, { next: 'leave it out; see --help' })

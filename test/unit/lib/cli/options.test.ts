@@ -113,6 +113,41 @@ for (const [words, message] of refused)
   test(`${words.join(' ')} is refused with its reason`, () =>
     assert.throws(() => parseOptions(words, runbook), { exit: 2, message }))
 
+test('an option of Ansible, or an option without its dashes, gets a hint', () => {
+  for (const [typed, meant] of [
+    ['--check', '--dry-run'],
+    ['-C', '--dry-run'],
+    ['--diff', '--dry-run'],
+    ['-i', '--hosts'],
+    ['--inventory=a', '--hosts'],
+    ['-l', '--limit'],
+    ['--step', '--confirm'],
+    ['dry-run', '--dry-run'],
+    ['dryrun', '--dry-run'],
+    ['—dry-run', '--dry-run'],
+    ['limit=etcd1', '--limit'],
+    ['check', '--dry-run'],
+    ['help', '--help'],
+    ['now', '--now'],
+  ] as const)
+    assert.throws(() => parseOptions([typed], runbook), {
+      exit: 2,
+      message: `${typed} is not an option of this runbook; did you mean ${meant}?`,
+    })
+  assert.throws(() => parseOptions(['--check'], { readOnly: true }), { message: /of this runbook$/ })
+})
+
+test('any other word may be a cluster or a host, even if it is similar to an option', () => {
+  assert.throws(() => parseOptions(['test']), {
+    details: {
+      next: 'for a cluster, use --cluster test. For a host, use --limit test. For other options, see --help',
+    },
+  })
+  assert.throws(() => parseOptions(['test'], { wholeCluster: true }), {
+    details: { next: 'for a cluster, use --cluster test. For other options, see --help' },
+  })
+})
+
 test('an empty --limit never selects all hosts', () => {
   for (const limit of [',', ' ', ' , ']) assert.deepEqual(parseOptions(['--limit', limit]).limit, [limit])
 })
