@@ -108,11 +108,15 @@ const unsafeForData = (host: Host, volume: Volume) => {
       because: 'each write waits for another machine, and file locks and fsync may be unreliable',
       next: 'set etcd.dataBase to a directory on a local disk',
     })
+  // Test clusters live there. So only their first run warns, and --verbose shows the notice.
   if (type === 'overlay')
-    return notice(`etcd's ${content} is on overlay`, {
-      because: 'the data is lost when the container is recreated',
-      next: `mount a volume at ${host.cluster.etcd.dataBase}, unless this is a test`,
-    })
+    return (host.hasData ? notice : warning)(
+      `etcd's ${content} ${host.hasData ? 'is' : 'would be'} on overlay`,
+      {
+        because: 'the data is lost when the container is recreated',
+        next: `mount a volume at ${host.cluster.etcd.dataBase}, unless this is a test`,
+      },
+    )
 }
 
 const lowSpace = (host: Host, { path, content, mountPoint, free, inodes }: Volume) => {

@@ -53,11 +53,13 @@ test('few inodes are reported', async () => {
   )
 })
 
-test('tmpfs is refused, NFS is a warning, and overlay is a notice', async () => {
-  const on = (type: string) => disks({}, { texts: mounts(`there / ${type} rw 0 0\n`) })
+test('tmpfs is refused, NFS is a warning, and overlay is a warning until the member has data', async () => {
+  const on = (type: string, machine: Machine = {}) =>
+    disks({}, { ...machine, texts: mounts(`there / ${type} rw 0 0\n`) })
   assert.deepEqual(await on('tmpfs'), ["etcd1 fail: etcd's data would be in memory (tmpfs at /)"])
   assert.deepEqual(await on('nfs4'), ["etcd1 warn: etcd's data would be on nfs4"])
-  assert.deepEqual(await on('overlay'), ["etcd1 info: etcd's data is on overlay"])
+  assert.deepEqual(await on('overlay'), ["etcd1 warn: etcd's data would be on overlay"])
+  assert.deepEqual(await on('overlay', settled), ["etcd1 info: etcd's data is on overlay"])
   assert.deepEqual(await on('xfs'), [])
 })
 
