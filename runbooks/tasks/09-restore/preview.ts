@@ -98,7 +98,10 @@ export async function showComparison(
   await report(notice(`the snapshot is ${description}`))
   table({ columns: ['', 'REVISION', 'KEYS', 'AS OF', 'CLUSTER'], rows })
 
-  if (await canBumpRevision(includedMembers(run))) return
+  if (await canBumpRevision(includedMembers(run)))
+    return report(
+      notice('the restore bumps the revision, so that watches end and clients read their keys again'),
+    )
   const version = await oldestVersionOn(includedMembers(run))
   await report(
     warning(
@@ -137,7 +140,7 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
   const lines = [
     `The snapshot is ${description}.`,
     now.revision
-      ? `The cluster now has ${describeContent(now)}. Change after the restore: ${difference(saved, now)}.`
+      ? `The cluster now has ${describeContent(now)}. The snapshot compared to now: ${difference(saved, now)}.`
       : 'No member answers, so the snapshot cannot be compared with the cluster.',
     now.revision &&
       now.revision === saved.revision &&

@@ -52,6 +52,9 @@ test('latest skips the newer backup of a partitioned member, and the question sh
   await w.restore(LATEST)
   assert.ok(w.holds(good))
   assert.match(w.asked.join(), /10:20 UTC, revision 6, 5 keys.*revision 7, 0 keys.*\+5 keys, -1 revision\./s)
+  // The revision after the restore is not the snapshot's.
+  assert.match(w.asked.join(), /The snapshot compared to now: \+5 keys/)
+  assert.match(JSON.stringify(w.events), /"afterwards","1000000\d+".*the restore bumps the revision/)
 })
 
 for (const isDown of [false, true])
