@@ -2,12 +2,13 @@ import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isMain, wordsAfter } from '../../../lib/cli/argv.ts'
 import type { Name } from '../../../lib/cli/options.ts'
-import type { Problems } from '../../../lib/errors/problem.ts'
+import { type Problems, zx } from '../../../lib/errors/problem.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
 import { backUpPki, checkPki } from '../backup/restic/pki.ts'
 import { updateClientCredentials } from '../clients/update-folders.ts'
 import { checkGuards, type Exception, ONLY_READS } from './exceptions.ts'
 import type { Guarded } from './guards.ts'
+import { isSetUp } from './set-up.ts'
 
 /** What a runbook declares for the guards. `Own` has the names of its options. */
 type Safety<Own extends string = string> = Pick<Guarded, 'changesSettings' | 'refusesSideEffects'> & {
@@ -44,8 +45,16 @@ export const runbook = <Declared extends string = never, Variables = never>(
     await run.check(GUARDS_STEP, problems)
   }
 
+  /** The `next` of 00 to 07 is the next runbook of the setup. A finished cluster does not need it. */
+  const skipFinishedSetup = async (run: Run<string>) => {
+    if (/^0[0-7]-/.test(name) && (await isSetUp(run.cluster))) run.suggest(zx('status'))
+  }
+
   const guarded: Runbook<Variables>['script'] = async (run, variables) => {
-    await Promise.all([definition.prefetch?.(run), !run.isIncluded && passGuards(run)])
+    await Promise.all([
+      definition.prefetch?.(run),
+      ...(run.isIncluded ? [] : [passGuards(run), skipFinishedSetup(run)]),
+    ])
     if (await definition.changesPki?.(run)) {
       await checkPki(run)
       run.atEnd(updateClientCredentials)
