@@ -7,6 +7,8 @@ export * from './advice.ts'
 export type Details = {
   host?: string
   command?: string
+  /** `command` only describes the call of a shell function. */
+  isSummary?: true
   /** Last lines of what failed. */
   output?: string
   because?: string

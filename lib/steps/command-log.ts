@@ -27,7 +27,7 @@ export const commandLog = (emit: Emit) => {
       connection: Connection,
       text: string,
       request: () => Promise<Request>,
-    ): Promise<Result & { command?: string }> => {
+    ): Promise<Result & { last?: Command }> => {
       if (!current) throw new Error('host.change works only in a step that changes hosts')
       const about = { host, step: current.step }
       const commands = splitCommands(text)
@@ -55,7 +55,7 @@ export const commandLog = (emit: Emit) => {
         onExit(null)
         throw error
       })
-      return { ...result, command: last?.command }
+      return { ...result, last }
     },
   }
 }

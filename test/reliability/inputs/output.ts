@@ -6,7 +6,10 @@ export const wordsOf = ({ events, stderr }: RunResult): string =>
   [
     ...events.flatMap(event => {
       if (event.event === 'error')
-        return [event.message, ...Object.values(event.details ?? {}).map(adviceText)]
+        return [
+          event.message,
+          ...Object.values(event.details ?? {}).flatMap(one => (one === true ? [] : adviceText(one))),
+        ]
       if (event.event === 'step-end')
         return event.changes.map(({ host, what, how }) => `${host}: ${what}: ${how}`)
       if (event.event === 'table') return event.rows.map(row => row.join(' '))

@@ -64,6 +64,7 @@ const EVENTS: Record<Event['event'], Event[]> = {
   error: [
     { event: 'error', exit: 1, message, details },
     { event: 'error', exit: 1, message, details: { ...details, next: LONG } },
+    { event: 'error', exit: 1, message, details: { command: LONG, isSummary: true } },
     {
       event: 'error',
       exit: 1,

@@ -58,6 +58,12 @@ test('a failed command is the last event, and the error names it', async () => {
   assert.deepEqual([error?.details.command, error?.details.output], ['load <UPLOADED_FILE', 'refused'])
 })
 
+test('the error marks the description of a shell function, so that it can be wrapped', async () => {
+  const w = simulate(cluster(), { functions: { put_file: () => 'no space' } })
+  const error = await w.run(run => run.change('Deploy', run.members, deploy)).catch(error => error)
+  assert.deepEqual([error.details.command, error.details.isSummary], [COMMANDS[0]!.command, true])
+})
+
 test('after a lost connection, the running command has no exit code', async () => {
   const { exits, error } = await step(deploy, () => Promise.reject(unreachable('gone')))
   assert.deepEqual([exits, error?.exit], [[0, 0, null], 3])
