@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { basename, dirname } from 'node:path'
-import { PERMANENT, refused } from '../errors/problem.ts'
+import { PERMANENT, paste, refused } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
 import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
@@ -79,7 +79,24 @@ const hiddenUnit = async (host: Host, path: string) => {
   })
 }
 
-/** A file, replaced atomically. An unmanaged file is refused. With --adopt it is replaced, and kept as .before. */
+/** @throws Problem exit 5 if the next run would take a file with this text for an unmanaged file */
+export const requireHeader = (path: string, text: string): void => {
+  if (text.includes(MANAGED)) return
+  throw refused(`The template for ${path} lacks the line “${MANAGED}”`, {
+    kind: PERMANENT,
+    because: 'a later run replaces only a file with that line',
+    state: 'the file was not written',
+    next: ['add this comment at the top of the template, below any #! line:', paste(HEADER)],
+  })
+}
+
+/** For an edited copy of a host's file, which may have lost its header. */
+export const withHeader = (text: string): string => (text.includes(MANAGED) ? text : `${HEADER}\n${text}`)
+
+/**
+ * A file, replaced atomically. An unmanaged file is refused. With --adopt it is replaced, and kept as .before.
+ * The content must have `HEADER`, unless `options.marker` is set.
+ */
 export const file =
   (path: string, content: Content, options: FileOptions = {}): Resource =>
   async host => {
@@ -102,6 +119,7 @@ export const file =
       const how = difference(wanted, found)
       return how ? { resource, how, script: sh`set_attributes ${words}` } : undefined
     }
+    if (marker === MANAGED) requireHeader(path, text)
     const before = found && !secret ? ((await host.text(path)) ?? '') : ''
     const isManaged =
       !found ||

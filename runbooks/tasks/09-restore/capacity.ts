@@ -1,5 +1,5 @@
 import { allProblems, NO_CHANGE, refused } from '../../../lib/errors/problem.ts'
-import { file } from '../../../lib/resources/files.ts'
+import { file, withHeader } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
@@ -73,5 +73,5 @@ export const raisedQuota = async (host: Host): Promise<Resource[]> => {
     QUOTA_SETTING,
     (_, key) => key + quotaValue(inventoryQuota(cluster)),
   )
-  return [file(path, text, await host.file(path))]
+  return [file(path, withHeader(text), await host.file(path))]
 }

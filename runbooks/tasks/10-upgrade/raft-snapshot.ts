@@ -1,5 +1,5 @@
 import { notice, zx } from '../../../lib/errors/problem.ts'
-import { file } from '../../../lib/resources/files.ts'
+import { file, withHeader } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
@@ -44,7 +44,7 @@ export const frequentSnapshots = async (host: Host): Promise<Resource[]> => {
     flags: text.replace(/ --snapshot-count=\S+/, '').replace(/^(ExecStart=\S+)/m, '$1 --snapshot-count=1'),
   }
   return [
-    file(path, changed[style], {
+    file(path, withHeader(changed[style]), {
       restartsIfChanged: effective,
       ...(style !== 'flags' && { group: ETCD_USER, mode: '0640' }),
     }),

@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path'
 import { failed, refused } from '../../../lib/errors/problem.ts'
 import { unifiedDiff } from '../../../lib/output/diff.ts'
-import { MANAGED } from '../../../lib/resources/files.ts'
+import { MANAGED, requireHeader } from '../../../lib/resources/files.ts'
 import { replaceFile, textOf } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
@@ -14,6 +14,7 @@ export const ensureLocalFiles = async (
   texts: Record<string, string>,
 ) => {
   const shown = relative(run.cluster.inventory.directory, folder)
+  requireHeader(shown, Object.values(texts).join())
   const before = (name: string) => textOf(join(folder, name))
   const changed = Object.entries(texts).filter(([name, text]) => before(name) !== text)
   const existing = Object.keys(texts).flatMap(name => before(name) ?? [])

@@ -1,4 +1,12 @@
-import { contains, directory, file, MANAGED, sha256, unmanagedFile } from '../../../../lib/resources/files.ts'
+import {
+  contains,
+  directory,
+  file,
+  MANAGED,
+  requireHeader,
+  sha256,
+  unmanagedFile,
+} from '../../../../lib/resources/files.ts'
 import { osPackage } from '../../../../lib/resources/packages.ts'
 import { unit } from '../../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
@@ -82,12 +90,13 @@ const secretFile =
     return { resource, how: found ? 'update' : 'create', unmanaged, script }
   }
 
-/** The files with which a member opens the repository. @throws Problem exit 2 */
+/** The files with which a member opens the repository. @throws Problem exit 2 or 5 */
 export const credentialFiles = (elsewhere: Elsewhere): Resource[] => {
   const environment = template('restic/environment.sh', {
     variables: environmentOf(elsewhere).map(([name, value]) => ({ name, value: String(value.reveal()) })),
     flags: flagsOf({ ...elsewhere, ...SSH }),
   })
+  requireHeader(resticEnvironment, environment)
   const keys = sshKeysOf(elsewhere)
   const files = [
     secretFile(resticEnvironment, new Secret(environment)),

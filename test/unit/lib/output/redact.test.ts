@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { unifiedDiff } from '../../../../lib/output/diff.ts'
 import { emitter, type Stamped } from '../../../../lib/output/events.ts'
 import { redact } from '../../../../lib/output/redact.ts'
-import { file } from '../../../../lib/resources/files.ts'
+import { file, HEADER } from '../../../../lib/resources/files.ts'
 import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts'
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { load } from '../../../../runbooks/etcd/inventory/load.ts'
@@ -69,7 +69,7 @@ test('an inventory error does not show backup.copy', () => {
 test('the text of an unmanaged file is shown only if the file is world-readable', async () => {
   for (const mode of ['0644', '0640']) {
     const answers = { texts: { '/conf': 'hunter2\n' }, files: { '/conf': { mode } } }
-    const change = await asked(demo, [answers], ({ members }) => file('/conf', 'new\n')(members[0]!))
+    const change = await asked(demo, [answers], ({ members }) => file('/conf', HEADER)(members[0]!))
     assert.equal(`${change?.diff}${change?.unmanaged?.details.output}`.includes('hunter2'), mode === '0644')
   }
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { file, UNITS } from '../../../../lib/resources/files.ts'
+import { file, HEADER, UNITS } from '../../../../lib/resources/files.ts'
 import unit from '../../../../runbooks/02-unit.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { binary, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -18,7 +18,7 @@ test('a unit hides a unit of the same name only with --adopt', async () => {
   const w = withVendorUnit(cluster(), 'etcd-backup.timer')
   const path = `${UNITS}etcd-backup.timer`
   const write = (words: string[]) =>
-    w.run({ ...unit, script: run => run.ensure('Write', run.members, () => [file(path, 'new')]) }, words)
+    w.run({ ...unit, script: run => run.ensure('Write', run.members, () => [file(path, HEADER)]) }, words)
   await assert.rejects(write([]), {
     exit: 5,
     message: /would hide \/lib\/systemd\/system\/etcd-backup.timer/,
