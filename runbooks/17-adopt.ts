@@ -28,6 +28,7 @@ import { flagsIn, STYLES } from './etcd/config/styles.ts'
 import { recordBootstrap } from './etcd/health/recovery.ts'
 import { missingPackages, packagedEtcd } from './etcd/install/packages.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
+import { read } from './etcd/inventory/load.ts'
 import {
   dataDirectory,
   ETCD_USER,
@@ -53,6 +54,7 @@ import {
   connectToPeers,
   hasOtherMembers,
   inventoryEntry,
+  missingChecksums,
   type NamedMember,
   nameMembers,
   takenPkiFolder,
@@ -269,8 +271,13 @@ async function writeInventory(run: Run) {
   }
   if (pkiFolder) await copyCertificates(run, members, pkiFolder)
 
+  const adopted = read(updated(), file).find(one => one.name === name)!
   const review = command`less ${run.options.hosts}`
-  run.suggest([review, zx('17-adopt', '--cluster', name, '--dry-run')])
+  run.suggest([
+    await missingChecksums(adopted, inspected),
+    review,
+    zx('17-adopt', '--cluster', name, '--dry-run'),
+  ])
 }
 
 async function copyCertificates({ cluster, changeLocally }: Run, members: NamedMember[], pkiFolder: string) {

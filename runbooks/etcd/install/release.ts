@@ -30,11 +30,16 @@ export const binariesOf = (version: string) =>
 export const snapshotTool = (cluster: ClusterSpec): string =>
   binary(cluster, supports(cluster.etcd.version, 'etcdutl') ? 'etcdutl' : 'etcdctl')
 
+/** An unknown architecture keeps its name from `uname -m`. */
+export const architectureOf = async (host: Host): Promise<Architecture> => {
+  const machine = (await host.output('uname -m || read_failed uname')) ?? 'x86_64'
+  return ARCHITECTURES[machine] ?? (asWord(machine) as Architecture)
+}
+
 /** Where a host gets the archive of `etcd.version`: from one of `urls`, or as an upload. @throws Problem exit 2 */
 export const archiveFor = async (host: Host) => {
   const { etcd, install } = host.cluster
-  const machine = (await host.output('uname -m || read_failed uname')) ?? 'x86_64'
-  const architecture = ARCHITECTURES[machine] ?? (asWord(machine) as Architecture)
+  const architecture = await architectureOf(host)
   const sites = install.from === 'push' ? [] : [install.url, install.fallbackUrl]
   return {
     name: archiveName(etcd.version, architecture),

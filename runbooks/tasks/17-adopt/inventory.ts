@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { Problem, refused, usage } from '../../../lib/errors/problem.ts'
+import { type Advice, Problem, refused, toProblem, usage } from '../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -11,8 +11,10 @@ import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { asYaml } from '../../etcd/config/formats.ts'
+import { expectedSha256 } from '../../etcd/install/checksums.ts'
 import { BINARIES } from '../../etcd/install/manifest.ts'
 import { DEBIAN_PACKAGES } from '../../etcd/install/packages.ts'
+import { architectureOf } from '../../etcd/install/release.ts'
 import type { ClusterSpec, HostSpec } from '../../etcd/inventory/cluster.ts'
 import { nameRule } from '../../etcd/inventory/formats.ts'
 import { read } from '../../etcd/inventory/load.ts'
@@ -148,6 +150,20 @@ export const inventoryEntry = async (members: NamedMember[]) => {
     .map(line => `# ${line}\n`)
     .join('')
   return { name, pkiFolder, yaml: header + asYaml(JSON.stringify({ [name]: cluster })) }
+}
+
+/** The adoption installs the release that runs now. Returns how to add each checksum that is not pinned. */
+export const missingChecksums = async (cluster: ClusterSpec, hosts: Host[]): Promise<Advice> => {
+  if (cluster.install.from === 'package') return []
+  return [...new Set(await onAll(hosts, architectureOf))].map(architecture => {
+    try {
+      expectedSha256(cluster, architecture)
+      return []
+    } catch (error) {
+      const { message, details } = toProblem(error)
+      return [`${message}. Look it up:`, details.next]
+    }
+  })
 }
 
 /** The certificates and keys on the hosts, each with the file name that `pki.from` expects. */

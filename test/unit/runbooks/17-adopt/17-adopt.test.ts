@@ -48,6 +48,16 @@ test('--from writes an inventory for kubespray, and never replaces an edited ent
   await assert.rejects(run(), /Cannot add the cluster etcd/)
 })
 
+test('--from first advises a checksum if none is pinned for the version and the architecture', async () => {
+  const advice = async (machine: string) => {
+    const w = unmanaged(KUBESPRAY, { 'uname -m': machine })
+    await discovery(w).run()
+    return adviceText(w.next())
+  }
+  assert.match(await advice('aarch64'), /SHA256SUMS.*3.5.33-linux-arm64.*sha256: \{ arm64:.*--dry-run/s)
+  assert.doesNotMatch(await advice('x86_64'), /sha256/)
+})
+
 test('--from copies the keys, but not into the folder of another cluster', async () => {
   const { run, folder } = discovery(unmanaged(KUBESPRAY))
   await run()
