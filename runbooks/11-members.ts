@@ -1,7 +1,7 @@
 import { notice, stopIf, zx } from '../lib/errors/problem.ts'
 import { noFile } from '../lib/resources/files.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
-import { type Host, hostsWhere, onAll, reachable } from '../lib/steps/host.ts'
+import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
 import { names } from '../lib/util/text.ts'
@@ -14,26 +14,13 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
-import { strandedClients } from './etcd/clients/endpoints.ts'
-import { demotionRisk } from './etcd/clients/patroni.ts'
-import { tooLittleSpace, WAL_FILES } from './etcd/cluster/disk-space.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
 import { whoLeft } from './etcd/cluster/former-members.ts'
 import { newAddress } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, writeMarker } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
-import { inventoryQuota, largestDatabase, overQuota } from './etcd/cluster/quota.ts'
-import {
-  etcdctlAt,
-  inspect,
-  inspectMember,
-  inspectMembers,
-  leader,
-  type Member,
-  serving,
-} from './etcd/cluster/state.ts'
+import { etcdctlAt, inspect, inspectMember, inspectMembers, leader, serving } from './etcd/cluster/state.ts'
 import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
-import { MIN_FREE } from './etcd/health/preflight/disks.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory, leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
@@ -43,6 +30,7 @@ import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { disableMember, enableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { untilHealthy, untilReady } from './etcd/service/restart.ts'
+import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import {
   cannotJoin,
   joiningMembers,
@@ -53,7 +41,6 @@ import {
   notInCluster,
   promotionOf,
   replacedEntries,
-  replayedBytes,
   servingPeers,
   unreachableUntilMoved,
 } from './tasks/11-members/joining.ts'
@@ -65,7 +52,6 @@ import {
   leavingHosts,
   nameOrId,
   noQuorumAfterRemoval,
-  unseenClients,
   votes,
 } from './tasks/11-members/leaving.ts'
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
@@ -176,39 +162,6 @@ export default runbook(
       )
   },
 )
-
-/** A new member starts with the inventory's quota. Raising it therefore also helps while a member is lost. */
-async function checkCapacity({ cluster, members, check }: Run) {
-  const joining = (await joiningMembers(members)).filter(member => !joinProgress(member).joined)
-  if (!joining.length) return
-  const state = await inspect(cluster)
-  const database = await largestDatabase(state)
-  const log = Math.max(0, ...(await onAll(serving(state), replayedBytes)))
-  const size = Math.max(database, log)
-  // 00-preflight would refuse less than its minimum afterwards.
-  const spaceFor = ({ hasData }: Member) => Math.max(size + log, hasData ? 0 : MIN_FREE.data - WAL_FILES)
-  const tooLarge =
-    log > database
-      ? 'A new member replays all earlier writes, and could reach the quota'
-      : 'The database is too full to add a member'
-  await check(
-    'Check the quota and the disks of new members',
-    overQuota(tooLarge, size, inventoryQuota(cluster)),
-    joining.map(member => tooLittleSpace(member, spaceFor(member), 'a new member')),
-  )
-}
-
-async function checkClients({ cluster, options, check }: Run<'clients-updated'>, leaving: Host[]) {
-  const isUpdated = options.own.has('clients-updated')
-  const state = await inspect(cluster)
-  await check(
-    'Check that every client keeps an endpoint',
-    strandedClients(cluster, leaving, isUpdated),
-    !isUpdated && leaving.map(host => unseenClients(state, host)),
-  )
-  if (unlistedMembers(state).some(entry => votes(state, entry)))
-    await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
-}
 
 /** etcd adds no member while a voting member is down. A member with a new address needs new settings to start. */
 async function startVoters({ members, include }: Run) {

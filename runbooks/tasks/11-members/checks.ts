@@ -1,0 +1,45 @@
+import { type Host, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { strandedClients } from '../../etcd/clients/endpoints.ts'
+import { demotionRisk } from '../../etcd/clients/patroni.ts'
+import { tooLittleSpace, WAL_FILES } from '../../etcd/cluster/disk-space.ts'
+import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { inventoryQuota, largestDatabase, overQuota } from '../../etcd/cluster/quota.ts'
+import { inspect, type Member, serving } from '../../etcd/cluster/state.ts'
+import { MIN_FREE } from '../../etcd/health/preflight/disks.ts'
+import { joiningMembers, joinProgress, replayedBytes } from './joining.ts'
+import { unseenClients, votes } from './leaving.ts'
+
+/** A new member starts with the inventory's quota. Raising it therefore also helps while a member is lost. */
+export async function checkCapacity({ cluster, members, check }: Run) {
+  const joining = (await joiningMembers(members)).filter(member => !joinProgress(member).joined)
+  if (!joining.length) return
+  const state = await inspect(cluster)
+  const database = await largestDatabase(state)
+  const log = Math.max(0, ...(await onAll(serving(state), replayedBytes)))
+  const size = Math.max(database, log)
+  // 00-preflight would refuse less than its minimum afterwards.
+  const spaceFor = ({ hasData }: Member) => Math.max(size + log, hasData ? 0 : MIN_FREE.data - WAL_FILES)
+  const tooLarge =
+    log > database
+      ? 'A new member replays all earlier writes, and could reach the quota'
+      : 'The database is too full to add a member'
+  await check(
+    'Check the quota and the disks of new members',
+    overQuota(tooLarge, size, inventoryQuota(cluster)),
+    joining.map(member => tooLittleSpace(member, spaceFor(member), 'a new member')),
+  )
+}
+
+/** No client loses its last endpoint with the `leaving` hosts, and PostgreSQL is not demoted. */
+export async function checkClients({ cluster, options, check }: Run<'clients-updated'>, leaving: Host[]) {
+  const isUpdated = options.own.has('clients-updated')
+  const state = await inspect(cluster)
+  await check(
+    'Check that every client keeps an endpoint',
+    strandedClients(cluster, leaving, isUpdated),
+    !isUpdated && leaving.map(host => unseenClients(state, host)),
+  )
+  if (unlistedMembers(state).some(entry => votes(state, entry)))
+    await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
+}
