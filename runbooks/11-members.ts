@@ -33,11 +33,11 @@ import { untilHealthy, untilReady } from './etcd/service/restart.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import {
   cannotJoin,
+  confirmJoins,
   joiningMembers,
   joiningSettings,
   joiningUrl,
   joinProgress,
-  joinQuestion,
   notInCluster,
   promotionOf,
   replacedEntries,
@@ -57,6 +57,9 @@ import {
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
 import { isEnabled, keptData, retireHosts, revokeCertificates } from './tasks/11-members/retire.ts'
 import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
+
+// For 16-move, like `addMembers`.
+export { confirmJoins }
 
 /** Seconds to stop etcd. */
 const timeout = 120
@@ -89,6 +92,7 @@ export default runbook(
   async run => {
     const { cluster, options, check, include } = run
 
+    // Check, show the plan, and ask. No host changes before these questions.
     let state = await inspect(cluster)
     await check('Check that the remaining members have quorum', noQuorumAfterRemoval(state))
     await check('Check that empty members have a cluster to join', nothingToJoin(state))
@@ -112,16 +116,13 @@ export default runbook(
       await run.agreeByName(
         `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
       )
-    await run.ensure(
-      'Remove the marker files of former members',
-      reachable(cluster.members),
-      () => [noFile(leftMarker)],
-      {
-        unskippable: true,
-      },
-    )
+    const joining = await confirmJoins(run)
 
     // Prepare the new machines.
+    const noMarker = () => [noFile(leftMarker)]
+    await run.ensure('Remove the marker files of former members', reachable(cluster.members), noMarker, {
+      unskippable: true,
+    })
     await include(preflight)
     await include(install)
     await include(unit)
@@ -137,7 +138,7 @@ export default runbook(
     await removeMembers(run, notVoting, leaving, withClients)
     await startVoters(run)
     await updatePeerUrls(run)
-    await addMembers(run)
+    await addMembers(run, joining)
     await removeMembers(run, voting, leaving, withClients)
     const moved = await hostsInMove(await inspect(cluster))
     await run.ensure('Remove the IDs of the old members', moved, () => [noFile(moveMarker)])
@@ -174,13 +175,9 @@ async function startVoters({ members, include }: Run) {
 }
 
 /** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */
-export async function addMembers(
-  run: Run,
-  question: (hosts: Host[]) => string | Promise<string> = joinQuestion,
-) {
-  const joining = await joiningMembers(run.members)
-  const unconfirmed = joining.filter(member => !markerOf(member))
-  for (const host of joining) {
+export async function addMembers(run: Run, agreed: Host[]) {
+  // Another member may have lost its data since the first question.
+  for (const host of await confirmJoins(run, agreed)) {
     await run.check(`Check that ${host.name} can join`, cannotJoin(host))
     const member = await inspectMember(host)
     const [peer] = servingPeers(member)
@@ -188,7 +185,6 @@ export async function addMembers(
     if (!peer) return
     const done = joinProgress(member)
 
-    if (host === unconfirmed[0]) await run.agree(await question(unconfirmed))
     if (!done.emptied) await emptyDataDirectory(run, host)
     if (!done.added) await addLearner(run, host, peer)
     // With other settings, an empty member would bootstrap a new cluster.

@@ -12,7 +12,7 @@ import unit, { etcdUnit } from './02-unit.ts'
 import datadir from './03-datadir.ts'
 import pki from './05-pki.ts'
 import backup from './08-backup.ts'
-import { addMembers } from './11-members.ts'
+import { addMembers, confirmJoins } from './11-members.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
 import { markAsLeft } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
@@ -67,6 +67,7 @@ export default runbook(
     const { cluster, members, options, check, ensure, include, report } = run
     if (options.own.has('back')) return moveBack(run)
 
+    const joining = await confirmJoins(run)
     await include(preflight)
     await include(install)
     await include(unit)
@@ -86,11 +87,7 @@ export default runbook(
     // 02-unit has left this out. The flags fix the choice of http or https, so they wait for the check of the old cluster.
     if (cluster.etcd.style === 'flags')
       await ensure('Write the unit of the new members', members, firstUnit, { unskippable: true })
-    await addMembers(
-      run,
-      joining =>
-        `Until the old members leave, quorum needs old and new machines. Add ${names(joining)} to the cluster at ${cluster.oldClusterUrl}?`,
-    )
+    await addMembers(run, joining)
     // The backups of an undone move lack the writes since then.
     await include(backup, { since: paths.moveMarker })
     run.suggest(nextSteps(cluster))

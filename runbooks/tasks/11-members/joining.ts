@@ -2,6 +2,7 @@ import { firstFailure, type Problem, refused, zx } from '../../../lib/errors/pro
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
@@ -44,12 +45,22 @@ export const joiningMembers = async (hosts: Host[]): Promise<Member[]> => {
   return joining.toSorted((a, b) => rank(a) - rank(b))
 }
 
-/** The one question before these hosts join. */
-export const joinQuestion = async (hosts: Host[]): Promise<string> => {
-  const members = await joiningMembers(hosts)
+const joinQuestion = async (members: Member[]): Promise<string> => {
+  const first = members[0]!
+  const { oldClusterUrl } = first.cluster
+  if (oldClusterUrl)
+    return `Until the old members leave, quorum needs old and new machines. Add ${names(members)} to the cluster at ${oldClusterUrl}?`
   const reasons = await onAll(members, async member => `${member.name} ${await reasonToJoin(member)}.`)
-  const risk = `Until ${members[0]!.name} votes, the cluster depends on ${names(servingPeers(members[0]!))}.`
+  const risk = `Until ${first.name} votes, the cluster depends on ${names(servingPeers(first))}.`
   return `${reasons.join(' ')} ${risk} Add ${names(members)}${members[1] ? ', one at a time' : ' now'}?`
+}
+
+/** Returns the members that must join. Asks once for those that are not `agreed` yet, and whose join has not begun. */
+export async function confirmJoins({ members, agree }: Run, agreed: Host[] = []): Promise<Member[]> {
+  const joining = await joiningMembers(members)
+  const open = joining.filter(member => !markerOf(member) && !agreed.some(({ name }) => name === member.name))
+  if (open.length) await agree(await joinQuestion(open))
+  return joining
 }
 
 /** `https://10.0.0.14:2380`, or http if the other members use that. */

@@ -155,8 +155,8 @@ for (const [name, prepare, words, voters] of [
 test('with style flags, a new member gets its unit before the join stops etcd', async () => {
   const w = beforeMove('none', 'flags')
   w.machines.get('etcd2')!.files.delete(unitFile)
-  w.onAsked(() => assert.fail('the question'))
-  await assert.rejects(w.move([]), /the question/)
+  w.onRequest((_, { text, changes }) => changes && assert.doesNotMatch(text, /systemctl stop/, 'the stop'))
+  await assert.rejects(w.move([]), /the stop/)
   assert.match(w.machines.get('etcd2')!.files.get(unitFile)?.text ?? '', /--name=etcd2/)
 })
 
@@ -164,6 +164,7 @@ test('a move needs --yes, and --back needs the name of the cluster', async () =>
   const w = beforeMove()
   w.closeTerminal()
   await assert.rejects(w.move([]), { exit: 2 })
+  assert.deepEqual(w.log, [])
   await w.move(['--yes'])
   w.log.length = 0
   await assert.rejects(w.move(['--back', '--yes']), { exit: 2 })

@@ -102,6 +102,24 @@ test('one question covers all members that join', async () => {
   assert.match(w.asked[0]!, /^etcd2 is replaced: .* etcd4 is replaced: .* Add etcd2, etcd4, one at a time\?$/)
 })
 
+test('no machine is prepared before the question', async () => {
+  const w = restorable()
+  w.wipe('etcd2')
+  w.closeTerminal()
+  const script: Runbook['script'] = run =>
+    memberBook.script({ ...run, include: async ({ name }) => assert.fail(`${name} has started`) })
+  await assert.rejects(w.run({ ...memberBook, script }), { exit: 2, message: /Add etcd2 now/ })
+  assert.deepEqual(w.log, [])
+})
+
+test('a member that loses its data after the question gets its own question', async () => {
+  const w = restorable(5)
+  lose(w, 1)
+  w.onAsked(() => w.asked.length === 1 && lose(w, 3))
+  await w.join()
+  assert.deepEqual(w.asked.join().match(/Add .*?\?/g), ['Add etcd2 now?', 'Add etcd4 now?'])
+})
+
 test('a member of the cluster keeps its data, running or not', async () => {
   const w = restorable()
   machine(w, 'etcd3').runs = false
@@ -142,7 +160,12 @@ test('a member is not replaced if its data returns while the question is open', 
   const w = restorable()
   lose(w, 1)
   w.onAsked(() => w.furnish(member(w, 1), true))
-  await assert.rejects(w.join(), /it has its data again/)
+  await w.join()
+  assert.deepEqual(w.log, [])
+
+  lose(w, 1)
+  w.onConfirm('Stop etcd on etcd2', () => w.furnish(member(w, 1), true))
+  await assert.rejects(w.join(w.cluster, ['--confirm']), /it has its data again/)
   assert.deepEqual(w.log, [])
 })
 
