@@ -93,15 +93,22 @@ export default runbook(
     }
     if (options.own.has('rehearse')) return rehearseUpgrade(run, onOtherVersion(state))
 
-    await include(install)
-    await include(backup)
+    const verb = options.own.has('back') ? 'Downgrade' : 'Upgrade'
+    const service = guardedService(run, verb)
     if (changesVersion) {
       await reportDiagnosis(run)
-      await takeBackup(run, oldest, { manual: true })
+      const planned = names(membersToChange(run, state))
+      await run.agree(`Members restart one at a time. ${verb} ${planned} to etcd ${cluster.etcd.version}?`)
+      // That question covers the restarts below.
+      service.confirm = undefined
     }
 
-    if (options.own.has('back')) await downgrade(run)
-    else await upgrade(run)
+    await include(install)
+    await include(backup)
+    if (changesVersion) await takeBackup(run, oldest, { manual: true })
+
+    if (options.own.has('back')) await downgrade(run, service)
+    else await upgrade(run, service)
 
     await ensure('Update the etcdctls wrapper', members, etcdctls)
     await smokeTest(run)
@@ -135,7 +142,7 @@ async function checkCapacity({ check }: Run, state: ClusterState) {
   )
 }
 
-async function upgrade(run: Run<'back' | 'canary'>) {
+async function upgrade(run: Run<'back' | 'canary'>, service: Service) {
   const { cluster, members, rolling, agree } = run
   const { version } = cluster.etcd
   await writeRaftSnapshots(run)
@@ -146,7 +153,6 @@ async function upgrade(run: Run<'back' | 'canary'>) {
   const planned = membersToChange(run, state)
   const last = planned.filter(member => member === onOtherVersion(state).at(-1))
   const followers = planned.filter(member => !last.includes(member))
-  const service = guardedService(run, 'Upgrade')
   await rolling('Upgrade followers', members, settingsFor(followers), service, { unskippable: true })
 
   const rollback =
@@ -160,10 +166,10 @@ async function upgrade(run: Run<'back' | 'canary'>) {
     // Once this member has joined, the old version cannot start. So a slow peer connection must not cause a rollback.
     unavailable: undefined,
   })
-  if (await hasMissedMembers(run, planned)) await upgrade(run)
+  if (await hasMissedMembers(run, planned)) await upgrade(run, service)
 }
 
-async function downgrade(run: Run<'back' | 'canary'>): Promise<void> {
+async function downgrade(run: Run<'back' | 'canary'>, service: Service): Promise<void> {
   const { cluster, members, rolling } = run
 
   let state = await inspect(cluster)
@@ -176,8 +182,8 @@ async function downgrade(run: Run<'back' | 'canary'>): Promise<void> {
     ...membersToChange(run, state),
     ...state.members.filter(member => member.hasUnverifiedChange),
   ]
-  await rolling('Downgrade the members', members, settingsFor(planned), guardedService(run, 'Downgrade'))
-  if (await hasMissedMembers(run, planned)) return downgrade(run)
+  await rolling('Downgrade the members', members, settingsFor(planned), service)
+  if (await hasMissedMembers(run, planned)) return downgrade(run, service)
   await run.report(remainingSetting(await inspect(cluster)))
 
   // The older version cannot start from a backup of the newer version.

@@ -10,7 +10,7 @@ import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
 import { command } from '../lib/util/quote.ts'
-import { bytes, linesOf, names } from '../lib/util/text.ts'
+import { bytes, linesOf } from '../lib/util/text.ts'
 import { makeUntracked } from '../lib/util/untracked.ts'
 import install from './01-install.ts'
 import { etcdUser } from './02-unit.ts'
@@ -42,6 +42,7 @@ import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { etcdService } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import {
+  confirmAdoption,
   differsFromInventory,
   isAdopted,
   notAdoptable,
@@ -110,6 +111,8 @@ export default runbook(
     await report(adoptionWarnings(state.members), neverCompacts(cluster))
     const isResumed = state.members.some(member => member.hasUnverifiedChange)
 
+    await confirmAdoption(run)
+
     // A package replaces the running binary, so it is installed with the restart of each member.
     if (cluster.install.from !== 'package') await include(install)
     // After a kill, 05 would restart the half-adopted member and discard its rollback files.
@@ -151,7 +154,7 @@ async function saveSnapshot({ cluster, change }: Run) {
 }
 
 async function adoptMembers(run: Run) {
-  const { cluster, members, rolling, agree } = run
+  const { cluster, members, rolling } = run
   const etcd = etcdService(run, state => [differsFromInventory(state), quotaTooSmall(state)])
   const before = await inspect(cluster)
   const idChecks = new Map(before.members.map(member => [member.name, requireSameIds(member)]))
@@ -162,7 +165,8 @@ async function adoptMembers(run: Run) {
     files: [...etcd.files, packagedUnitDropIn],
     // Moving the data stops etcd, so it must never happen without the restart.
     isRunning: async () => true,
-    confirm: hosts => agree(`Each member restarts once. Adopt ${names(hosts)}, one at a time?`),
+    // confirmAdoption has asked.
+    confirm: undefined,
     untilStarted: async host => sh`
       ${await etcd.untilStarted!(host)}
       ${idChecks.get(host.name)!}

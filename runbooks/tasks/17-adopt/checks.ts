@@ -1,20 +1,24 @@
 import { type Problem, type Problems, refused, zx } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
-import { linesOf } from '../../../lib/util/text.ts'
+import { linesOf, names } from '../../../lib/util/text.ts'
+import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { asWord } from '../../etcd/cluster/answers.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
-import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
+import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
 import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { isMixed } from '../../etcd/cluster/versions.ts'
 import { hasTls } from '../../etcd/config/etcd-yaml.ts'
+import { reportDiagnosis } from '../../etcd/health/members.ts'
 import { ETCD_USER, UNIT, unitFile } from '../../etcd/inventory/paths.ts'
 import { checkVersion } from '../../etcd/inventory/releases.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
+import { leaderLast } from '../../etcd/service/restart.ts'
 import { isOn } from './settings.ts'
 
 /** The member is managed, and no interrupted adoption has left its marker file. */
@@ -170,4 +174,17 @@ export const differsFromInventory = (state: ClusterState): Problems => {
   return (
     isMixed(state) && refused('The members run several minor versions', { next: 'finish that upgrade first' })
   )
+}
+
+/** The question comes before 01-install, which can replace programs that the old unit starts. */
+export async function confirmAdoption(run: Run) {
+  const { cluster, options, check, agree } = run
+  const state = await inspect(cluster)
+  const remaining = leaderLast(
+    state.members.filter(member => !isAdopted(member) || member.hasUnverifiedChange),
+  )
+  if (!remaining.length || options.dryRun) return
+  await reportDiagnosis(run)
+  await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
+  await agree(`Each member restarts once. Adopt ${names(remaining)}, one at a time?`)
 }

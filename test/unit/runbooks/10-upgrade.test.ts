@@ -333,3 +333,13 @@ test('no member restarts if a member goes down or an alarm is raised while the q
     assert.equal(w.ran('systemctl restart'), '')
   }
 })
+
+test('a downgrade asks before it converts the data', async () => {
+  const w = await started(NEXT)
+  w.closeTerminal()
+  await assert.rejects(w.run(runbook, ['--back'], cluster()), {
+    exit: 2,
+    message: /Downgrade etcd2, etcd3, etcd1/,
+  })
+  assert.deepEqual(w.log, [])
+})

@@ -44,6 +44,14 @@ test('a new CA signs only after all members trust it, and the old CA is removed 
   assert.ok(await w.run(rotate, ['--ca', 'peer', '--dry-run']), 'the next rotation can start')
 })
 
+test('no CA is created before the question, because other runbooks would install it', async () => {
+  const { w, demo } = await runningCluster()
+  const files = readdirSync(demo.pki.directory)
+  w.closeTerminal()
+  await assert.rejects(w.run(rotate, ['--ca']), { exit: 2 })
+  assert.deepEqual([w.log, readdirSync(demo.pki.directory)], [[], files])
+})
+
 test('a killed rotation resumes with the same new CA', async () => {
   const prepare = async () => {
     const { w, demo } = await runningCluster()
@@ -82,6 +90,7 @@ test('the old client CA stays until the operator confirms that the clients were 
   assert.deepEqual(
     w.asked.splice(0).map(question => question.replace(/ Restart .*/, '')),
     [
+      'Each member restarts up to twice. Replace the client and peer CA?',
       'Clients that trust only the old CA keep working.',
       'Only the old peer CA is removed. Clients are not affected.',
     ],

@@ -161,7 +161,7 @@ test('an adoption needs --yes, and records that the cluster exists', async () =>
   const w = unmanaged()
   w.closeTerminal()
   await assert.rejects(w.run(adopt), { exit: 2 })
-  assert.doesNotMatch(w.log.join(), /move_data|etcd.service/)
+  assert.deepEqual(w.log, [])
   await w.run(adopt, ['--yes'])
   assert.ok(existsSync(`${w.fetchTo}/bootstrapped`))
 })

@@ -155,6 +155,9 @@ const WITH_NAME: [string, RegExp, Setup][] = [
   ],
 ]
 
+/** docs/safety.md gives the reason for each. */
+const PREPARES_FIRST = ['authentication', 'a restore', 'a firewall', 'a second bootstrap']
+
 describe('Dangerous steps need confirmation', () => {
   for (const [cases, tooLittle, enough] of [
     [WITH_YES, [], ['--yes']],
@@ -169,6 +172,7 @@ describe('Dangerous steps need confirmation', () => {
         w.onRequest((_, { text, changes }) => {
           if (changes && command.test(text)) throw reached
         })
+        w.log.length = 0
         await assert.rejects(run([...tooLittle]), (problem: Problem) => {
           assert.deepEqual(
             [problem.exit, adviceText(problem.details?.next)],
@@ -177,6 +181,7 @@ describe('Dangerous steps need confirmation', () => {
           )
           return true
         })
+        if (!PREPARES_FIRST.includes(name)) assert.deepEqual(w.log, [])
         await assert.rejects(run([...enough]), reached)
       })
 
