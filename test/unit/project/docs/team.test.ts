@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { launcher } from '../../../../runbooks/etcd/launcher/command-name.ts'
+import { ROOT } from '../../../lab/paths.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
+import { simulate } from '../../simulation/simulation.ts'
+import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { textOf } from './files.ts'
+
+const page = textOf('docs/team.md')
+
+const blockIn = (text: string, language: string) =>
+  new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'ms').exec(text)![1]!
+
+/** A repository as in docs/team.md, with the example of CONTRIBUTING.md. */
+const infra = temporaryFolder()
+const example = textOf('CONTRIBUTING.md')
+const script = join(infra, 'runbooks/20-journal.ts')
+symlinkSync(ROOT, join(infra, 'etcd-runbooks'))
+mkdirSync(join(infra, 'runbooks/templates'), { recursive: true })
+writeFileSync(join(infra, 'runbooks/templates/journald.conf'), blockIn(example, 'ini'))
+writeFileSync(script, blockIn(example, 'ts').replace(/.*\n/, blockIn(page, 'ts')))
+
+test('an own runbook writes its own template, from outside the submodule', async () => {
+  // Only the test runner needs this file, to load the example as a module.
+  writeFileSync(join(infra, 'package.json'), '{ "type": "module" }')
+  const w = simulate(cluster())
+  await w.run((await import(script)).default, ['--size', '2G'])
+  for (const { files } of w.machines.values())
+    assert.match(files.get('/etc/systemd/journald.conf.d/etcd.conf')?.text ?? '', /^SystemMaxUse=2G$/m)
+})
+
+test("a printed command finds the operator's own runbook", t => {
+  const before = process.cwd()
+  t.after(() => process.chdir(before))
+  process.chdir(infra)
+  const started = { env: { PATH: `${ROOT}bin` }, argv: ['node', `${ROOT}bin/zx`] }
+  assert.deepEqual(launcher('20-journal', started), ['zx', 'runbooks/20-journal.ts'])
+})
