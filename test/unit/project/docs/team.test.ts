@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execFileSync, execSync } from 'node:child_process'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -38,4 +39,11 @@ test("a printed command finds the operator's own runbook", t => {
   process.chdir(infra)
   const started = { env: { PATH: `${ROOT}bin` }, argv: ['node', `${ROOT}bin/zx`] }
   assert.deepEqual(launcher('20-journal', started), ['zx', 'runbooks/20-journal.ts'])
+})
+
+test('git ignores the archives for install.from: push', () => {
+  const commands = page.match(/^ *(git init|echo .* >\.gitignore).*/gm)!.join('\n')
+  const folder = temporaryFolder()
+  execSync(commands, { cwd: folder, stdio: 'ignore' })
+  execFileSync('git', ['check-ignore', 'archives/etcd.tar.gz'], { cwd: join(folder, 'infra') })
 })
