@@ -73,16 +73,18 @@ export async function connectToLeaving(run: Run, wanted: HostSpec[], isMove: boo
 export const isRemoved = (state: ClusterState, host: HostSpec): boolean =>
   state.lists.length > 0 && !unlistedMembers(state).some(({ name }) => name === host.name)
 
-/** Only its own host shows the clients of a member that still serves. */
+/** Only its own host shows the clients of a member that may still serve. */
 export const unseenClients = async (state: ClusterState, host: Host): Promise<Problem | undefined> => {
   if (!host.unreachable || isRemoved(state, host)) return
   // etcd's metrics still show a link to a machine that has just lost power.
   const answer = await serving(state)[0]?.output(
     sh`probe_ports ${`${host.address}/${state.etcd.clientPort}`}`,
   )
-  if (!answer?.endsWith(' open')) return
+  if (/ (refused|filtered)$/.test(answer ?? '')) return
   return refused(`Cannot see the clients of ${host.name}, which may have no other endpoint`, {
-    because: `${host.name} still serves, but cannot be reached over ssh`,
+    because: answer?.endsWith(' open')
+      ? `${host.name} still serves, but cannot be reached over ssh`
+      : `${host.name} cannot be reached over ssh, and the probe of its client port failed`,
     state: 'this run has not removed or moved a member',
     next: [
       `check that every client has the address of a member that stays, also the clients on ${host.name} itself. Then:`,

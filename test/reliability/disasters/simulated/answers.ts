@@ -77,3 +77,7 @@ export const peerPorts = (raft: Raft, node: Node): string =>
       }),
     )
     .join('\n')
+
+/** The output of `probe_ports` for one client port. It is open if the peer port is. */
+export const clientPort = (raft: Raft, node: Node, address: string): string =>
+  `${address}/2379 ${peerPorts(raft, node).split('\n').includes(`${address}/2380 open`) ? 'open' : 'filtered'}`

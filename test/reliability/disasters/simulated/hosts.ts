@@ -9,7 +9,7 @@ import { put, type ShellFunctions } from '../../../unit/simulation/machine.ts'
 import { simulate } from '../../../unit/simulation/simulation.ts'
 import { started } from '../../../unit/simulation/started.ts'
 import { temporaryFolder } from '../../../unit/simulation/temporary-folder.ts'
-import { etcdOutput, peerPorts, unitOf } from './answers.ts'
+import { clientPort, etcdOutput, peerPorts, unitOf } from './answers.ts'
 import { addressesOf, type Data, type Node, simulateRaft } from './raft.ts'
 
 export type Hosts = Awaited<ReturnType<typeof simulateHosts>>
@@ -154,6 +154,8 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
         .map(one => `2: eth0 inet ${one}/24`)
         .join('\n')
     if (script.startsWith('ip -o route')) return `dev eth0 src ${node.address} uid 0`
+    const [, address] = /^probe_ports (\S+)\/2379$/.exec(script) ?? []
+    if (address) return clientPort(raft, node, address)
     if (script.startsWith('probe_ports')) return peerPorts(raft, node)
     if (script.startsWith('saved_survivor')) return survivor
     if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)

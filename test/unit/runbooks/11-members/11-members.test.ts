@@ -325,20 +325,27 @@ test('no member joins on a disk that is too small', async () => {
   assert.deepEqual(w.log, [])
 })
 
-test('a member that serves, but that ssh does not reach, leaves only with --clients-updated', async () => {
+/** ssh does not reach etcd3, and the probe of its client port has this output. */
+const withClientPort = (answer?: string) => {
   const w = restorable(3, undefined, {
-    output: (_, script) => (script.startsWith('probe_ports') ? '10.0.0.13/2379 open' : undefined),
+    output: (_, script) => (script === 'probe_ports 10.0.0.13/2379' ? answer : undefined),
   })
   w.switchOff('etcd3')
-  const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
-  await assert.rejects(w.join(wanted), { exit: 5, message: /^Cannot see the clients of etcd3/ })
-  await w.join(wanted, ['--clients-updated'])
-  assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
+  return w
+}
+
+test('a member that may serve, but that ssh does not reach, leaves only with --clients-updated', async () => {
+  for (const answer of ['10.0.0.13/2379 open', undefined]) {
+    const w = withClientPort(answer)
+    const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
+    await assert.rejects(w.join(wanted), { exit: 5, message: /^Cannot see the clients of etcd3/ })
+    await w.join(wanted, ['--clients-updated'])
+    assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
+  }
 })
 
 test('a machine that has just lost power leaves without --clients-updated, although its links look alive', async () => {
-  const w = restorable()
-  w.switchOff('etcd3')
+  const w = withClientPort('10.0.0.13/2379 filtered')
   await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
   assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
 })
