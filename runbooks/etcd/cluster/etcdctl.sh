@@ -70,10 +70,19 @@ own_address() { # prints an address of this host's member that its server certif
   esac
 }
 
+# A new etcd.clientPort opens only with the restart, and closes again with a rollback.
+own_port() { # prints the client port of this host's member; the inventory's port wins, because a file may be left over
+  ports=$(loaded_settings | sed -nE 's/^[^#]*listen[-_]client[-_]urls[=: "]+[^ ,]*:([0-9]+).*/\1/Ip')
+  case $ports in
+    '' | "${CLIENT_PORT:?}") echo "$CLIENT_PORT" ;;
+    *) echo "$ports" | grep -xm 1 "$CLIENT_PORT" || echo "$ports" | head -n 1 ;;
+  esac
+}
+
 etcdctl() { # [--endpoints=ADDRESS:PORT] WORDS...: asks this host's member by default
   case ${1-} in
     --endpoints=*) at=${1#*=} && shift ;;
-    *) at=$(own_address):${CLIENT_PORT:?} ;;
+    *) at=$(own_address):$(own_port) ;;
   esac
   etcdctl_at "$at" "$@"
 }

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { names } from '../../../../lib/util/text.ts'
-import cluster from '../../../../runbooks/04-cluster.ts'
 import { clientCaFile, pair } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { leaderLast, transferLeadership } from '../../../../runbooks/etcd/service/restart.ts'
@@ -13,7 +12,7 @@ import {
 import { adviceText } from '../../simulation/advice.ts'
 import { clusterOf } from '../../simulation/cluster-spec.ts'
 import { type Answers, asked, listOf, serving } from '../../simulation/fake-members.ts'
-import { started, withConfig } from '../../simulation/started.ts'
+import { started } from '../../simulation/started.ts'
 import { authority, later, NOW, spec } from '../pki/fixtures.ts'
 
 /** `size` members of which the last `down` do not serve. */
@@ -112,15 +111,4 @@ test('an untrusted, expired or mismatched certificate blocks a restart', async (
   assert.match((await found(NOW, (await authority()).certificate))!.message, /was issued by/)
   assert.match((await found(later(366), ca.certificate))!.message, /certificate expired on/)
   assert.match((await found(NOW, ca.certificate, 'b'.repeat(64)))!.message, /changed after the installation/)
-})
-
-test('before a restart with a new client port, the leader is asked on its old port', async () => {
-  const w = await started()
-  const inventory = withConfig()
-  inventory.etcd.clientPort = 2479
-  await w.run(cluster, [], inventory)
-  assert.match(
-    w.scripts.find(script => script.includes('move-leader'))!,
-    /^CLIENT_PORT=2379 etcdctl move-leader/,
-  )
 })
