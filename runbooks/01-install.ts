@@ -21,11 +21,11 @@ import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
 import { template } from './etcd/config/template.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
-import { matchesManifest } from './etcd/install/manifest.ts'
+import { matchesRecordedChecksums } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { EXCEPTIONS } from './tasks/01-install/guards.ts'
+import { GUARD_EXCEPTIONS } from './tasks/01-install/guards.ts'
 import { installPackages } from './tasks/01-install/packages.ts'
 
 export default runbook(
@@ -41,7 +41,7 @@ export default runbook(
     ],
     next: zx('02-unit'),
     prepare: requireArchive,
-    exceptions: EXCEPTIONS,
+    exceptions: GUARD_EXCEPTIONS,
   },
   async run => {
     const { cluster, members, ensure } = run
@@ -68,7 +68,7 @@ export default runbook(
 export async function unpackedRelease(host: Host) {
   const { etcd, install } = host.cluster
   const target = paths.releaseDirectory(host.cluster)
-  if (await matchesManifest(host, target, `${target}/.manifest`)) return
+  if (await matchesRecordedChecksums(host, target, `${target}/.manifest`)) return
 
   const { name, urls, local, sha256, folder } = await archiveFor(host)
   const staging = `${install.directory}/.${etcd.version}.new`

@@ -24,9 +24,9 @@ import { noAutomaticRestart } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
 import { effectiveUnit, unitValues } from './etcd/config/unit.ts'
 import * as paths from './etcd/inventory/paths.ts'
-import { PREPARES_RESTORE } from './etcd/launcher/exceptions.ts'
+import { ALLOWED_BEFORE_RESTORE } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { replacesUnit, settingsFiles } from './etcd/service/settings.ts'
+import { expectsOtherUnit, settingsFiles } from './etcd/service/settings.ts'
 
 export default runbook(
   import.meta,
@@ -40,7 +40,7 @@ export default runbook(
       'systemd-analyze security etcd.service  # on a member: about 1.1',
     ],
     next: zx('03-datadir'),
-    exceptions: [PREPARES_RESTORE],
+    exceptions: [ALLOWED_BEFORE_RESTORE],
   },
   async run => {
     const { members, ensure, report } = run
@@ -79,7 +79,7 @@ export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   const { cluster } = member
   const text = (kernel: KernelFeatures) =>
     template('etcd.service', { ...unitValues(cluster, member), ...kernel })
-  const options = { restartsIfChanged: effectiveUnit, mayHide: replacesUnit(cluster) }
+  const options = { restartsIfChanged: effectiveUnit, mayHideOtherUnit: expectsOtherUnit(cluster) }
   const mustJoinFirst = !member.hasData && (cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
   return [
     ...(cluster.etcd.style === 'flags'

@@ -16,7 +16,7 @@ import { dataWithoutSettings } from './etcd/cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import * as paths from './etcd/inventory/paths.ts'
-import { PREPARES_RESTORE } from './etcd/launcher/exceptions.ts'
+import { ALLOWED_BEFORE_RESTORE } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 
 export default runbook(
@@ -31,7 +31,7 @@ export default runbook(
       'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
     ],
     next: zx('04-cluster'),
-    exceptions: [PREPARES_RESTORE],
+    exceptions: [ALLOWED_BEFORE_RESTORE],
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run

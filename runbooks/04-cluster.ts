@@ -33,13 +33,13 @@ import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { restartForNewCas } from './etcd/pki/trusted-cas.ts'
+import { restartIfCaChanged } from './etcd/pki/trusted-cas.ts'
 import { etcdService, linearizableRead, untilJoined } from './etcd/service/restart.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import { beginBootstrap, finishBootstrap, needsBootstrap } from './tasks/04-cluster/bootstrap.ts'
 import { checkLocalFiles, checkVersions } from './tasks/04-cluster/checks.ts'
-import { EXCEPTIONS, unrelatedChanges } from './tasks/04-cluster/guards.ts'
+import { GUARD_EXCEPTIONS, unrelatedChanges } from './tasks/04-cluster/guards.ts'
 import { checkAndPrepare } from './tasks/04-cluster/prepare.ts'
 import { beforeStart, IF_START_FAILS, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
 
@@ -60,7 +60,7 @@ export default runbook(
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS, as in the tutorial',
     ],
     next: zx('05-pki'),
-    exceptions: EXCEPTIONS,
+    exceptions: GUARD_EXCEPTIONS,
     refusesWhenIncluded: unrelatedChanges,
     prepare: checkLocalFiles,
   },
@@ -120,7 +120,7 @@ export function settingsAndUnit(member: Member, phase: TlsPhase): Resource[] {
     ...etcdUnit(member, phase),
     ...(style === 'file' ? [] : [noFile('/etc/etcd/etcd.yaml')]),
     ...(style === 'env' ? [] : [noFile('/etc/default/etcd')]),
-    restartForNewCas,
+    restartIfCaChanged,
   ]
 }
 

@@ -42,16 +42,16 @@ import type { Run } from '../lib/steps/run.ts'
 import { listed, names } from '../lib/util/text.ts'
 import { etcdUser } from './02-unit.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { CA_KINDS, caExists, caPaths, isProvided } from './etcd/pki/ca.ts'
-import { ensureCa, onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
+import { CA_KINDS, caExists, caPaths, hasProvidedCertificates } from './etcd/pki/ca.ts'
+import { ensureCa, reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { hostCertificates } from './etcd/pki/host-certificates.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { hasNotLoadedCas, hasOldCa } from './etcd/pki/trusted-cas.ts'
 import { trustProblems, unknownAdminUser, unlockKeys } from './tasks/05-pki/checks.ts'
-import { EXCEPTIONS } from './tasks/05-pki/guards.ts'
+import { GUARD_EXCEPTIONS } from './tasks/05-pki/guards.ts'
 import { showCertificates } from './tasks/05-pki/table.ts'
 import { addCasToMembers, addCaToLoadBalancers, removeOldCas } from './tasks/05-pki/trust.ts'
-import { isUpdate, requireCopyToFetch, updatePki } from './tasks/05-pki/update.ts'
+import { onlyUpdatesLocalPki, requireCopyToFetch, updateLocalPki } from './tasks/05-pki/update.ts'
 
 export default runbook(
   import.meta,
@@ -67,7 +67,7 @@ export default runbook(
       fetch: ['accept-record', 'limit', 'allow-downtime', 'adopt'],
       'accept-record': ['limit', 'allow-downtime', 'adopt'],
     },
-    needs: run => (isUpdate(run) ? [] : run.hosts),
+    needs: run => (onlyUpdatesLocalPki(run) ? [] : run.hosts),
     examples: [
       'zx runbooks/05-pki.ts --dry-run  # show what would change',
       'zx runbooks/05-pki.ts            # issue missing and expiring certificates',
@@ -78,17 +78,17 @@ export default runbook(
       requireCopyToFetch(cluster, options)
       return unlockKeys(cluster, options, prompts)
     },
-    changesPki: run => !isUpdate(run),
-    exceptions: EXCEPTIONS,
+    changesPki: run => !onlyUpdatesLocalPki(run),
+    exceptions: GUARD_EXCEPTIONS,
   },
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run
 
-    if (isUpdate(run)) return updatePki(run)
+    if (onlyUpdatesLocalPki(run)) return updateLocalPki(run)
 
     // 1. Check that this machine has the CAs that the hosts already trust.
     await check('Check which CAs the hosts trust', trustProblems(run))
-    if (isProvided(cluster, 'client'))
+    if (hasProvidedCertificates(cluster, 'client'))
       await check('Check that the admin certificate names an etcd user', unknownAdminUser(cluster))
 
     // 2. Create the CAs. Every host trusts a CA before it sees a certificate from that CA.
@@ -117,7 +117,9 @@ export default runbook(
 )
 
 async function createCas({ name, cluster, options, changeLocally, report }: Run) {
-  const missing = CA_KINDS.filter(kind => !isProvided(cluster, kind) && !caExists(caPaths(cluster, kind)))
+  const missing = CA_KINDS.filter(
+    kind => !hasProvidedCertificates(cluster, kind) && !caExists(caPaths(cluster, kind)),
+  )
   if (!missing.length) return
   const unreachable = cluster.members.filter(member => member.unreachable)
   if (unreachable.length)
@@ -132,5 +134,5 @@ async function createCas({ name, cluster, options, changeLocally, report }: Run)
   }
   await changeLocally(`Create the ${listed(missing)} CA in ${directory}`, create, { unskippable: true })
   // all.ts prints this at its end.
-  if (name !== 'all' && !options.dryRun) await report(onlyCopyOfKeys(cluster))
+  if (name !== 'all' && !options.dryRun) await report(reminderToBackUpPki(cluster))
 }

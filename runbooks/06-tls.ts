@@ -32,7 +32,7 @@ import { requireDistinctPeerCertificates } from './etcd/pki/allowed-peer-names.t
 import { etcdService, untilHealthy, updatePeerUrl } from './etcd/service/restart.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
-import { membersBefore, notReadyForTls, unrelatedChanges } from './tasks/06-tls/checks.ts'
+import { membersNotYetIn, notReadyForTls, unrelatedChanges } from './tasks/06-tls/checks.ts'
 import { createClientCredentials } from './tasks/06-tls/clients.ts'
 
 export default runbook(
@@ -76,24 +76,24 @@ async function migrate(run: Run) {
   await rolling('Finish the interrupted restart', interrupted, () => [], resume, { unskippable: true })
 
   // a. Clients can use both schemes. Peers still use http.
-  const httpOnly = await membersBefore(cluster, 'both')
+  const httpOnly = await membersNotYetIn(cluster, 'both')
   await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, {
     unskippable: true,
   })
 
   // b. Peers use https.
-  const httpPeers = await membersBefore(cluster, 'peer')
+  const httpPeers = await membersNotYetIn(cluster, 'peer')
   await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, {
     unskippable: true,
   })
 
   // c. HAProxy and the clients switch to https. Then the members close http.
-  const isMigrating = (await membersBefore(cluster, 'tls')).length > 0
+  const isMigrating = (await membersNotYetIn(cluster, 'tls')).length > 0
   const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
   await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, {
     unskippable: true,
   })
-  const stillHttp = await membersBefore(cluster, 'tls')
+  const stillHttp = await membersNotYetIn(cluster, 'tls')
   if (stillHttp.length) await createClientCredentials(run)
   const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')
   await rolling('Stop serving plain http', stillHttp, settingsFor('tls'), lastRestart)

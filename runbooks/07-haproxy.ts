@@ -31,8 +31,13 @@ import { backendsDown, runsHaproxy } from './etcd/network/haproxy.ts'
 import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { confirmChangedEndpoint, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
 import { standbyFirst } from './etcd/network/virtual-ip.ts'
-import { readProvided } from './etcd/pki/provided.ts'
-import { afterStartup, checkLoadBalancers, testLoadBalancers, wouldSetUp } from './tasks/07-haproxy/checks.ts'
+import { readProvidedCertificates } from './etcd/pki/provided.ts'
+import {
+  checkLoadBalancers,
+  retryDuringStartup,
+  testLoadBalancers,
+  wouldInstallHaproxy,
+} from './tasks/07-haproxy/checks.ts'
 import { removeKeepalived, setUpKeepalived } from './tasks/07-haproxy/keepalived.ts'
 import { formerLoadBalancers, revokeLoadBalancers } from './tasks/07-haproxy/revoke.ts'
 
@@ -49,10 +54,10 @@ export default runbook(
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     next: zx('08-backup'),
-    refusesWhenIncluded: run => [wouldMoveEndpoint(run), wouldSetUp(run)],
+    refusesWhenIncluded: run => [wouldMoveEndpoint(run), wouldInstallHaproxy(run)],
     changesPki: async run => (await formerLoadBalancers(run)).length > 0,
     // Health checks verify the names in provided certificates.
-    prepare: cluster => readProvided(cluster),
+    prepare: cluster => readProvidedCertificates(cluster),
   },
   async run => {
     const { cluster, check, ensure, rolling, report } = run
@@ -79,7 +84,7 @@ export default runbook(
     await endDrains(run)
     await check(
       'Check that HAProxy sees a majority of members',
-      afterStartup(run, () => hosts.map(backendsDown)),
+      retryDuringStartup(run, () => hosts.map(backendsDown)),
     )
 
     // 2. Set up the virtual IP, or remove it. The commands are in tasks/07-haproxy/keepalived.ts.
@@ -106,7 +111,7 @@ export async function haproxySettings(host: Host) {
     file('/etc/haproxy/haproxy.cfg', template('haproxy.cfg', config), {
       restartsIfChanged: wholeText,
       checkedBy: 'haproxy -c -f',
-      from: 'haproxy',
+      fromPackage: 'haproxy',
     }),
   ]
 }

@@ -26,19 +26,19 @@ import { sh } from '../lib/steps/script.ts'
 import { Secret } from '../lib/util/secret.ts'
 import { hasBackup } from './etcd/backup/manifest.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
-import { credentialFiles, noCopyService } from './etcd/backup/restic/service.ts'
+import { credentialFiles } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
 import { backupProgramValues, backupServiceValues, backupTimerValues } from './etcd/backup/service.ts'
-import { backupRoom } from './etcd/backup/space.ts'
+import { requiredFreeSpace } from './etcd/backup/space.ts'
 import { template } from './etcd/config/template.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { readProvided } from './etcd/pki/provided.ts'
+import { readProvidedCertificates } from './etcd/pki/provided.ts'
 import { checkBackups } from './tasks/08-backup/checks.ts'
 import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
-import { EXCEPTIONS } from './tasks/08-backup/guards.ts'
-import { copyElsewhere } from './tasks/08-backup/restic.ts'
+import { GUARD_EXCEPTIONS } from './tasks/08-backup/guards.ts'
+import { copyElsewhere, removeCopyService } from './tasks/08-backup/restic.ts'
 
 export default runbook(
   import.meta,
@@ -54,10 +54,10 @@ export default runbook(
       'systemctl list-timers etcd-backup.timer',
     ],
     next: ({ own }) => [zx('status'), !own.has('now') && zx('08-backup', '--now')],
-    exceptions: EXCEPTIONS,
+    exceptions: GUARD_EXCEPTIONS,
     prepare: cluster => {
       // Provided certificates decide which address the backup program connects to.
-      readProvided(cluster)
+      readProvidedCertificates(cluster)
       if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)
     },
   },
@@ -70,7 +70,7 @@ export default runbook(
 
     // 1. Install the program.
     await ensure('Install the backup program', members, async member => {
-      const values = backupProgramValues(cluster, member, await backupRoom(member))
+      const values = backupProgramValues(cluster, member, await requiredFreeSpace(member))
       const text = template('etcd-backup.sh', values)
       return [
         directory(paths.backupDirectory(cluster), { mode: '0700' }),
@@ -104,11 +104,10 @@ export default runbook(
     const savedOn = options.own.has('now') ? await backUpAndFetch(run, members) : undefined
     if (isFirst && !savedOn) await takeBackup(run, members)
 
-    // 4. With backup.elsewhere, copy the backups to restic. That is last, so a broken repository cannot prevent a local backup.
+    // 4. With backup.elsewhere, copy the backups and pki/ to restic. A broken repository cannot prevent step 3.
     if (cluster.backup.elsewhere) await copyElsewhere(run, cluster.backup.elsewhere, savedOn)
-    else
-      await ensure('Remove the copy service', await hostsWhere(members, noCopyService), () => [noCopyService])
-    if (options.own.has('now')) await backUpPki(run, { ifLost: true })
+    else await removeCopyService(run)
+    if (options.own.has('now')) await backUpPki(run, { alsoIfLostInRestic: true })
     else run.atEnd(backUpPki)
   },
 )

@@ -42,7 +42,7 @@ import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from './
 import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
 import { cancelGiveUp, giveUp, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
-import { EXCEPTIONS } from './tasks/09-restore/guards.ts'
+import { GUARD_EXCEPTIONS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
@@ -106,7 +106,7 @@ export default runbook(
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
     ],
     wholeCluster: true,
-    exceptions: EXCEPTIONS,
+    exceptions: GUARD_EXCEPTIONS,
     // This may be a drill, so a restore never writes to a restic repository.
     skipsAtEnd: [backUpPki],
     takes: ['confirm-cluster', 'pki-passphrase-fd'],

@@ -16,7 +16,7 @@ import { refusesWrites } from './etcd/cluster/writes.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { repairsEtcdctl } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { onlyCopyOfKeys } from './etcd/pki/ca-lifecycle.ts'
+import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { advertisedAddresses } from './etcd/pki/host-names.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
@@ -89,7 +89,7 @@ async function addressesInUse({ members }: Cluster) {
 function firstSteps(cluster: Cluster) {
   const { members, loadBalancers } = endpointsOf(cluster)
   return [
-    onlyCopyOfKeys(cluster),
+    reminderToBackUpPki(cluster),
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
       next: [
         'Each client needs a certificate. List the clients under access in the inventory, then run:',

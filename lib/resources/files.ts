@@ -41,9 +41,9 @@ type FileOptions = Partial<Attributes> & {
   /** A command that must accept the new file before it replaces the old file. */
   checkedBy?: string
   /** The package that ships this file. Its unchanged version is replaced without --adopt, and kept as .before. */
-  from?: string
+  fromPackage?: string
   /** For a unit: it may hide a unit of the same name in another directory, without --adopt. */
-  mayHide?: boolean
+  mayHideOtherUnit?: boolean
   /** Show a new file also without --verbose. */
   shown?: boolean
   /** Show only checksums. It is the default for a `Secret`, which also has mode 0600 by default. */
@@ -105,8 +105,8 @@ export const file =
       restartsIfChanged,
       marker = MANAGED,
       checkedBy,
-      from,
-      mayHide,
+      fromPackage,
+      mayHideOtherUnit,
       shown,
       secret = content instanceof Secret,
     } = options
@@ -129,7 +129,7 @@ export const file =
     const isHidden = secret || (found && !isPublic(found) && (!isManaged || isPublic(wanted)))
     const diff = isHidden ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
     const unmanaged =
-      isManaged || (from && (await isAsPackaged(host, path, from)))
+      isManaged || (fromPackage && (await isAsPackaged(host, path, fromPackage)))
         ? undefined
         : unmanagedFile(host, `${path} ${isMasked ? 'is masked' : 'was not written by these runbooks'}`, diff)
     // In a dry run, the package has not written its file yet.
@@ -137,9 +137,9 @@ export const file =
       resource,
       how: !found ? 'create' : isManaged ? 'update' : 'replace',
       ...(found || shown ? { diff } : { content: secret ? undefined : text }),
-      unmanaged: found || mayHide ? unmanaged : await hiddenUnit(host, path),
+      unmanaged: found || mayHideOtherUnit ? unmanaged : await hiddenUnit(host, path),
       script: sh`
-        ${isManaged && (found || !from) ? [] : sh`keep_before ${path}`}
+        ${isManaged && (found || !fromPackage) ? [] : sh`keep_before ${path}`}
         ${checkedBy ? sh`checked_by ${checkedBy.split(' ')}` : []}
         put_file ${words} ${sum} ${upload(content)}`,
       daemonReload: path.startsWith(UNITS),

@@ -19,7 +19,7 @@ const OTHER_DISK = 'set backup.directory to a directory on a larger disk.'
 const RUN_08 = ['Then run:', zx('08-backup')]
 
 /** The room that backups leave on this member. It depends on whether etcd writes to the same disk. */
-export const backupRoom = async (host: Host): Promise<BackupRoom> => {
+export const requiredFreeSpace = async (host: Host): Promise<BackupRoom> => {
   const [backups, ...etcd] = await Promise.all(
     (['backups', 'data', 'WAL'] as const).map(async content => {
       const volume = await volumeWith(host, content)
@@ -36,7 +36,7 @@ const readSpace = async (member: Member) => {
   if (!size) return
   const { volume, room, backups, service } = await gather({
     volume: volumeWith(member, 'backups'),
-    room: backupRoom(member),
+    room: requiredFreeSpace(member),
     backups: backupsOn(member),
     service: member.unit(backupService),
   })

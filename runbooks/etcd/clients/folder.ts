@@ -9,7 +9,7 @@ import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import { makeUntracked } from '../../../lib/util/untracked.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { caExists, caPaths, isProvided, loadCa } from '../pki/ca.ts'
+import { caExists, caPaths, hasProvidedCertificates, loadCa } from '../pki/ca.ts'
 import { certificatesIn, inspectCertificate } from '../pki/certificate.ts'
 import { issuedPair, providedPair } from '../pki/host-certificates.ts'
 import {
@@ -31,7 +31,7 @@ import { passwordOf } from './passwords.ts'
 
 /** A client's certificate and key in `pki.from`. Undefined if the runbooks issue client certificates. */
 const providedClientPair = (cluster: ClusterSpec, { user, access }: ClientFolder): Pair | undefined => {
-  if (!isProvided(cluster, 'client')) return
+  if (!hasProvidedCertificates(cluster, 'client')) return
   const pair = clientPair(cluster, needOfClient(user))
   const { shown, certificates } = pair.file
   const facts = inspectCertificate(certificates.join(''))
@@ -55,7 +55,7 @@ export const prepareClients = async (
   options: PassphraseOptions,
   prompts: PassphrasePrompt,
 ) => {
-  const ca = isProvided(cluster, 'client') ? undefined : caPaths(cluster, 'client')
+  const ca = hasProvidedCertificates(cluster, 'client') ? undefined : caPaths(cluster, 'client')
   if (ca && !caExists(ca))
     throw usage(`${cluster.pki.directory} has no client CA`, {
       because: 'a client needs a certificate from the CA that the members trust',

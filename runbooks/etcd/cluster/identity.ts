@@ -7,7 +7,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
 import * as paths from '../inventory/paths.ts'
-import { isProvided } from '../pki/ca.ts'
+import { hasProvidedCertificates } from '../pki/ca.ts'
 import { covers, readableCertificates, san } from '../pki/certificate.ts'
 import { advertisedAddresses } from '../pki/host-names.ts'
 import { readCaFiles } from '../pki/trusted-cas.ts'
@@ -55,7 +55,11 @@ export const uncoveredAddress = async (member: Member, next: Advice): Promise<Pr
   const use = address === member.peerAddress ? 'peer' : 'server'
   const [leaf] = readableCertificates((await member.text(paths.pair(use).certificate)) ?? '')
   // A provided server certificate may have only DNS names.
-  if (!leaf || covers(leaf, san(address)) || (use === 'server' && isProvided(member.cluster, 'client')))
+  if (
+    !leaf ||
+    covers(leaf, san(address)) ||
+    (use === 'server' && hasProvidedCertificates(member.cluster, 'client'))
+  )
     return
   return refused(`The ${use} certificate of ${member.name} does not cover its new address ${address}`, {
     next,

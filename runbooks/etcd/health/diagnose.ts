@@ -12,7 +12,7 @@ import { type ClusterState, type Member, serving, startupTask } from '../cluster
 import { unfinishedRunbook } from '../cluster/unfinished-operation.ts'
 import { isStalled } from '../cluster/writes.ts'
 import * as paths from '../inventory/paths.ts'
-import { restartForNewCas } from '../pki/trusted-cas.ts'
+import { restartIfCaChanged } from '../pki/trusted-cas.ts'
 import { mustBeReplaced, survivorsOf } from './data.ts'
 import { etcdctlFault, explainEtcdctl } from './etcdctl-faults.ts'
 import { lostData, nothingToJoin, removedCluster } from './recovery.ts'
@@ -46,7 +46,7 @@ const diagnoseMember = async (host: Member) => {
   const { endpoint, ...facts } = await gather({
     endpoint: queryEndpoint(host),
     etcdctlFault: etcdctlFault(host),
-    hasUnloadedCas: restartForNewCas(host).then(Boolean),
+    hasUnloadedCas: restartIfCaChanged(host).then(Boolean),
     // A member that keeps crashing also loads for a moment.
     task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
     lostWal: mustBeReplaced(host),

@@ -7,9 +7,9 @@ import { inspectMembers, type Member } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
 import { clientCaFile, pair, revokedFile } from '../inventory/paths.ts'
-import { isProvided } from '../pki/ca.ts'
+import { hasProvidedCertificates } from '../pki/ca.ts'
 import { readableCertificates } from '../pki/certificate.ts'
-import { restartForNewCas } from '../pki/trusted-cas.ts'
+import { restartIfCaChanged } from '../pki/trusted-cas.ts'
 import { howToRenew } from './status/certificates.ts'
 
 // Why etcdctl fails on the host of a running member. Each restart and each restore waits for that etcdctl.
@@ -24,7 +24,7 @@ export type EtcdctlFault = { member: Member; cause: EtcdctlCause; why: string; n
 const certificateFault = async (member: Member, why: string): Promise<EtcdctlFault> => {
   const cas = readableCertificates((await member.text(clientCaFile)) ?? '')
   const isCaExpired = cas.length > 0 && cas.every(ca => new Date(ca.validTo) < new Date())
-  const cause = isProvided(member.cluster, 'client') ? 'provided' : 'certificate'
+  const cause = hasProvidedCertificates(member.cluster, 'client') ? 'provided' : 'certificate'
   return { member, cause, why, next: howToRenew(member, isCaExpired ? 'client CA' : 'admin') }
 }
 
@@ -77,7 +77,7 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
   // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
   const closed = error.includes('client preface') ? 'it closes the connection' : undefined
   const [, alert = closed] = /remote error: tls: ([^"\\\n]+)/.exec(error) ?? []
-  if (alert && (await restartForNewCas(member)))
+  if (alert && (await restartIfCaChanged(member)))
     return fault(
       'certificate',
       `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,

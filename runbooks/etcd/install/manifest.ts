@@ -4,7 +4,11 @@ import { linesOf } from '../../../lib/util/text.ts'
 export const BINARIES = ['etcd', 'etcdctl', 'etcdutl'] as const
 
 /** Whether the binaries still have the size and time that `print_manifest` recorded. Hashing them on each run is too slow. */
-export const matchesManifest = async (host: Host, directory: string, manifest: string): Promise<boolean> => {
+export const matchesRecordedChecksums = async (
+  host: Host,
+  directory: string,
+  manifest: string,
+): Promise<boolean> => {
   const [text, ...files] = await Promise.all([
     host.text(manifest),
     ...BINARIES.map(name => host.file(`${directory}/${name}`)),

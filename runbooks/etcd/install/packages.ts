@@ -10,7 +10,7 @@ import { linesOf, names } from '../../../lib/util/text.ts'
 import { template } from '../config/template.ts'
 import { manifestFile, packagedUnitDropIn, program, UNIT, unitDropInDirectory } from '../inventory/paths.ts'
 import { releaseOf } from '../inventory/releases.ts'
-import { BINARIES, matchesManifest } from './manifest.ts'
+import { BINARIES, matchesRecordedChecksums } from './manifest.ts'
 
 /** Versions are the distribution's full versions, such as `3.4.23-4+b4`. */
 type Package = {
@@ -118,7 +118,7 @@ export const etcdPackages: Resource = async host => {
   const manifest = manifestFile(host.cluster)
   const { found, isIntact, recorded } = await gather({
     found: readPackages(host),
-    isIntact: matchesManifest(host, '/usr/bin', manifest),
+    isIntact: matchesRecordedChecksums(host, '/usr/bin', manifest),
     recorded: host.text(manifest),
   })
   const { packages, manager } = found

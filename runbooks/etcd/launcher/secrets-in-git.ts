@@ -6,7 +6,7 @@ import { attempt, memoize } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, caPaths } from '../pki/ca.ts'
-import { readProvided } from '../pki/provided.ts'
+import { readProvidedCertificates } from '../pki/provided.ts'
 
 /** Whether `git add -A` takes the file, or has taken it. A file with a filter, such as git-crypt, does not count. */
 const isExposed = memoize(path => {
@@ -30,7 +30,7 @@ export const secretsInGit = (cluster: ClusterSpec): Problem[] => {
     .flatMap(([key, path]) =>
       /^(password|passphrase|environment|identity)File$/.test(key) ? String(path) : [],
     )
-  const provided = attempt(() => readProvided(cluster))?.files.filter(({ text }) =>
+  const provided = attempt(() => readProvidedCertificates(cluster))?.files.filter(({ text }) =>
     text.reveal().includes('PRIVATE KEY'),
   )
   const all = [

@@ -2,10 +2,10 @@ import { X509Certificate } from 'node:crypto'
 import { usage } from '../../../lib/errors/problem.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { supports } from '../inventory/releases.ts'
-import { CA_KINDS, isProvided } from './ca.ts'
+import { CA_KINDS, hasProvidedCertificates } from './ca.ts'
 import { certificatesIn, covers, inspectCertificate, nameOf } from './certificate.ts'
 import { peerCommonName, type Use } from './profiles.ts'
-import { type Provided, type ProvidedFile, readProvided } from './provided.ts'
+import { type Provided, type ProvidedFile, readProvidedCertificates } from './provided.ts'
 import { wantedCas } from './trusted-cas.ts'
 
 // If one CA signs client and peer certificates, a client can impersonate a member. etcd then needs a name that only peer
@@ -16,8 +16,8 @@ type AllowedPeerNames = { 'allowed-cn'?: string[]; 'allowed-hostname'?: string[]
 /** Keys for `peer-transport-security`. Empty if peers have their own CA, or if the inventory sets these keys. */
 export const allowedPeerNames = (cluster: ClusterSpec): AllowedPeerNames => {
   if (isSetInInventory(cluster) || !sharesCa(cluster)) return {}
-  return isProvided(cluster, 'peer')
-    ? nameOfOnlyPeers(readProvided(cluster)!)
+  return hasProvidedCertificates(cluster, 'peer')
+    ? nameOfOnlyPeers(readProvidedCertificates(cluster)!)
     : { 'allowed-cn': [peerCommonName(cluster)] }
 }
 

@@ -127,7 +127,7 @@ export const removeOldCa = (cluster: ClusterSpec, kind: CaKind): void => {
 }
 
 /** The advice to back up new CA keys, unless the runbooks copy them to restic. */
-export const onlyCopyOfKeys = (cluster: ClusterSpec) =>
+export const reminderToBackUpPki = (cluster: ClusterSpec) =>
   !cluster.backup.elsewhere?.pki &&
   CA_KINDS.some(kind => isManagedCa(cluster, kind)) &&
   notice(`Back up ${cluster.pki.directory} now. It has the only copy of the CA keys.`)

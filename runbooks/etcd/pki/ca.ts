@@ -29,7 +29,7 @@ export type Ca = {
 }
 
 /** Whether these certificates come from `pki.from`, because there is no CA key to issue them with. */
-export const isProvided = ({ pki }: ClusterSpec, kind: CaKind): boolean =>
+export const hasProvidedCertificates = ({ pki }: ClusterSpec, kind: CaKind): boolean =>
   pki.from !== undefined && pki[`${kind}Ca`]?.key === undefined
 
 /** The files that the inventory names, or else the files in the PKI directory. */
@@ -46,7 +46,7 @@ export const caExists = ({ given, certificate }: CaPaths): boolean => given || e
 
 /** Whether the CA is managed outside these runbooks. */
 export const isExternalCa = (cluster: ClusterSpec, kind: CaKind): boolean =>
-  isProvided(cluster, kind) || caPaths(cluster, kind).given
+  hasProvidedCertificates(cluster, kind) || caPaths(cluster, kind).given
 
 /** Whether these runbooks created the CA, and so can replace it. */
 export const isManagedCa = (cluster: ClusterSpec, kind: CaKind): boolean =>

@@ -7,7 +7,7 @@ import type { Host } from '../../../lib/steps/host.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
 import { configFile, environmentFile, pair, unitFile } from '../inventory/paths.ts'
-import { isProvided } from './ca.ts'
+import { hasProvidedCertificates } from './ca.ts'
 import { certificatesIn, covers, inspectCertificate, issuerAmong, san, sanValue } from './certificate.ts'
 import { namesOf, peerSpec, serverSpec } from './profiles.ts'
 import { pairFor } from './provided.ts'
@@ -38,7 +38,7 @@ export const advertisedAddresses = async (host: Host): Promise<string[]> =>
 /** Certificates are public, so a host can show any. Only a certificate for this member counts, without the names of other hosts. */
 const grantedNames = async (host: Host): Promise<string[]> => {
   const { cluster } = host
-  const [use, kind, spec] = isProvided(cluster, 'peer')
+  const [use, kind, spec] = hasProvidedCertificates(cluster, 'peer')
     ? (['server', 'client', serverSpec(cluster, host)] as const)
     : (['peer', 'peer', peerSpec(cluster, host, [])] as const)
   const [pem = '', revoked] = await Promise.all([

@@ -10,7 +10,7 @@ import { hasNextCa, managedCas } from './ca-lifecycle.ts'
 import { certificatesIn, issuerAmong, nameOf, readableCertificates } from './certificate.ts'
 import { installedCertificates } from './host-certificates.ts'
 import { asRetired, caEntry, localRecord, type Recorded } from './local-record.ts'
-import { readProvided } from './provided.ts'
+import { readProvidedCertificates } from './provided.ts'
 import { revokedOnMembers } from './revocation.ts'
 import { currentCas, recordOn, retiredCas } from './serial-record.ts'
 import { readCaFiles } from './trusted-cas.ts'
@@ -63,7 +63,7 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   const denied = unreadableDirectory(cluster, kind)
   if (denied) return denied
   const { name, path, wanted, isForeign, unknown } = first
-  const source = readProvided(cluster)?.cas[kind]?.shown ?? caPaths(cluster, kind).certificate
+  const source = readProvidedCertificates(cluster)?.cas[kind]?.shown ?? caPaths(cluster, kind).certificate
   const next = isExternalCa(cluster, kind)
     ? `update the inventory and your CA files. To replace a CA, first make every client trust both. Then append ${path} of ${name} to ${source}, and run this again (docs/certificates.md, “Another CA”)`
     : howToUpdate(cluster)

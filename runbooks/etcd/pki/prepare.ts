@@ -4,11 +4,17 @@ import { Problem, usage, warning } from '../../../lib/errors/problem.ts'
 import { isPrivate } from '../../../lib/resources/local-files.ts'
 import { command } from '../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
-import { CA_KINDS, caExists, caPaths, isCaExpired, isProvided, loadCa, readCaKey } from './ca.ts'
+import { CA_KINDS, caExists, caPaths, hasProvidedCertificates, isCaExpired, loadCa, readCaKey } from './ca.ts'
 import { covers, day, daysLeft, nameOf, sanValue } from './certificate.ts'
 import { isLocked, keyIn, type PassphraseOptions, type PassphrasePrompt, unlock } from './keys.ts'
 import type { Need } from './profiles.ts'
-import { keyNames, type Pair, type Provided, type ProvidedFile, readProvided } from './provided.ts'
+import {
+  keyNames,
+  type Pair,
+  type Provided,
+  type ProvidedFile,
+  readProvidedCertificates,
+} from './provided.ts'
 import { caFault, type Fault, faultsOf } from './validity.ts'
 
 /**
@@ -22,7 +28,7 @@ export const prepareCertificates = async (
   { only, allowExpiredCa = false }: { only?: Pair[]; allowExpiredCa?: boolean } = {},
 ): Promise<void> => {
   const now = new Date()
-  const provided = readProvided(cluster)
+  const provided = readProvidedCertificates(cluster)
   const pairs = only ?? provided?.pairs ?? []
   const signing = CA_KINDS.map(kind => caPaths(cluster, kind))
     .filter(({ given, key }) => given || existsSync(key))
@@ -38,7 +44,7 @@ export const prepareCertificates = async (
 const checkSigningCas = (cluster: ClusterSpec, now: Date, allowExpired: boolean): void => {
   for (const kind of CA_KINDS) {
     const files = caPaths(cluster, kind)
-    if (isProvided(cluster, kind) || !caExists(files)) continue
+    if (hasProvidedCertificates(cluster, kind) || !caExists(files)) continue
     if (allowExpired && isCaExpired(cluster, kind, now)) continue
     const { facts } = loadCa(files, now)
     if (daysLeft(facts, now) < cluster.pki.leafDays)

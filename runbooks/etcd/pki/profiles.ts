@@ -1,7 +1,7 @@
 import type { KeyObject } from 'node:crypto'
 import { isIP } from 'node:net'
 import { type ClusterSpec, type HostSpec, srvTarget } from '../inventory/cluster.ts'
-import { type CaKind, isProvided } from './ca.ts'
+import { type CaKind, hasProvidedCertificates } from './ca.ts'
 import { type CertificateSpec, type Purpose, type San, sansOf } from './certificate.ts'
 import { keyIdentifier } from './keys.ts'
 
@@ -115,7 +115,7 @@ export const needsOf = (cluster: ClusterSpec): Need[] =>
     ...cluster.members.flatMap(member => memberNeeds(cluster, member)),
     admin,
     ...(cluster.loadBalancers.length ? [check] : []),
-  ].filter(({ kind }) => isProvided(cluster, kind))
+  ].filter(({ kind }) => hasProvidedCertificates(cluster, kind))
 
 const memberNeeds = (cluster: ClusterSpec, member: HostSpec): Need[] => {
   const own = fileNames(cluster, member)

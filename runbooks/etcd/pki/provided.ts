@@ -8,7 +8,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { Secret } from '../../../lib/util/secret.ts'
 import type { ClusterSpec, HostSpec } from '../inventory/cluster.ts'
-import { CA_KINDS, type CaKind, isProvided } from './ca.ts'
+import { CA_KINDS, type CaKind, hasProvidedCertificates } from './ca.ts'
 import { certificatesIn, covers, san, sanValue } from './certificate.ts'
 import type { KeyFile } from './keys.ts'
 import { type Need, namesOf, needsOf, type Use } from './profiles.ts'
@@ -35,9 +35,10 @@ export type Provided = {
 const cache = new WeakMap<ClusterSpec['pki'], Provided>()
 
 /** Reads `pki.from`, once in a run. Undefined if it is not used. @throws Problem exit 2 if it is unreadable */
-export const readProvided = (cluster: ClusterSpec): Provided | undefined => {
+export const readProvidedCertificates = (cluster: ClusterSpec): Provided | undefined => {
   const { pki } = cluster
-  if (pki.from === undefined || !CA_KINDS.some(kind => isProvided(cluster, kind))) return undefined
+  if (pki.from === undefined || !CA_KINDS.some(kind => hasProvidedCertificates(cluster, kind)))
+    return undefined
   // Copies of a cluster share one `pki` object.
   const provided = cache.get(pki) ?? read(cluster, pki.from)
   cache.set(pki, provided)
@@ -46,13 +47,13 @@ export const readProvided = (cluster: ClusterSpec): Provided | undefined => {
 
 /** The pair in `pki.from` for this use. Undefined if these runbooks issue the certificate. */
 export const pairFor = (cluster: ClusterSpec, use: Use, member?: HostSpec): Pair | undefined =>
-  readProvided(cluster)?.pairs.find(
+  readProvidedCertificates(cluster)?.pairs.find(
     ({ need }) => need.use === use && (!need.member || need.member.name === member?.name),
   )
 
 /** The pair in `pki.from` for a client. @throws Problem exit 2 if it is missing */
 export const clientPair = (cluster: ClusterSpec, need: Need): Pair => {
-  const pair = find(need, readProvided(cluster)!)
+  const pair = find(need, readProvidedCertificates(cluster)!)
   if (pair instanceof Problem) throw pair
   return pair
 }
@@ -62,7 +63,7 @@ const read = (cluster: ClusterSpec, directory: string): Provided => {
   const files = filesIn(cluster, directory)
   const cas: Provided['cas'] = {}
   const missing: Problem[] = []
-  for (const kind of CA_KINDS.filter(kind => isProvided(cluster, kind))) {
+  for (const kind of CA_KINDS.filter(kind => hasProvidedCertificates(cluster, kind))) {
     const file = findCa(cluster, kind, files)
     if (file) cas[kind] = file
     else missing.push(missingCa(kind, shown))

@@ -7,7 +7,7 @@ import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/ho
 import type { Run } from '../../../lib/steps/run.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { certificateRecord } from '../inventory/paths.ts'
-import { CA_KINDS, type CaKind, isExternalCa, isProvided } from './ca.ts'
+import { CA_KINDS, type CaKind, hasProvidedCertificates, isExternalCa } from './ca.ts'
 import { inspectCertificate, splitPem } from './certificate.ts'
 import { installedCertificates } from './host-certificates.ts'
 import {
@@ -139,7 +139,8 @@ const UNIQUE_DIGITS = 14
  */
 export const unusedCertificates = async (cluster: Cluster, kind: Recorded['kind'], mayReturn: string[]) => {
   // A load balancer cannot save a member's certificate from revocation. Only pki.from can give it the same certificate.
-  const users = kind === 'member' && !isProvided(cluster, 'client') ? cluster.members : hostsOf(cluster)
+  const users =
+    kind === 'member' && !hasProvidedCertificates(cluster, 'client') ? cluster.members : hostsOf(cluster)
   const [all, inUse] = await Promise.all([readSerialRecord(cluster), onAll(users, serialsOf)])
   const reserved = all.filter(one => one.kind === 'client' || mayReturn.includes(one.name))
   const kept = new Set([...inUse.flat(), ...reserved.map(({ serial }) => serial)])

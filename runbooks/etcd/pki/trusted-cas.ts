@@ -7,14 +7,14 @@ import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
-import { type CaKind, caPaths, isProvided, trustBundle } from './ca.ts'
+import { type CaKind, caPaths, hasProvidedCertificates, trustBundle } from './ca.ts'
 import { pemOf, readableCertificates, splitPem } from './certificate.ts'
-import { readProvided } from './provided.ts'
+import { readProvidedCertificates } from './provided.ts'
 
 /** The CAs that hosts should trust, as PEM. Reads no private key. */
 export const wantedCas = (cluster: ClusterSpec, kind: CaKind): string =>
-  isProvided(cluster, kind)
-    ? pemOf(readProvided(cluster)?.cas[kind]?.certificates ?? [])
+  hasProvidedCertificates(cluster, kind)
+    ? pemOf(readProvidedCertificates(cluster)?.cas[kind]?.certificates ?? [])
     : trustBundle(caPaths(cluster, kind))
 
 /** The paths of a host's CA files. A load balancer has no peer CA. */
@@ -75,14 +75,14 @@ export const hasNewerCas = async (host: Host): Promise<boolean> => {
 }
 
 /** A running member has loaded its CA files. etcd reads them only at startup. */
-export const restartForNewCas: Resource = async host => {
+export const restartIfCaChanged: Resource = async host => {
   if (!(await hasNewerCas(host)) || (await host.unit(paths.UNIT)).ActiveState !== 'active') return
   return { resource: 'service', how: 'restart: it has not loaded its CAs yet', restarts: true }
 }
 
 /** Whether a member may still run with other CAs than its files contain. */
 export const hasNotLoadedCas = async (host: Host): Promise<boolean> =>
-  (await Promise.all([hasUnverifiedChange(host, paths.UNIT), restartForNewCas(host)])).some(Boolean)
+  (await Promise.all([hasUnverifiedChange(host, paths.UNIT), restartIfCaChanged(host)])).some(Boolean)
 
 /** A host would refuse certificates from a new CA. New and unreachable hosts pass. `next` is the advice. */
 export const casNotLoaded = async (host: Host, next?: Advice): Promise<Problem | undefined> => {

@@ -29,18 +29,18 @@ export const settingsFiles = (
     path === unitFile
       ? serviceFile(path, kernel => render(input, kernel), {
           restartsIfChanged: effective,
-          mayHide: replacesUnit(cluster),
+          mayHideOtherUnit: expectsOtherUnit(cluster),
         })
       : file(path, render(input), {
           group: ETCD_USER,
           mode: '0640',
-          ...(path === environmentFile && { from: 'etcd-server' }),
+          ...(path === environmentFile && { fromPackage: 'etcd-server' }),
           restartsIfChanged: effective,
         }),
   ]
 }
 
 /** Whether another etcd.service is expected: the unit of etcd's package, or the unit that 17-adopt replaces. */
-export function replacesUnit({ install, adopting }: ClusterSpec): boolean {
+export function expectsOtherUnit({ install, adopting }: ClusterSpec): boolean {
   return install.from === 'package' || adopting === true
 }

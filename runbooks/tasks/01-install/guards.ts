@@ -1,8 +1,8 @@
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
-import { beforeOtherRepairs, PREPARES_RESTORE, repairsEtcdctl } from '../../etcd/launcher/exceptions.ts'
+import { ALLOWED_BEFORE_RESTORE, beforeOtherRepairs, repairsEtcdctl } from '../../etcd/launcher/exceptions.ts'
 
 /** The guards that 01-install leaves out. */
-export const EXCEPTIONS: Exception<never>[] = [
-  PREPARES_RESTORE,
+export const GUARD_EXCEPTIONS: Exception<never>[] = [
+  ALLOWED_BEFORE_RESTORE,
   beforeOtherRepairs(repairsEtcdctl('a missing binary', 'binary'), 'pending-upgrade'),
 ]

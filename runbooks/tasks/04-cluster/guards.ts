@@ -8,7 +8,7 @@ import { wouldChangeSettings } from '../../etcd/service/pending-settings.ts'
 import { needsBootstrap } from './bootstrap.ts'
 
 /** The guards that 04-cluster leaves out. */
-export const EXCEPTIONS: Exception<'new-cluster'>[] = [
+export const GUARD_EXCEPTIONS: Exception<'new-cluster'>[] = [
   {
     guards: ['old-pki', 'unmounted-disk', 'unsafe-directory', 'refused-etcdctl'],
     when: {

@@ -16,7 +16,7 @@ import {
   hasNotLoadedCas,
   hasOldCa,
   readCaFiles,
-  restartForNewCas,
+  restartIfCaChanged,
   trustedCas,
   wantedCas,
 } from '../../etcd/pki/trusted-cas.ts'
@@ -27,7 +27,7 @@ import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
 
 export async function addCasToMembers(run: Run, members: Host[]) {
   const caFiles = (host: Host) => trustedCas(host, { keepOld: true })
-  const loaded: Resource = async host => ((await runsWithTls(host)) ? restartForNewCas(host) : undefined)
+  const loaded: Resource = async host => ((await runsWithTls(host)) ? restartIfCaChanged(host) : undefined)
   // The check before a restart verifies the certificates with these files. So a lost file comes back first.
   const withLostFile = await hostsWhere(
     members,

@@ -10,7 +10,8 @@ import { readSerialRecord } from '../../etcd/pki/serial-record.ts'
 
 type PkiRun = Run<'fetch' | 'accept-record'>
 
-export const isUpdate = ({ options: { own } }: PkiRun) => own.has('fetch') || own.has('accept-record')
+export const onlyUpdatesLocalPki = ({ options: { own } }: PkiRun) =>
+  own.has('fetch') || own.has('accept-record')
 
 /** @throws Problem exit 2 for --fetch without a repository */
 export const requireCopyToFetch = (cluster: ClusterSpec, { own }: Options<'fetch'>): void => {
@@ -21,7 +22,7 @@ export const requireCopyToFetch = (cluster: ClusterSpec, { own }: Options<'fetch
 }
 
 /** --fetch and --accept-record: two ways to update an old PKI directory. They change no host. */
-export async function updatePki(run: PkiRun) {
+export async function updateLocalPki(run: PkiRun) {
   const { cluster, options, agree, changeLocally } = run
   run.suggest([])
   if (options.own.has('fetch')) return checkPki(run, { replace: Boolean(await outdatedPki(cluster)) })

@@ -15,7 +15,7 @@ import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { TLS_PHASES, type TlsPhase } from '../../etcd/config/etcd-yaml.ts'
 import { pair } from '../../etcd/inventory/paths.ts'
 import { wouldMoveEndpoint } from '../../etcd/network/old-endpoints.ts'
-import { isProvided } from '../../etcd/pki/ca.ts'
+import { hasProvidedCertificates } from '../../etcd/pki/ca.ts'
 import { inspectCertificate, sanValue } from '../../etcd/pki/certificate.ts'
 import { wouldChangeSettings } from '../../etcd/service/pending-settings.ts'
 
@@ -62,7 +62,7 @@ async function refusedPeerCertificate(member: Member) {
       output: `${peer.peerAddress} src ${source}`,
       because: `${name} connects from ${source}, which is not in its peer certificate (${covered.join(', ')})`,
       next: [
-        isProvided(cluster, 'peer')
+        hasProvidedCertificates(cluster, 'peer')
           ? 'add that address to the certificate in pki.from, then install it:'
           : 'reissue the certificate:',
         zx('05-pki'),
@@ -72,7 +72,7 @@ async function refusedPeerCertificate(member: Member) {
 }
 
 /** The members that have not reached this phase. In a dry run, a new member has no phase yet. */
-export async function membersBefore(cluster: Cluster, phase: TlsPhase) {
+export async function membersNotYetIn(cluster: Cluster, phase: TlsPhase) {
   return (await inspect(cluster)).members.filter(
     ({ tlsPhase }) => tlsPhase && TLS_PHASES.indexOf(tlsPhase) < TLS_PHASES.indexOf(phase),
   )
@@ -80,7 +80,7 @@ export async function membersBefore(cluster: Cluster, phase: TlsPhase) {
 
 /** The migration leaves the unit as it is, and has its own refusal for another style. */
 export const unrelatedChanges = async (run: Run) =>
-  (await membersBefore(run.cluster, 'tls')).length > 0 && [
+  (await membersNotYetIn(run.cluster, 'tls')).length > 0 && [
     wouldChangeSettings(run, /^etcd\.(style|version)$/),
     wouldMoveEndpoint(run),
   ]

@@ -27,7 +27,7 @@ import { virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/network/virtua
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 
 /** A new load balancer opens a port to the cluster. But a machine that gets a new member may also get its HAProxy. */
-export async function wouldSetUp({ name, cluster, loadBalancers }: Run) {
+export async function wouldInstallHaproxy({ name, cluster, loadBalancers }: Run) {
   const fresh = await hostsWhere(reachable(loadBalancers), async host => !(await hasHaproxy(host)))
   // 11-members installs the backup service last, so a member without it may be from an interrupted run.
   const isNew = async (member: Member) =>
@@ -46,7 +46,7 @@ export async function wouldSetUp({ name, cluster, loadBalancers }: Run) {
 }
 
 /** The problems that remain after a service had time to start. A dry run starts nothing, so it does not wait. */
-export function afterStartup({ cluster, options }: Run, problems: () => Problems) {
+export function retryDuringStartup({ cluster, options }: Run, problems: () => Problems) {
   return options.dryRun ? problems() : waitFor(cluster, problems)
 }
 

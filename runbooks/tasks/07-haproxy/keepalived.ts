@@ -17,7 +17,7 @@ import {
   standbyFirst,
   virtualIpNotOnOneHost,
 } from '../../etcd/network/virtual-ip.ts'
-import { afterStartup, readFails, servesNoClients } from './checks.ts'
+import { readFails, retryDuringStartup, servesNoClients } from './checks.ts'
 
 /** Installs keepalived, which keeps the virtual IP on one healthy load balancer. */
 export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string) {
@@ -28,7 +28,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
     file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
       restartsIfChanged: wholeText,
       checkedBy: 'keepalived_accepts',
-      from: 'keepalived',
+      fromPackage: 'keepalived',
     }),
   ]
   const service: Service = {
@@ -47,7 +47,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
   const starting = await hostsWhere(hosts, async host => !(await runsKeepalived(host)))
   await check(
     'Check that new load balancers serve clients',
-    starting.length > 0 && afterStartup(run, () => starting.map(servesNoClients)),
+    starting.length > 0 && retryDuringStartup(run, () => starting.map(servesNoClients)),
   )
   await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')], {
     unskippable: true,
@@ -59,7 +59,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
   ])
   await check(
     'Check that exactly one load balancer holds the virtual IP',
-    afterStartup(run, () => virtualIpNotOnOneHost(cluster)),
+    retryDuringStartup(run, () => virtualIpNotOnOneHost(cluster)),
   )
 }
 

@@ -1,7 +1,7 @@
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 
 /** The guards that 08-backup leaves out. */
-export const EXCEPTIONS: Exception<'now'>[] = [
+export const GUARD_EXCEPTIONS: Exception<'now'>[] = [
   {
     guards: 'all',
     options: ['now'],

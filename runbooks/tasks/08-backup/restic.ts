@@ -5,7 +5,12 @@ import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { newestBackupOf } from '../../etcd/backup/manifest.ts'
 import { createRepository, repositoryExists } from '../../etcd/backup/restic/repository.ts'
-import { copyServiceResources, credentialFiles, lastCopyOf } from '../../etcd/backup/restic/service.ts'
+import {
+  copyServiceResources,
+  credentialFiles,
+  lastCopyOf,
+  noCopyService,
+} from '../../etcd/backup/restic/service.ts'
 import { backupTimeout, runService } from '../../etcd/backup/service.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
@@ -55,4 +60,10 @@ export async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Ho
     member => member.change(options)`${runService(copyService)}`,
     options,
   )
+}
+
+/** The step for an inventory that no longer has backup.elsewhere. */
+export async function removeCopyService({ members, ensure }: Run) {
+  const withService = await hostsWhere(members, noCopyService)
+  await ensure('Remove the copy service', withService, () => [noCopyService])
 }

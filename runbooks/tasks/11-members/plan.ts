@@ -9,7 +9,7 @@ import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../etcd/cluste
 import { type ClusterState, inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 import type { HostSpec } from '../../etcd/inventory/cluster.ts'
 import { backupTimer, UNIT } from '../../etcd/inventory/paths.ts'
-import { CA_KINDS, isExternalCa, isProvided } from '../../etcd/pki/ca.ts'
+import { CA_KINDS, hasProvidedCertificates, isExternalCa } from '../../etcd/pki/ca.ts'
 import { readSerialRecord, serialsOf } from '../../etcd/pki/serial-record.ts'
 import { reasonToJoin } from './joining.ts'
 import { isRemoved } from './leaving.ts'
@@ -103,7 +103,7 @@ const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
             { next: replaceCas(state) },
           ),
     ),
-    CA_KINDS.some(kind => isProvided(state, kind)) &&
+    CA_KINDS.some(kind => hasProvidedCertificates(state, kind)) &&
       warning(
         `Certificates of ${listed(going)} from pki.from stay valid if another host uses them or their serial number is short.`,
         { next: 'follow "Machines that leave" in docs/certificates.md' },

@@ -82,12 +82,12 @@ const uploadAndReadBack = async (cluster: ClusterSpec): Promise<void> => {
   replaceFile(join(directory, RECORD), record, 0o600)
 }
 
-/** For `run.atEnd` in a run that can create keys. With `ifLost`, it also checks that the repository still has a copy. */
-export const backUpPki = async (run: Run, { ifLost = false } = {}): Promise<void> => {
+/** For `run.atEnd` in a run that can create keys. With `alsoIfLostInRestic`, it also checks that the repository still has a copy. */
+export const backUpPki = async (run: Run, { alsoIfLostInRestic = false } = {}): Promise<void> => {
   const { cluster } = run
   if (!hasPkiToCopy(cluster)) return
   const isLost = async () =>
-    ifLost && !(await resticSnapshots(cluster, pkiRepository(cluster)!, 'pki')).length
+    alsoIfLostInRestic && !(await resticSnapshots(cluster, pkiRepository(cluster)!, 'pki')).length
   if (!isPkiCopyOutdated(cluster) && !(await isLost())) return
   // An old directory must not become the newest copy.
   await run.check('Check that the copy of pki/ would be current', outdatedPki(cluster))

@@ -2,7 +2,7 @@ import { type Advice, zx } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { count, listed } from '../../../../lib/util/text.ts'
-import { isExternalCa, isProvided } from '../../pki/ca.ts'
+import { hasProvidedCertificates, isExternalCa } from '../../pki/ca.ts'
 import { daysLeft, inspectCertificate, readableCertificates } from '../../pki/certificate.ts'
 import { installedCertificates } from '../../pki/host-certificates.ts'
 import { caFilesOn } from '../../pki/trusted-cas.ts'
@@ -44,7 +44,7 @@ export const howToRenew = ({ cluster }: Host, name: string): Advice => {
     return isExternalCa(cluster, kind)
       ? 'replace the CA before it expires: see docs/certificates.md'
       : zx(ROTATE, '--ca', kind)
-  return isProvided(cluster, kind)
+  return hasProvidedCertificates(cluster, kind)
     ? [`put a new certificate from your CA into ${cluster.pki.from}, then install it:`, zx('05-pki')]
     : ['reissue it without a restart:', zx('05-pki')]
 }
@@ -61,7 +61,7 @@ export function* expiringCertificates({ host, certificates }: HostCertificates):
     const finding = (level: typeof fail, what: string, next = howToRenew(host, name)) =>
       level('certificate', `${subject} ${what}`, next)
     // 05-pki renews a short-lived certificate later than this.
-    const canRenew = isDue || isCa(name) || isProvided(host.cluster, kindOf(name))
+    const canRenew = isDue || isCa(name) || hasProvidedCertificates(host.cluster, kindOf(name))
     if (days === undefined) yield finding(fail, 'cannot be read', ['install it again:', zx('05-pki')])
     else if (isEarly)
       yield finding(fail, 'is not valid yet', [

@@ -9,7 +9,7 @@ import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { providedPair } from '../../../../runbooks/etcd/pki/host-certificates.ts'
 import { revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { prepareCertificates, problemsWith, warningsFor } from '../../../../runbooks/etcd/pki/prepare.ts'
-import { pairFor, readProvided } from '../../../../runbooks/etcd/pki/provided.ts'
+import { pairFor, readProvidedCertificates } from '../../../../runbooks/etcd/pki/provided.ts'
 import { remarkText } from '../../simulation/advice.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { cluster, DAY, NO_PROMPTS } from './fixtures.ts'
@@ -50,7 +50,7 @@ test('an expired CA is refused, except for its rotation', async () => {
 /** The errors and warnings after so many days. The certificates and their CA are valid for 90 days. */
 const messagesAfter = (days: number) => {
   const { demo } = providedCertificates()
-  const provided = readProvided(demo())!
+  const provided = readProvidedCertificates(demo())!
   const now = new Date(Date.now() + days * DAY)
   const faults = problemsWith(provided, provided.pairs, now)
   return [...faults, ...warningsFor(provided.pairs, now)].map(({ message }) => message)

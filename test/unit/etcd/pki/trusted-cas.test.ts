@@ -6,7 +6,7 @@ import type { Host } from '../../../../lib/steps/host.ts'
 import { clientCaFile, configFile, startedLink } from '../../../../runbooks/etcd/inventory/paths.ts'
 import {
   casNotLoaded,
-  restartForNewCas,
+  restartIfCaChanged,
   systemTrust,
   trustedCas,
 } from '../../../../runbooks/etcd/pki/trusted-cas.ts'
@@ -61,7 +61,7 @@ test('a member that started before its CA files changed must restart', async () 
       [`file ${clientCaFile}`]: { modified: changed },
       unit: { ActiveState },
     })
-    return (await restartForNewCas(host))?.restarts ?? false
+    return (await restartIfCaChanged(host))?.restarts ?? false
   }
   assert.equal(await restarts(101), true)
   assert.equal(await restarts(100), false)

@@ -309,7 +309,7 @@ test('the unchanged file of a package is replaced without --adopt, and kept for 
   w.write('etcd2', '/etc/some.conf', 'from the package')
   assert.equal(
     await w.run(run =>
-      run.ensure('Write', run.members, () => [file('/etc/some.conf', MANAGED, { from: 'some' })]),
+      run.ensure('Write', run.members, () => [file('/etc/some.conf', MANAGED, { fromPackage: 'some' })]),
     ),
     3,
   )
