@@ -2,10 +2,14 @@
 //
 // The inventory, hosts.yaml, lists the machines. The examples in these scripts are for its cluster demo, with the
 // members etcd1 to etcd3 at 10.0.0.11 to 10.0.0.13. templates/README.md explains the syntax of the templates.
+// By hand, work in this order: 01, 02, 03, 05, 06, 04, 07, 08. etcd needs its certificates before its first start.
+//
+// Each script has a definition (its help, and its exceptions from the guards), and then a body with the steps.
+// Guards are the safety checks before every run: see docs/safety.md. --confirm can skip a step, unless it is unskippable.
 //
 // By hand, for version 3.6.17:
-//   1. Download https://github.com/etcd-io/etcd/releases/download/v3.6.17/etcd-v3.6.17-linux-amd64.tar.gz,
-//      check its sha256, and unpack its three programs.
+//   1. Download https://github.com/etcd-io/etcd/releases/download/v3.6.17/etcd-v3.6.17-linux-amd64.tar.gz.
+//      Compare its sha256 with the file SHA256SUMS next to it. Unpack the three programs in etcd-v3.6.17-linux-amd64/.
 //   2. Put them on PATH.
 //
 // The result, all owned by root:

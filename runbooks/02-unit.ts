@@ -74,12 +74,16 @@ export async function etcdUser(host: Host) {
   return { resource: hasUser ? 'group etcd' : 'user etcd', how: 'create', script }
 }
 
-/** etcd.service. On a member that has not joined yet, it is not enabled: 11-members does that after the promotion. */
+/**
+ * etcd.service. `phase` is `tls`, except before or during the migration of 06-tls.
+ * On a member that has not joined yet, it is not enabled: 11-members does that after the promotion.
+ */
 export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   const { cluster } = member
   const text = (kernel: KernelFeatures) =>
     template('etcd.service', { ...unitValues(cluster, member), ...kernel })
   const options = { restartsIfChanged: effectiveUnit, mayHideOtherUnit: expectsOtherUnit(cluster) }
+  // The cluster exists already, on these members or, with 16-move, on other machines.
   const mustJoinFirst = !member.hasData && (cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
   return [
     ...(cluster.etcd.style === 'flags'

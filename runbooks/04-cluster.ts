@@ -2,21 +2,23 @@
 //
 // By hand, for a new cluster:
 //   1. Install the certificates first, as in 05-pki.ts. This script runs 05-pki itself if they are missing.
-//   2. Create a marker file on each member, such as /var/lib/etcd/etcd1.etcd.bootstrapping.
+//   2. As root, create an empty marker file on each member, such as /var/lib/etcd/etcd1.etcd.bootstrapping.
 //      Without data and without this file, the unit refuses to start etcd.
 //   3. Write /etc/etcd/etcd.yaml (0640 root:etcd). Run `systemctl start etcd --no-block` on all members: a member
-//      is ready only with quorum, which is a majority of the members. Then remove the marker files.
+//      is ready only with quorum, which is a majority of the members. Once all are healthy, remove the marker files.
 //
 // By hand, for a running cluster:
 //   4. Change the settings of one member, and run `systemctl restart etcd`. Wait until it is healthy before the
 //      next member. The leader is last, and first transfers its leadership with `etcdctls move-leader ID`.
 //
 // In both cases:
-//   5. Check the members, and write and read a key. etcdctls is etcdctl with the certificates: see 06-tls.ts.
+//   5. Check the members, and write and read a key. etcdctls is etcdctl with the certificates: install it as in 06-tls.ts.
 //        etcdctls endpoint health             # whether each member is healthy
 //        etcdctls endpoint status -w table    # which member is the leader
 //        etcdctls put /hello world
 //        etcdctls get /hello
+//      Clients without gRPC use the HTTP gateway on the same port. Its keys are in base64:
+//        curl --cacert … --cert … --key … https://10.0.0.11:2379/v3/kv/range -d '{"key": "L2hlbGxv"}'
 
 import { zx } from '../lib/errors/problem.ts'
 import { directory, noFile } from '../lib/resources/files.ts'
@@ -82,10 +84,11 @@ export default runbook(
     await startMembers(run)
     await finishBootstrap(run)
 
-    // 4. Running members restart one at a time, if their settings differ. So does a member that has just crashed.
-    // etcdService keeps quorum, drains each member in HAProxy, and restarts the leader last.
+    // 4. Running members restart one at a time, if their settings differ. etcdService keeps quorum, drains each
+    // member in HAProxy, and restarts the leader last.
     const running = await hostsWhere(members, async host => wasRunning.includes(host) || isRunning(host))
     await checkVersions(run)
+    // A member that has crashed during this run counts as running, so that it also restarts with the new settings.
     const etcd = { ...etcdService(run, quotaTooSmall), isRunning: async () => true }
     await rolling('Update the settings of running members', running, settings, etcd)
 
@@ -142,6 +145,7 @@ async function startMembers(run: Run) {
     await change('Load the databases', stopped, load, options)
   }
 
+  // A linearizable read needs the answer of a majority, so it shows that the member has quorum.
   const join = (member: Member) => member.change(options)`
     ${start(member)}
     ${untilJoined(member)}

@@ -18,7 +18,8 @@ RESTORER={{restorer}}
 # {% # The defaults are 24 and 7. %}
 KEEP_HOURLY={{keepHourly}}
 KEEP_DAILY={{keepDaily}}
-# {% # The free space that a backup needs: 4 databases and 256000000 bytes on etcd's disk, or 2 and 128000000 on another. %}
+# {% # A backup needs free space: this multiple of the database's size, plus the spare bytes. %}
+# {% # They are 4 and 256000000 if etcd uses the same disk, and otherwise 2 and 128000000. %}
 ROOM_DATABASES={{room.databases}}
 ROOM_SPARE={{room.spare}}
 # {% # The defaults are '' (no command), /var/lib/prometheus/node-exporter (used if it exists) and 1800 (seconds). %}

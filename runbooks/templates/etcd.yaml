@@ -4,6 +4,7 @@
 # Put your own settings under etcd.config in the inventory.
 
 # This member. Its data directory holds the database and the write-ahead log.
+{% # Such as etcd1 and /var/lib/etcd/etcd1.etcd. The name must be the one in initial-cluster below. %}
 name: {{ name | yaml }}
 data-dir: {{ dataDirectory | yaml }}
 {% if walDirectory %}
@@ -48,9 +49,9 @@ peer-transport-security:
     - {{ peerHostname | yaml }}
   {% endif %}
 
+{% # BY HAND, LEAVE OUT THIS GROUP. It is optional, and needs a CRL in DER format, which 05-pki writes. %}
 # Revoked certificates. Without this file, etcd refuses every connection.
 {% # etcd does not document these two keys. They are --client-crl-file and --peer-crl-file. %}
-{% # The file is a CRL in DER format. By hand, leave out both keys until you revoke a certificate. %}
 ClientTLSInfo:
   CRLFile: /etc/etcd/ssl/revoked.crl
 {% # hasOwnPeerCrl is false, unless etcd.config names another file. %}
