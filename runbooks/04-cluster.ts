@@ -17,8 +17,10 @@
 //        etcdctls endpoint status -w table    # which member is the leader
 //        etcdctls put /hello world
 //        etcdctls get /hello
-//      Clients without gRPC use the HTTP gateway on the same port. Its keys are in base64:
-//        curl --cacert … --cert … --key … https://10.0.0.11:2379/v3/kv/range -d '{"key": "L2hlbGxv"}'
+//      Clients without gRPC use the HTTP gateway on the same port. Its keys are in base64. With authentication
+//      off, as in a new cluster, a certificate is enough. In /etc/etcd/ssl:
+//        curl --cacert client-ca.crt --cert client/tls.crt --key client/tls.key \
+//          https://10.0.0.11:2379/v3/kv/range -d '{"key": "L2hlbGxv"}'
 
 import { zx } from '../lib/errors/problem.ts'
 import { directory, noFile } from '../lib/resources/files.ts'

@@ -5,7 +5,7 @@
 //   1. Install the package haproxy. Write its files, and check them with `haproxy -c -f /etc/haproxy/haproxy.cfg`.
 //      Then run `systemctl daemon-reload`, `systemctl enable haproxy` and `systemctl restart haproxy`.
 //   2. Only with several load balancers: let keepalived keep a virtual IP on a healthy one (virtualAddress).
-//   3. Read from the cluster through the load balancer, on port 2379.
+//   3. On a member, read through the load balancer: `etcdctls --endpoints https://10.0.0.21:2379 member list`.
 //
 // The result:
 //   /etc/haproxy/haproxy.cfg                                    from templates/haproxy.cfg

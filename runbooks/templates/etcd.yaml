@@ -7,6 +7,7 @@
 {% # Such as etcd1 and /var/lib/etcd/etcd1.etcd. The name must be the one in initial-cluster below. %}
 name: {{ name | yaml }}
 data-dir: {{ dataDirectory | yaml }}
+{% # Empty, unless the write-ahead log has its own disk. %}
 {% if walDirectory %}
 wal-dir: {{ walDirectory | yaml }}
 {% endif %}
@@ -49,7 +50,7 @@ peer-transport-security:
     - {{ peerHostname | yaml }}
   {% endif %}
 
-{% # BY HAND, LEAVE OUT THIS GROUP. It is optional, and needs a CRL in DER format, which 05-pki writes. %}
+{% # By hand, leave out ClientTLSInfo and PeerTLSInfo. They name a CRL in DER format, which 05-pki writes. %}
 # Revoked certificates. Without this file, etcd refuses every connection.
 {% # etcd does not document these two keys. They are --client-crl-file and --peer-crl-file. %}
 ClientTLSInfo:
