@@ -51,7 +51,7 @@ export const saveRecording = (file: string): void => {
       by: undefined,
       cluster: 'demo',
       inventory: 'hosts.yaml',
-      command: 'npx zx runbooks/all.ts',
+      command: 'zx runbooks/all.ts',
     },
     ...steps,
     events.findLast(({ event }) => event === 'table'),
