@@ -61,7 +61,7 @@ export default runbook(
     examples: [
       'zx runbooks/04-cluster.ts --dry-run    # show diffs and the order of restarts',
       'zx runbooks/04-cluster.ts              # apply them, one member at a time',
-      'zx runbooks/04-cluster.ts --plaintext  # start without TLS, as in the tutorial',
+      'zx runbooks/04-cluster.ts --plaintext  # start without TLS',
     ],
     next: zx('05-pki'),
     exceptions: GUARD_EXCEPTIONS,

@@ -6,9 +6,8 @@ import { filesIn, textOf } from './files.ts'
 
 const byName = new Map((await runbooks()).map(runbook => [runbook.name, runbook]))
 
-/** `zx runbooks/all.ts …`, the tutorial's `rb all …`, or the short form `all.ts --…` in inline code. */
-const COMMAND =
-  /(?:\bzx runbooks\/|(?<=^|\$ |`)rb |`(?=(?:\d\d-[\w-]+|all|status)(?:\.ts)? --))(\w[\w-]*)(?:\.ts)?/gm
+/** `zx runbooks/all.ts …`, or the short form `all.ts --…` in inline code. */
+const COMMAND = /(?:\bzx runbooks\/|`(?=(?:\d\d-[\w-]+|all|status)(?:\.ts)? --))(\w[\w-]*)(?:\.ts)?/gm
 /** The end of inline code, a shell operator, a comment, or the next column of a transcript. */
 const END = /[`|;&#·)\n]|\d?[<>]| {2}/
 
@@ -44,7 +43,7 @@ test('A wrong command is found in every form that the docs use', () => {
     'zx runbooks/all.ts --hosts "my hosts.yaml" \\\n  --now',
     'Run `zx runbooks/all.ts`, then `zx runbooks/status.ts --yes`.',
     '| `09-restore.ts --snapshot` | restores |',
-    'rb 14-maintenance --limit etcd1',
+    'zx runbooks/14-maintenance.ts --limit etcd1',
     'zx runbooks/99-missing.ts',
   ])
     assert.equal(rejectedIn(text).length, 1, text)

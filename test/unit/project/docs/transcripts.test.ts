@@ -20,7 +20,12 @@ const known = ['lib', 'runbooks']
   .map(title => new RegExp(`^${title.replaceAll('…', '.+')}$`))
 
 const transcripts = new Map(
-  ['docs/onboarding.md', 'docs/safety.md'].map(page => [page, readFileSync(new URL(page, root), 'utf8')]),
+  [
+    'docs/onboarding.md',
+    'docs/tutorial-tls-migration.md',
+    'docs/tutorial-operations.md',
+    'docs/safety.md',
+  ].map(page => [page, readFileSync(new URL(page, root), 'utf8')]),
 )
 transcripts.set('the README picture', stripVTControlCharacters(transcript()))
 
