@@ -14,10 +14,11 @@ test('the picture is up to date', () => {
   assert.equal(start?.schema, EVENT_SCHEMA, 'record a new run: see CONTRIBUTING.md')
 })
 
-test('the table has every runbook', () => {
-  const table = readme.match(/^\|.*/gm)!.join()
-  for (const file of readdirSync(`${ROOT}runbooks`).filter(file => file.endsWith('.ts')))
-    assert.ok(table.includes(`(docs/runbooks/${file.replace(/ts$/, 'md')})`), file)
+test('every runbook is linked, and 01 to 08 come first', () => {
+  const linked = [...readme.matchAll(/\(docs\/runbooks\/([\w-]+)\.md\)/g)].map(([, name]) => `${name}.ts`)
+  const scripts = readdirSync(`${ROOT}runbooks`).filter(file => file.endsWith('.ts'))
+  assert.deepEqual(new Set(linked), new Set(scripts))
+  assert.deepEqual(linked.slice(0, 8), scripts.filter(file => /^0[1-8]/.test(file)).sort())
 })
 
 test('the figures are those of docs/reliability.md', () => {
