@@ -49,6 +49,7 @@ export const saveRecording = (file: string): void => {
     {
       ...events[0],
       by: undefined,
+      commits: undefined,
       cluster: 'demo',
       inventory: 'hosts.yaml',
       command: 'zx runbooks/all.ts',
@@ -57,7 +58,8 @@ export const saveRecording = (file: string): void => {
     events.findLast(({ event }) => event === 'table'),
     { ...events.at(-1), record: undefined, next: undefined },
   ]
-  writeFileSync(RECORDING, excerpt.map(event => `${JSON.stringify(event)}\n`).join(''))
+  const text = excerpt.map(event => `${JSON.stringify(event)}\n`).join('')
+  writeFileSync(RECORDING, text.replace(/pki\/[\w-]+/g, 'pki/demo'))
 }
 
 /** The terminal output of the recording, with ANSI colors. */
