@@ -3,11 +3,17 @@ import { $ } from 'zx'
 import { failed } from '../../lib/errors/problem.ts'
 import { findArchive, sourceLine } from './sources.ts'
 
-/** The sources.list line for a Debian suite. It uses this machine's own archive, so local mirrors work. */
-export const sourceOf = (suite: string): string => {
-  const archive = findArchive(aptSources(), ownSuite())
+const DEBIAN = { uri: 'http://deb.debian.org/debian', trusted: false }
+
+/**
+ * The sources.list line for a Debian suite. On Debian it uses this machine's own archive, so local mirrors work.
+ * The archive of another distribution, such as Ubuntu, has no Debian suites.
+ */
+export const sourceOf = (suite: string, osRelease = readFileSync('/etc/os-release', 'utf8')): string => {
+  const ownSuite = osRelease.match(/^VERSION_CODENAME="?([^"\n]+)/m)?.[1] ?? 'stable'
+  const archive = /^ID="?debian"?$/m.test(osRelease) ? findArchive(aptSources(), ownSuite) : DEBIAN
   if (archive) return sourceLine(archive, suite)
-  throw failed(`This machine's apt sources have no entry for ${ownSuite()} main.`, {
+  throw failed(`This machine's apt sources have no entry for ${ownSuite} main.`, {
     because: 'the lab uses the package sources of this machine',
     next: 'add Debian’s archive to /etc/apt/sources.list, then run the same command again',
   })
@@ -52,6 +58,3 @@ const entries = (directory: string): string[] => {
     return []
   }
 }
-
-const ownSuite = (): string =>
-  readFileSync('/etc/os-release', 'utf8').match(/^VERSION_CODENAME="?([^"\n]+)/m)?.[1] ?? 'stable'
