@@ -1,6 +1,5 @@
-import { $, ProcessOutput } from 'zx'
+import { $ } from 'zx'
 import { wordsAfter } from '../../lib/cli/argv.ts'
-import { Problem } from '../../lib/errors/problem.ts'
 import { type Arguments, parse } from './arguments.ts'
 import { checkpoint, rollback } from './checkpoint.ts'
 import { down } from './down.ts'
@@ -12,7 +11,7 @@ import { labPaths } from './paths.ts'
 import { cutPower } from './power.ts'
 import { existing, hostOf, type Lab, type LabHost } from './state.ts'
 import { status } from './status.ts'
-import { doing } from './tell.ts'
+import { complain, doing } from './tell.ts'
 import { up } from './up.ts'
 
 $.quiet = true
@@ -58,20 +57,6 @@ const FAULTS: Record<'kill' | 'cut-power' | 'start' | 'restart' | 'partition' | 
   heal: ['Connect again', heal],
 }
 const PEERS: Fault = ['Cut off from the other hosts', partitionPeers]
-
-/** What went wrong, and what to type next. */
-const complain = (error: unknown): number => {
-  if (error instanceof ProcessOutput) {
-    const said = `${error.stderr}${error.stdout}`.trim().split('\n').slice(-8).join('\n')
-    console.error(`A command failed with exit ${error.exitCode}:\n${said}`)
-    return 1
-  }
-  if (!(error instanceof Problem)) throw error
-  console.error(error.message)
-  for (const [key, value] of Object.entries(error.details))
-    if (value && key !== 'host') console.error(`  ${key.padEnd(9)} ${value}`)
-  return error.exit
-}
 
 try {
   process.exitCode = await act(parse(wordsAfter(import.meta.url)))

@@ -13,7 +13,7 @@ const HERE = fileURLToPath(new URL('.', import.meta.url))
 export const CACHE = process.env['ETCD_RUNBOOKS_CACHE'] || `${homedir()}/.cache/etcd-runbooks`
 
 /** The mirror also serves the release archives in this directory. */
-export const OFFICIAL = `${HERE}mirror`
+export const OFFICIAL = process.env['ETCD_RUNBOOKS_ARCHIVES'] || `${HERE}mirror`
 
 /** Disks, logs and PIDs of running labs. This must not be on an overlay or tmpfs. */
 export const LABS = process.env['ETCD_RUNBOOKS_LABS'] || '/var/lib/etcd-runbooks-lab'

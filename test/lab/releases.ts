@@ -19,7 +19,7 @@ const PORTABLE = '3.4.16'
 export type Release = { version: string; architecture: string; file: string; sha256: string }
 
 /** Debian's and etcd's names for the architecture are the same. */
-const architecture = async (): Promise<string> => (await $`dpkg --print-architecture`).stdout.trim()
+export const architecture = async (): Promise<string> => (await $`dpkg --print-architecture`).stdout.trim()
 
 /**
  * The archive of an etcd version, from test/lab/mirror, Debian or conda-forge. The default is Debian's newest.

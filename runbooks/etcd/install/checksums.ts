@@ -95,7 +95,10 @@ a0d47d07d081c12611fe69dc81a16ae8dd758401c0fe3a83d508823a1dac558e  etcd-v3.7.4-li
  * The sha256 of a release archive. `etcd.sha256` overrides the pinned checksum, so a mirror can serve custom builds.
  * @throws Problem exit 2 if no checksum is known
  */
-export const expectedSha256 = ({ etcd }: Pick<ClusterSpec, 'etcd'>, architecture: Architecture): string => {
+export const expectedSha256 = (
+  { etcd }: { etcd: Pick<ClusterSpec['etcd'], 'version' | 'sha256'> },
+  architecture: Architecture,
+): string => {
   const archive = archiveName(etcd.version, architecture)
   const pinned = SHA256SUMS.split('\n').find(line => line.endsWith(`  ${archive}`))
   const sum = etcd.sha256[architecture] ?? pinned?.split(' ')[0]

@@ -50,7 +50,7 @@ export const archiveFor = async (host: Host) => {
   }
 }
 
-const archiveUrl = (site: string, version: string, architecture: Architecture): string =>
+export const archiveUrl = (site: string, version: string, architecture: Architecture): string =>
   `${site}/v${version}/${archiveName(version, architecture)}`
 
 const localArchive = ({ etcd, install }: ClusterSpec, architecture: Architecture): string => {
