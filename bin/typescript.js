@@ -1,33 +1,48 @@
 // Node 20 cannot run TypeScript, so esbuild bundles the script and its imports into one JavaScript file.
-import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { build } from 'esbuild'
 
-/** Keeps the original `import.meta.url` of each file. */
-const keepUrls = {
-  name: 'keepUrls',
-  setup: ({ onLoad }) =>
-    onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      const meta = `({ url: ${JSON.stringify(pathToFileURL(path).href)} })`
-      return {
-        contents: readFileSync(path, 'utf8').replaceAll(/\bimport\.meta\b/g, () => meta),
-        loader: 'ts',
-      }
-    }),
+const ROOT = fileURLToPath(new URL('..', import.meta.url))
+const MODULES = join(ROOT, 'node_modules')
+
+/** It changes with every write, also if a program sets the modification time back. */
+const stampOf = path => {
+  const found = statSync(path, { throwIfNoEntry: false })
+  return `${found?.ino} ${found?.size} ${found?.ctimeMs}`
 }
 
-/** Returns the path of the bundle, which deletes itself when it runs. @throws the errors of esbuild */
-export const javascriptOf = async script => {
+/** Returns the bundle's text, and the stamp of each file that it depends on. */
+const compile = async script => {
+  const stamps = {}
+  for (const path of ['bin/typescript.js', 'package.json', 'tsconfig.json'])
+    stamps[ROOT + path] = stampOf(ROOT + path)
+  /** Keeps the original `import.meta.url` of each file. */
+  const load = ({ path }) => {
+    stamps[path] = stampOf(path)
+    if (!path.endsWith('.ts')) return
+    const meta = `({ url: ${JSON.stringify(pathToFileURL(path).href)} })`
+    return { contents: readFileSync(path, 'utf8').replaceAll(/\bimport\.meta\b/g, () => meta), loader: 'ts' }
+  }
+  const { build } = await import('esbuild')
   const { outputFiles } = await build({
     entryPoints: [script],
+    absWorkingDir: ROOT,
     outfile: 'script.mjs',
     // The banner declares no name, because a name could collide with the script's names.
     // zx sets `__filename` to the bundle, but a runbook compares it with its own file.
     banner: {
       js: `(await import('node:fs')).rmSync(new URL('.', import.meta.url), { recursive: true });
-globalThis.__filename = ${JSON.stringify(resolve(script))};`,
+globalThis.__filename = ${JSON.stringify(script)};`,
     },
     bundle: true,
     packages: 'external',
@@ -35,14 +50,39 @@ globalThis.__filename = ${JSON.stringify(resolve(script))};`,
     platform: 'node',
     target: 'node20',
     sourcemap: 'inline',
-    sourceRoot: pathToFileURL('./').href,
+    sourceRoot: pathToFileURL(ROOT).href,
     sourcesContent: false,
     write: false,
     logLevel: 'silent',
-    plugins: [keepUrls],
+    plugins: [{ name: 'load', setup: ({ onLoad }) => onLoad({ filter: /./ }, load) }],
   })
+  return { text: outputFiles[0].text, stamps }
+}
+
+/** Compiling takes half a second, so the bundles of this repository's scripts are kept. The cache is optional. */
+const bundleOf = async script => {
+  if (!script.startsWith(ROOT)) return (await compile(script)).text
+  const cache = join(MODULES, '.cache/etcd-runbooks', `${relative(ROOT, script)}.json`)
+  try {
+    const { text, stamps } = JSON.parse(readFileSync(cache, 'utf8'))
+    // The stamps of a copied clone name the files of the original.
+    if (script in stamps && Object.entries(stamps).every(([path, stamp]) => stampOf(path) === stamp))
+      return text
+  } catch {}
+  const bundle = await compile(script)
+  try {
+    mkdirSync(dirname(cache), { recursive: true })
+    writeFileSync(`${cache}.${process.pid}`, JSON.stringify(bundle))
+    renameSync(`${cache}.${process.pid}`, cache)
+  } catch {}
+  return bundle.text
+}
+
+/** Returns the path of the bundle, which deletes itself when it runs. @throws the errors of esbuild */
+export const javascriptOf = async script => {
+  const text = await bundleOf(resolve(script))
   const folder = mkdtempSync(join(tmpdir(), 'etcd-runbooks-'))
-  symlinkSync(fileURLToPath(new URL('../node_modules', import.meta.url)), join(folder, 'node_modules'))
-  writeFileSync(join(folder, 'script.mjs'), outputFiles[0].text)
+  symlinkSync(MODULES, join(folder, 'node_modules'))
+  writeFileSync(join(folder, 'script.mjs'), text)
   return join(folder, 'script.mjs')
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -49,6 +49,33 @@ test('a script gets its name and arguments, and zx handles other file types', ()
   assert.equal(run('f.ts', '--yes', 'x.ts').stdout, 'f.ts --yes x.ts\n')
   place('g.mjs', 'console.log("g")\n')
   assert.equal(run('g.mjs').stdout, 'g\n')
+})
+
+test('a bundle is used again only while all of its files are unchanged, and only in its own clone', () => {
+  const root = fileURLToPath(new URL('../../../../', import.meta.url))
+  const [clone, copy] = [join(folder, 'clone'), join(folder, 'copy')]
+  for (const path of ['bin', 'package.json']) cpSync(root + path, join(clone, path), { recursive: true })
+  mkdirSync(join(clone, 'node_modules'))
+  for (const name of readdirSync(`${root}node_modules`).filter(name => !name.startsWith('.')))
+    symlinkSync(`${root}node_modules/${name}`, join(clone, 'node_modules', name))
+  const setWord = (directory: string, word: string) => {
+    writeFileSync(join(directory, 'word.ts'), `export const word: string = '${word}'`)
+    utimesSync(join(directory, 'word.ts'), 0, 0)
+  }
+  const printed = (cwd: string) =>
+    spawnSync(process.execPath, [...flags, 'bin/zx', 'a.ts'], { cwd, encoding: 'utf8' }).stdout.trim()
+  const cached = () => statSync(join(clone, 'node_modules/.cache/etcd-runbooks/a.ts.json')).ino
+
+  writeFileSync(join(clone, 'a.ts'), "import { word } from './word.ts'\nconsole.log(word)")
+  setWord(clone, 'one')
+  assert.equal(printed(clone), 'one')
+  const first = cached()
+  assert.deepEqual([printed(clone), cached()], ['one', first])
+  setWord(clone, 'two')
+  assert.equal(printed(clone), 'two')
+  cpSync(clone, copy, { recursive: true })
+  setWord(copy, 'six')
+  assert.equal(printed(copy), 'six')
 })
 
 test('an external script finds this repository’s packages, and leaves no compiled file', () => {
