@@ -60,7 +60,7 @@ const check = (name: string, ...command: string[]) =>
 const unit = () => told('unit tests', 'npm test -- unit', () => runUnitTests({ reports: results }))
 
 /** Builds the host images during the unit tests, unless they are cached. */
-const furnished = () => Promise.all([release(), image('bookworm'), patroniDisk()])
+const furnished = () => Promise.all([release(), release('3.4.23'), image('bookworm'), patroniDisk()])
 
 /** A sample of the reliability cases that need no lab. The seed depends on the code. */
 const reliability = () =>
@@ -95,6 +95,8 @@ if (part === 'all') {
 }
 if (part === 'thorough') await furnished()
 if (part === 'all' || part === 'unit') await Promise.all([unit(), part === 'all' ? furnished() : undefined])
+// Node needs a tenth of a second to load these CAs at each start. All downloads of these tests are cached by now.
+if (part === 'all') delete process.env['NODE_EXTRA_CA_CERTS']
 const onLabs = files
   .filter(file =>
     isAll

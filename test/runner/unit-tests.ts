@@ -25,7 +25,9 @@ export const runUnitTests = async ({
 } = {}): Promise<Result> => {
   const files = paths.flatMap(testFiles)
   const folder = mkdtempSync(join(tmpdir(), 'unit-'))
-  const run = $({ cwd: ROOT, nothrow: true, quiet: true, env: { ...process.env, UNIT_CLAIMS: folder } })
+  // Node needs a tenth of a second to load extra CAs at each start, and no unit test uses the network.
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined, UNIT_CLAIMS: folder }
+  const run = $({ cwd: ROOT, nothrow: true, quiet: true, env })
   // One more process than cores, because many tests wait for a shell. Each process takes seconds to load the code.
   const processes = Math.min(availableParallelism() + 1, 6, files.length)
   const ended = await Promise.all(
