@@ -1,0 +1,92 @@
+#!/usr/bin/env bats
+# One cluster goes through the runbooks for later, while clients write. The tests build on one another.
+# Thorough files test their kills and refusals. restore.bats has 09, kubernetes.bats has 13, and foreign.bats has 17.
+
+bats_require_minimum_version 1.5.0
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/cluster.bash
+load clients/writer.bash
+
+setup_file() {
+  lab_up e2e-life-cycle --etcd 3.4.23 --lbs 0
+  runbook all --yes
+  start_writing
+}
+
+teardown_file() {
+  stop_writing
+  rm -rf "$ROOT/test/lab/monitoring/$LAB" "$ROOT"/test/lab/{pki,backups}/"$LAB-new"
+  lab_down
+}
+
+# Without new writes, the check at the end would say nothing about this test.
+teardown() { [ ! -e "$BATS_FILE_TMPDIR/writer/pid" ] || eventually 30 acknowledged_since "$(acknowledged)"; }
+
+member_id() { ctl "$1" endpoint status | cut -d, -f2; }
+voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sort | xargs; }
+
+@test "10-upgrade takes every member from etcd 3.4 to 3.5" {
+  wanted 3.5.30
+  run -0 runbook 10-upgrade --yes
+  [ "$(running)" = 'etcd Version: 3.5.30' ]
+}
+
+@test "11-members replaces a member that has lost its data" {
+  old=$(member_id etcd3)
+  on etcd3 sh -c 'systemctl stop etcd && mv /var/lib/etcd/etcd3.etcd /root/lost'
+  run -0 runbook 11-members --yes
+  [ "$(member_id etcd3)" != "$old" ]
+  [ "$(voters)" = 'etcd1 etcd2 etcd3' ]
+}
+
+@test "12-rotate-certificates renews the certificates, and restarts nothing" {
+  served() { on etcd1 sh -c 'openssl s_client -connect 127.0.0.1:2379 </dev/null 2>/dev/null | openssl x509 -noout -serial'; }
+  old=$(served) before=$(pids)
+  run -0 runbook 12-rotate-certificates --yes
+  [[ $(served) == serial=* && $(served) != "$old" ]]
+  [ "$(pids)" = "$before" ]
+}
+
+@test "14-maintenance finds nothing to free in a small database" {
+  unchanged 14-maintenance
+}
+
+@test "15-monitoring writes alerts and a dashboard" {
+  run -0 runbook 15-monitoring --yes
+  grep -q 'alert:' "$ROOT/test/lab/monitoring/$LAB/alerts.yml"
+}
+
+@test "16-move adds a new machine to the cluster, and --back removes it" {
+  listed=$(<"$INVENTORY") old=https://$(address etcd1):2379 cas=$ROOT/test/lab/pki/$LAB
+  lab up --name "$LAB" --members 4
+  new=$ROOT/test/lab/$LAB.new.hosts.yaml
+  sed "/^      etcd[123]:/d; s/^  $LAB:/  $LAB-new:/" "$INVENTORY" >"$new"
+  echo "$listed" >"$INVENTORY"
+  cat >>"$new" <<END
+    pki:
+      clientCa: { certificate: $cas/client-ca.crt, key: $cas/client-ca.key }
+      peerCa: { certificate: $cas/peer-ca.crt, key: $cas/peer-ca.key }
+END
+  INVENTORY=$new run -0 runbook 16-move --from "$old" --yes
+  [ "$(voters)" = 'etcd1 etcd2 etcd3 etcd4' ]
+  INVENTORY=$new run -0 runbook 16-move --from "$old" --back --confirm-cluster "$LAB-new"
+  [ "$(voters)" = 'etcd1 etcd2 etcd3' ]
+  rm "$new"
+}
+
+@test "18-reboot reboots a member, which serves again" {
+  old=$(on etcd2 cat /proc/sys/kernel/random/boot_id)
+  run -0 runbook 18-reboot --yes --limit etcd2
+  [ "$(on etcd2 cat /proc/sys/kernel/random/boot_id)" != "$old" ]
+  all_serve
+}
+
+@test "no acknowledged write was lost" {
+  nothing_lost
+}
+
+@test "19-remove stops the cluster, and keeps its data" {
+  run -0 runbook 19-remove --confirm-cluster "$LAB"
+  each sh -c '! systemctl is-active etcd && ls /var/lib/etcd/*.removed-*/member/snap/db'
+}
