@@ -48,8 +48,9 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
   [ "$(pids)" = "$before" ]
 }
 
-@test "14-maintenance finds nothing to free in a small database" {
-  unchanged 14-maintenance
+@test "14-maintenance finds the same data on all members" {
+  run -0 runbook 14-maintenance --compare --yes
+  [[ $output == *'Hash the keys of etcd1'* ]]
 }
 
 @test "15-monitoring writes alerts and a dashboard" {
