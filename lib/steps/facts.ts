@@ -1,9 +1,22 @@
 import { setImmediate } from 'node:timers/promises'
 import { Problem } from '../errors/problem.ts'
+import { memoize } from '../util/functions.ts'
 
 /** Answers queries such as `file /etc/hosts` with one script. */
 type Source = { query: (queries: string[]) => Promise<Map<string, unknown>> }
 type Batch = { queries: string[]; answers: Promise<Map<string, unknown>> }
+
+const READ = Symbol('read a fact')
+
+/** A prototype with a getter for each of these names, with commas. Own getters would make every copy of a host slow. */
+const gettersFor = memoize(names => {
+  const getter = (name: string) => ({
+    get(this: { [READ]: (name: string) => unknown }) {
+      return this[READ](name)
+    },
+  })
+  return Object.defineProperties({}, Object.fromEntries(names.split(',').map(name => [name, getter(name)])))
+})
 
 /** Creates the fact cache of one run. */
 export const factCache = () => {
@@ -61,15 +74,13 @@ export const factCache = () => {
     /** Adds facts to a copy of a host. They throw after the next change, so no step acts on an outdated state. */
     attach: <Host extends { name: string }, Facts extends object>(host: Host, facts: Facts): Host & Facts => {
       const readAt = changes
-      const copy = { ...host }
-      for (const [key, value] of Object.entries(facts))
-        Object.defineProperty(copy, key, {
-          get() {
-            if (changes === readAt) return value
-            throw new Error(`${host.name}.${key} was read before the last change: inspect the cluster again`)
-          },
-        })
-      return copy as Host & Facts
+      const copy = Object.assign(Object.create(gettersFor(Object.keys(facts).join())), host)
+      return Object.defineProperty(copy, READ, {
+        value: (key: keyof Facts & string) => {
+          if (changes === readAt) return facts[key]
+          throw new Error(`${host.name}.${key} was read before the last change: inspect the cluster again`)
+        },
+      })
     },
   }
 }
