@@ -15,7 +15,16 @@ update_peer_url() {
   eventually 30 on etcd1 sh -c "/image/$(printed 'etcdctl member update' | sed "s/ADDRESS/$FIRST/")"
 }
 
-@test "F13: a guide's member in /opt/etcd, whose certificate has no loopback address, is adopted and operated" {
+@test "F13: a guide's member in /opt/etcd, whose certificate has no loopback address, is adopted and backed up" {
+  found opt_guide 1
+  read_cluster
+  run -0 runbook 17-adopt --yes --allow-downtime
+  run -0 runbook 08-backup
+  keys_survive
+}
+
+# bats test_tags=thorough
+@test "F13: such a member is adopted and operated" {
   found opt_guide 1
   adopt
   operate

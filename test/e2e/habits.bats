@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Hosts with a sudo user, another ssh port, their own host names, and a load balancer on a member.
 
+# bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
@@ -30,13 +31,11 @@ teardown_file() {
   unchanged all
 }
 
-# bats test_tags=thorough
 @test "--timings shows the time for each host" {
   run -0 runbook all --timings
   [ "$(grep -cE '^ +etcd[123] +[0-9]+ +[0-9.]+ s +[0-9.]+ s$' <<<"$output")" = 3 ]
 }
 
-# bats test_tags=thorough
 @test "A1: a wrong address or a wrong host is reported before any change" {
   other=$BATS_TEST_TMPDIR/hosts.yaml
   sed -e "s,keys/,$ROOT/test/lab/&," -e "s/^      etcd3: \(.*\)/      etcd3: { address: \1, interface: eth7 }/" \
@@ -45,7 +44,6 @@ teardown_file() {
   [[ $output == *etcd3*eth7* ]]
 }
 
-# bats test_tags=thorough
 @test "A1: a missing route between members is reported before any change" {
   there=$(address etcd3)
   as_root etcd2 ip route add unreachable "$there"
@@ -56,7 +54,6 @@ teardown_file() {
   eventually 30 as_root etcd2 /opt/etcd/bin/etcdctls --endpoints="https://$(address etcd2):2379" endpoint health
 }
 
-# bats test_tags=thorough
 @test "E1: a member that is also the load balancer uses one connection, and serves on both ports" {
   run -0 runbook all --json
   [ "$(grep -c '"event":"timing"' <<<"$output")" = 3 ]
@@ -67,7 +64,6 @@ teardown_file() {
   [[ $output == *':12379 '*haproxy* && $output == *':2379 '*etcd* ]]
 }
 
-# bats test_tags=thorough
 @test "A3: etcdctl works for users in the admin group, and explains the refusal to other users" {
   run ! on etcd1 bash -lc 'etcdctl --command-timeout=1s member list'
   [[ $output == *'sudo'* ]]
@@ -80,7 +76,6 @@ teardown_file() {
   unchanged all
 }
 
-# bats test_tags=thorough
 @test "--limit applies the run to only the named hosts" {
   each sudo sh -c 'echo "# by hand" >>/etc/profile.d/etcd.sh'
   run -0 runbook 01-install --limit etcd2 --json
@@ -91,7 +86,6 @@ teardown_file() {
   [[ ${lines[-1]} == *'"exit":0,"changed":2,'* ]]
 }
 
-# bats test_tags=thorough
 @test "A2: the archive is pushed to hosts that cannot download it" {
   local archives=$BATS_TEST_TMPDIR/archives version url archive
   version=$(awk '$1 == "version:" { print $2 }' "$INVENTORY")

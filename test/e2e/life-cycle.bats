@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # One cluster goes through the runbooks for later, while clients write. The tests build on one another.
-# Thorough files test their kills and refusals. restore.bats has 09, kubernetes.bats has 13, and foreign.bats has 17.
+# Thorough files test their kills and refusals. kubernetes.bats has 13, and foreign.bats has 17.
 
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
@@ -11,7 +11,7 @@ load clients/writer.bash
 setup_file() {
   lab_up e2e-life-cycle --etcd 3.4.23 --lbs 0
   runbook all --yes
-  start_writing
+  start_writing --rate 20
 }
 
 teardown_file() {
@@ -85,6 +85,19 @@ END
 
 @test "no acknowledged write was lost" {
   nothing_lost
+}
+
+@test "E4: 09-restore takes every member back to a snapshot, and keeps the old data" {
+  ctl etcd1 put /then yes
+  run -0 runbook 08-backup --now
+  ctl etcd1 put /since yes
+  run -2 runbook 09-restore --snapshot latest --yes
+  run -0 runbook 09-restore --snapshot latest --confirm-cluster "$LAB"
+  for member in $MEMBERS; do
+    [ "$(ctl "$member" get /then --print-value-only)" = yes ]
+    [ -z "$(ctl "$member" get /since)" ]
+  done
+  each sh -c 'ls /var/lib/etcd/*.before-*/member/snap/db'
 }
 
 @test "19-remove stops the cluster, and keeps its data" {

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Restores are checked first, are atomic, and resume after a kill. The tests build on one another.
 
+# bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
@@ -73,7 +74,6 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   [ "$(ctl etcd1 get --print-value-only /since)" = yes ]
 }
 
-# bats test_tags=thorough
 @test "E4: a truncated, modified or foreign snapshot is refused before any host is contacted" {
   before=$(pids)
   bad=$BATS_TEST_TMPDIR/bad
@@ -94,7 +94,6 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   [ "$(pids)" = "$before" ]
 }
 
-# bats test_tags=thorough
 @test "E4: a damaged copy on a member is detected before any member stops, and is sent again" {
   before=$(pids)
   # The unconfirmed restore has left its copies.
@@ -134,7 +133,6 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   unchanged 09-restore --snapshot latest --confirm-cluster e2e-restore
 }
 
-# bats test_tags=thorough
 @test "E4: a killed restore resumes at any stage, and blocks other runbooks and starts at boot" {
   mapfile -t stages < <(kill_at 'Copy the' 'Restore the' Disable Stop Rename Start Enable)
   for stage in "${stages[@]}"; do
@@ -164,7 +162,6 @@ marked() { each sh -c 'ls /var/lib/etcd' | grep -q restoring; }
   unchanged all
 }
 
-# bats test_tags=thorough
 @test 'G10: a member that still loads at the timeout is not rolled back, and not restarted again' {
   on etcd2 sh -ec 'mkdir -p /run/systemd/system/etcd.service.d
     cat >/run/systemd/system/etcd.service.d/loading.conf
@@ -208,7 +205,6 @@ end_alone() { on "$1" systemctl stop alone; }
   end_alone etcd2
 }
 
-# bats test_tags=thorough
 @test "G10: on a small disk, a new backup replaces the oldest backup, and 08 and status warn in advance" {
   on etcd1 sh -c 'yes | head -c 1000000 | /opt/etcd/bin/etcdctls put /large'
   # The database keeps its size after a defragmentation.
@@ -233,7 +229,6 @@ end_alone() { on "$1" systemctl stop alone; }
   on etcd3 sh -c 'cat /var/backups/etcd/*/*20200104*.db && umount /var/backups/etcd' >"$BATS_FILE_TMPDIR/large.db"
 }
 
-# bats test_tags=thorough
 @test "G10: a snapshot over the quota is refused, and the advice works while the cluster is down" {
   each sh -c 'systemctl kill -s KILL etcd; systemctl stop etcd
     sed -i "s/^quota-backend-bytes: .*/quota-backend-bytes: 1000000/" /etc/etcd/etcd.yaml'

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Runs the numbered runbooks in their order on empty hosts, by following each `Next:` line.
+# The hosts have a sudo user, another ssh port, and other host names than the inventory.
 
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
@@ -8,7 +9,7 @@ load cluster/cluster.bash
 load network/open-ports.bash
 
 setup_file() {
-  lab_up e2e-step-by-step
+  lab_up e2e-step-by-step --user alice --port 2222 --hostnames other
 }
 
 teardown_file() {

@@ -14,7 +14,7 @@ import { HELP, partOf } from './selection.ts'
 import { codeTried } from './tested-commit.ts'
 import { runUnitTests } from './unit-tests.ts'
 
-// `npm test`: types, lint, unit tests, end-to-end tests and a reliability sample. The last line has the totals.
+// `npm test`: types, lint, unit tests and end-to-end tests. The last line has the totals.
 
 const results = `${ROOT}test/results`
 const tests = endToEndTests()
@@ -103,10 +103,11 @@ const onLabs = files
       ? tests.some(test => test.file === file && !test.thorough) && !ONE_CLUSTER.includes(file)
       : part === 'thorough' || part === `e2e/${file}`,
   )
-  .reverse()
+  // The longest file starts first, so that no core waits for it at the end.
+  .sort((a, b) => Number(b === 'life-cycle.bats') - Number(a === 'life-cycle.bats'))
   .map(file => () => endToEnd(file))
 if (isAll) onLabs.unshift(inOneCluster)
-if (part === 'all' || part === 'reliability') onLabs.push(reliability)
+if (part === 'reliability') onLabs.push(reliability)
 // More parallel labs only slow each other down.
 const turn = limiter(part === 'thorough' ? 2 : Math.floor(cores / 2) + 1)
 await Promise.all(onLabs.map(turn))

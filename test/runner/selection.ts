@@ -2,7 +2,7 @@ import { didYouMean } from '../../lib/errors/did-you-mean.ts'
 import { usage } from '../../lib/errors/problem.ts'
 
 /** What `npm test -- --help` shows. */
-export const HELP = `npm test                             run types, lint, unit tests, end-to-end tests and a reliability sample
+export const HELP = `npm test                             run types, lint, unit tests and end-to-end tests
 npm test -- unit                     run the unit tests
 npm test -- e2e                      run the end-to-end tests
 npm test -- e2e/serving.bats         run one file, with its thorough tests

@@ -6,7 +6,7 @@ start_watch() {
   touch "$WATCH/on"
   WATCHERS=()
   for host in etcd1 etcd2 etcd3 lb1; do
-    on "$host" touch /run/watched
+    on "$host" touch /tmp/watched
     keep_looking "$host" >"$WATCH/$host.listened" 3>&- &
     WATCHERS+=($!)
     keep_asking "$host" >"$WATCH/$host.answers" 3>&- &
@@ -15,7 +15,7 @@ start_watch() {
 }
 
 keep_looking() { # HOST
-  on "$1" timeout 300 sh -c 'while [ -e /run/watched ]; do ss -Hltn; sleep 0.3; done'
+  on "$1" timeout 300 sh -c 'while [ -e /tmp/watched ]; do ss -Hltn; sleep 0.3; done'
 }
 
 keep_asking() { # HOST
@@ -40,7 +40,7 @@ ask_in_plain() { # ADDRESS PORT
 
 stop_watch() {
   rm "$WATCH/on"
-  for host in etcd1 etcd2 etcd3 lb1; do on "$host" rm /run/watched; done
+  for host in etcd1 etcd2 etcd3 lb1; do on "$host" rm /tmp/watched; done
   wait "${WATCHERS[@]}"
 }
 

@@ -8,14 +8,14 @@ import { startLoad } from './load.ts'
 import { mustHold } from './verdict.ts'
 
 // The load for tests that are not written in TypeScript.
-// `command.ts write --hosts FILE --to DIR [--through ADDRESS] [--watch]`: clients at work until SIGTERM. DIR/acknowledged
+// `command.ts write --hosts FILE --to DIR [--through ADDRESS] [--watch] [--rate N]`: clients at work until SIGTERM. DIR/acknowledged
 // is how many writes were acknowledged so far, DIR/verdict in the end what came of it; exit 1 when it must not be so.
 // With `--watch` some of them watch, and each etcd that stops waits seven seconds for them to leave.
 // `command.ts identity --hosts FILE --to DIR [--user NAME]`: a client certificate of the cluster's own CA, for curl.
 
 const [verb, ...words] = process.argv.slice(2)
 const options = minimist(words, { string: ['hosts', 'to', 'through', 'user', 'cluster'], boolean: 'watch' })
-const { hosts, to, cluster } = options
+const { hosts, to, cluster, rate } = options
 
 /** Write atomically, because a test may be reading the file. */
 const put = (name: string, text: string): void => {
@@ -31,7 +31,12 @@ const write = async (): Promise<void> => {
   const only = options['through'] as string | undefined
   const load = await startLoad(
     { inventory: hosts },
-    { watch: options['watch'], ...(cluster && { cluster }), ...(only && { only: [only] }) },
+    {
+      watch: options['watch'],
+      ...(rate && { rate }),
+      ...(cluster && { cluster }),
+      ...(only && { only: [only] }),
+    },
   )
   while (!stop) {
     put('acknowledged', `${load.acknowledged()}`)
