@@ -21,11 +21,9 @@ import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { missingAuth } from './etcd/clients/users.ts'
-import { giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand, unfinishedOperation } from './etcd/cluster/unfinished-operation.ts'
-import { reportDiagnosis } from './etcd/health/members.ts'
 import { installedEtcd } from './etcd/install/release.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -37,29 +35,33 @@ import {
   stopMember,
 } from './etcd/service/replace-data.ts'
 import { untilHealthy } from './etcd/service/restart.ts'
-import { checkCapacity, hasLowerQuota, raisedQuota } from './tasks/09-restore/capacity.ts'
-import { cannotCopy, cannotRestore, cannotResume, outdatedPreparation } from './tasks/09-restore/checks.ts'
-import { chooseSnapshot, findSnapshot, latestBackup } from './tasks/09-restore/choose-snapshot.ts'
-import { snapshotOfSurvivor, uncopiedSurvivors } from './tasks/09-restore/from-survivor.ts'
+import {
+  checkAndPrepare,
+  checkLocalFiles,
+  checkResume,
+  confirmSwitch,
+  usableSnapshot,
+} from './tasks/09-restore/before-stop.ts'
+import { hasLowerQuota, raisedQuota } from './tasks/09-restore/capacity.ts'
+import { cannotCopy, cannotRestore } from './tasks/09-restore/checks.ts'
+import { latestBackup } from './tasks/09-restore/choose-snapshot.ts'
 import { cancelGiveUp, giveUp, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
 import { GUARD_EXCEPTIONS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
-import { confirmResume, markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
-import type { RestoreRun } from './tasks/09-restore/options.ts'
+import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
 import {
   COMBINATIONS,
-  includedMembers,
+  neededHosts,
+  type RestoreRun,
   restoresKeys,
   usesScratchEtcd,
-  validateOptions,
 } from './tasks/09-restore/options.ts'
-import { confirmRestore, patroniUse, restartPatroni } from './tasks/09-restore/patroni.ts'
-import { listBackups, restoreQuestion, showComparison, showOldData } from './tasks/09-restore/preview.ts'
-import { interruptedRestore, membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
+import { patroniUse, restartPatroni } from './tasks/09-restore/patroni.ts'
+import { listBackups, showOldData } from './tasks/09-restore/preview.ts'
+import { membersIn, notYet, type RestoreMarker } from './tasks/09-restore/progress.ts'
 import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
-import { prepareSetUp, setUpNewMachines } from './tasks/09-restore/set-up.ts'
-import { chooseScheme, createDirectories, writeMissingSettings } from './tasks/09-restore/settings.ts'
+import { createDirectories, writeMissingSettings } from './tasks/09-restore/settings.ts'
 import {
   QUICK,
   slow,
@@ -70,7 +72,6 @@ import {
   suspectCopy,
 } from './tasks/09-restore/staging.ts'
 import { testNewCluster } from './tasks/09-restore/test-cluster.ts'
-import { versionMismatch } from './tasks/09-restore/version.ts'
 
 export default runbook(
   import.meta,
@@ -110,16 +111,12 @@ export default runbook(
     // This may be a drill, so a restore never writes to a restic repository.
     skipsAtEnd: [backUpPki],
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
-    prepare: async (cluster, options, prompts) => {
-      validateOptions(cluster, options, prompts)
-      if (options.own.has('set-up')) await prepareSetUp(cluster, options, prompts)
-    },
-    needs: run =>
-      run.options.own.get('snapshot') === 'list' || restoresKeys(run.options) ? [] : includedMembers(run),
+    prepare: checkLocalFiles,
+    needs: neededHosts,
     next: options => !usesScratchEtcd(options) && [zx('status'), zx('08-backup', '--now')],
   },
   async run => {
-    const { cluster, options, check } = run
+    const { cluster, options } = run
     if (options.own.get('snapshot') === 'list') return listBackups(run, await latestBackup(cluster))
 
     // Only a whole restore can resume an interrupted restore.
@@ -128,30 +125,18 @@ export default runbook(
     if (restoresKeys(options)) return restoreKeys(run)
     if (options.own.has('give-up')) return giveUp(run)
 
-    const interrupted = await interruptedRestore(cluster)
-    await chooseScheme(run)
-    if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
-    await check('Check that the members can be restored', cannotRestore(run))
-    if (!options.own.has('rehearse')) {
-      await giveDataParentsToRoot(run, includedMembers(run))
-      run.atEnd(updateClientCredentials)
-    }
+    const interrupted = await checkAndPrepare(run)
     if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
     else await restore(run)
+    if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
   },
 )
 
 async function restore(run: RestoreRun) {
-  const { options, check } = run
-
   // 1. Choose the snapshot.
-  await reportDiagnosis(run)
-  const snapshot = options.own.has('from-survivor')
-    ? await snapshotOfSurvivor(run)
-    : await chooseSnapshot(run)
+  const snapshot = await usableSnapshot(run)
   if (!snapshot) return
-  await check('Check that the installed etcd can start the snapshot', versionMismatch(run, snapshot))
-  if (options.own.has('rehearse')) return rehearseRestore(run, snapshot)
+  if (run.options.own.has('rehearse')) return rehearseRestore(run, snapshot)
 
   // 2. Restore it next to the old data.
   const newCluster = await planNewCluster(run, snapshot)
@@ -159,26 +144,12 @@ async function restore(run: RestoreRun) {
 
   // Show what the restore changes, and ask. No member has stopped so far.
   const marker = await markerFor(run, newCluster, snapshot)
-  await showComparison(run, snapshot, marker.revision)
-  // A snapshot from a member was confirmed before it was fetched.
-  if (!snapshot.member) await confirmRestore(run, await restoreQuestion(run, snapshot))
-  const notReady = () => [
-    cannotRestore(run),
-    versionMismatch(run, snapshot),
-    outdatedPreparation(run, newCluster),
-    options.own.has('from-survivor') && uncopiedSurvivors(run),
-  ]
-  if (!options.dryRun) await check('Check that the members are still ready', notReady())
+  const notReady = await confirmSwitch(run, marker, snapshot)
   await switchData(run, marker, notReady)
 }
 
-/** The snapshot file is needed only if a member lost its copy. */
 async function resume(run: RestoreRun, marker: RestoreMarker) {
-  const snapshot = await findSnapshot(run)
-  await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
-  await confirmResume(run, marker)
-  const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
-  if (snapshot) await checkCapacity(run, snapshot, unprepared)
+  const snapshot = await checkResume(run, marker)
   await prepareData(run, marker.newCluster, snapshot)
   await switchData(run, marker, () => cannotRestore(run))
 }

@@ -39,6 +39,10 @@ export const prefixesOf = ({ own }: Options<Own>): string[] => {
 /** Whether the run has --keys or --all-keys. */
 export const restoresKeys = (options: Options<Own>): boolean => prefixesOf(options).length > 0
 
+/** The hosts that must be reachable. A list and --keys work with any member. */
+export const neededHosts = (run: RestoreRun): Host[] =>
+  run.options.own.get('snapshot') === 'list' || restoresKeys(run.options) ? [] : includedMembers(run)
+
 /** Whether a snapshot runs at most as a scratch etcd, so that no member stops. */
 export const usesScratchEtcd = (options: Options<Own>): boolean =>
   restoresKeys(options) || options.own.has('rehearse')

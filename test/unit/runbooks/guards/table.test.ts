@@ -6,7 +6,7 @@ import backup from '../../../../runbooks/08-backup.ts'
 import all from '../../../../runbooks/all.ts'
 import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { covers } from '../../../../runbooks/etcd/launcher/exceptions.ts'
+import { namesGuard } from '../../../../runbooks/etcd/launcher/exceptions.ts'
 import { GUARD_NAMES, GUARDS, type GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
 import { type EtcdRunbook, GUARDS_STEP, runbook } from '../../../../runbooks/etcd/launcher/runbook.ts'
 import { SAFETY_PAGE, safetyPage } from '../../../docs/guards-section.ts'
@@ -55,7 +55,7 @@ const refusalOf = async (w: Secured, { book, words }: Column, inventory: Cluster
 /** Whether docs/safety.md lists an exception for this cell. */
 const isExcepted = async (w: Secured, { book, words }: Column, inventory: ClusterSpec, guard: GuardName) => {
   let holds = false
-  for (const exception of (book.exceptions ?? []).filter(one => covers(one, guard))) {
+  for (const exception of (book.exceptions ?? []).filter(one => namesGuard(one, guard))) {
     const { options, when } = exception
     if (options && !options.some(option => `${words.join(' ')} `.startsWith(`--${option} `))) continue
     await w.run(
