@@ -8,7 +8,7 @@ import { commandLine } from './util/quote.ts'
 
 // Templates are Liquid (https://liquidjs.com). runbooks/templates/README.md explains the syntax.
 
-/** liquidjs and yaml are loaded on first use, to keep --help and status fast. */
+/** liquidjs and yaml are loaded on first use, to keep --help fast. */
 const require = createRequire(import.meta.url)
 
 type Value = string | number | boolean | readonly Value[] | Values

@@ -5,7 +5,7 @@ import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/ho
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { count } from '../../../lib/util/text.ts'
-import { INTEGER, optional, parseRecord } from '../cluster/answers.ts'
+import { INTEGER, optional, parseJson } from '../cluster/answers.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
 import { type ClusterState, inspect, inspectMember, leader } from '../cluster/state.ts'
 import { backupsOn, type Manifest, newestFirst, parseManifest } from './manifest.ts'
@@ -81,10 +81,10 @@ export const otherPlaces = ({ backup: { fetchTo, elsewhere } }: Cluster): string
 export const revisionOf = async (host: Host): Promise<number> =>
   (await inspectMember(host)).status?.revision ?? Number((await queryEndpoint(host)).status?.revision ?? 0)
 
-export type Content = { revision?: number; keys?: number }
+export type RevisionAndKeys = { revision?: number; keys?: number }
 
 /** What the leader holds, or else the member with the highest revision. Empty if no member answers. */
-export const currentContent = async (cluster: Cluster): Promise<Content> => {
+export const currentContent = async (cluster: Cluster): Promise<RevisionAndKeys> => {
   const leading = leader(await inspect(cluster))
   const hosts = leading ? [leading] : reachable(cluster.members)
   const revisions = await onAll(hosts, revisionOf)
@@ -93,7 +93,7 @@ export const currentContent = async (cluster: Cluster): Promise<Content> => {
   // The response counts all keys despite the limit. A serializable read needs no quorum.
   const countKeys = sh`etcdctl get '' --prefix --keys-only --limit=1 --consistency=s -w json`
   const response = await hosts[revisions.indexOf(revision)]!.output(countKeys)
-  const counted = parseRecord<{ count?: number }>(response, { header: /^{/, count: optional(INTEGER) })
+  const counted = parseJson<{ count?: number }>(response, { header: /^{/, count: optional(INTEGER) })
   return { revision, keys: counted && (counted.count ?? 0) }
 }
 
@@ -184,11 +184,11 @@ export const utcMinute = (time: Date | string): string =>
   `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`
 
 /** `revision 7, 3 keys` */
-export const describeContent = ({ revision, keys }: Content): string =>
+export const describeContent = ({ revision, keys }: RevisionAndKeys): string =>
   `revision ${revision ?? 'unknown'}, ${keys === undefined ? 'number of keys unknown' : count(keys, 'key')}`
 
 /** What a restore would change: `+20 keys, -3 revisions`. */
-export const difference = (snapshot: Content, now: Content): string => {
+export const describeChange = (snapshot: RevisionAndKeys, now: RevisionAndKeys): string => {
   const change = (noun: string, to?: number, from?: number) =>
     to === undefined || from === undefined ? [] : [`${to > from ? '+' : ''}${count(to - from, noun)}`]
   const changes = [

@@ -1,6 +1,6 @@
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
-import { HEX_ID, hasForm, INTEGER, optional, parseRecord, SHA256 } from '../cluster/answers.ts'
+import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from '../cluster/answers.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory } from '../inventory/paths.ts'
 
@@ -58,7 +58,7 @@ export const isBackupName = (name: string): boolean => hasForm(name, FIELDS.file
 
 /** Undefined if the text is truncated or has another format. */
 export const parseManifest = (json: string): Manifest | undefined => {
-  const found = parseRecord<Manifest>(json, FIELDS)
+  const found = parseJson<Manifest>(json, FIELDS)
   return found && Date.parse(found.at) ? found : undefined
 }
 

@@ -21,7 +21,7 @@ export const hasForm = (value: unknown, form: Form): boolean =>
     : Object.entries(form).every(([field, one]) => hasForm(Object(value)[field], one))
 
 /** Parses JSON. Undefined if it is truncated, or has another form. */
-export const parseRecord = <Record>(json: string | undefined, form: Form): Record | undefined => {
+export const parseJson = <Record>(json: string | undefined, form: Form): Record | undefined => {
   const found = attempt(() => JSON.parse(json ?? ''))
   return hasForm(found, form) ? found : undefined
 }

@@ -3,7 +3,7 @@ import { sha256 } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh, upload } from '../../../lib/steps/script.ts'
 import { operationMarker } from '../inventory/paths.ts'
-import { HEX_ID, hasForm, INTEGER, optional, parseRecord, SHA256 } from './answers.ts'
+import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from './answers.ts'
 import type { Member } from './state.ts'
 
 // While 09-restore or 11-members replaces a member's data, a marker file next to the data directory records the progress.
@@ -56,7 +56,7 @@ const MARKER = {
 
 /** Undefined if the text is not a valid marker. */
 export const parseMarker = (json?: string): Marker | undefined => {
-  const found = parseRecord<Marker>(json, MARKER)
+  const found = parseJson<Marker>(json, MARKER)
   return found?.newCluster === undefined || hasForm(found.newCluster, NEW_CLUSTER) ? found : undefined
 }
 

@@ -88,7 +88,7 @@ export const unmanagedProcess = async (host: Host): Promise<UnmanagedProcess | u
 }
 
 /** The paths of a key pair for clients. With one CA it is the peer's pair, which is always valid for client authentication. */
-export const clientPair = ({ settings }: UnmanagedProcess): [certificate: string, key: string] => {
+export const clientPairPaths = ({ settings }: UnmanagedProcess): [certificate: string, key: string] => {
   const side = settings['trusted-ca-file'] === settings['peer-trusted-ca-file'] ? 'peer-' : ''
   return [settings[`${side}cert-file`] ?? '', settings[`${side}key-file`] ?? '']
 }
@@ -105,7 +105,7 @@ export const listenUrl = ({ address }: Host, { settings }: UnmanagedProcess): UR
 /** The etcdctl command for the process, with its own certificates. */
 export const unmanagedEtcdctl = (host: Host, etcd: UnmanagedProcess): string[] => {
   const url = listenUrl(host, etcd)
-  const [cert, key] = clientPair(etcd)
+  const [cert, key] = clientPairPaths(etcd)
   const tls = [`--cacert=${etcd.settings['trusted-ca-file'] ?? ''}`, `--cert=${cert}`, `--key=${key}`]
   return ['etcdctl_with', `--endpoints=${url.origin}`, ...(url.protocol === 'https:' ? tls : [])]
 }

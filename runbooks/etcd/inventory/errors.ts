@@ -5,7 +5,7 @@ import { type Problem, usage, warning } from '../../../lib/errors/problem.ts'
 type Range = [start: number, end: number]
 
 /** An inventory that is being read. */
-export type Source = {
+export type InventorySource = {
   /** The file name for messages. */
   name: string
   directory: string
@@ -35,7 +35,7 @@ export const label = (path: Path): string => {
   return (/^(members|loadBalancers)$/.test(first) && rest.length ? rest : [first, ...rest]).join('.')
 }
 
-/** The key of a path in `Source.ranges`. */
+/** The key of a path in `InventorySource.ranges`. */
 export const pathKey = (path: Path) => path.join('\0')
 
 /** The position of a YAML node. */
@@ -44,7 +44,7 @@ export const rangeOf = (node: unknown): Range => {
   return [start, end]
 }
 
-export type Location = { source: Source; path: Path }
+export type Location = { source: InventorySource; path: Path }
 
 /** Whether the file sets a key. Otherwise its value is a default. */
 export const has = ({ source, path }: Location): boolean => source.ranges.has(pathKey(path))
@@ -65,7 +65,7 @@ export const position = (text: string, offset: number): [line: number, column: n
 }
 
 /** `hosts.yaml:7:9: …`, which editors and terminals show as a link. */
-const withPosition = ({ name, text }: Source, start: number, message: string): string =>
+const withPosition = ({ name, text }: InventorySource, start: number, message: string): string =>
   `${name}:${position(text, start).join(':')}: ${sanitize(message)}`
 
 /** A warning with its file, line and column. */
@@ -104,7 +104,7 @@ const excerpt = (text: string, [start, end]: Range): string[] => {
 const MAX_ERRORS = 10
 
 /** @throws Problem exit 2 with the first errors in the order of the file, if there are errors */
-export const throwIfInvalid = (source: Source): void => {
+export const throwIfInvalid = (source: InventorySource): void => {
   const sorted = source.errors.toSorted((a, b) => a.range[0] - b.range[0])
   const distinct = [...new Map(sorted.map(one => [`${one.range[0]} ${one.message}`, one])).values()]
   if (!distinct.length) return

@@ -12,12 +12,12 @@ import { TOPOLOGY_CHECKS } from './checks/topology.ts'
 import { type ClusterSpec, clusterOf } from './cluster.ts'
 import {
   addError,
+  type InventorySource,
   type Path,
   pathKey,
   position,
   quoted,
   rangeOf,
-  type Source,
   throwIfInvalid,
 } from './errors.ts'
 import { inventory } from './schema/inventory.ts'
@@ -63,7 +63,7 @@ const YAML_ERRORS: Record<string, string> = {
 }
 
 /** Records the position of each key and value. Rejects anchors, aliases, tags and duplicate keys. */
-const indexNodes = (source: Source, node: unknown, path: Path = []): void => {
+const indexNodes = (source: InventorySource, node: unknown, path: Path = []): void => {
   const { text, ranges, errors } = source
   const reject = (node: unknown, message: string) => void errors.push({ range: rangeOf(node), message })
   if (!isNode(node)) return
@@ -92,7 +92,7 @@ const indexNodes = (source: Source, node: unknown, path: Path = []): void => {
 }
 
 /** Parses YAML 1.2. */
-const parse = (source: Source): unknown => {
+const parse = (source: InventorySource): unknown => {
   const { text, errors } = source
   for (const [pattern, message] of FORBIDDEN) {
     const found = pattern.exec(text)
@@ -122,7 +122,7 @@ export const read = (text: string, file: string): ClusterSpec[] => {
   const directory = dirname(path)
   const relativePath = relative(process.cwd(), path)
   const name = relativePath.startsWith('../../') || relativePath.length > path.length ? path : relativePath
-  const source: Source = { name, directory, text, ranges: new Map(), errors: [] }
+  const source: InventorySource = { name, directory, text, ranges: new Map(), errors: [] }
   const input = inventory.read(parse(source), { source, path: [] })
   throwIfInvalid(source)
   const all = Object.entries(input.clusters).map(([name, cluster]) =>

@@ -58,7 +58,7 @@ export const beforeOtherRepairs = (
 })
 
 /** Whether the exception names this guard. */
-export const covers = ({ guards }: Exception, guard: GuardName): boolean =>
+export const namesGuard = ({ guards }: Exception, guard: GuardName): boolean =>
   guards === 'all' || guards.includes(guard)
 
 const isGiven = ({ options }: Run, option: string): boolean => {
@@ -77,7 +77,7 @@ export const checkGuards = async (
   )
 
   const problemsOf = async (guard: GuardName) => {
-    const own = exceptions.filter(exception => covers(exception, guard))
+    const own = exceptions.filter(exception => namesGuard(exception, guard))
     if (own.some(({ when }) => !when)) return []
     const problems = await allProblems(GUARDS[guard].check(run, runbook))
     // A condition can need another round trip, so it is read only for a problem.

@@ -18,7 +18,7 @@ import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import type { Manifest } from '../../etcd/backup/manifest.ts'
 import { allBackups, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import { snapshotAt } from '../../etcd/backup/snapshot.ts'
-import { INTEGER, parseRecord, SHA256 } from '../../etcd/cluster/answers.ts'
+import { INTEGER, parseJson, SHA256 } from '../../etcd/cluster/answers.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
@@ -208,7 +208,7 @@ async function savedDatabase(host: Host) {
   const json = await host.output(sh`saved_survivor ${dataDirectory(host.cluster, host)} ${staging(host)}`)
   const form = { sha256: SHA256, size: INTEGER, status: { revision: INTEGER, hash: INTEGER } }
   type Saved = { sha256: string; size: number; status: { revision: number; hash: number } }
-  const saved = parseRecord<Saved>(json, form)
+  const saved = parseJson<Saved>(json, form)
   if (!saved) return
   const { sha256, size, status } = saved
   return { sha256, size, revision: status.revision, hash: status.hash.toString(16) }

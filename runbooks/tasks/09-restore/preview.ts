@@ -3,16 +3,16 @@ import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/ho
 import { names } from '../../../lib/util/text.ts'
 import {
   type Backup,
-  type Content,
   chooseRival,
   currentContent,
+  describeChange,
   describeContent,
   describeOrigin,
-  difference,
   FORGED_COPY,
   idOf,
   isAmbiguous,
   otherPlaces,
+  type RevisionAndKeys,
   rivalBackups,
   utcMinute,
 } from '../../etcd/backup/catalog.ts'
@@ -53,7 +53,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
       const places = new Set(equal.map(one => one.member?.name ?? (one.resticId ? 'restic' : 'local')))
       const name = isAmbiguous(backup, copies) ? `${file} ID ${idOf(backup).slice(0, 16)}` : file
       const row = [name, utcMinute(at), revision, keys, [...places].join(', '), clusterId]
-      return backup === equal[0] ? [[...row.map(String), difference(backup.manifest, now)]] : []
+      return backup === equal[0] ? [[...row.map(String), describeChange(backup.manifest, now)]] : []
     })
   await report(
     notice(now.revision ? `the cluster now has ${describeContent(now)}` : 'no member answers'),
@@ -73,7 +73,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
 
 async function compare(run: RestoreRun, snapshot: Snapshot) {
   const { path, modified, sha256, manifest } = snapshot
-  const saved: Content = { revision: await snapshotRevision(run, snapshot), keys: manifest?.keys }
+  const saved: RevisionAndKeys = { revision: await snapshotRevision(run, snapshot), keys: manifest?.keys }
   const time = utcMinute(manifest?.at ?? modified)
   const description = manifest
     ? `${manifest.file}, ${describeOrigin(manifest)}, ${describeContent(saved)}, hash ${manifest.hash}`
@@ -140,7 +140,7 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
   const lines = [
     `The snapshot is ${description}.`,
     now.revision
-      ? `The cluster now has ${describeContent(now)}. The snapshot compared to now: ${difference(saved, now)}.`
+      ? `The cluster now has ${describeContent(now)}. The snapshot compared to now: ${describeChange(saved, now)}.`
       : 'No member answers, so the snapshot cannot be compared with the cluster.',
     now.revision &&
       now.revision === saved.revision &&

@@ -1,6 +1,6 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
-import { INTEGER, parseRecord } from '../../etcd/cluster/answers.ts'
+import { INTEGER, parseJson } from '../../etcd/cluster/answers.ts'
 import { NEW_CLUSTER, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'
@@ -33,8 +33,8 @@ export const preparedOn = async (host: Host) => {
   const [prepared, status] = await Promise.all(
     ['prepared', 'status'].map(name => host.text(`${staging(host)}/${name}`)),
   )
-  const newCluster = parseRecord<NewCluster>(prepared, NEW_CLUSTER)
-  const revision = parseRecord<{ revision: number }>(status, { revision: INTEGER })?.revision
+  const newCluster = parseJson<NewCluster>(prepared, NEW_CLUSTER)
+  const revision = parseJson<{ revision: number }>(status, { revision: INTEGER })?.revision
   return newCluster && { newCluster, revision }
 }
 

@@ -10,7 +10,7 @@ import { asWord } from '../../etcd/cluster/answers.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
 import { KUBERNETES_ETCD_PATHS, otherProcesses } from '../../etcd/cluster/other-etcd.ts'
 import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
-import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { clientPairPaths, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { isMixed } from '../../etcd/cluster/versions.ts'
 import { hasTls } from '../../etcd/config/etcd-yaml.ts'
@@ -92,7 +92,7 @@ export const notAdoptable = (member: Member): Problems => {
 
 /** With TLS 1.3, etcd rejects a certificate after the handshake. etcdctl then often reports only a timeout. */
 const lacksClientAuth = async ({ unmanaged, text }: Member): Promise<string | undefined> => {
-  const [path] = clientPair(unmanaged!)
+  const [path] = clientPairPaths(unmanaged!)
   const purposes = path && inspectCertificate((await text(path)) ?? '')?.purposes
   if (String(purposes) === 'serverAuth') return `${asWord(path)} lacks clientAuth in its extended key usage`
 }

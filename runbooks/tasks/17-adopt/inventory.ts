@@ -9,7 +9,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, names, wrap } from '../../../lib/util/text.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
-import { clientPair, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { clientPairPaths, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { asYaml } from '../../etcd/config/formats.ts'
 import { expectedSha256 } from '../../etcd/install/checksums.ts'
 import { BINARIES } from '../../etcd/install/manifest.ts'
@@ -169,7 +169,7 @@ export const missingChecksums = async (cluster: ClusterSpec, hosts: Host[]): Pro
 /** The certificates and keys on the hosts, each with the file name that `pki.from` expects. */
 export const certificateFiles = (members: NamedMember[]) => {
   const { etcd, host } = members[0]!
-  const [certificate, key] = clientPair(etcd)
+  const [certificate, key] = clientPairPaths(etcd)
   return [
     { host, path: etcd.settings['trusted-ca-file']!, name: 'client-ca.pem' },
     { host, path: etcd.settings['peer-trusted-ca-file']!, name: 'peer-ca.pem' },

@@ -62,7 +62,7 @@ export const sshKeysOf = ({ repository, identityFile, knownHostsFile }: Elsewher
     : undefined
 
 /** restic's global flags. Without a cache, every read comes from the repository. */
-export const flagsOf = ({ repository, identityFile, knownHostsFile }: Elsewhere): string[] => {
+export const resticFlags = ({ repository, identityFile, knownHostsFile }: Elsewhere): string[] => {
   const destination = sftpDestination(repository)
   if (!destination) return ['--no-cache']
   const options = [

@@ -7,7 +7,7 @@ import { command } from '../../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../../inventory/cluster.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import type { Elsewhere } from '../../inventory/schema/elsewhere.ts'
-import { environmentOf, flagsOf } from './credentials.ts'
+import { environmentOf, resticFlags } from './credentials.ts'
 
 // Runs restic on the operator's machine, so a repository can be read when no host is left.
 
@@ -74,7 +74,7 @@ export const restic = async (settings: Elsewhere, words: string[], options: Opti
     ...environmentOf(settings).map(([name, value]) => [name, String(value.reveal())]),
   ])
   // In its own process group, restic survives the first Ctrl-C, and its ssh ends with it.
-  const child = spawn('restic', [...words, ...flagsOf(settings)], {
+  const child = spawn('restic', [...words, ...resticFlags(settings)], {
     env,
     cwd,
     detached: true,

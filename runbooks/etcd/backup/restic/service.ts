@@ -20,7 +20,7 @@ import * as paths from '../../inventory/paths.ts'
 import type { Elsewhere } from '../../inventory/schema/elsewhere.ts'
 import { type Manifest, parseManifest } from '../manifest.ts'
 import { backupTimeout, noMetrics } from '../service.ts'
-import { environmentOf, flagsOf, sshKeysOf } from './credentials.ts'
+import { environmentOf, resticFlags, sshKeysOf } from './credentials.ts'
 import { OPEN_TIMEOUT } from './repository.ts'
 
 const { copyScript, copyService, copyState, resticDirectory, resticEnvironment } = paths
@@ -94,7 +94,7 @@ const secretFile =
 export const credentialFiles = (elsewhere: Elsewhere): Resource[] => {
   const environment = template('restic/environment.sh', {
     variables: environmentOf(elsewhere).map(([name, value]) => ({ name, value: String(value.reveal()) })),
-    flags: flagsOf({ ...elsewhere, ...SSH }),
+    flags: resticFlags({ ...elsewhere, ...SSH }),
   })
   requireHeader(resticEnvironment, environment)
   const keys = sshKeysOf(elsewhere)

@@ -1,8 +1,8 @@
 import type { ClusterSpec } from '../cluster.ts'
-import { addError, has, type Source, warningAt } from '../errors.ts'
+import { addError, has, type InventorySource, warningAt } from '../errors.ts'
 
 /** Records the errors and warnings of a cluster. Keys have the form `etcd.clientPort`. */
-export const reporterFor = (cluster: ClusterSpec, source: Source) => {
+export const reporterFor = (cluster: ClusterSpec, source: InventorySource) => {
   const at = (key: string) => ({ source, path: ['clusters', cluster.name, ...key.split('.')] })
   const hasKey = (key: string): boolean => has(at(key))
   return {
