@@ -9,19 +9,19 @@ export const SIGNALS = ['SIGINT', 'SIGTERM'] as const
  * which closes the output, and exits immediately.
  */
 export const interrupts = (print: (line: string) => void, end: () => void = () => {}) => {
-  let current = { what: 'the current step', seconds: 30 }
+  /** The last change. Before the first change, a step only reads, and its time is unknown. */
+  let current: { what: string; seconds: number } | undefined
   /** The number of signals so far. */
   let asked = 0
   let immediate: AbortController | undefined
   const onSignal = () => {
     if (immediate && !immediate.signal.aborted) return immediate.abort()
-    const { what, seconds } = current
-    asked++
-    if (asked === 1)
-      return print(`Finishing ${what} first (up to ${seconds} s). Press Ctrl-C again to stop immediately.`)
-    print(
-      `Stopped immediately. ${what} may still run on its host for up to ${seconds} s and keeps the lock until then.`,
-    )
+    const { what = 'the current step', seconds } = current ?? {}
+    const limit = current ? ` (up to ${seconds} s)` : ''
+    if (++asked === 1)
+      return print(`Finishing ${what} first${limit}. Press Ctrl-C again to stop immediately.`)
+    const leftRunning = `${what} may still run on its host for up to ${seconds} s and keeps the lock until then`
+    print(`Stopped immediately. ${current ? leftRunning : 'No change had started'}.`)
     end()
     // The runs on other clusters must get the signal first.
     setImmediate(() => process.exit(EXIT.interrupted))

@@ -36,6 +36,13 @@ test('the first signal stops each run at its next checkpoint, and the second sig
   assert.deepEqual(exit.mock.calls[0]?.arguments, [130])
 })
 
+test('before the first change, a signal promises no time', t => {
+  const printed: string[] = []
+  t.after(interrupts(line => printed.push(line)).dispose)
+  process.emit('SIGINT')
+  assert.deepEqual(printed, ['Finishing the current step first. Press Ctrl-C again to stop immediately.'])
+})
+
 test('many parallel runs cause no warning from Node, and leave no listener', t => {
   const before = listeners()
   const warned = t.mock.method(process, 'emitWarning', () => {})
