@@ -5,8 +5,9 @@ CLUSTER={{cluster}}
 MEMBER={{member}}
 ADDRESS={{address}}
 DIRECTORY={{directory}}
-# {% # 127.0.0.1:2379, without a scheme. %}
+# {% # 127.0.0.1:2379, without a scheme, and 2381. %}
 ENDPOINT={{endpoint}}
+METRICS_PORT={{metricsPort}}
 CA=/etc/etcd/ssl/client-ca.crt
 CERTIFICATE=/etc/etcd/ssl/client/tls.crt
 KEY=/etc/etcd/ssl/client/tls.key
@@ -187,6 +188,15 @@ test_restore() { # FILE
   content=$(cat "$WORK/content")
 }
 
+# A count of five million keys delays the member's writes for a second or two. The metrics have the number without that cost.
+many_keys() { # prints the current number of keys, if it is above 500,000
+  # shellcheck disable=SC2016 # expands in bash
+  gauge=$(timeout 5 bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$1" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' - "$METRICS_PORT" 2>/dev/null |
+    sed -n 's/^etcd_debugging_mvcc_keys_total \([0-9.e+]*\)$/\1/p')
+  keys=$(printf %.0f "${gauge:-0}")
+  [ "$keys" -le 500000 ] || echo "$keys"
+}
+
 # The totalKey of `snapshot status` includes old revisions and deleted keys, so the member counts instead.
 count_keys() { # REVISION: 0 is the current one
   range=$(local_etcdctl 60 get '' --prefix --keys-only --limit=1 --consistency=s --rev="$1" -w json 2>/dev/null) || return
@@ -210,8 +220,12 @@ manifest() { # FILE
     "$name.db" "$at" "$CLUSTER" "$(field cluster_id "$status")" "$MEMBER"
   if [ "$scheme" = https ] && can_use http; then schemes=http,https; else schemes=$scheme; fi
   printf '"address":"%s","schemes":"%s",' "$ADDRESS" "$schemes"
-  # The revision may be compacted already. A backup without a count is still good.
-  count_keys "$(field revision "$content")" || count_keys 0 || :
+  if [ -n "$reported_keys" ]; then
+    printf '"keys":%s,' "$reported_keys"
+  else
+    # The revision may be compacted already. A backup without a count is still good.
+    count_keys "$(field revision "$content")" || count_keys 0 || :
+  fi
   [ ! -e .manual ] || printf '"manual":true,'
   authentication
   printf '"version":"%s","revision":%s,"hash":"%x","size":%s,"sha256":"%s","restored":true}\n' \
@@ -317,6 +331,7 @@ until
 do sleep 1; done
 part=$WORK/$name.db.part
 
+reported_keys=$(many_keys)
 local_etcdctl "$STEP_TIMEOUT" snapshot save "$part" >"$WORK/output" 2>&1 || {
   print_error
   die 3 "the member sent no snapshot, so nothing was saved"

@@ -7,6 +7,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { count } from '../../../lib/util/text.ts'
 import { INTEGER, optional, parseJson } from '../cluster/answers.ts'
 import { queryEndpoint } from '../cluster/endpoint.ts'
+import { MANY_KEYS } from '../cluster/large-reads.ts'
 import { type ClusterState, inspect, inspectMember, leader } from '../cluster/state.ts'
 import { backupsOn, type Manifest, newestFirst, parseManifest } from './manifest.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -90,6 +91,8 @@ export const currentContent = async (cluster: Cluster): Promise<RevisionAndKeys>
   const revisions = await onAll(hosts, revisionOf)
   const revision = Math.max(0, ...revisions)
   if (!revision) return {}
+  const reported = leading?.status?.keys ?? 0
+  if (reported > MANY_KEYS) return { revision, keys: reported }
   // The response counts all keys despite the limit. A serializable read needs no quorum.
   const countKeys = sh`etcdctl get '' --prefix --keys-only --limit=1 --consistency=s -w json`
   const response = await hosts[revisions.indexOf(revision)]!.output(countKeys)

@@ -31,7 +31,7 @@ const FIELDS = {
   sha256: SHA256,
   /** The snapshot was test-restored. */
   restored: /^(true|false)$/,
-  /** Number of keys. Missing if the member refused the read. */
+  /** Number of keys. Missing if the member refused the read. Above 500,000, it is from just before the snapshot. */
   keys: optional(INTEGER),
   /** Taken by `08-backup --now` or before an upgrade. */
   manual: /^(true)?$/,

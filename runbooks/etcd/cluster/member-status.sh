@@ -12,6 +12,7 @@ STATUS='
   s/^etcd_server_proposals_applied_total /applied /p
   s/^etcd_debugging_mvcc_current_revision /revision /p
   s/^etcd_debugging_mvcc_compact_revision /compacted /p
+  s/^etcd_debugging_mvcc_keys_total /keys /p
   s/^etcd_mvcc_db_total_size_in_bytes /size /p
   s/^etcd_mvcc_db_total_size_in_use_in_bytes /used /p
   s/^etcd_server_quota_backend_bytes /quota /p

@@ -20,6 +20,8 @@ export type MemberStatus = {
   revision: number
   /** The revision of the last compaction. */
   compacted: number
+  /** The current keys. Only the metrics have this number. */
+  keys?: number
   /** Bytes: the database file, the part of it that is in use, and its limit, which can be infinite. */
   size: number
   used: number
@@ -50,6 +52,7 @@ export const statusFromMetrics = async (host: Host): Promise<MemberStatus | unde
     applied: number('applied'),
     revision: number('revision'),
     compacted: number('compacted'),
+    keys: number('keys') || undefined,
     size: number('size'),
     used: number('used'),
     quota: quotaLimit(number('quota')),

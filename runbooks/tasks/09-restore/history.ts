@@ -1,7 +1,7 @@
 import { notice, refused, stopIf, warning, zx } from '../../../lib/errors/problem.ts'
-import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { count, linesOf } from '../../../lib/util/text.ts'
+import { valuesThatFit } from '../../etcd/cluster/large-reads.ts'
 import { clientUrl } from '../../etcd/cluster/member-list.ts'
 import { fullDatabase, raiseQuota } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
@@ -22,17 +22,6 @@ const MAX_REVISIONS = 50_000
 const MAX_BYTES = 100e6
 /** So many revisions are below MAX_BYTES, even with values of 1.5 MiB. */
 const MIN_REVISIONS = 60
-export const MAX_REQUEST = 1.5 * 1024 ** 2 // etcd's default for max-request-bytes
-
-/** How many values of the largest size each member can hold `copies` times in memory. Infinite if its whole database fits. */
-export async function valuesThatFit(state: ClusterState, copies: number) {
-  const limits = await onAll(serving(state), async ({ text, status, settings }) => {
-    const kilobytes = (await text('/proc/meminfo'))?.match(/^MemAvailable: +(\d+)/m)?.[1]
-    const room = (1024 * Number(kilobytes ?? Infinity)) / copies
-    return status!.used < room ? Infinity : room / (Number(settings?.['max-request-bytes']) || MAX_REQUEST)
-  })
-  return Math.ceil(Math.min(...limits))
-}
 
 /** The revisions that can be restored, and the `first` one whose events are read. `used` is in bytes. */
 export function historyOf(members: Record<'compacted' | 'revision' | 'used', number>[], most = Infinity) {
@@ -146,7 +135,7 @@ async function readHistory(
   // A delay on a follower does not stop the other members.
   const member = serving(state).find(({ status }) => !status!.isLeader) ?? serving(state)[0]!
   // etcd holds up to four copies in one half of the memory. read_history limits etcdctl to the other half.
-  const { oldest, first, current } = historyOf(statuses(state), await valuesThatFit(state, 8))
+  const { oldest, first, current } = historyOf(statuses(state), await valuesThatFit(serving(state), 8))
   const compareOldest = restoreCommand(run, ['--revision', String(oldest), '--dry-run'])
   const next = !revision && ['compare the keys with the oldest revision:', compareOldest]
   let error: string | undefined

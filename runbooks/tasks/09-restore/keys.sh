@@ -58,9 +58,17 @@ read_saved_page() { # END: reads the variables of compare_keys
   fi
 }
 
+saved_count() { # the keys in the range of the page, also beyond its limit
+  tail -n 1 backup | sed 's/^"Count" : //'
+}
+
+saved_key() { # head|tail: the beginning of the first or last key of the page
+  grep '^"Key"' backup | cut -b 10-400 | "$1" -n 1 | sed 's/"$//'
+}
+
 # The list "empty" gets the index of each range in which the source has no key.
 # Shown as: compare the keys of the source ($3) with the cluster, in $1
-compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BYTES keep|overwrite [START END]...
+compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BYTES keep|overwrite [START END PREFIX]...
   cd "$1" || return
   url=$2 source=$3 limit=$4 max_operations=$5 max_bytes=$6 if_changed=$7 pages=0
   shift 7
@@ -69,20 +77,25 @@ compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BY
   [ "$source" = backup ] || echo "$source" >revision
   ranges=0
   while [ $# -gt 0 ]; do
-    start=$1
+    start=$1 within=$3 seen=0 total=''
+    start_clock
     while [ "$start" != "$2" ]; do
-      read_saved_page "$2"
+      if [ "$within" = "$3" ]; then read_saved_page "$2"; else read_saved_page "\"$within\\xff\""; fi
       [ "$start" != "$1" ] || grep -q '^"Key"' backup || echo "$ranges" >>empty
-      end=$next
+      end=$next in_range=$(saved_count)
       read_page cluster "--limit=$limit" "$start" "$end" etcdctl_at "$url"
       # Both pages must cover the same range.
       [ "$next" = "$end" ] || read_saved_page "$next"
       start=$next pages=$((pages + 1))
       compare_pages "$pages" "$max_operations" "$max_bytes" "$if_changed"
-      echo "compared page $pages"
+      keys=$(grep -c '^"Key"' backup) || :
+      report_keys $((seen += keys)) "${total:=$in_range}"
+      # If the page of the cluster was shorter, the range has not ended.
+      [ "$next" != "$end" ] ||
+        adapt_range $((in_range ? (in_range - 1) / limit : 0)) "$3" "$(saved_key head)" "$(saved_key tail)"
     done
     ranges=$((ranges + 1))
-    shift 2
+    shift 3
   done
   find batches -type f -exec sed 's/\\x../x/g' {} + | wc -c >bytes
 }

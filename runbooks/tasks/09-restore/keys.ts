@@ -7,8 +7,9 @@ import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
+import { keysPerPage, MAX_REQUEST } from '../../etcd/cluster/large-reads.ts'
 import { clientUrl } from '../../etcd/cluster/member-list.ts'
-import { currentQuota, fitsQuota, largestDatabase, raiseQuota } from '../../etcd/cluster/quota.ts'
+import { currentQuota, fitsQuota, raiseQuota } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
 import { minorNumber } from '../../etcd/inventory/releases.ts'
@@ -24,12 +25,11 @@ import { findSnapshot, noSnapshot } from './choose-snapshot.ts'
 import {
   andMore,
   listKeys,
-  MAX_REQUEST,
+  literalStart,
   missingRevision,
   noMemberServes,
   onlyFull,
   searchHistory,
-  valuesThatFit,
   warnAboutHistory,
 } from './history.ts'
 import { prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
@@ -132,12 +132,9 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
   const { cluster, options, change } = run
   const { host, directory } = scratch
   const { url, operations, requestBytes } = await endpointFor(scratch)
-  const state = await inspect(cluster)
-  // Each value can have 1.5 MiB, so a page has about 200 MB at most. etcd and etcdctl together hold up to ten copies of it.
-  const keys = Math.max(size, await largestDatabase(state)) < 200e6 ? 2048 : 128
-  const pageSize = Math.min(keys, await valuesThatFit(state, 16))
+  const pageSize = await keysPerPage(await inspect(cluster), size)
   const limits = [pageSize, operations, Math.min(requestBytes, MAX_REQUEST)]
-  const ranges = prefixesOf(options).map(keyRange)
+  const ranges = prefixesOf(options).map(prefix => [...keyRange(prefix), literalStart(prefix).slice(1)])
   await change(
     `Compare ${name} with the cluster`,
     [host],

@@ -3,18 +3,27 @@
 
 # Keys are printed with \xNN escapes, which `etcdctl txn` reads. An argument of get cannot hold a NUL.
 # A key is kept in short parts, because awk copies a text to append to it.
-page_sizes() { # START LIMIT: prints "BYTES KEY" for each key, then "end KEYS_LEFT BYTES"
-  printf '\nget --consistency=s --limit=%s -- "%s" "\\x00"\n\n\n' "$2" "$1" |
-    etcdctl txn --command-timeout=2m -w json | tr '"' '\n' | fold -b -w 4096 | awk '
+page_sizes() { # START END LIMIT ETCDCTL...: prints "BYTES KEY" for each key, then "end KEYS KEYS_LEFT BYTES"
+  request="get --consistency=s --limit=$3 -- \"$1\" \"$2\""
+  shift 3
+  printf '\n%s\n\n\n' "$request" | "$@" txn --command-timeout=2m -w json | tr '"' '\n' | fold -b -w 4096 | awk '
     BEGIN { for (at = 1; at <= 64; at++) digit[substr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/", at, 1)] = at - 1 }
-    function add_to_key(text,   at, bits, pending, byte, is_plain, out) {
-      for (at = 1; at <= length(text); at++) {
-        pending = pending * 64 + digit[substr(text, at, 1)]
+    function decode(group,   at, bits, pending, byte, is_plain, out) {
+      for (at = 1; at <= length(group); at++) {
+        pending = pending * 64 + digit[substr(group, at, 1)]
         if ((bits += 6) < 8) continue
         byte = int(pending / 2 ^ (bits -= 8))
         pending %= 2 ^ bits
         is_plain = byte > 32 && byte < 127 && byte != 34 && byte != 92
         out = out sprintf(is_plain ? "%c" : "\\x%02x", byte)
+      }
+      return out
+    }
+    function add_to_key(text,   at, group, out) {
+      for (at = 1; at <= length(text); at += 4) {
+        group = substr(text, at, 4)
+        if (!(group in decoded) && ++groups < 100000) decoded[group] = decode(group)
+        out = out (group in decoded ? decoded[group] : decode(group))
         if (length(out) > 200) { key[++parts] = out; out = "" }
       }
       key[++parts] = out
@@ -29,29 +38,36 @@ page_sizes() { # START LIMIT: prints "BYTES KEY" for each key, then "end KEYS_LE
     field == "count" { count = substr($0, 2) + 0 }
     /^[,}]/ || field == "count" || field == "succeeded" { field = "" }
     field && $0 != ":" { sub(/=+$/, ""); size += int(length() * 3 / 4); if (field == "key") add_to_key($0) }
-    END { end_key(); if (answered && count >= keys) printf "end %d %d\n", count - keys, total }'
+    END { end_key(); if (answered && count >= keys) printf "end %d %d %.0f\n", keys, count - keys, total }'
 }
 
-# A page aims at 16 MB. etcd and etcdctl each hold several copies of it, and the next values may all have the largest size.
-key_sizes() { # LARGEST_VALUE: prints "BYTES KEY" for all keys in their order, then "end"
-  most=$(awk -v value="$1" '/^MemAvailable:/ { print int($2 * 1024 / 8 / value) + 1 }' /proc/meminfo)
-  most=$((most < 1000 ? most : 1000)) start='\x00' limit=1 left=1
-  while [ "$left" -gt 0 ]; do
-    page=$(page_sizes "$start" "$limit")
-    # shellcheck disable=SC2046 # three words
-    set -- $(printf '%s\n' "$page" | tail -n 1 | grep '^end ')
-    [ $# = 3 ] || return 1
-    printf '%s\n' "$page" | sed '$d'
-    start=$(printf '%s\n' "$page" | tail -n 2 | sed -n '1s/^[0-9]* \(.*\)/\1\\x00/p')
-    left=$2 limit=$(($3 < 8000000 ? 2 * limit : limit * 16000000 / $3 + 1))
+# A page aims at 16 MB.
+key_sizes() { # MOST_KEYS_PER_PAGE ETCDCTL...: prints "BYTES KEY" for all keys in their order, then "end". Reports progress to fd 3
+  most=$1 page=$SESSION/sizes start='\x00' within='' limit=1 seen=0 total=''
+  shift
+  start_clock
+  while :; do
+    end=${within:+$within\\xff}
+    page_sizes "$start" "${end:-\\x00}" "$limit" "$@" >"$page"
+    read -r last_line keys left bytes <<END
+$(tail -n 1 "$page")
+END
+    [ "$last_line" = end ] || return 1
+    sed '$d' "$page"
+    report_keys $((seen += keys)) "${total:=$((keys + left))}" >&3
+    [ "$left" -gt 0 ] || [ -n "$end" ] || break
+    last=$(tail -n 2 "$page" | sed -n '1s/^[0-9]* //p')
+    if [ "$left" -gt 0 ]; then start=$last\\x00; else start=$end; fi
+    adapt_range $(((left + limit - 1) / limit)) '' "$(sed 's/^[0-9]* //; q' "$page")" "$last"
+    [ "$keys" -lt "$limit" ] || limit=$((bytes < 8000000 ? 2 * limit : limit * 16000000 / bytes + 1))
     limit=$((limit < most ? limit : most))
   done
   echo end
 }
 
 # A prefix ends with a slash. A key without one counts as its own prefix. Keys arrive sorted, so few prefixes are open.
-prefix_sizes() { # LARGEST_VALUE: prints "BYTES KEYS PREFIX" for all keys together, and for the largest prefixes
-  key_sizes "$1" | awk '
+prefix_sizes() { # MOST_KEYS_PER_PAGE ETCDCTL...: prints progress, then "BYTES KEYS PREFIX" for all keys and the largest prefixes
+  key_sizes "$@" | awk '
     function close_from(level) {
       for (; depth >= level; depth--)
         if (++lines < 2000 || bytes[depth] * 1000 >= total) printf "%.0f %d %s\n", bytes[depth], keys[depth], names[depth]
@@ -71,4 +87,4 @@ prefix_sizes() { # LARGEST_VALUE: prints "BYTES KEYS PREFIX" for all keys togeth
       total += $1
       count++
     }' | LC_ALL=C sort -k1,1nr -k3 | head -n 2000
-}
+} 3>&1

@@ -4,6 +4,7 @@ import { lastLines } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { bytes, linesOf, truncate } from '../../../lib/util/text.ts'
 import { turnOnCompaction } from '../../etcd/cluster/compaction.ts'
+import { slowCount, valuesThatFit } from '../../etcd/cluster/large-reads.ts'
 import { inspect, type Member, serving } from '../../etcd/cluster/state.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
@@ -14,14 +15,15 @@ export type Usage = { prefix: string; size: number; keys: number; isRest?: true 
 const ROWS = 10
 /** Characters of a full bar. */
 const BAR = 16
-/** etcd's default for `max-request-bytes`. */
-const LARGEST_VALUE = 1.5 * 1024 ** 2
+/** Bytes. Even if the next values are much larger than the last, a page is never larger than its database. */
+const SMALL_DATABASE = 1e9
 
 /** --usage: reads all keys on one follower, and shows what fills its database. */
-export async function showUsage({ cluster, check, table, suggest }: Run) {
+export async function showUsage({ cluster, check, report, table, suggest }: Run) {
   const [member] = leaderLast(serving(await inspect(cluster)))
   if (!member) throw refused('No member serves, so the keys cannot be read', { next: zx('status') })
   const { size, used } = member.status!
+  await report(slowCount(member))
   const usage = readUsage(member)
   await check(
     `Read the size of each key on ${member.name}`,
@@ -35,11 +37,20 @@ export async function showUsage({ cluster, check, table, suggest }: Run) {
 }
 
 async function readUsage(member: Member): Promise<Usage[]> {
-  const largest = Math.round(Number(member.settings?.['max-request-bytes'])) || LARGEST_VALUE
-  const output = await member.$({ ...dataTimeout(member.cluster), nothrow: true })`prefix_sizes ${largest}`
-  const all = parseUsage(output.stdout)
+  const { cluster, name, status, etcdctl } = member
+  // etcd and etcdctl each hold several copies of a page.
+  const pageSize = Math.min(status!.used < SMALL_DATABASE ? 10_000 : 1000, await valuesThatFit([member], 8))
+  let printed = ''
+  const stdout = (chunk: Buffer) => {
+    printed += chunk
+    const progress = printed.slice(-200).match(/\bread \d+ of .*(?=\n)/g)
+    if (progress) cluster.showProgress(progress.at(-1)!)
+  }
+  const output = await member.$({ ...dataTimeout(cluster), nothrow: true, stdout })`
+    prefix_sizes ${pageSize} ${etcdctl}`
+  const all = parseUsage(printed)
   if (all.some(({ prefix }) => !prefix)) return all
-  throw failed(`Cannot read all keys on ${member.name}`, { output: lastLines(output), next: zx('status') })
+  throw failed(`Cannot read all keys on ${name}`, { output: lastLines(output), next: zx('status') })
 }
 
 /** Reads the output of `prefix_sizes`, which has the largest prefixes first. */

@@ -18,6 +18,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     used: 9e6,
     overhead: 0,
     compacted: 0,
+    keys: 0,
     alarm: false,
     otherAlarm: '',
     leader: cluster.members[0]!.name,
@@ -112,6 +113,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       `quota ${/^quota-backend-bytes: (-?\d+)/m.exec(m.loaded ?? '')?.[1] ?? QUOTA}`,
       'revision 7',
       `compacted ${database.compacted}`,
+      `keys ${database.keys}`,
       ...links.map(host => `link ${idOf(host)}`),
       database.leader === self.name ? list : '',
     ].join('\n')

@@ -272,3 +272,17 @@ test('a very long first key does not stall a backup', () => {
   const manifest = files().find(name => name.endsWith('.json'))!
   assert.match(readFileSync(join(directory, manifest), 'utf8'), /"keys":3,/)
 })
+
+test('with many keys, a backup takes their number from the metrics, because a count would delay writes', () => {
+  for (const [reported, keys] of [
+    ['5.020375e+06', 5_020_375],
+    ['499999', 3],
+  ] as const) {
+    const { tool, run, files, directory, bin } = host()
+    tool('bash', `echo etcd_debugging_mvcc_keys_total ${reported}`)
+    assert.equal(run().status, 0)
+    const manifest = files().find(name => name.endsWith('.json'))!
+    assert.equal(JSON.parse(readFileSync(join(directory, manifest), 'utf8')).keys, keys)
+    assert.equal(readFileSync(join(bin, 'calls'), 'utf8').includes('--prefix'), keys === 3)
+  }
+})

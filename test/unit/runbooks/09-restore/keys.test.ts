@@ -185,6 +185,16 @@ test('H4: a member with little memory gets only as many values as fit, even if a
   assert.deepEqual(await argumentsWith(100), { first: '7', pageSize: '1' })
 })
 
+test('a large database is compared in small pages, unless its keys are small', async () => {
+  const pageSizeWith = async (keys: number) => {
+    const w = comparing({})
+    Object.assign(w, { used: 700e6, keys })
+    await w.restore([...KEYS, '--revision', '1']).catch(() => {})
+    return w.log.find(line => line.includes(': compare_keys'))!.split(' ')[5]
+  }
+  assert.deepEqual([await pageSizeWith(200_000), await pageSizeWith(5e6)], ['128', '2048'])
+})
+
 test('a key that was not written fails the run, and the advice names the same backup', async () => {
   for (const list of ['conflicts', 'oversized'])
     await assert.rejects(

@@ -182,6 +182,19 @@ test('etcd starts again after an offline defragmentation succeeds, fails or time
   }
 })
 
+test('--usage shows its progress, and first says that many keys delay writes', async () => {
+  const printed = 'read 10 of 90 keys\nread 20 of 90 keys, about 5 min left\n0 0'
+  const w = await serving({
+    output: (_, script) => (script.startsWith('prefix_sizes') ? printed : undefined),
+  })
+  await w.run(maintenance, ['--usage'])
+  assert.match(JSON.stringify(w.events), /"line":"read 20 of 90 keys, about 5 min left"/)
+  assert.doesNotMatch(JSON.stringify(w.events), /writes wait/)
+  w.database.keys = 5e6
+  await w.run(maintenance, ['--usage'])
+  assert.match(JSON.stringify(w.events), /writes wait for each count/)
+})
+
 test('--usage first advises a compaction if the inventory turns it off', async () => {
   const output: More['output'] = (_, script) => (script.startsWith('prefix_sizes') ? '0 0' : undefined)
   const adviceWith = async (retention: string) => {

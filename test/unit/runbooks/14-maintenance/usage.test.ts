@@ -80,6 +80,6 @@ test('a very long key does not stall the count', async t => {
   box.write('page', JSON.stringify({ kvs: [{ key: btoa(key) }], count: 1 }))
   box.stub('etcdctl', `cat ${box.at('page')}`)
   // The limit is on processor time, so other processes do not matter.
-  await box.run([sh`ulimit -t 4`, sh`page_sizes a 1 >${box.at('sizes')}`])
-  assert.ok(box.read('sizes') === `${key.length} ${'\\x01'.repeat(key.length)}\nend 0 ${key.length}\n`)
+  await box.run([sh`ulimit -t 4`, sh`page_sizes a b 1 etcdctl >${box.at('sizes')}`])
+  assert.ok(box.read('sizes') === `${key.length} ${'\\x01'.repeat(key.length)}\nend 1 0 ${key.length}\n`)
 })
