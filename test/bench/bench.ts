@@ -9,6 +9,7 @@ import { ensureController } from './debian.ts'
 import { HELP, optionsOf, type PartName } from './options.ts'
 import { fresh } from './parts/fresh.ts'
 import { large } from './parts/large.ts'
+import { manyKeys } from './parts/many-keys.ts'
 import { noop } from './parts/noop.ts'
 import { rolls } from './parts/rolls.ts'
 import { rtt } from './parts/rtt.ts'
@@ -21,7 +22,7 @@ import { aimOf, MEASUREMENTS, TARGETS, verdict } from './targets.ts'
 
 // `npm run bench` compares the runbooks with Ansible and plain sh.
 
-const MEASURES: Record<PartName, Part> = { startup, noop, fresh, rolls, rtt, scale, large }
+const MEASURES: Record<PartName, Part> = { startup, noop, fresh, rolls, rtt, scale, large, keys: manyKeys }
 
 const seconds = (started: number): number => Math.round((performance.now() - started) / 1000)
 

@@ -15,7 +15,7 @@ export type Command = { words: string[]; env?: NodeJS.ProcessEnv; cwd?: string; 
 export type Timed = Sample & { said: string; startedAt: number }
 
 /** The timeout of a measured command, in ms. */
-const LIMIT = 600_000
+const LIMIT = 1_800_000
 
 /** Runs and measures a program. @throws Error with its last lines if it fails */
 export const timed = async ({ words, env, cwd, input }: Command): Promise<Timed> => {

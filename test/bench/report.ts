@@ -18,10 +18,10 @@ const figures = ({ ratios }: Results, all: Target[]): string => {
   const rows = all
     .filter(({ ratio }) => ratio in ratios)
     .map(target => {
-      const { ratio, unit, gb, means } = target
+      const { ratio, unit, database = 'almost empty', means } = target
       const met = verdict(target, ratios[ratio]!, [text => text, text => `**${text}**`])
       const value = `${ratios[ratio]}${unit ? ` ${unit}` : ''}`
-      return [`\`${ratio}\``, value, ...aim(aimOf(target), met), gb ? `${gb} GB` : 'almost empty', means]
+      return [`\`${ratio}\``, value, ...aim(aimOf(target), met), database, means]
     })
   return rows.length
     ? markdownTable(['name', 'measured', ...aim('target', 'result'), 'database', 'meaning'], rows)
@@ -55,7 +55,7 @@ const times = (results: Results, part: PartName): string => {
   const measured = results.measured[part]
   if (!runs.length || !measured) return 'Not measured yet.'
   const when = `Measured on ${measured.at.slice(0, 10)} at ${measured.commit} on ${measured.cores} cores${measured.quick ? ', in a quick run' : ''}.`
-  if (part === 'large') return `${largeTable(runs)}\n\n${when}`
+  if (part === 'large' || part === 'keys') return `${largeTable(runs)}\n\n${when}`
   return `${timesTable(runs)}\n\n${when}${part === 'startup' ? '' : ' The database was almost empty.'}`
 }
 
@@ -88,6 +88,7 @@ const MADE: Record<string, (results: Results) => string> = {
   rolls: results => times(results, 'rolls'),
   large: results => `${pictures(results, 'large')}${times(results, 'large')}`,
   sizing: sizingTable,
+  keys: results => times(results, 'keys'),
   rtt: results => `${pictures(results, 'rtt')}${times(results, 'rtt')}`,
   scale: results => `${pictures(results, 'scale')}${times(results, 'scale')}`,
   startup: results => times(results, 'startup'),

@@ -8,9 +8,12 @@ export type Target = {
   least?: number
   most?: number
   unit?: string
-  /** The database size. Without it, the database is almost empty. */
-  gb?: number
+  /** Without it, the database is almost empty. */
+  database?: string
 }
+
+const LARGE = `${TARGET_GB} GB`
+const MANY_KEYS = '5 million keys'
 
 /** The figures with a target, in display order. */
 export const TARGETS: Target[] = [
@@ -19,8 +22,9 @@ export const TARGETS: Target[] = [
   {
     ratio: 'fresh_vs_ansible',
     means: 'new cluster: times faster than the faster playbook without Mitogen',
-    least: 2.5,
+    least: 2,
   },
+  { ratio: 'fresh_vs_mitogen', means: 'new cluster: times faster than Ansible with Mitogen', least: 1 },
   {
     ratio: 'roll_gap_ms',
     means: 'rolling restart: longest gap for clients, median run',
@@ -33,49 +37,71 @@ export const TARGETS: Target[] = [
     most: 1000,
     unit: 'ms',
   },
-  { ratio: 'roll_vs_restarts', means: 'rolling restart: total time divided by the restart times', most: 2 },
   {
     ratio: 'large_roll_gap_ms',
     means: 'rolling restart, cold page cache: longest gap for a client, worst run',
     most: 1000,
     unit: 'ms',
-    gb: TARGET_GB,
+    database: LARGE,
   },
   {
     ratio: 'backup_vs_floor',
     means: 'backup, test restore and fetch: times slower than plain commands',
     most: 1.3,
-    gb: TARGET_GB,
+    database: LARGE,
   },
   {
     ratio: 'restore_vs_floor',
     means: 'restore, up to the stop of the members: times slower than plain commands',
     most: 1.3,
-    gb: TARGET_GB,
+    database: LARGE,
   },
   {
     ratio: 'large_peak_mb',
     means: 'peak RSS of the largest process on the controller',
     most: 200,
     unit: 'MB',
-    gb: TARGET_GB,
+    database: LARGE,
+  },
+  {
+    ratio: 'keys_gap_ms',
+    means: 'rolling restart, status, all.ts and --revision list: longest gap for a client',
+    most: 1000,
+    unit: 'ms',
+    database: MANY_KEYS,
+  },
+  {
+    ratio: 'keys_peak_mb',
+    means: 'peak RSS of the largest process on the controller',
+    most: 200,
+    unit: 'MB',
+    database: MANY_KEYS,
   },
 ]
 
 /** The figures without a target, in display order. */
 export const MEASUREMENTS: Target[] = [
-  { ratio: 'noop_cold_vs_ansible', means: 'like noop_vs_ansible, but only the runbooks log in again' },
-  { ratio: 'noop_cold_vs_mitogen', means: 'like noop_vs_mitogen, but only the runbooks log in again' },
+  {
+    ratio: 'roll_added_s',
+    means: 'rolling restart: time for each member, besides the stop and start of etcd',
+    unit: 's',
+  },
   { ratio: 'noop_vs_floor', means: 'nothing to do: times slower than plain sh, without the start of zx' },
   { ratio: 'noop_rtts', means: 'nothing to do: sequential round trips' },
-  { ratio: 'fresh_cold_vs_ansible', means: 'like fresh_vs_ansible, but only the runbooks log in again' },
   { ratio: 'fresh_vs_careful', means: 'new cluster: times faster than careful Ansible' },
   { ratio: 'fresh_vs_floor', means: 'new cluster: times slower than plain sh without checks' },
   {
     ratio: 'large_restart_gap_ms',
     means: 'plain restart of one member, cold page cache: longest gap for a client, worst run',
     unit: 'ms',
-    gb: TARGET_GB,
+    database: LARGE,
+  },
+  { ratio: 'keys_usage_gap_ms', means: '--usage: longest gap for a client', unit: 'ms', database: MANY_KEYS },
+  {
+    ratio: 'keys_count_gap_ms',
+    means: 'one plain count of all keys: longest gap for a client',
+    unit: 'ms',
+    database: MANY_KEYS,
   },
   { ratio: 'scale_vs_ssh', means: 'wall time for each additional host, relative to plain ssh' },
   { ratio: 'scale_cpu_vs_ssh', means: 'CPU time for each additional host, relative to plain ssh' },

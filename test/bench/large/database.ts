@@ -14,7 +14,8 @@ const VALUE_BYTES = 3500
 const KEYS_PER_TRANSACTION = 125
 const KEYS_PER_DELETE = 10_000
 
-const keyOf = (index: number): string => `/fill/${String(index).padStart(8, '0')}`
+/** The keys are numbered from 0, with eight digits. */
+export const keyOf = (index: number): string => `/fill/${String(index).padStart(8, '0')}`
 const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make)
 
 const varint = (n: number): number[] => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >> 7)])
@@ -89,43 +90,48 @@ export const databaseOf = (cluster: ClusterSpec, identity: Identity) => {
     })
   let keys = 0
 
+  const fill = async (valueBytes: number, isFull: () => Promise<boolean>) => {
+    const { ca, certificate: cert, key } = identity
+    // A session's error also fails its requests.
+    const session = connect((await leader()).endpoint, { ca, cert, key }).on('error', () => {})
+    const put = (keys: string[], valueBytes: number) =>
+      retry(5, 1000, () => putAll(session, keys, valueBytes))
+    const newKeys = () => times(KEYS_PER_TRANSACTION, () => keyOf(keys++))
+    try {
+      while (!(await isFull())) await Promise.all(times(10, () => put(newKeys(), valueBytes)))
+      // Force a raft snapshot, so that no start replays the large transactions.
+      for (let written = 0; written <= SNAPSHOT_COUNT; written += 100)
+        await Promise.all(times(100, () => put(['/small'], 1)))
+    } finally {
+      session.destroy()
+    }
+  }
+
+  /** Deletes the first `count` keys, and returns the revision before. */
+  const deleteKeys = async (count: number) => {
+    const { endpoint, revision } = await leader()
+    for (let from = 0; from < count; from += KEYS_PER_DELETE) {
+      const to = Math.min(count, from + KEYS_PER_DELETE)
+      await call(endpoint, '/v3/kv/deleterange', { key: base64(keyOf(from)), range_end: base64(keyOf(to)) })
+    }
+    return revision
+  }
+
   return {
     follower: async () => (await members()).find(({ isLeader }) => !isLeader)!.host,
 
     size: async () => Math.max(...(await members()).map(({ size }) => size)),
 
-    growTo: async (size: number) => {
-      const { ca, certificate: cert, key } = identity
-      // A session's error also fails its requests.
-      const session = connect((await leader()).endpoint, { ca, cert, key }).on('error', () => {})
-      const put = (keys: string[], valueBytes: number) =>
-        retry(5, 1000, () => putAll(session, keys, valueBytes))
-      try {
-        while ((await leader()).used < size)
-          await Promise.all(
-            times(12, () =>
-              put(
-                times(KEYS_PER_TRANSACTION, () => keyOf(keys++)),
-                VALUE_BYTES,
-              ),
-            ),
-          )
-        // Force a raft snapshot, so that no start replays the large transactions.
-        for (let written = 0; written <= SNAPSHOT_COUNT; written += 100)
-          await Promise.all(times(100, () => put(['/small'], 1)))
-      } finally {
-        session.destroy()
-      }
-    },
+    growTo: (size: number) => fill(VALUE_BYTES, async () => (await leader()).used >= size),
+
+    addKeys: (count: number, valueBytes: number) => fill(valueBytes, async () => keys >= count),
+
+    deleteKeys,
 
     /** Deletes keys and compacts, until every member has about this much free space in its file. */
     free: async (space: number) => {
       const { endpoint, used } = await leader()
-      const count = Math.ceil((keys * space) / used)
-      for (let from = 0; from < count; from += KEYS_PER_DELETE) {
-        const to = Math.min(count, from + KEYS_PER_DELETE)
-        await call(endpoint, '/v3/kv/deleterange', { key: base64(keyOf(from)), range_end: base64(keyOf(to)) })
-      }
+      await deleteKeys(Math.ceil((keys * space) / used))
       await call(endpoint, '/v3/kv/compaction', { revision: (await leader()).revision, physical: true })
       await retry(240, 500, async () => {
         const late = (await members()).find(({ size, used }) => size - used < 0.95 * space)

@@ -53,7 +53,7 @@ export const largeRatios = (all: Run[]): Record<string, number> => {
 export const largeTable = (runs: Run[]): string =>
   markdownTable(
     ['', 'database', 'time', 'min – max', 'longest gap', 'failed writes', 'controller peak RSS'],
-    Object.values(WORK)
+    [...new Set([...Object.values(WORK), ...runs.map(({ name }) => name)])]
       .flatMap(name => runs.filter(run => run.name === name))
       .map(({ name, x, median, min, max, samples, gapMs, failedWrites, peakMb }) => [
         name,

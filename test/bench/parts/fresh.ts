@@ -12,6 +12,7 @@ import { type Bench, type Contestant, interleaved, type Part } from '../rounds.t
 const ROUNDS = { quick: 2, full: 5 }
 
 const WARM = 'ours, connections kept open'
+const MITOGEN = 'Ansible, careful, with Mitogen'
 
 /** A new cluster. All tools start with the same empty hosts. */
 export const fresh: Part = bench =>
@@ -76,7 +77,7 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
     },
     others('Ansible, careful', slow, 'careful'),
     others('Ansible, as in a guide', slow, 'guide'),
-    ...(bench.quick ? [] : [others('Ansible, careful, with Mitogen', slow, 'careful', true)]),
+    ...(bench.quick ? [] : [others(MITOGEN, slow, 'careful', true)]),
   ]
   const samples = await interleaved(contestants, bench.quick ? ROUNDS.quick : ROUNDS.full, (name, sample) => {
     bench.tell(name, sample.ms)
@@ -89,10 +90,9 @@ const measured = async (bench: Bench, lab: TestLab, empty: () => Promise<void>):
     runs,
     differs,
     ratios: {
-      // For a fair comparison: Ansible's connections are also open.
-      fresh_vs_ansible: faster / at(WARM),
-      fresh_cold_vs_ansible: faster / at('ours'),
-      fresh_vs_careful: at('Ansible, careful') / at(WARM),
+      fresh_vs_ansible: faster / at('ours'),
+      ...(!bench.quick && { fresh_vs_mitogen: at(MITOGEN) / at('ours') }),
+      fresh_vs_careful: at('Ansible, careful') / at('ours'),
       fresh_vs_floor: at('ours') / at('floor'),
     },
   }

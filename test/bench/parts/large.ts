@@ -2,15 +2,12 @@ import { mkdir, rm } from 'node:fs/promises'
 import { glob } from 'zx'
 import { bytes } from '../../../lib/util/text.ts'
 import { dataDirectory } from '../../../runbooks/etcd/inventory/paths.ts'
-import { program, withLab } from '../../reliability/lab.ts'
-import { identityFor } from '../../reliability/load/endpoints.ts'
-import { chain, floorBackup, floorRestore, runbook } from '../commands.ts'
-import { type BenchCluster, benchCluster, inventoryWith, THREE_AND_ONE } from '../lab.ts'
-import { type Database, databaseOf, SNAPSHOT_COUNT } from '../large/database.ts'
+import { program } from '../../reliability/lab.ts'
+import { floorBackup, floorRestore } from '../commands.ts'
+import { type BusyCluster, fetchDirectory, measureWork, newRound, withBusyCluster } from '../large/cluster.ts'
 import { type LargeSample, largeRatios, largeRuns, TARGET_GB, WORK } from '../large/figures.ts'
-import { diskUsage, evictDatabases, peakMemory, withExtraDisk } from '../large/members.ts'
-import { startWriters, type Writers } from '../large/writers.ts'
-import { type Command, type Timed, timed } from '../measure.ts'
+import { diskUsage, evictDatabases, peakMemory } from '../large/members.ts'
+import type { Command, Timed } from '../measure.ts'
 import type { Sizing } from '../results.ts'
 import type { Bench, Part } from '../rounds.ts'
 
@@ -19,47 +16,25 @@ const ROUNDS = 3
 
 /** One cluster grows from size to size. At each size, the work that depends on the data is measured. */
 export const large: Part = bench =>
-  withLab('bench-large', THREE_AND_ONE, async lab => {
-    const setting = await benchCluster(lab)
-    await timed(chain(await inventoryFor(setting)))
-    const identity = (await identityFor(setting.cluster))!
-    const database = databaseOf(setting.cluster, identity)
-    const writers = startWriters(setting.cluster, identity)
+  withBusyCluster('bench-large', async setting => {
+    const { database } = setting
     const samples: LargeSample[] = []
     const sizing: Sizing[] = []
     const result = () => ({ runs: largeRuns(samples), sizing, ratios: largeRatios(largeRuns(samples)) })
-    try {
-      for (const gb of bench.sizes) {
-        const started = performance.now()
-        await database.growTo(gb * 1e9)
-        bench.tell(`fill to ${bytes(await database.size())}`, performance.now() - started)
-        const rounds: Sizing[] = []
-        while (rounds.length < (gb === TARGET_GB && !bench.quick ? ROUNDS : 1)) {
-          const measured = await measureSize(bench, setting, database, writers, gb)
-          samples.push(...measured.samples)
-          rounds.push(measured.sizing)
-        }
-        sizing.push(rounds.toSorted((a, b) => a.restoreMs - b.restoreMs)[Math.floor(rounds.length / 2)]!)
-        bench.save(result())
+    for (const gb of bench.sizes) {
+      const started = performance.now()
+      await database.growTo(gb * 1e9)
+      bench.tell(`fill to ${bytes(await database.size())}`, performance.now() - started)
+      const rounds: Sizing[] = []
+      while (rounds.length < (gb === TARGET_GB && !bench.quick ? ROUNDS : 1)) {
+        const measured = await measureSize(bench, setting, gb)
+        samples.push(...measured.samples)
+        rounds.push(measured.sizing)
       }
-      return result()
-    } finally {
-      await writers.stop()
+      sizing.push(rounds.toSorted((a, b) => a.restoreMs - b.restoreMs)[Math.floor(rounds.length / 2)]!)
+      bench.save(result())
     }
-  })
-
-const fetchDirectory = ({ scratch }: BenchCluster) => `${scratch}/backups`
-
-let inventories = 0
-
-/** The quota differs each time, which causes the rolling restart. No scheduled backup disturbs a measurement. */
-const inventoryFor = (setting: BenchCluster) =>
-  inventoryWith(setting.lab, setting.scratch, cluster => {
-    cluster.etcd.config = {
-      'quota-backend-bytes': 8 * 2 ** 30 - ++inventories,
-      'snapshot-count': SNAPSHOT_COUNT,
-    }
-    cluster.backup = { fetchTo: fetchDirectory(setting), schedule: 'yearly', keepHourly: 1, keepDaily: 1 }
+    return result()
   })
 
 /** The ms from the start of a run with --json until a step. @throws Error if the run left out the step */
@@ -69,36 +44,19 @@ const untilStep = ({ said, startedAt }: Timed, title: string): number => {
   return Date.parse(JSON.parse(line).at) - startedAt
 }
 
-const measureSize = async (
-  bench: Bench,
-  setting: BenchCluster,
-  database: Database,
-  writers: Writers,
-  gb: number,
-) => {
-  const { lab, cluster, sshConfig } = setting
+const measureSize = async (bench: Bench, setting: BusyCluster, gb: number) => {
+  const { lab, cluster, sshConfig, database } = setting
   const fetched = fetchDirectory(setting)
-  const inventory = await inventoryFor(setting)
+  const command = await newRound(setting)
   const confirmed = ['--confirm-cluster', cluster.name]
-  const ours = (name: string, ...flags: string[]) => runbook(name, inventory, '--yes', '--json', ...flags)
+  const ours = (name: string, ...flags: string[]) => command(name, '--yes', ...flags)
   const removeOnMembers = (pattern: string) =>
     Promise.all(cluster.members.map(({ name }) => lab.on(name, ['sh', '-c', `rm -rf ${pattern}`])))
 
   const samples: LargeSample[] = []
-  /** `changed` is the number of members that the command must change. A run with nothing to do would look fast. */
   const measure = async (name: string, command: Command, changed = 0) => {
-    await program('sync', ['-f', setting.scratch])
-    const sample = await writers.during(() => withExtraDisk(setting, () => timed(command)))
-    const { ms, gapMs, failedWrites, peakMb, extraDisk, said } = sample
-    const isChanged = ({ name }: { name: string }) => new RegExp(`"mutation".*"host":"${name}"`).test(said)
-    if (cluster.members.filter(isChanged).length < changed)
-      throw new Error(`the ${name} changed too few members:\n${said.slice(-2000)}`)
-    bench.tell(
-      name,
-      ms,
-      `gap ${gapMs} ms, ${failedWrites} failed, controller ${peakMb} MB, disk +${bytes(extraDisk)}`,
-    )
-    samples.push({ ...sample, name, gb })
+    const sample = await measureWork(bench, setting, name, command, changed)
+    samples.push({ ...sample, gb })
     return sample
   }
 

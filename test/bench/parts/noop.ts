@@ -74,17 +74,11 @@ const measured = async (bench: Bench, lab: TestLab, other: TestLab): Promise<Par
   const runs = [...samples].map(([name, samples]) => runOf('noop', name, samples))
   const at = (name: string) => medianOf(runs, name)
   const ours = at(OURS)
-  const warmed = at(WARM)
   return {
     runs,
     ratios: {
-      // For a fair comparison: Ansible's connections are also open.
-      noop_vs_ansible: at(ANSIBLE) / warmed,
-      noop_cold_vs_ansible: at(ANSIBLE) / ours,
-      ...(hasMitogen && {
-        noop_vs_mitogen: at(MITOGEN) / warmed,
-        noop_cold_vs_mitogen: at(MITOGEN) / ours,
-      }),
+      noop_vs_ansible: at(ANSIBLE) / ours,
+      ...(hasMitogen && { noop_vs_mitogen: at(MITOGEN) / ours }),
       noop_vs_floor: (ours - at('zx, an empty script')) / at('floor, one probe for each host'),
     },
   }

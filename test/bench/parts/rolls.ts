@@ -87,9 +87,10 @@ const measured = async (bench: Bench, lab: TestLab): Promise<PartResult> => {
       roll_gap_ms: at('longest gap during a roll'),
       roll_gap_worst_ms: runs[0]!.max,
       steady_gap_ms: at('longest gap of steady clients'),
-      roll_vs_restarts: median(
-        seen.map(({ rolled: { window }, restartsMs }) => (window.to - window.from) / restartsMs),
-      ),
+      roll_added_s:
+        median(seen.map(({ rolled: { window }, restartsMs }) => window.to - window.from - restartsMs)) /
+        1000 /
+        setting.cluster.members.length,
     },
   }
 }
