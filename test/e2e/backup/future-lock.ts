@@ -1,11 +1,11 @@
 import { execFileSync } from 'node:child_process'
 import { createCipheriv, randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { stdin } from 'zx'
 
 // Reads `restic cat masterkey`, and prints an exclusive lock that is dated two days ahead.
 // The format is IV, AES-256-CTR and Poly1305-AES (restic docs, "Design", "Keys, Encryption and MAC").
 
-const { mac, encrypt } = JSON.parse(readFileSync(0, 'utf8'))
+const { mac, encrypt } = JSON.parse(await stdin())
 const key = (text: string) => Buffer.from(text, 'base64')
 const lock = { time: new Date(Date.now() + 2 * 86_400_000), exclusive: true, hostname: 'other', pid: 1 }
 
