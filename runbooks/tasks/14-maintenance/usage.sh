@@ -41,24 +41,30 @@ page_sizes() { # START END LIMIT ETCDCTL...: prints "BYTES KEY" for each key, th
     END { end_key(); if (answered && count >= keys) printf "end %d %d %.0f\n", keys, count - keys, total }'
 }
 
+print_page() {
+  printf '%s\n' "$page"
+}
+
+read_page_end() { # end KEYS KEYS_LEFT BYTES
+  [ $# = 4 ] && keys=$2 left=$3 bytes=$4
+}
+
 # A page aims at 16 MB.
 key_sizes() { # MOST_KEYS_PER_PAGE ETCDCTL...: prints "BYTES KEY" for all keys in their order, then "end". Reports progress to fd 3
-  most=$1 page=$SESSION/sizes start='\x00' within='' limit=1 seen=0 total=''
+  most=$1 start='\x00' within='' limit=1 seen=0 total=''
   shift
   start_clock
   while :; do
     end=${within:+$within\\xff}
-    page_sizes "$start" "${end:-\\x00}" "$limit" "$@" >"$page"
-    read -r last_line keys left bytes <<END
-$(tail -n 1 "$page")
-END
-    [ "$last_line" = end ] || return 1
-    sed '$d' "$page"
+    page=$(page_sizes "$start" "${end:-\\x00}" "$limit" "$@")
+    # shellcheck disable=SC2046 # four words
+    read_page_end $(print_page | tail -n 1 | grep '^end ') || return
+    print_page | sed '$d'
     report_keys $((seen += keys)) "${total:=$((keys + left))}" >&3
     [ "$left" -gt 0 ] || [ -n "$end" ] || break
-    last=$(tail -n 2 "$page" | sed -n '1s/^[0-9]* //p')
+    last=$(print_page | tail -n 2 | sed -n '1s/^[0-9]* //p')
     if [ "$left" -gt 0 ]; then start=$last\\x00; else start=$end; fi
-    adapt_range $(((left + limit - 1) / limit)) '' "$(sed 's/^[0-9]* //; q' "$page")" "$last"
+    adapt_range $(((left + limit - 1) / limit)) '' "$(print_page | sed -n '1s/^[0-9]* //p')" "$last"
     [ "$keys" -lt "$limit" ] || limit=$((bytes < 8000000 ? 2 * limit : limit * 16000000 / bytes + 1))
     limit=$((limit < most ? limit : most))
   done

@@ -43,8 +43,9 @@ async function readUsage(member: Member): Promise<Usage[]> {
   let printed = ''
   const stdout = (chunk: Buffer) => {
     printed += chunk
-    const progress = printed.slice(-200).match(/\bread \d+ of .*(?=\n)/g)
-    if (progress) cluster.showProgress(progress.at(-1)!)
+    // The last line may be incomplete.
+    const line = printed.slice(-200).split('\n').at(-2)
+    if (line?.startsWith('read ')) cluster.showProgress(line)
   }
   const output = await member.$({ ...dataTimeout(cluster), nothrow: true, stdout })`
     prefix_sizes ${pageSize} ${etcdctl}`

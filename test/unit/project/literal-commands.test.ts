@@ -71,9 +71,6 @@ test('no shell function changes a unit, a user, a package or etcd', () => {
   assert.deepEqual(
     [...functions].flatMap(([name, body]) => changesIn(body).map(change => `${name}: ${change}`)),
     // This transaction has only a `get`.
-    [
-      'read_page: $@ txn --command-timeout=2m -w fields',
-      'page_sizes: etcdctl txn --command-timeout=2m -w json',
-    ],
+    ['read_page: $@ txn --command-timeout=2m -w fields', 'page_sizes: $@ txn --command-timeout=2m -w json'],
   )
 })
