@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Helps to read millions of keys page by page. Keys are written as in a Go string literal, without its quotes.
 
-# etcd counts all keys of a range, whatever the limit, and delays its writes meanwhile. Five million keys take 1 to 2 s.
+# etcd counts all keys of a range, whatever the limit, and delays its writes meanwhile. Five million keys take 0.5 to 2 s.
 # So a page ends at "$within\xff", after the keys that begin with $within. That prefix follows the keys that are read.
 adapt_range() { # PAGES_LEFT SHORTEST_PREFIX FIRST_KEY LAST_KEY: sets $within after a page
   if [ "$1" = 0 ]; then

@@ -8,7 +8,7 @@ import { type ClusterState, type Member, serving } from './state.ts'
 /** Bytes. etcd's default for `max-request-bytes`. */
 export const MAX_REQUEST = 1.5 * 1024 ** 2
 
-/** With more keys, a count delays a member's writes noticeably. etcd-backup.sh has the same number. */
+/** With more keys, a count or a start of etcd delays clients noticeably. etcd-backup.sh has the same number. */
 export const MANY_KEYS = 500_000
 
 /** How many values of the largest size each member can hold `copies` times in memory. Infinite if its whole database fits. */
@@ -33,5 +33,5 @@ export async function keysPerPage(state: ClusterState, sourceSize: number) {
 export const slowCount = ({ name, status }: Member) =>
   (status!.keys ?? 0) > MANY_KEYS &&
   notice(
-    `${name} will count its keys several times, and its clients' writes wait for each count: 1 to 2 s for five million keys`,
+    `${name} will count its keys several times, and its clients' writes wait for each count: 0.5 to 2 s for five million keys`,
   )

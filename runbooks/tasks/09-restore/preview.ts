@@ -20,6 +20,7 @@ import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups, copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
+import { MANY_KEYS } from '../../etcd/cluster/large-reads.ts'
 import { inspect, inspectMember, inspectMembers } from '../../etcd/cluster/state.ts'
 import { dataPaths, oldDataPath } from '../../etcd/service/replace-data.ts'
 import { snapshotRevision } from './new-cluster.ts'
@@ -146,6 +147,8 @@ export async function restoreQuestion(run: RestoreRun, snapshot: Snapshot): Prom
       now.revision === saved.revision &&
       'The revisions are equal. To undo a change, choose an older backup from --snapshot list.',
     `${names(includedMembers(run))} will be stopped, and start again with the keys of the snapshot.`,
+    (saved.keys ?? 0) > MANY_KEYS &&
+      'Clients get no answer while etcd loads the keys: 30 to 60 s for five million. --rehearse measures that time.',
     run.cluster.restoredPhase && `${schemeSentence(run.cluster)}.`,
     `The cluster loses all later writes.${hasOldData ? ' They stay in the old data, which is renamed.' : ''}`,
     absent && `${absent} must not run with the old data. Switch off every machine that you leave out.`,

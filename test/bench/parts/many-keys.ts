@@ -1,7 +1,9 @@
 import { glob } from 'zx'
 import { bytes } from '../../../lib/util/text.ts'
+import { floorBackup } from '../commands.ts'
 import { type BusyCluster, fetchDirectory, measureWork, newRound, withBusyCluster } from '../large/cluster.ts'
 import { keyOf } from '../large/database.ts'
+import { WORK } from '../large/figures.ts'
 import type { Command } from '../measure.ts'
 import { type Run, runOf } from '../results.ts'
 import type { Bench, Part } from '../rounds.ts'
@@ -18,7 +20,6 @@ const READS = {
   idle: 'all.ts, nothing to do',
   history: '09-restore --keys --revision list',
 }
-const ROLL = 'rolling restart'
 
 /** Many small keys make etcd's index large, while the database stays small. Each work runs once. */
 export const manyKeys: Part = bench =>
@@ -32,7 +33,7 @@ export const manyKeys: Part = bench =>
     return {
       runs,
       ratios: {
-        keys_gap_ms: gapOf(ROLL, ...Object.values(READS)),
+        keys_gap_ms: gapOf(WORK.roll, ...Object.values(READS)),
         keys_usage_gap_ms: gapOf(USAGE),
         keys_count_gap_ms: gapOf(COUNT),
         keys_peak_mb: Math.max(...runs.map(({ peakMb = 0 }) => peakMb)),
@@ -55,14 +56,23 @@ const measureAll = async (bench: Bench, setting: BusyCluster) => {
     if (!text.test(said)) throw new Error(`the output lacks ${text}:\n${said.slice(-2000)}`)
   }
 
-  await measure(ROLL, ours('04-cluster', '--yes'), 3)
+  const onFollower = async (command: string) => ({
+    words: ['ssh', '-F', sshConfig, (await database.follower()).name, command],
+  })
+
+  await measure(WORK.restart, await onFollower('systemctl restart etcd'))
+  await measure(WORK.roll, ours('04-cluster', '--yes'), 3)
   await measure(READS.status, ours('status'))
   await measure(READS.idle, ours('all', '--yes'))
-  await measure('backup', ours('08-backup', '--now', '--yes'), 1)
+
+  const follower = await database.follower()
+  await measure(WORK.plainBackup, floorBackup(setting, follower.name, `${setting.scratch}/plain`))
+  await setting.lab.on(follower.name, ['rm', '-r', '/var/backups/plain'])
+  await measure(WORK.backup, ours('08-backup', '--now', '--yes'), 1)
   const snapshot = (await glob('**/*.db', { cwd: fetchDirectory(setting), absolute: true }))[0]!
 
   const count = `bash -lc 'etcdctl get "" --prefix --limit=1 --consistency=s --command-timeout=1m'`
-  await measure(COUNT, { words: ['ssh', '-F', sshConfig, (await database.follower()).name, count] })
+  await measure(COUNT, await onFollower(count))
   expect(await measure(USAGE, ours('14-maintenance', '--usage')), /"\/fill\/","\d{6,}"/)
 
   const revision = await database.deleteKeys(DELETED)
@@ -75,8 +85,8 @@ const measureAll = async (bench: Bench, setting: BusyCluster) => {
   // 14-maintenance acts if half of the file and 200 MB are free.
   if (!bench.quick) {
     await database.free(0.55 * (await database.size()))
-    await measure('defragmentation', ours('14-maintenance', '--yes'), 3)
+    await measure(WORK.defragmentation, ours('14-maintenance', '--yes'), 3)
   }
-  await measure('restore', ours('09-restore', '--snapshot', snapshot, ...confirmed), 3)
+  await measure(WORK.restore, ours('09-restore', '--snapshot', snapshot, ...confirmed), 3)
   return runs
 }

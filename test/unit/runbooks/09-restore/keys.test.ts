@@ -195,6 +195,16 @@ test('a large database is compared in small pages, unless its keys are small', a
   assert.deepEqual([await pageSizeWith(200_000), await pageSizeWith(5e6)], ['128', '2048'])
 })
 
+test('the question of a restore names the long start with many keys', async () => {
+  for (const keys of [9, 5e6]) {
+    const w = comparing({})
+    w.addBackup('etcd2', snapshotOf(9, { clusterId: '1', revision: 6, keys }))
+    await w.restore(['--snapshot', 'latest']).catch(() => {}) // this fixture restores no data
+    assert.match(w.asked.join(), /will be stopped/)
+    assert.equal(/no answer while etcd loads/.test(w.asked.join()), keys > 9)
+  }
+})
+
 test('a key that was not written fails the run, and the advice names the same backup', async () => {
   for (const list of ['conflicts', 'oversized'])
     await assert.rejects(
