@@ -34,6 +34,17 @@ test('the figures are those of docs/reliability.md', () => {
     assert.ok(readme.includes(claim), `README.md needs: ${claim}`)
 })
 
+test('the times are those of the last benchmark', () => {
+  const { ratios } = JSON.parse(readFileSync(`${ROOT}test/bench/results.json`, 'utf8'))
+  const shown = (name: string) => ratios[name].toPrecision(2)
+  for (const claim of [
+    `${shown('fresh_vs_ansible')} times as fast as with Ansible, and ${shown('fresh_vs_mitogen')} times`,
+    `the factors were ${shown('noop_vs_ansible')} and ${shown('noop_vs_mitogen')}.`,
+    `adds ${shown('roll_added_s')} s`,
+  ])
+    assert.ok(readme.includes(claim), `README.md needs: ${claim}`)
+})
+
 test('the inventory is valid, and installs the version that the README names', () => {
   const [cluster] = read(/```yaml\n(.*?)```/s.exec(readme)![1]!, 'hosts.yaml')
   assert.deepEqual(cluster!.warnings, [])
