@@ -97,12 +97,6 @@ export const MEASUREMENTS: Target[] = [
     database: LARGE,
   },
   { ratio: 'keys_usage_gap_ms', means: '--usage: longest gap for a client', unit: 'ms', database: MANY_KEYS },
-  {
-    ratio: 'keys_count_gap_ms',
-    means: 'one plain count of all keys: longest gap for a client',
-    unit: 'ms',
-    database: MANY_KEYS,
-  },
   { ratio: 'scale_vs_ssh', means: 'wall time for each additional host, relative to plain ssh' },
   { ratio: 'scale_cpu_vs_ssh', means: 'CPU time for each additional host, relative to plain ssh' },
   {

@@ -35,7 +35,6 @@ export const manyKeys: Part = bench =>
       ratios: {
         keys_gap_ms: gapOf(WORK.roll, ...Object.values(READS)),
         keys_usage_gap_ms: gapOf(USAGE),
-        keys_count_gap_ms: gapOf(COUNT),
         keys_peak_mb: Math.max(...runs.map(({ peakMb = 0 }) => peakMb)),
       },
     }
