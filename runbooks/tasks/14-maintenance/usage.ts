@@ -17,6 +17,8 @@ const ROWS = 10
 const BAR = 16
 /** Bytes. Even if the next values are much larger than the last, a page is never larger than its database. */
 const SMALL_DATABASE = 1e9
+/** Characters. A streamed answer has no limit of its own. The sizes come last, and take at most 1 MB. */
+const MAX_PRINTED = 2e6
 
 /** --usage: reads all keys on one follower, and shows what fills its database. */
 export async function showUsage({ cluster, check, report, table, suggest }: Run) {
@@ -42,7 +44,7 @@ async function readUsage(member: Member): Promise<Usage[]> {
   const pageSize = Math.min(status!.used < SMALL_DATABASE ? 10_000 : 1000, await valuesThatFit([member], 8))
   let printed = ''
   const stdout = (chunk: Buffer) => {
-    printed += chunk
+    printed = (printed + chunk).slice(-MAX_PRINTED)
     // The last line may be incomplete.
     const line = printed.slice(-200).split('\n').at(-2)
     if (line?.startsWith('read ')) cluster.showProgress(line)

@@ -195,6 +195,14 @@ test('--usage shows its progress, and first says that many keys delay writes', a
   assert.match(JSON.stringify(w.events), /writes wait for each count/)
 })
 
+test('--usage keeps only the end of an endless answer', async () => {
+  const printed = `0 0\n${'x'.repeat(3e6)}`
+  const w = await serving({
+    output: (_, script) => (script.startsWith('prefix_sizes') ? printed : undefined),
+  })
+  await assert.rejects(w.run(maintenance, ['--usage']), /Cannot read all keys/)
+})
+
 test('--usage first advises a compaction if the inventory turns it off', async () => {
   const output: More['output'] = (_, script) => (script.startsWith('prefix_sizes') ? '0 0' : undefined)
   const adviceWith = async (retention: string) => {
