@@ -126,9 +126,9 @@ export default runbook(
     if (options.own.has('give-up')) return giveUp(run)
 
     const interrupted = await checkAndPrepare(run)
+    if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
     if (interrupted) await resume(run, await cancelGiveUp(run, interrupted))
     else await restore(run)
-    if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
   },
 )
 
