@@ -29,9 +29,9 @@ export async function keysPerPage(state: ClusterState, sourceSize: number) {
   return Math.min(size < 200e6 || hasSmallKeys ? 2048 : 128, await valuesThatFit(serving(state), 16))
 }
 
-/** A notice before all keys of a serving member are read. */
+/** A notice before keys are read page by page from a serving member. */
 export const slowCount = ({ name, status }: Member) =>
   (status!.keys ?? 0) > MANY_KEYS &&
   notice(
-    `${name} will count its keys several times, and its clients' writes wait for each count: 0.5 to 2 s for five million keys`,
+    `${name} will count keys several times, and its clients' writes wait for each count: 0.5 to 2 s for five million keys`,
   )

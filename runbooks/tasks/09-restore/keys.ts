@@ -7,7 +7,7 @@ import { describeOrigin, LIST_BACKUPS, type Source, utcMinute } from '../../etcd
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
-import { keysPerPage, MAX_REQUEST } from '../../etcd/cluster/large-reads.ts'
+import { keysPerPage, MAX_REQUEST, slowCount } from '../../etcd/cluster/large-reads.ts'
 import { clientUrl } from '../../etcd/cluster/member-list.ts'
 import { currentQuota, fitsQuota, raiseQuota } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
@@ -129,9 +129,10 @@ const under = ([first, ...others]: string[]) =>
   first ? ` under ${others.length ? `${others.length + 1} prefixes` : first}` : ''
 
 async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision, size }: Origin) {
-  const { cluster, options, change } = run
+  const { cluster, options, change, report } = run
   const { host, directory } = scratch
-  const { url, operations, requestBytes } = await endpointFor(scratch)
+  const { member, url, operations, requestBytes } = await endpointFor(scratch)
+  await report(slowCount(member))
   const pageSize = await keysPerPage(await inspect(cluster), size)
   const limits = [pageSize, operations, Math.min(requestBytes, MAX_REQUEST)]
   const ranges = prefixesOf(options).map(prefix => [...keyRange(prefix), literalStart(prefix).slice(1)])
@@ -243,6 +244,7 @@ async function endpointFor({ host }: Workspace) {
   await stopIf(cannotWrite(state))
   const member = serving(state).find(({ name }) => name === host.name) ?? serving(state)[0]!
   return {
+    member,
     url: clientUrl(member),
     operations: Number(member.settings?.['max-txn-ops'] ?? MAX_OPERATIONS),
     requestBytes: Number(member.settings?.['max-request-bytes'] ?? MAX_REQUEST),

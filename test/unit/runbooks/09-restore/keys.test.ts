@@ -79,6 +79,15 @@ for (const [what, words, found, expected, happen] of refusals)
     assert.deepEqual([w.asked, ran(w, 'for_each_batch')], [[], false])
   })
 
+test('--keys first says that a count of many keys delays writes', async () => {
+  for (const keys of [1000, 5e6]) {
+    const w = comparing({ deleted: 1 })
+    w.keys = keys
+    await w.restore(KEYS)
+    assert.equal(JSON.stringify(w.events).includes('writes wait for each count'), keys === 5e6)
+  }
+})
+
 test('the scratch etcd also runs in a dry run, and does not count as a change', async () => {
   for (const [words, found, changes] of [
     [[...KEYS, '--dry-run'], { deleted: 1 }, 1],
