@@ -1,8 +1,9 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { GROUPS, optionLabel, optionsOf } from '../../../lib/cli/options.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import { hangingIndent, wrap } from '../../../lib/util/text.ts'
 
+const ROOT = new URL('../../../', import.meta.url)
 const SCREEN = { columns: 80, rows: 24 }
 
 const EXIT_CODES = '0 done, 1 failed, 2 usage, 3 unreachable, 4 locked, 5 refused, 10 changes'
@@ -30,6 +31,7 @@ const groupedLines = (options: Option[], own = {}): string[] =>
 export const help = (runbook: Runbook): string => {
   const { name, summary, examples, exitCodes = EXIT_CODES } = runbook
   const options = optionsOf(runbook)
+  const page = `docs/runbooks/${name}.md`
   const lines = (described: number, exampleCount = 3) => [
     `Usage: zx runbooks/${name}.ts [options]`,
     `${summary}.`,
@@ -45,7 +47,7 @@ export const help = (runbook: Runbook): string => {
     ...groupedLines(options.slice(described), runbook.options),
     '',
     `Exit: ${exitCodes}`,
-    `Details and all options: docs/runbooks/${name}.md`,
+    ...(existsSync(new URL(page, ROOT)) ? [`Details and all options: ${page}`] : []),
   ]
   const own = Object.keys(runbook.options ?? {}).length
   let described = options.length
@@ -56,4 +58,4 @@ export const help = (runbook: Runbook): string => {
 
 /** The text of `--version`. */
 export const version = (): string =>
-  `etcd-runbooks ${JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')).version}`
+  `etcd-runbooks ${JSON.parse(readFileSync(new URL('package.json', ROOT), 'utf8')).version}`

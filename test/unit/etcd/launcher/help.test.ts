@@ -17,6 +17,10 @@ test('--help of every runbook has all its parts on 24 lines of 80 columns', asyn
   }
 })
 
+test("--help of an operator's own runbook names no missing docs page", () => {
+  assert.doesNotMatch(help({ ...status, name: '20-ours' }), /docs\//)
+})
+
 test('--help and the docs page name exactly the options that a runbook takes', async () => {
   for (const book of await runbooks()) {
     const page = readFileSync(`docs/runbooks/${book.name}.md`, 'utf8')
