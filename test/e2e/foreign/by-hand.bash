@@ -1,5 +1,5 @@
 # A member that a reader built by hand from 01 to 05 and the templates. It has the paths of a managed member, but real
-# directories in place of links, and the first line of the template. Its server certificate is only valid for servers.
+# directories in place of links, and the “Managed by” line of the template. Its server certificate is only valid for servers.
 by_hand() {
   local ssl=/etc/etcd/ssl release at
   release=/opt/etcd/$(release_version) at=https://$(address etcd1)
@@ -28,7 +28,7 @@ peer-transport-security:
   { cert-file: $ssl/peer/tls.crt, key-file: $ssl/peer/tls.key, trusted-ca-file: $ssl/peer-ca.crt, client-cert-auth: true }
 END
   service etcd1 <<END
-$(head -n 1 "$ROOT/runbooks/templates/etcd.service")
+$(grep 'Managed by' "$ROOT/runbooks/templates/etcd.service")
 
 [Service]
 Type=notify
