@@ -1,11 +1,10 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { delimiter, join, relative, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { attempt } from '../../../lib/util/functions.ts'
+import { CHECKOUT } from './checkout.ts'
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const real = (path = '') => attempt(() => realpathSync(path))
-const OWN_ZX = real(join(ROOT, 'bin/zx'))
+const OWN_ZX = real(join(CHECKOUT, 'bin/zx'))
 const short = (path: string) => (/^\w.*\//.test(relative('.', path)) ? relative('.', path) : path)
 
 /** The words that start a runbook in the operator's shell and directory, such as `zx runbooks/status.ts`. */
@@ -20,9 +19,9 @@ export const launcher = (name: string, { env, argv }: Pick<typeof process, 'env'
       ? [['zx'], onPath]
       : isNpx && resolve().startsWith(env.npm_config_local_prefix ?? '')
         ? [['npx', 'zx'], started]
-        : [[short(join(ROOT, 'bin/zx'))], OWN_ZX]
+        : [[short(join(CHECKOUT, 'bin/zx'))], OWN_ZX]
   // The operator's own runbook is outside this repository: see docs/team.md.
-  if (!existsSync(join(ROOT, script))) return [...words, script]
+  if (!existsSync(join(CHECKOUT, script))) return [...words, script]
   // Only bin/zx finds the runbooks from any directory.
-  return [...words, program === OWN_ZX && !existsSync(script) ? script : short(join(ROOT, script))]
+  return [...words, program === OWN_ZX && !existsSync(script) ? script : short(join(CHECKOUT, script))]
 }

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import { realpathSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { Commit } from '../../../lib/output/events.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
+import { CHECKOUT } from './checkout.ts'
 
 /** Without the lock on the index, a run cannot make the operator's own git command fail. */
 const STATUS =
@@ -31,7 +31,7 @@ export const commitOf = (file: string, neighbours: string[] = []): Commit | unde
   return { id, state: lines.some(line => !/^[#!]/.test(line)) ? 'modified' : 'clean' }
 }
 
-const PACKAGE = fileURLToPath(new URL('../../../package.json', import.meta.url))
+const PACKAGE = `${CHECKOUT}package.json`
 
 /** The commits of the runbooks and of an inventory file. All clusters of a run share the two calls of git. */
 export const commitsOf = memoize(inventory => ({

@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { GROUPS, optionLabel, optionsOf } from '../../../lib/cli/options.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import { hangingIndent, wrap } from '../../../lib/util/text.ts'
+import { CHECKOUT } from './checkout.ts'
 
-const ROOT = new URL('../../../', import.meta.url)
 const SCREEN = { columns: 80, rows: 24 }
 
 const EXIT_CODES = '0 done, 1 failed, 2 usage, 3 unreachable, 4 locked, 5 refused, 10 changes'
@@ -47,7 +47,7 @@ export const help = (runbook: Runbook): string => {
     ...groupedLines(options.slice(described), runbook.options),
     '',
     `Exit: ${exitCodes}`,
-    ...(existsSync(new URL(page, ROOT)) ? [`Details and all options: ${page}`] : []),
+    ...(existsSync(`${CHECKOUT}${page}`) ? [`Details and all options: ${page}`] : []),
   ]
   const own = Object.keys(runbook.options ?? {}).length
   let described = options.length
@@ -58,4 +58,4 @@ export const help = (runbook: Runbook): string => {
 
 /** The text of `--version`. */
 export const version = (): string =>
-  `etcd-runbooks ${JSON.parse(readFileSync(new URL('package.json', ROOT), 'utf8')).version}`
+  `etcd-runbooks ${JSON.parse(readFileSync(`${CHECKOUT}package.json`, 'utf8')).version}`

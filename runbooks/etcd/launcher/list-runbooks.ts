@@ -1,21 +1,20 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { argv } from 'zx'
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
+import { CHECKOUT } from './checkout.ts'
 import { launcher } from './command-name.ts'
 
 // bin/zx runs this if it gets no script, or a script that does not exist.
 
-const root = fileURLToPath(new URL('../../..', import.meta.url))
-const files = readdirSync(`${root}/runbooks`).filter(file => file.endsWith('.ts'))
+const files = readdirSync(`${CHECKOUT}runbooks`).filter(file => file.endsWith('.ts'))
 const names = [...new Set(['all', 'status', ...files.map(file => basename(file, '.ts'))])]
 const commandOf = (name: string) => commandLine(launcher(name))
 
 /** Reads the source, because an import would fail for all runbooks if one of them has an error. */
 const summaryOf = (name: string): string =>
-  /\bsummary: (['"])(.+?)\1,/.exec(readFileSync(`${root}/runbooks/${name}.ts`, 'utf8'))?.[2] ?? ''
+  /\bsummary: (['"])(.+?)\1,/.exec(readFileSync(`${CHECKOUT}runbooks/${name}.ts`, 'utf8'))?.[2] ?? ''
 
 /** The runbook whose name starts with this word, or is similar to it. */
 const closestRunbook = (word: string) => {
