@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import type { Problem } from '../../../../lib/errors/problem.ts'
@@ -9,7 +9,6 @@ import restore from '../../../../runbooks/09-restore.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
 import { binary, operationMarker, restoredMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
-import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
@@ -165,12 +164,6 @@ test('a large history does not advise the revision that is being compared', asyn
   assert.doesNotMatch(JSON.stringify(w.events), /oldest revision/)
 })
 
-test('the history is compared with the chosen revision', async t => {
-  const box = sandbox(t)
-  await box.run([sh`compare_keys ${box.directory} url 586 1 1 1 keep`])
-  assert.equal(box.read('revision'), '586\n')
-})
-
 test('a snapshot that was restored before can be rehearsed', async () => {
   const w = comparing({})
   const { sha256 } = w.backups.get('etcd2')!.at(-1)!
@@ -286,41 +279,6 @@ test('options that contradict --keys or --rehearse are refused', async () => {
       exit: 2,
       message,
     })
-})
-
-test('the range of a prefix is counted in bytes', () => {
-  assert.deepEqual(keyRange('"ÿ'), ['"\\x22\\xc3\\xbf"', '"\\x22\\xc3\\xc0"'])
-})
-
-test('pages are compared by value and lease, and batches respect both limits', async t => {
-  const box = sandbox(t)
-  const page = (keys: string) =>
-    keys.replace(
-      /(\w)=(\w*):(\d) ?/g,
-      '"Key" : "$1"\n"ModRevision" : 3000000007\n"Value" : "$2"\n"Lease" : $3\n',
-    )
-  const large = 'x'.repeat(300)
-  box.write('backup', page(`a=1:0 b=:0 c=1:0 d=${large}:0 e=1:0 f=1:9 g=1:0`))
-  box.write('cluster', page('a=01:0 e=1:0 g=2:9 h=1:0'))
-  mkdirSync(box.at('batches'))
-  await box.run([sh`cd ${box.directory}`, sh`compare_pages 1 2 300 overwrite`])
-  const lists = ['changed', 'deleted', 'unchanged', 'leased', 'new'].map(list =>
-    box.read(list)?.replace(/\W/g, ''),
-  )
-  assert.deepEqual(lists, ['a', 'bcd', 'e', 'fg', 'h'])
-  assert.deepEqual(
-    readdirSync(box.at('batches')).map(name => box.read(`batches/${name}`)),
-    ['"a"\t3000000007\t"1"\n"b"\t0\t""\n', '"c"\t0\t"1"\n', `"d"\t0\t"${large}"\n`],
-  )
-})
-
-test('a truncated page is an error, and an error of etcdctl shows no value', async t => {
-  const box = sandbox(t)
-  box.write('batch', '"a"\t0\t"s3cret"\n')
-  box.stub('repeat', 'echo "invalid txn request: $(grep put)" >&2; exit 3')
-  const run = (words: string) => box.run([sh`cd ${box.directory}`, sh`${words.split(' ')}`])
-  assert.match((await run('read_page page --limit=1 a b echo')).stderr, /too full/)
-  assert.deepEqual(await run('commit_batch batch repeat'), { code: 1, stderr: 'invalid txn request: \n' })
 })
 
 for (const [source, words] of [

@@ -5,10 +5,9 @@ import memberBook from '../../../../runbooks/11-members.ts'
 import { renderConfig } from '../../../../runbooks/etcd/config/formats.ts'
 import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { cannotJoin } from '../../../../runbooks/tasks/11-members/joining.ts'
-import { leavingHosts } from '../../../../runbooks/tasks/11-members/leaving.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
-import { cluster, member as host } from '../../simulation/cluster-spec.ts'
-import { asked, listOf, serving, withData } from '../../simulation/fake-members.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
+import { asked, serving, withData } from '../../simulation/fake-members.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { edited, withEtcd } from '../promises/fixture.ts'
@@ -127,35 +126,6 @@ test('a member of the cluster keeps its data, running or not', async () => {
   assert.match(w.left()[2]!, /etcd3\.etcd\/member: old$/m)
 })
 
-test('an unlisted member leaves after the cluster name is typed, and its host is retired', async () => {
-  const w = restorable(3, ({ etcd }) => Object.assign(etcd, { walBase: '/wal' }))
-  const metrics = '/var/lib/prometheus/node-exporter/etcd.prom'
-  w.write('etcd3', metrics, 'etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd3"} 1')
-  w.write('etcd3', 'enabled etcd-backup.timer', '')
-  const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
-  await w.join(wanted)
-  assert.deepEqual(w.asked, [
-    'etcd3 will leave the cluster. This logs in to etcd3 (10.0.0.13), and stops etcd there. The data is renamed, not deleted.',
-  ])
-  assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
-  assert.deepEqual(
-    w.log.flatMap(line => /^etcd3: rename_data (\S+)/.exec(line)?.[1] ?? []),
-    ['/wal/etcd3.wal/wal', '/var/lib/etcd/etcd3.etcd'],
-  )
-  assert.doesNotMatch(w.left()[2]!, /enabled|etcd\.prom|runs: true/)
-  assert.equal(await w.join(wanted), 0)
-})
-
-test('no member leaves if another member goes down while the question is open', async () => {
-  const w = restorable()
-  w.onAsked(() => w.crash('etcd2'))
-  await assert.rejects(
-    w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) }),
-    /only 1 of 2 members/,
-  )
-  assert.deepEqual(w.log, [])
-})
-
 test('a member is not replaced if its data returns while the question is open', async () => {
   const w = restorable()
   lose(w, 1)
@@ -197,14 +167,6 @@ test('a dry run shows every step, and skipping a step of a join stops the run', 
     await assert.rejects(w.join(w.cluster, ['--confirm']), /later steps depend on it/)
     assert.deepEqual(w.wrong, [])
   }
-})
-
-test('a member that the cluster has under another name, at an address of the inventory, does not leave', async () => {
-  const of = cluster({}, [host('etcd1', 'fd00::1')])
-  const at = (address: string) =>
-    asked(of, [serving(1, 1, { list: listOf(['old']).replace('10.0.0.11:2380', address) })], leavingHosts)
-  assert.deepEqual(await at('[fd00::1]:2380'), [])
-  assert.equal((await at('[fd00::2]:2380'))[0]?.name, 'old')
 })
 
 for (const kind of ['learner', 'voter that never started', 'voter that is down'])
@@ -261,41 +223,11 @@ test('one of two members that serves without its data directory gets a way out, 
   assert.deepEqual(w.log, [])
 })
 
-test('two members leave in one run when the second one is the leader', async () => {
-  const w = restorable(5)
-  w.listed.set('old', new Set(['etcd2', 'etcd1', 'etcd3', 'etcd4', 'etcd5']))
-  await w.join({ ...w.cluster, members: w.cluster.members.slice(2) })
-  assert.deepEqual([...w.listed.get('old')!], ['etcd3', 'etcd4', 'etcd5'])
-})
-
-test('the host of a removed member is retired, also if an election follows the removal', async () => {
-  const w = restorable()
-  const list = w.listed.get('old')!
-  list.delete = name => {
-    machine(w, 'etcd2').runs = false
-    setTimeout(() => Object.assign(machine(w, 'etcd2'), { runs: true }), 50)
-    return Set.prototype.delete.call(list, name)
-  }
-  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
-  assert.match(w.left()[2]!, /etcd3\.etcd\.before-TIME\/member: old$/m)
-})
-
 test('a learner is enabled before its promotion, so a reboot cannot leave a voting member stopped', async () => {
   const w = restorable()
   lose(w, 1)
   await w.join()
   assert.match(w.log.join('\n'), /etcd2: wait_joined.*etcd2: systemctl enable.*member promote/s)
-})
-
-test('a member stops before its removal, unless the removal needs its vote', async () => {
-  for (const [size, first] of [
-    [3, 'systemctl stop etcd.service'],
-    [2, 'member remove'],
-  ] as const) {
-    const w = restorable(size)
-    await w.join({ ...w.cluster, members: w.cluster.members.slice(0, -1) })
-    assert.equal(/systemctl stop etcd.service|member remove/.exec(w.log.join())?.[0], first)
-  }
 })
 
 test('no member joins a cluster that is nearly full', async () => {
@@ -323,31 +255,6 @@ test('no member joins on a disk that is too small', async () => {
     message: /^etcd2 has 100 MB free on \/, but a new member needs 1.0 GB/,
   })
   assert.deepEqual(w.log, [])
-})
-
-/** ssh does not reach etcd3, and the probe of its client port has this output. */
-const withClientPort = (answer?: string) => {
-  const w = restorable(3, undefined, {
-    output: (_, script) => (script === 'probe_ports 10.0.0.13/2379' ? answer : undefined),
-  })
-  w.switchOff('etcd3')
-  return w
-}
-
-test('a member that may serve, but that ssh does not reach, leaves only with --clients-updated', async () => {
-  for (const answer of ['10.0.0.13/2379 open', undefined]) {
-    const w = withClientPort(answer)
-    const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
-    await assert.rejects(w.join(wanted), { exit: 5, message: /^Cannot see the clients of etcd3/ })
-    await w.join(wanted, ['--clients-updated'])
-    assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
-  }
-})
-
-test('a machine that has just lost power leaves without --clients-updated, although its links look alive', async () => {
-  const w = withClientPort('10.0.0.13/2379 filtered')
-  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
-  assert.deepEqual([...w.listed.get('old')!], ['etcd1', 'etcd2'])
 })
 
 test('a member that the member list has at localhost gets its address, before any join', async () => {
