@@ -176,6 +176,7 @@ member_of() {
 
 # Only one member restarts, because a member with open watches needs seven seconds to stop.
 # With versions of Patroni and etcd that can fail by chance, 04 warns or refuses. Then this test always fails.
+# bats test_tags=thorough
 @test "G4: PostgreSQL under Patroni stays writable while its member restarts, with authentication on" {
   patroni_up "$ACCESS/pg-main" sid
   member=$(member_of "$(on pg1 patroni-node primary)")

@@ -64,6 +64,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   [[ $output == *'SHA256SUMS | grep etcd-v3.5.98-linux-amd64.tar.gz'* ]]
 }
 
+# bats test_tags=thorough
 @test 'an unreachable host exits with 3 before any change, and --limit skips it' {
   fault kill etcd3
   run -3 watched 01-install
@@ -206,6 +207,7 @@ END
   fault start etcd3
 }
 
+# bats test_tags=thorough
 @test 'an empty member of a running cluster starts only after its data is back' {
   on etcd3 systemctl stop etcd
   on etcd3 mv /var/lib/etcd/etcd3.etcd /var/lib/etcd/kept

@@ -6,7 +6,6 @@ import { limiter } from '../../lib/util/functions.ts'
 import { image } from '../lab/image.ts'
 import { ROOT } from '../lab/paths.ts'
 import { release } from '../lab/releases.ts'
-import { patroniDisk } from '../reliability/clients/patroni-packages.ts'
 import { hashOf } from '../reliability/random.ts'
 import { endToEndTests, fromJunit, type Result, runEndToEnd, textOf } from './bats.ts'
 import { asked } from './command-line.ts'
@@ -60,7 +59,7 @@ const check = (name: string, ...command: string[]) =>
 const unit = () => told('unit tests', 'npm test -- unit', () => runUnitTests({ reports: results }))
 
 /** Builds the host images during the unit tests, unless they are cached. */
-const furnished = () => Promise.all([release(), release('3.4.23'), image('bookworm'), patroniDisk()])
+const furnished = () => Promise.all([release(), release('3.4.23'), image('bookworm')])
 
 /** A sample of the reliability cases that need no lab. The seed depends on the code. */
 const reliability = () =>
@@ -89,10 +88,8 @@ const inOneCluster = async () => {
 // Parts can run in parallel.
 if (part === 'all') rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })
-if (part === 'all') {
-  await check('types', 'npm', 'run', '--silent', 'types')
-  await check('lint', 'npm', 'run', '--silent', 'lint')
-}
+if (part === 'all')
+  await Promise.all(['types', 'lint'].map(name => check(name, 'npm', 'run', '--silent', name)))
 if (part === 'thorough') await furnished()
 if (part === 'all' || part === 'unit') await Promise.all([unit(), part === 'all' ? furnished() : undefined])
 // Node needs a tenth of a second to load these CAs at each start. All downloads of these tests are cached by now.

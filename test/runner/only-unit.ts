@@ -15,7 +15,7 @@ const paths = asked(HELP, () => {
   return words.length ? words : undefined
 })
 
-if (!paths) console.log('Running all unit tests. This takes about two minutes on two cores.')
+if (!paths) console.log('Running all unit tests. This takes about four minutes on two cores.')
 const { passed, failed, output, notes } = await runUnitTests({ paths, maySkip: true })
 console.log([output, ...notes, `${passed} passed, ${failed} failed`].filter(Boolean).join('\n'))
 process.exitCode = failed ? 1 : 0
