@@ -1,7 +1,9 @@
+import type { X509Certificate } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { relative } from 'node:path'
 import { type Advice, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
-import { type Cluster, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { listed, listedFew, names } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
@@ -48,6 +50,11 @@ const unreadableDirectory = (cluster: Cluster, kind: CaKind) => {
   }
 }
 
+const hasCertificateFrom = async (host: Host, cas: X509Certificate[]): Promise<boolean> =>
+  Object.values(await installedCertificates(host)).some((pem = '') =>
+    readableCertificates(pem).some(certificate => issuerAmong(certificate, cas)),
+  )
+
 /** A host trusts a CA that this directory neither has nor has retired, or trusts none of its CAs. */
 const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   const retired = retiredCas(cluster).map(({ serial }) => serial)
@@ -62,7 +69,7 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   if (!first) return
   const denied = unreadableDirectory(cluster, kind)
   if (denied) return denied
-  const { name, path, wanted, isForeign, unknown } = first
+  const { host, name, path, found, wanted, isForeign, unknown } = first
   const source = readProvidedCertificates(cluster)?.cas[kind]?.shown ?? caPaths(cluster, kind).certificate
   const next = isExternalCa(cluster, kind)
     ? `update the inventory and your CA files. To replace a CA, first make every client trust both. Then append ${path} of ${name} to ${source}, and run this again (docs/certificates.md, “Another CA”)`
@@ -70,6 +77,17 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
   const ca = nameOf(certificatesIn(unknown)[0]!.subject)
   if (!isForeign)
     return isBehind(cluster, `${path} on ${names(files.flat())} has the unknown CA “${ca}”`, next)
+  // No rotation removes a CA before its certificates. A renewed CA with the same key would sign them too.
+  const isSignedBy = (cas: string[]) => hasCertificateFrom(host, readableCertificates(cas.join('')))
+  if ((await isSignedBy(wanted)) && !(await isSignedBy(found)))
+    return refused(`${name} trusts another ${kind} CA than ${source}`, {
+      because: `${path} has “${ca}”, but ${name} has a certificate from your CA`,
+      next: [
+        'find out who replaced that file. Then move it away, and install your CA again:',
+        onHost(host, `mv -bT ${path} ${path}.wrong`),
+        zx('05-pki'),
+      ],
+    })
   return refused(
     wanted.length
       ? `${name} trusts another ${kind} CA than ${source}`
@@ -92,11 +110,7 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
 const signsWithOldCa = async (cluster: Cluster, kind: CaKind) => {
   if (!hasNextCa(cluster, kind)) return
   const next = managedCas(cluster, kind).slice(0, 1)
-  const ahead = await hostsWhere(hostsOf(cluster), async host =>
-    Object.values(await installedCertificates(host)).some((pem = '') =>
-      readableCertificates(pem).some(certificate => issuerAmong(certificate, next)),
-    ),
-  )
+  const ahead = await hostsWhere(hostsOf(cluster), host => hasCertificateFrom(host, next))
   return ahead.length > 0 && isBehind(cluster, `the new ${kind} CA already signs for ${names(ahead)}`)
 }
 

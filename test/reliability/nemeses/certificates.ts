@@ -46,6 +46,14 @@ const allServe = async ({ members, inside }: Testbed): Promise<undefined> => {
   return undefined
 }
 
+/** Follows the advice for a wrong CA file on etcd2. */
+const reinstallCa =
+  (path: string) =>
+  async ({ lab, inside }: Testbed) => {
+    await inside('etcd2', 'mv', '-bT', path, `${path}.wrong`)
+    await mustRun(lab, '05-pki')
+  }
+
 /** N20 to N25: expired certificates, wrong CAs, mismatched keys and open permissions. */
 export const certificates: Nemesis[] = [
   {
@@ -103,13 +111,12 @@ export const certificates: Nemesis[] = [
     title: 'A member has the wrong client CA',
     run: CERTIFICATES,
     when: 'before',
-    inject: async testbed => {
-      await keep(testbed, 'etcd2')
-      await overwrite(testbed, 'etcd2', clientCaFile, await strangersAuthority(testbed, 'client'))
-    },
-    heal: testbed => giveBack(testbed, 'etcd2'),
+    inject: async testbed =>
+      overwrite(testbed, 'etcd2', clientCaFile, await strangersAuthority(testbed, 'client')),
+    heal: reinstallCa(clientCaFile),
     exits: [5],
-    says: [/etcd2 trusts another client CA/],
+    says: [/etcd2 trusts another client CA/, /mv -bT/, /05-pki/],
+    check: allServe,
     gapMs: 10_000,
   },
   {
@@ -118,13 +125,11 @@ export const certificates: Nemesis[] = [
     run: CLUSTER,
     when: 'before',
     prepare: async testbed => testbed.change(),
-    inject: async testbed => {
-      await keep(testbed, 'etcd2')
-      await overwrite(testbed, 'etcd2', peerCaFile, await strangersAuthority(testbed, 'peer'))
-    },
-    heal: testbed => giveBack(testbed, 'etcd2'),
+    inject: async testbed =>
+      overwrite(testbed, 'etcd2', peerCaFile, await strangersAuthority(testbed, 'peer')),
+    heal: reinstallCa(peerCaFile),
     exits: [5],
-    says: [/Not restarting etcd2: its peer certificate was issued by/, /05-pki/],
+    says: [/etcd2 trusts another peer CA/, /mv -bT/, /05-pki/],
     check: allServe,
     gapMs: 10_000,
   },

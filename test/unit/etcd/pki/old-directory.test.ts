@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -19,13 +20,20 @@ import monitoring from '../../../../runbooks/15-monitoring.ts'
 import all from '../../../../runbooks/all.ts'
 import { backUpPki } from '../../../../runbooks/etcd/backup/restic/pki.ts'
 import { readStatus } from '../../../../runbooks/etcd/health/status/status.ts'
-import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { balancerSsl, certificateRecord, revokedFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { type ClusterSpec, hostsOf } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import {
+  balancerSsl,
+  certificateRecord,
+  clientCaFile,
+  peerCaFile,
+  revokedFile,
+} from '../../../../runbooks/etcd/inventory/paths.ts'
 import { caPaths } from '../../../../runbooks/etcd/pki/ca.ts'
 import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { revokeLoadBalancers } from '../../../../runbooks/tasks/07-haproxy/revoke.ts'
+import { adviceText } from '../../simulation/advice.ts'
 import type { simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { site, TEAMS } from '../clients/site.ts'
@@ -234,6 +242,41 @@ test('a replaced load balancer is revoked, but not one that was renewed or is un
   await w.run(pki)
   await revoke()
   assert.deepEqual(revoked(), old.sort())
+})
+
+test('a wrong CA file next to certificates of this pki/ is not blamed on pki/, and 05-pki repairs it', async () => {
+  for (const [kind, host, path] of [
+    ['peer', 'etcd2', peerCaFile],
+    ['client', 'etcd2', clientCaFile],
+    ['client', 'lb1', balancerSsl.ca],
+  ] as const) {
+    const { w, demo, folder } = await runningCluster({ loadBalancer: true })
+    const { files } = w.machines.get(hostsOf(demo).find(({ name }) => name === host)!.machine)!
+    const { certificate } = await ensureCa(cluster(join(folder, 'other')), kind, new Date())
+    w.write(host, path, certificate)
+    const { exit, details }: Problem = await w.run(settings).catch(error => error)
+    assert.equal(exit, 5)
+    assert.match(adviceText(details.next), new RegExp(`mv -bT ${path} ${path}.wrong.*05-pki.ts$`, 's'))
+
+    files.delete(path)
+    await w.run(pki)
+    assert.equal(await w.run(pki), 0)
+  }
+})
+
+test('the CA file of a host stays if its certificates are from another pki/', async () => {
+  const [{ w }, { demo }] = [await runningCluster(), await runningCluster()]
+  const { details }: Problem = await w.run(pki, [], demo).catch(error => error)
+  assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
+})
+
+test('the CA file of a host stays if it has a renewed CA with the same key', async () => {
+  const { w, demo } = await runningCluster()
+  const { certificate, key } = caPaths(demo, 'peer')
+  const renewed = execFileSync('openssl', ['x509', '-in', certificate, '-signkey', key, '-days', '9999'])
+  w.write('etcd2', peerCaFile, String(renewed))
+  const { details }: Problem = await w.run(pki).catch(error => error)
+  assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
 })
 
 test('a pki/ that cannot be read is not reported as lost', async () => {
