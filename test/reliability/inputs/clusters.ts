@@ -110,7 +110,7 @@ export const clusters: Entry[] = [
       },
     },
     'etcd3 is not a member of the cluster that the inventory describes',
-    'rename its data directory, and add it as an empty member',
+    'rename its data and add it as an empty member',
   ),
   onCluster(
     '82c',

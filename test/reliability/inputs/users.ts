@@ -57,7 +57,7 @@ export const users: Entry[] = [
       undo: noBob,
     },
     'the login worked, but no shell started',
-    'usermod -s /bin/sh',
+    'a user with a shell and sudo',
     NOTHING,
   ),
   login(
@@ -71,6 +71,6 @@ export const users: Entry[] = [
     },
     'the login worked, but no shell started',
     'only backups',
-    'remove command= from its line in authorized_keys',
+    'a user with a shell and sudo',
   ),
 ]
