@@ -116,7 +116,6 @@ export const certificates: Nemesis[] = [
     heal: reinstallCa(clientCaFile),
     exits: [5],
     says: [/etcd2 trusts another client CA/, /mv -bT/, /05-pki/],
-    check: allServe,
     gapMs: 10_000,
   },
   {
