@@ -2,6 +2,7 @@ import { type Advice, type Problem, refused, zx } from '../../../lib/errors/prob
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { names } from '../../../lib/util/text.ts'
 import { unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
@@ -110,6 +111,26 @@ const majoritySetBack = (member: Member): Problem => {
   })
 }
 
+const saveAndRestore = ({ name }: Member): Advice => [
+  'save the keys now, because etcd will soon exit:',
+  zx('08-backup', '--now', '--limit', name),
+  'then restore that backup. This discards later writes:',
+  zx('09-restore', '--snapshot', 'latest'),
+]
+
+/** The advice if the quorum needs a member that serves without its data directory. 11-members would refuse to stop it. */
+export const ifQuorumLacksData = (state: ClusterState): Advice => {
+  const withoutData = serving(state).filter(runsWithoutData)
+  const intact = serving(state).filter(member => member.hasData)
+  if (!withoutData[0] || intact.length >= quorum(state.members.length)) return
+  if (!intact.length) return saveAndRestore(withoutData[0])
+  return [
+    `the quorum needs ${names(withoutData)}, where etcd will soon exit. Stop it now. status then prints the recovery with the data of ${names(intact)}:`,
+    withoutData.map(member => onHost(member, `systemctl stop ${UNIT}`)),
+    zx('status'),
+  ]
+}
+
 /** The member cannot rejoin with its data. For a stopped member without quorum, `lostData` has the advice instead. */
 export const mustBeReplaced = async (member: Member): Promise<Problem | undefined> => {
   const { cluster, name } = member
@@ -120,12 +141,7 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
     kind: 'member-down',
     next: canJoin
       ? [`replace ${name}. It gets all keys from the other members:`, zx('11-members')]
-      : [
-          'save the keys now, because etcd will soon exit:',
-          zx('08-backup', '--now', '--limit', name),
-          'then restore that backup. This discards later writes:',
-          zx('09-restore', '--snapshot', 'latest'),
-        ],
+      : (ifQuorumLacksData(cluster) ?? saveAndRestore(member)),
   }
   if (runsWithoutData(member))
     return refused(`${name} runs, but its data directory is deleted. It cannot restart.`, details)

@@ -18,7 +18,7 @@ import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '..
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
-import { dataFault, survivorsOf } from './data.ts'
+import { dataFault, ifQuorumLacksData, survivorsOf } from './data.ts'
 import { refusesLogin } from './finding.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
@@ -123,7 +123,10 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
   const start = zx('04-cluster', listOption('--limit', intact))
   const replace = zx('11-members')
   // etcd adds no member while a voting member is down.
-  if (serving(state).length) return stopped.some(member => listEntry(member)) ? [start, replace] : [replace]
+  if (serving(state).length)
+    return stopped.some(member => listEntry(member))
+      ? [start, replace]
+      : (ifQuorumLacksData(state) ?? [replace])
   if (intact.length >= quorum(members.length)) {
     const reconnect = `${names(intact)} have all keys, but no leader. Repair their connections on port ${state.etcd.peerPort}, then run:`
     return [stopped.length ? start : reconnect, replace]

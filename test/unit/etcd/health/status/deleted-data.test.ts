@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MANAGED } from '../../../../../lib/resources/files.ts'
+import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../../simulation/advice.ts'
+import { config, DOWN, demo, type Hosts, type Overrides, statusWith } from './fixture.ts'
+
+/** The data directory of a member is gone, and its etcd still runs. */
+const deleted = (at: number): Overrides => {
+  const member = demo.members[at]!
+  const data = paths.dataDirectory(demo, member)
+  return {
+    texts: { [paths.configFile]: `# ${MANAGED}\n${config()}data-dir: ${data}\n` },
+    files: { [`${data}/member`]: undefined!, [paths.walFilesDirectory(demo, member)]: undefined! },
+  }
+}
+const lost = (at: number): Overrides => ({
+  ...deleted(at),
+  ...DOWN,
+  units: { [paths.UNIT]: { ActiveState: 'failed' } },
+})
+
+/** The advice of each member that is down. */
+const adviceWith = async (hosts: Hosts) =>
+  (await statusWith(hosts)).findings
+    .filter(({ kind }) => kind === 'member-down')
+    .map(({ next }) => adviceText(next))
+
+test('a member that serves without its data is replaced if the others have a quorum', async () => {
+  assert.match((await adviceWith({ etcd1: deleted(0) })).join(), /^replace etcd1.*11-members.ts$/s)
+})
+
+test('if the quorum needs that member, no finding advises 11-members, which would refuse', async () => {
+  const all = await adviceWith({ etcd1: deleted(0), etcd3: lost(2) })
+  assert.equal(all.length, 2)
+  for (const advice of all) assert.match(advice, /\nssh 10.0.0.11 systemctl stop etcd.service\n.*status.ts$/)
+})
+
+test('if no member has its data, none is stopped before a backup', async () => {
+  const all = await adviceWith({ etcd1: deleted(0), etcd2: deleted(1), etcd3: lost(2) })
+  assert.equal(all.length, 3)
+  for (const advice of all) assert.match(advice, /save the keys now.*08-backup.ts --now --limit etcd1\n/s)
+})
