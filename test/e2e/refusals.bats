@@ -207,7 +207,6 @@ END
   fault start etcd3
 }
 
-# bats test_tags=thorough
 @test 'an empty member of a running cluster starts only after its data is back' {
   on etcd3 systemctl stop etcd
   on etcd3 mv /var/lib/etcd/etcd3.etcd /var/lib/etcd/kept
