@@ -270,6 +270,14 @@ test('the CA file of a host stays if its certificates are from another pki/', as
   assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
 })
 
+test('the CA file of a host stays if neither that CA nor this pki/ has signed its certificates', async () => {
+  const [{ w, folder }, { demo }] = [await runningCluster(), await runningCluster()]
+  const { certificate } = await ensureCa(cluster(join(folder, 'other')), 'client', new Date())
+  w.write('etcd1', clientCaFile, certificate)
+  const { details }: Problem = await w.run(pki, [], demo).catch(error => error)
+  assert.match(adviceText(details.next), /^update the inventory, and copy the directory/)
+})
+
 test('the CA file of a host stays if it has a renewed CA with the same key', async () => {
   const { w, demo } = await runningCluster()
   const { certificate, key } = caPaths(demo, 'peer')
