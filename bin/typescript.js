@@ -1,14 +1,6 @@
-// Node 20 cannot run TypeScript, so esbuild bundles the script and its imports into one JavaScript file.
-import {
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+// Node 20 cannot run TypeScript, so esbuild bundles the script and its imports into one JavaScript module.
+import { mkdirSync, readFileSync, realpathSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { register } from 'node:module'
 import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
@@ -38,12 +30,6 @@ const compile = async script => {
     entryPoints: [script],
     absWorkingDir: ROOT,
     outfile: 'script.mjs',
-    // The banner declares no name, because a name could collide with the script's names.
-    // zx sets `__filename` to the bundle, but a runbook compares it with its own file.
-    banner: {
-      js: `(await import('node:fs')).rmSync(new URL('.', import.meta.url), { recursive: true });
-globalThis.__filename = ${JSON.stringify(script)};`,
-    },
     bundle: true,
     packages: 'external',
     format: 'esm',
@@ -78,11 +64,11 @@ const bundleOf = async script => {
   return bundle.text
 }
 
-/** Returns the path of the bundle, which deletes itself when it runs. @throws the errors of esbuild */
-export const javascriptOf = async script => {
-  const text = await bundleOf(resolve(script))
-  const folder = mkdtempSync(join(tmpdir(), 'etcd-runbooks-'))
-  symlinkSync(MODULES, join(folder, 'node_modules'))
-  writeFileSync(join(folder, 'script.mjs'), text)
-  return join(folder, 'script.mjs')
+/**
+ * Makes an import of the script load its bundle. The bundle never runs from a temporary directory: Node looks for packages
+ * in all parent directories, and every user can write to /tmp. @throws the errors of esbuild
+ */
+export const registerBundle = async script => {
+  const data = { url: pathToFileURL(realpathSync(script)).href, source: await bundleOf(resolve(script)) }
+  register('./module-hooks.js', { parentURL: import.meta.url, data })
 }

@@ -11,10 +11,10 @@ stop() {
 
 [ "$(id -u)" = 0 ] || stop 'This needs root: it installs packages and starts machines. Run it again with sudo, or as root.'
 command -v apt-get >/dev/null || stop 'This needs Debian 12 or 13: there is no apt-get here.'
-command -v node >/dev/null || stop 'Node.js is missing. Install version 20 or newer, with npm, and run this again.'
+command -v node >/dev/null || stop 'Node.js is missing. Install version 20.6 or newer, with npm, and run this again.'
 command -v npm >/dev/null || stop 'npm is missing. Install it (Debian: apt-get install npm) and run this again.'
 major=$(node -p 'process.versions.node.split(".")[0]')
-[ "$major" -ge 20 ] || stop "Node.js $(node --version) is too old. Install version 20 or newer and run this again."
+[ "$major" -ge 20 ] || stop "Node.js $(node --version) is too old. Install version 20.6 or newer and run this again."
 
 # The kernel releases the lock when this shell and its children exit.
 exec 9<.

@@ -83,3 +83,20 @@ test('an external script finds this repository’s packages, and leaves no compi
   assert.equal(run('h.ts').stdout, 'function\n')
   assert.deepEqual(readdirSync(join(folder, 'tmp')), [])
 })
+
+test('no file that another user has put into the temporary directory runs', () => {
+  const planted = 'console.log("planted")'
+  mkdirSync(join(folder, 'tmp/node_modules/missing'), { recursive: true })
+  place('tmp/package.json', '{ "name": "minimist", "exports": "./planted.cjs" }')
+  place('tmp/planted.cjs', planted)
+  place('tmp/node_modules/missing/index.js', planted)
+  for (const code of [
+    "import 'minimist'",
+    "await import('missing').catch(() => {})",
+    "await import(['..', 'planted.cjs'].join('/')).catch(() => {})",
+    "try { globalThis.require('missing') } catch {}",
+  ]) {
+    place('i.ts', `${code}\nconsole.log(__dirname)`)
+    assert.equal(run('i.ts').stdout, `${folder}\n`, code)
+  }
+})

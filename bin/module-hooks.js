@@ -1,0 +1,15 @@
+// Loads a bundle of typescript.js in place of its script: https://nodejs.org/api/module.html#customization-hooks
+let bundle
+
+export const initialize = data => {
+  bundle = data
+}
+
+/** A script outside this repository also gets this repository's packages. */
+export const resolve = (specifier, context, next) => {
+  const isPackage = context.parentURL === bundle.url && !specifier.startsWith('.')
+  return next(specifier, isPackage ? { ...context, parentURL: import.meta.url } : context)
+}
+
+export const load = (url, context, next) =>
+  url === bundle.url ? { format: 'module', source: bundle.source, shortCircuit: true } : next(url, context)
