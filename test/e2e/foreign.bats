@@ -52,6 +52,19 @@ update_peer_url() {
 }
 
 # bats test_tags=thorough
+@test "data below the home of etcd needs no chown, and a printed chown leaves etcd able to start" {
+  found debian_for_patroni 1
+  read_cluster
+  run -10 runbook 17-adopt --dry-run --allow-downtime
+
+  sed -i 's,dataBase: .*,dataBase: /var/lib/etcd/postgresql,' hosts.yaml
+  refuses 'can change /var/lib/etcd on'
+  follow 'ssh .* ch(mod|own)'
+  on etcd1 systemctl restart etcd
+  adopt
+}
+
+# bats test_tags=thorough
 @test "a member with etcd's sample file is adopted and operated" {
   found sample_file 1
   adopt

@@ -8,6 +8,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { backupDirectory, dataDirectory, ETCD_USER } from '../inventory/paths.ts'
 import { asWord } from './answers.ts'
+import { inspectMember } from './state.ts'
 
 // A user who controls a directory can replace any path below it with a link. So root writes only below root's directories.
 
@@ -44,10 +45,20 @@ const unsafePart = async (host: Host, path: string, exempt: string[], links = 8)
   return ''
 }
 
+/** The commands that give a path to root. The right to pass through it comes first: without it, a running etcd exits. */
+const giveToRoot = (path: string, { owner, group, mode }: File): string[] => {
+  const [users, bits] = owner === ETCD_USER && group === ETCD_USER ? ['g', 0o010] : ['go', 0o011]
+  const canPass = (Number.parseInt(mode, 8) & bits) === bits
+  return [...(canPass ? [] : [`chmod ${users}+x ${path}`]), `chown -h root ${path}`]
+}
+
 /** Either repair can break another program that uses the directory, so the inventory comes first. */
-const repair = (host: Host, path: string, part: string, found?: File): Advice => {
+const repair = async (host: Host, path: string, part: string, found?: File): Promise<Advice> => {
+  const { unmanaged } = await inspectMember(host)
+  if (unmanaged && unmanaged.user !== 'root' && [unmanaged.data, unmanaged.wal].includes(part))
+    return `choose a directory outside ${part} in the inventory. The running etcd must keep its right to write there`
   const commands = [
-    ...(found && found.owner !== 'root' ? [`chown -h root ${part}`] : []),
+    ...(found && found.owner !== 'root' ? giveToRoot(part, found) : []),
     ...(found && isWritableByOthers(found) ? [`chmod go-w ${part}`] : []),
   ]
   const choose = 'choose another directory in the inventory.'
@@ -65,7 +76,7 @@ export const unsafeDirectory = async (host: Host, paths: string[], exempt: strin
   const isOldBase = dataParents(host).includes(part) && found?.owner === ETCD_USER
   return refused(`A user other than root can change ${part} on ${host.name}`, {
     because: `root writes to ${path}, and that user could redirect the writes with a link`,
-    next: isOldBase ? zx('03-datadir') : repair(host, path, part, found),
+    next: isOldBase ? zx('03-datadir') : await repair(host, path, part, found),
   })
 }
 

@@ -7,9 +7,10 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { linesOf, names, wrap } from '../../../lib/util/text.ts'
+import { readMounts } from '../../etcd/cluster/disk-space.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
-import { clientPairPaths, listenUrl, type UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { clientPairPaths, listenUrl } from '../../etcd/cluster/unmanaged-process.ts'
 import { asYaml } from '../../etcd/config/formats.ts'
 import { expectedSha256 } from '../../etcd/install/checksums.ts'
 import { BINARIES } from '../../etcd/install/manifest.ts'
@@ -18,7 +19,7 @@ import { architectureOf } from '../../etcd/install/release.ts'
 import type { ClusterSpec, HostSpec } from '../../etcd/inventory/cluster.ts'
 import { nameRule } from '../../etcd/inventory/formats.ts'
 import { read } from '../../etcd/inventory/load.ts'
-import { program } from '../../etcd/inventory/paths.ts'
+import { ETCD_USER, etcdDirectory, isInDirectory, program } from '../../etcd/inventory/paths.ts'
 import { compareVersions, releaseOf } from '../../etcd/inventory/releases.ts'
 import { tlsUsage } from './checks.ts'
 import { importSettings } from './settings.ts'
@@ -106,9 +107,21 @@ const owningPackages = async (members: NamedMember[]): Promise<string[] | undefi
   return owners.every(names => names.length && isDeepStrictEqual(names, owners[0])) ? owners[0] : undefined
 }
 
-/** The data must stay on its disk. So this is the data directory itself, or its parent if that belongs to etcd. */
-const dataBaseOf = ({ data }: UnmanagedProcess): string =>
-  /\/default$|\.etcd$/.test(data) && /etcd/.test(dirname(data)) ? dirname(data) : data
+/**
+ * The highest directory of etcd that contains `data`, or `data` itself. The adoption gives it to root, so no chown is needed.
+ * It is on the same file system, because the data is only renamed.
+ */
+const baseOf = async (host: Member, data: string): Promise<string> => {
+  const parent = dirname(data)
+  const [found, mounts] = await Promise.all([host.file(parent), readMounts(host, '/proc/mounts')])
+  const isOfEtcd = found?.owner === ETCD_USER || (/\/default$|\.etcd$/.test(data) && /etcd/.test(parent))
+  const { install, backup } = host.cluster
+  const isShared = [install.directory, backup.directory, etcdDirectory, host.unmanaged!.binary].some(path =>
+    isInDirectory(path, parent),
+  )
+  const isMountPoint = data === '/' || mounts.some(({ mountPoint }) => mountPoint === data)
+  return isOfEtcd && !isShared && !isMountPoint ? baseOf(host, parent) : data
+}
 
 /** The cluster's name, its YAML for the inventory and, with TLS, the relative folder for its certificates. */
 export const inventoryEntry = async (members: NamedMember[]) => {
@@ -130,7 +143,7 @@ export const inventoryEntry = async (members: NamedMember[]) => {
       version,
       clientPort: Number(listenUrl(host, etcd).port),
       peerPort: Number(/:(\d+)(,|$)/.exec(etcd.settings['listen-peer-urls'] ?? '')?.[1] ?? 2380),
-      dataBase: dataBaseOf(etcd),
+      dataBase: await baseOf(host, etcd.data),
       walBase: etcd.wal && dirname(etcd.wal),
       config,
     },

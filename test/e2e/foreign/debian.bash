@@ -31,3 +31,9 @@ END
   everywhere debian_member
   for member in $THEIR_HOSTS; do on "$member" systemctl start etcd --no-block; done
 }
+
+# Many guides to Patroni put the data below the package's /var/lib/etcd, which belongs to etcd and has mode 700.
+debian_for_patroni() {
+  debian_default
+  on etcd1 sh -c 'echo ETCD_DATA_DIR=/var/lib/etcd/postgresql >>/etc/default/etcd && systemctl restart etcd'
+}

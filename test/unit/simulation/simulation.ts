@@ -139,7 +139,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     const self = cluster.members.find(member => member.machine === machine)
     const [, kind, about = ''] = /^(\w+) (.*)$/s.exec(question) ?? []
     if (kind === 'file') return m.files.get(about)
-    if (question === 'text /proc/mounts') return '/dev/sda / ext4 rw'
+    if (question === 'text /proc/mounts' && !m.files.has(about)) return '/dev/sda / ext4 rw'
     if (kind === 'text') return m.files.get(about)?.text
     if (kind === 'unit') return unitOn(m, about)
     const [, path] = /^base64 -w 0 (\S+)$/.exec(about) ?? []

@@ -56,12 +56,16 @@ test('a directory that another user controls is refused, also behind a link', as
   await having({ '/var/lib': { mode: '1777' } }).run(datadir)
 })
 
-test('the commands for an unsafe directory remove its cause', async () => {
+test('the commands for an unsafe directory remove its cause, and etcd can still pass through it', async () => {
   for (const [found, commands] of [
     [{ mode: '0777' }, ['chmod go-w /var/lib']],
     [{ mode: '0775', group: 'users' }, ['chmod go-w /var/lib']],
     [{ owner: 'alice' }, ['chown -h root /var/lib']],
     [{ owner: 'alice', mode: '0777' }, ['chown -h root /var/lib', 'chmod go-w /var/lib']],
+    [OF_ETCD, ['chmod g+x /var/lib', 'chown -h root /var/lib']],
+    [{ ...OF_ETCD, mode: '0750' }, ['chown -h root /var/lib']],
+    [{ owner: 'etcd', mode: '0750' }, ['chmod go+x /var/lib', 'chown -h root /var/lib']],
+    [{ owner: 'alice', group: 'etcd', mode: '0705' }, ['chmod go+x /var/lib', 'chown -h root /var/lib']],
     [{ owner: 'alice', type: 'link', mode: '0777', target: '/srv' }, ['chown -h root /var/lib']],
     [{ type: 'link', target: '/var/lib' }, ['namei -l /var/lib/etcd']],
   ] as [Partial<File>, string[]][]) {
