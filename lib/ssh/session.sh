@@ -25,7 +25,9 @@ begin() {
   umask 077
   LC_ALL=C
   PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-  export LC_ALL PATH SESSION
+  SHLVL=1 # a top-level bash reads ~/.bashrc in an ssh session
+  export LC_ALL PATH SESSION SHLVL
+  unset BASH_ENV
   for name in $(env | sed -n 's/^\(ETCD[A-Z0-9_]*\)=.*/\1/p'); do unset "$name"; done
   for stale in "$ROOT"/session.*; do
     [ ! -d "$stale" ] || [ -d "/proc/${stale##*.}" ] || discard "$stale"

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { installed } from '../../simulation/needs.ts'
@@ -120,3 +120,11 @@ for (const [where, input] of [
     })
     await Promise.all(exits)
   })
+
+test('the bash of a probe does not read root’s .bashrc', async t => {
+  const home = temporaryFolder()
+  writeFileSync(`${home}/.bashrc`, 'echo noise')
+  const login = ['env', 'SHLVL=0', 'SSH_CLIENT=192.0.2.1', `HOME=${home}`]
+  const shell = farShell(t, temporaryFolder(), { command: [...login, 'dash'] })
+  assert.equal((await shell.run('bash -c "echo open"')).stdout, 'open\n')
+})
