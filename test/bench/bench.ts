@@ -3,6 +3,7 @@ import { $, chalk } from 'zx'
 import { wordsAfter } from '../../lib/cli/argv.ts'
 import { takeDown } from '../reliability/lab.ts'
 import { asked } from '../runner/command-line.ts'
+import { useCleanEnvironment } from '../runner/environment.ts'
 import { commitTried, whenEnded } from '../runner/tested-commit.ts'
 import { closeMasters } from './control-masters.ts'
 import { ensureController } from './debian.ts'
@@ -30,6 +31,7 @@ const say = (line: string) => console.log(`  ${line}`.trimEnd())
 const tell = (name: string, ms: number, details = '') =>
   say(`${name.padEnd(34)} ${Math.round(ms).toString().padStart(7)} ms  ${details}`)
 
+useCleanEnvironment()
 const { quick, sizes, parts } = asked(HELP, () => optionsOf(wordsAfter(import.meta.url)))
 $.quiet = true
 await ensureController(['time'], say)

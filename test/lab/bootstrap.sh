@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs missing Debian packages and npm modules. Safe to run again, or in parallel.
 set -eu
+umask 022
 PATH=$PATH:/usr/sbin:/sbin
 cd "$(dirname "$0")/../.."
 

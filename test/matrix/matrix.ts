@@ -9,6 +9,7 @@ import { versionsAtHand } from '../lab/releases.ts'
 import { IMAGES, type Image } from '../lab/settings.ts'
 import { type Result, runBats, textOf } from '../runner/bats.ts'
 import { asked, LIST, parseOptions, select } from '../runner/command-line.ts'
+import { useCleanEnvironment } from '../runner/environment.ts'
 import { commitTried } from '../runner/tested-commit.ts'
 import { cellsOf, matrixTable, merged, type Row, rowsIn } from './page.ts'
 
@@ -57,6 +58,7 @@ const cell = async (version: string, image: Image, file: string) => {
 }
 
 const options = { only: LIST, image: LIST, what: LIST }
+useCleanEnvironment()
 const given = asked(HELP, () => parseOptions('matrix', wordsAfter(import.meta.url), options))
 const { only, image: images, what } = given
 const wanted = chosen(IMAGES, images)

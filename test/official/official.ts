@@ -12,6 +12,7 @@ import { architecture } from '../lab/releases.ts'
 import { complain, doing } from '../lab/tell.ts'
 import { runBats } from '../runner/bats.ts'
 import { asked, parseOptions, VALUE } from '../runner/command-line.ts'
+import { useCleanEnvironment } from '../runner/environment.ts'
 import { download } from './download.ts'
 
 const HELP = `Downloads the official archive of etcd ${DEFAULT_VERSION} into test/lab/mirror, and checks it against the built-in checksum.
@@ -23,6 +24,7 @@ Then runs all.ts, a backup and a restore on a lab. Fails without a network.
                                             test this command with a stand-in archive, which is not kept
   KEEP_LAB=1 npm run test:official          keep the lab for debugging`
 
+useCleanEnvironment()
 const options = asked(HELP, () => {
   const given = parseOptions('test:official', wordsAfter(import.meta.url), {
     url: VALUE,

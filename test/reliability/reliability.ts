@@ -3,6 +3,7 @@ import { chalk } from 'zx'
 import { wordsAfter } from '../../lib/cli/argv.ts'
 import { limiter } from '../../lib/util/functions.ts'
 import { asked } from '../runner/command-line.ts'
+import { useCleanEnvironment } from '../runner/environment.ts'
 import { commitTried, whenEnded } from '../runner/tested-commit.ts'
 import { PROGRAMS } from './clients/programs.ts'
 import { takeDown } from './lab.ts'
@@ -14,6 +15,7 @@ import { planOf, type Round, runLane } from './suite.ts'
 
 // `npm run reliability`: crashes, cuts, faults and bad input on labs of real hosts, under load.
 
+useCleanEnvironment()
 const { options, saved } = asked(HELP, () =>
   optionsOf(wordsAfter(import.meta.url), Math.floor(Math.random() * 1_000_000), loadResults),
 )

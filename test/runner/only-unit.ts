@@ -1,12 +1,14 @@
 import { existsSync } from 'node:fs'
 import { usage } from '../../lib/errors/problem.ts'
 import { asked } from './command-line.ts'
+import { useCleanEnvironment } from './environment.ts'
 import { runUnitTests } from './unit-tests.ts'
 
 const HELP = `npm run test:unit                       run all unit tests. This needs no root and no lab
 npm run test:unit -- test/unit/lib      run the tests in these folders and files
 KILL_AT=all npm run test:unit           kill each runbook after every command, not only after a sample`
 
+useCleanEnvironment()
 const paths = asked(HELP, () => {
   const words = process.argv.slice(2)
   if (words.some(word => ['--help', '-h', 'help'].includes(word))) return 'help'

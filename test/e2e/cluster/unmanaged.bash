@@ -101,7 +101,7 @@ container() {
 # use_lab_ssh: gives ssh the lab's user and keys, as the operator's own configuration would. --from has no inventory
 use_lab_ssh() {
   mkdir -p "$BATS_TEST_TMPDIR/bin"
-  printf '#!/bin/sh\nexec /usr/bin/ssh -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
+  printf '#!/bin/sh\nexec /usr/bin/ssh -F /dev/null -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
     "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts" >"$BATS_TEST_TMPDIR/bin/ssh"
   chmod +x "$BATS_TEST_TMPDIR/bin/ssh"
   PATH=$BATS_TEST_TMPDIR/bin:$ROOT/bin:$PATH

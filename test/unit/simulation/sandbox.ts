@@ -61,7 +61,13 @@ export const sandbox = (t: TestContext, moved: Record<string, string> = {}) => {
     const { status, stdout, stderr } = spawnSync('setsid', ['-w', 'dash', at('script')], {
       encoding: 'utf8',
       timeout: 60_000, // a process that keeps its output open must not keep all tests waiting
-      env: { PATH: `${at(path)}:${process.env.PATH}`, SESSION: at('session'), LC_ALL: 'C', ...env },
+      env: {
+        ...process.env,
+        PATH: `${at(path)}:${process.env.PATH}`,
+        SESSION: at('session'),
+        LC_ALL: 'C',
+        ...env,
+      },
     })
     writeFileSync(at('printed'), stdout)
     return { code: status, stderr }

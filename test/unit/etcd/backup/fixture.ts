@@ -133,7 +133,7 @@ export const host = (
     run: (words: string[] = [], shell = ['dash'], env: Record<string, string> = {}) =>
       spawnSync(shell[0]!, [...shell.slice(1), script, ...words], {
         encoding: 'utf8',
-        env: { PATH: `${tools}:/usr/sbin:/usr/bin:/sbin:/bin`, ...env },
+        env: { ...process.env, PATH: `${tools}:/usr/sbin:/usr/bin:/sbin:/bin`, ...env },
       }),
   }
 }

@@ -58,7 +58,7 @@ for word; do printf ' [%s]' "$word"; done
       encoding: 'utf8',
       // If its input is a socket, bash reads the user's rc file.
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { PATH: '/usr/bin:/bin', ...env },
+      env: { ...process.env, PATH: '/usr/bin:/bin', ...env },
     })
   return {
     root,

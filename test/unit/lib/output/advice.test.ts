@@ -124,7 +124,7 @@ test('a script for a host arrives unchanged, and all of it runs as root', () => 
   // Like ssh, this joins its words, and passes them to a shell.
   program('ssh', '#!/bin/sh\n[ "$1" != -t ] || shift\nshift\nWHERE=host exec sh -c "$*"')
   program('sudo', '#!/bin/sh\nexport WHO=root\nexec "$@"')
-  const env = { PATH: `${folder}:${process.env.PATH}` }
+  const env = { ...process.env, PATH: `${folder}:${process.env.PATH}` }
   const host = { name: 'etcd1', role: 'member', address: '', machine: '' }
   for (const [login, who] of [
     [{ ssh: { host: 'h' } }, ''],

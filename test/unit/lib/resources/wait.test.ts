@@ -54,7 +54,7 @@ test('the wait ends when the connection is gone', async t => {
   writeFileSync(at('script'), `set -eu\n${shellFunctions()}\nwait_ready etcd.service`)
   const child = spawn('dash', [at('script')], {
     stdio: ['ignore', 'pipe', 'ignore'],
-    env: { PATH: `${at('stubs')}:${process.env.PATH}`, SESSION: at('session') },
+    env: { ...process.env, PATH: `${at('stubs')}:${process.env.PATH}`, SESSION: at('session') },
   })
   t.after(() => child.kill('SIGKILL'))
   child.stdout.destroy()

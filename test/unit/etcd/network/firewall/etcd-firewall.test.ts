@@ -54,7 +54,7 @@ const host = (t: TestContext) => {
   const run = (word: string): string => {
     const { status, stdout, stderr } = spawnSync('dash', [at('program'), word], {
       encoding: 'utf8',
-      env: { PATH: `${at('stubs')}:${process.env.PATH}`, HERE: directory, NET: 'own' },
+      env: { ...process.env, PATH: `${at('stubs')}:${process.env.PATH}`, HERE: directory, NET: 'own' },
     })
     assert.equal(status, 0, stderr)
     return stdout
