@@ -57,8 +57,7 @@ export const beforeOtherRepairs = (
   reason: 'It repairs that cause, and the other repairs need etcdctl.',
 })
 
-/** Whether the exception names this guard. */
-export const namesGuard = ({ guards }: Exception, guard: GuardName): boolean =>
+const namesGuard = ({ guards }: Exception, guard: GuardName): boolean =>
   guards === 'all' || guards.includes(guard)
 
 const isGiven = ({ options }: Run, option: string): boolean => {

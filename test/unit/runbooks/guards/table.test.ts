@@ -4,22 +4,21 @@ import { describe, test } from 'node:test'
 import { type Problem, refused } from '../../../../lib/errors/problem.ts'
 import backup from '../../../../runbooks/08-backup.ts'
 import all from '../../../../runbooks/all.ts'
-import { inspect } from '../../../../runbooks/etcd/cluster/state.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
-import { namesGuard } from '../../../../runbooks/etcd/launcher/exceptions.ts'
-import { GUARD_NAMES, GUARDS, type GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
+import { GUARD_NAMES, GUARDS } from '../../../../runbooks/etcd/launcher/guards.ts'
 import { type EtcdRunbook, GUARDS_STEP, runbook } from '../../../../runbooks/etcd/launcher/runbook.ts'
 import { SAFETY_PAGE, safetyPage } from '../../../docs/guards-section.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 import { filesAndTimes } from '../../simulation/plan.ts'
 import type { Secured } from '../promises/fixture.ts'
+import { PASS_EVERY_GUARD, PASS_GUARD, PASS_IN_STATE, PASS_WHILE_HEALTHY } from './allowed.ts'
 import { findingsOf, freshCluster } from './fixture.ts'
 import { ALL, endpointStatus, STATES } from './states.ts'
 
 // The rows are the states of all guards. The columns are all runbooks, also with the options of their exceptions.
 
 const own = runbook(
-  import.meta,
+  { url: new URL('own.ts', import.meta.url).href },
   { title: 'Own', summary: "An operator's runbook", examples: [] },
   ({ members, change }) => change('Reload', members, member => member.change`systemctl daemon-reload`),
 )
@@ -52,45 +51,24 @@ const refusalOf = async (w: Secured, { book, words }: Column, inventory: Cluster
   return error instanceof Passed ? undefined : (error as Problem)
 }
 
-/** Whether docs/safety.md lists an exception for this cell. */
-const isExcepted = async (w: Secured, { book, words }: Column, inventory: ClusterSpec, guard: GuardName) => {
-  let holds = false
-  for (const exception of (book.exceptions ?? []).filter(one => namesGuard(one, guard))) {
-    const { options, when } = exception
-    if (options && !options.some(option => `${words.join(' ')} `.startsWith(`--${option} `))) continue
-    await w.run(
-      async run => (holds ||= !when || (await when.holds(await inspect(run.cluster)))),
-      [],
-      inventory,
-    )
-  }
-  return holds
-}
+const commandOf = ({ book, words }: Column) => [book.name, ...words].join(' ')
+const matches = (column: Column, command: string) => `${commandOf(column)} `.startsWith(`${command} `)
 
-/** The state is not in the way of a runbook that resumes its own work, or that includes no runbook with a job of its own. */
-const doesNotApply = ({ book }: Column, guard: GuardName, refusal: RegExp) =>
-  (guard === 'unfinished-run' && refusal.source.startsWith(book.name)) ||
-  (guard === 'unrelated-change' && !book.includes?.some(part => part.refusesWhenIncluded))
-
-/** The cells of one row that neither refuse without a change, nor are an exception. */
-const wrongCells = async (
-  w: Secured,
-  inventory: ClusterSpec,
-  guard: GuardName,
-  refusal: RegExp,
-  isFake = false,
-) => {
+/** The cells of one row that pass although they are not `allowed`, or the reverse. No cell may change anything. */
+const wrongCells = async (w: Secured, inventory: ClusterSpec, refusal: RegExp, allowed: string[]) => {
+  const passing = [...PASS_EVERY_GUARD, ...allowed]
   const effects = () => [w.scripts.length, w.asked.length, filesAndTimes(w.demo.inventory.directory)]
   const before = effects()
-  const wrong: string[] = []
+  const wrong = passing
+    .filter(command => !COLUMNS.some(column => matches(column, command)))
+    .map(command => `${command}: no such exception`)
   for (const column of COLUMNS) {
     const found = await refusalOf(w, column, inventory)
     const isRefused = found?.exit === 5 && refusal.test(found.message)
-    const mustRefuse =
-      !(await isExcepted(w, column, inventory, guard)) && (isFake || !doesNotApply(column, guard, refusal))
+    const mustRefuse = !passing.some(command => matches(column, command))
     // An exception is useless if another guard refuses the same state.
     if (mustRefuse ? !isRefused : found)
-      wrong.push(`${[column.book.name, ...column.words].join(' ')}: ${found?.message ?? 'not refused'}`)
+      wrong.push(`${commandOf(column)}: ${found?.message ?? 'not refused'}`)
   }
   assert.deepEqual(effects(), before)
   return wrong
@@ -134,13 +112,15 @@ describe('Every runbook has every guard', () => {
       const w = await freshCluster()
       for (const name of GUARD_NAMES)
         t.mock.method(GUARDS[name], 'check', () => name === guard && refused(name))
-      assert.deepEqual(await wrongCells(w, w.demo, guard, new RegExp(`^${guard}$`), true), [])
+      const allowed = [...PASS_GUARD[guard], ...(PASS_WHILE_HEALTHY[guard] ?? [])]
+      assert.deepEqual(await wrongCells(w, w.demo, new RegExp(`^${guard}$`), allowed), [])
     })
 
     for (const [name, refusal, cause] of STATES[guard] ?? []) {
       test(`${guard}: every runbook refuses ${name}, or names an exception`, async () => {
         const { w, inventory } = await inState(cause)
-        assert.deepEqual(await wrongCells(w, inventory, guard, refusal), [])
+        const allowed = [...PASS_GUARD[guard], ...(PASS_IN_STATE[name] ?? [])]
+        assert.deepEqual(await wrongCells(w, inventory, refusal, allowed), [])
       })
 
       test(`${guard}: status reports ${name}, and a backup works`, async () => {

@@ -1,0 +1,81 @@
+import type { GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
+
+// The commands that may pass a guard. Every other command must be refused.
+// These lists are written by hand, so that a wider exception fails table.test.ts.
+
+export const PASS_EVERY_GUARD = [
+  '05-pki --fetch',
+  '05-pki --accept-record',
+  '08-backup --now',
+  '09-restore --snapshot list',
+  '14-maintenance --usage',
+  '17-adopt --from',
+  'status',
+]
+
+/** In each state of the guard. A runbook without an option stands for all its options. */
+export const PASS_GUARD: Record<GuardName, string[]> = {
+  'planted-file': [],
+  'unfinished-run': [],
+  'former-member': ['16-move'],
+  'unfinished-move': ['08-backup', '16-move'],
+  'unmounted-data': [],
+  'unmounted-disk': ['16-move --back'],
+  'unmanaged-etcd': ['17-adopt'],
+  'removed-cluster': [
+    '04-cluster --new-cluster',
+    '09-restore --set-up',
+    '16-move',
+    '17-adopt',
+    'all --new-cluster',
+  ],
+  'other-cluster': [],
+  'split-cluster': ['09-restore'],
+  'other-members': [
+    '09-restore --keys',
+    '09-restore --all-keys',
+    '09-restore --give-up',
+    '16-move',
+    '17-adopt',
+  ],
+  'newer-data': ['09-restore', '10-upgrade --back', '16-move --back'],
+  'pending-upgrade': ['09-restore', '10-upgrade', '16-move --back'],
+  'old-pki': ['09-restore', '16-move --back'],
+  'unsafe-directory': [],
+  'unrelated-change': ['all'],
+  'refused-etcdctl': ['09-restore --give-up', '17-adopt', '19-remove --skip-backup'],
+}
+
+/** More commands for a guard that refuses while every member is healthy. */
+export const PASS_WHILE_HEALTHY: Partial<Record<GuardName, string[]>> = {
+  'former-member': ['11-members'],
+  'other-members': ['11-members'],
+}
+
+/** More commands for single states, by their names in states.ts. */
+export const PASS_IN_STATE: Record<string, string[]> = {
+  'an interrupted restore': ['09-restore'],
+  'an interrupted join': ['11-members'],
+  'one machine that left': ['11-members'],
+  'machines that all left': ['19-remove --skip-backup'],
+  'a removed cluster': ['19-remove'],
+  'a member that the inventory lacks': ['11-members'],
+  'a member that has got another machine': ['11-members'],
+  'a newer version for stopped members': ['01-install', '02-unit', '03-datadir', '05-pki'],
+  // These runbooks apply neither edit, or the edit is their job.
+  'a new setting and a new load balancer port': [
+    ...[
+      '00-preflight',
+      '01-install',
+      '02-unit',
+      '03-datadir',
+      '04-cluster',
+      '05-pki',
+      '06-tls',
+      '07-haproxy',
+    ],
+    ...['08-backup', '09-restore', '13-client-access', '14-maintenance', '16-move', '17-adopt', '18-reboot'],
+    ...['19-remove', 'own'],
+  ],
+  'an empty admin certificate': ['05-pki', '12-rotate-certificates', 'all'],
+}
