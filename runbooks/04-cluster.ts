@@ -45,7 +45,7 @@ import { beginBootstrap, finishBootstrap, needsBootstrap } from './tasks/04-clus
 import { checkLocalFiles, checkVersions } from './tasks/04-cluster/checks.ts'
 import { GUARD_EXCEPTIONS, unrelatedChanges } from './tasks/04-cluster/guards.ts'
 import { checkAndPrepare } from './tasks/04-cluster/prepare.ts'
-import { beforeStart, IF_START_FAILS, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
+import { beforeStart, ifStartFails, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
 
 export default runbook(
   import.meta,
@@ -134,21 +134,21 @@ async function startMembers(run: Run) {
   const { cluster, change } = run
   const stopped = await membersToStart(run)
   const hasData = stopped.every(member => member.hasData && !member.isBootstrapping)
-  const options = { ...(hasData ? dataTimeout(cluster) : { timeout: 120 }), ...IF_START_FAILS }
+  const options = hasData ? dataTimeout(cluster) : { timeout: 120 }
   const start = (member: Member) => sh`
     ${beforeStart(member)}
     systemctl start etcd.service --no-block`
 
   // After an outage, each member first loads its database. Otherwise the fastest member would time out on the slowest.
   if (hasData && stopped.length > 1 && (await isOutage(cluster))) {
-    const load = (member: Member) => member.change(options)`
+    const load = (member: Member) => member.change({ ...options, ...ifStartFails(member) })`
       ${start(member)}
       until_answering etcd.service ${cluster.etcd.metricsPort}`
     await change('Load the databases', stopped, load, options)
   }
 
   // A linearizable read needs the answer of a majority, so it shows that the member has quorum.
-  const join = (member: Member) => member.change(options)`
+  const join = (member: Member) => member.change({ ...options, ...ifStartFails(member) })`
     ${start(member)}
     ${untilJoined(member)}
     until_ok ${`${member.name} is healthy`} etcdctl ${linearizableRead(member)}`

@@ -9,7 +9,7 @@ import preflight from './00-preflight.ts'
 import install from './01-install.ts'
 import unit from './02-unit.ts'
 import datadir from './03-datadir.ts'
-import settings from './04-cluster.ts'
+import settings, { memberSettings } from './04-cluster.ts'
 import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
@@ -21,19 +21,21 @@ import { type Marker, markerOf, timestampFor, writeMarker } from './etcd/cluster
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { etcdctlAt, inspect, inspectMember, inspectMembers, leader, serving } from './etcd/cluster/state.ts'
 import { hostsInMove, oldMembers } from './etcd/cluster/unfinished-move.ts'
+import { REPLACING } from './etcd/cluster/unfinished-operation.ts'
 import { nothingToJoin } from './etcd/health/recovery.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory, leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { drain } from './etcd/network/drain.ts'
+import { drain, undrain } from './etcd/network/drain.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { disableMember, enableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
-import { untilHealthy, untilReady } from './etcd/service/restart.ts'
+import { etcdService, transferLeadership, untilHealthy, untilReady } from './etcd/service/restart.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import {
   cannotJoin,
   confirmJoins,
+  inJoinOrder,
   joiningMembers,
   joiningSettings,
   joiningUrl,
@@ -55,6 +57,20 @@ import {
   votes,
 } from './tasks/11-members/leaving.ts'
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
+import {
+  effectsOf,
+  isJoining,
+  needsCertificates,
+  resetMachine,
+  restoreTools,
+  useRunningSettings,
+} from './tasks/11-members/replace.ts'
+import {
+  cannotReplace,
+  checkReplacement,
+  REPLACE_EXCEPTIONS,
+  replacedHosts,
+} from './tasks/11-members/replace-checks.ts'
 import { isEnabled, keptData, retireHosts, revokeCertificates } from './tasks/11-members/retire.ts'
 import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
 
@@ -63,7 +79,6 @@ export { confirmJoins }
 
 /** Seconds to stop etcd. */
 const timeout = 120
-/** No step of a join can be skipped. */
 
 export default runbook(
   import.meta,
@@ -71,14 +86,22 @@ export default runbook(
     title: 'Members',
     summary: 'Add, remove, replace or move members',
     takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
-    options: { 'clients-updated': 'confirm that every client has the address of a member that stays' },
+    options: {
+      'replace NAME': 'rename the data of this member, and add the member again',
+      'clients-updated': 'confirm that every client has the address of a member that stays',
+    },
+    excludes: { replace: ['limit', 'clients-updated'] },
+    prepare: ({ members }, options) => replacedHosts(members, options),
+    needs: ({ hosts, members, options }) =>
+      options.own.has('replace') ? replacedHosts(members, options) : hosts,
     examples: [
       'zx runbooks/11-members.ts --dry-run  # first edit members in hosts.yaml',
       'zx runbooks/11-members.ts            # show the plan, ask, and apply it',
+      'zx runbooks/11-members.ts --replace etcd2  # repair any damage on etcd2',
       'zx runbooks/11-members.ts --yes --confirm-cluster demo  # without a terminal',
     ],
     includes: [preflight, install, unit, datadir, pki, settings, tls, haproxy, backup],
-    changesPki: () => true,
+    changesPki: ({ options }) => !options.own.has('replace'),
     changesSettings: allowedSettings,
     exceptions: [
       {
@@ -86,11 +109,13 @@ export default runbook(
         when: { text: 'while a member serves', holds: state => serving(state).length > 0 },
         reason: 'It gives the cluster the members of the inventory, and asks first.',
       },
+      ...REPLACE_EXCEPTIONS,
     ],
     next: zx('status'),
   },
   async run => {
     const { cluster, options, check, include } = run
+    if (options.own.has('replace')) return replaceMembers(run, replacedHosts(run.members, options))
 
     // Check, show the plan, and ask. No host changes before these questions.
     let state = await inspect(cluster)
@@ -123,6 +148,9 @@ export default runbook(
     await run.ensure('Remove the marker files of former members', reachable(cluster.members), noMarker, {
       unskippable: true,
     })
+    // 05-pki would restart these members to verify their changes.
+    const unverified = (await inspectMembers(joining)).filter(member => member.hasUnverifiedChange)
+    await run.change('Discard unverified changes', unverified, host => host.change`forget_old ${UNIT}`)
     await include(preflight)
     await include(install)
     await include(unit)
@@ -164,6 +192,54 @@ export default runbook(
   },
 )
 
+/** --replace restarts no other member, so pending edits and unfinished work elsewhere cannot block it. */
+async function replaceMembers(run: Run, hosts: Host[]) {
+  const { cluster, options, include } = run
+
+  // 1. Check the other members, and ask.
+  await useRunningSettings(run, hosts)
+  await checkReplacement(run, hosts)
+  const issuesCertificates = await needsCertificates(run, hosts)
+  await run.agreeByName(await effectsOf(hosts))
+
+  // 2. Stop etcd and rename the data. The stop of a leader can cause an election, so the check waits.
+  const hasMajority = () => stopIf(waitFor(cluster, () => cannotReplace(hosts), 10))
+  for (const host of hosts) {
+    if (await isJoining(await inspectMember(host))) continue
+    const marker: Marker = {
+      format: 1,
+      again: REPLACING,
+      stage: 'stopping',
+      timestamp: timestampFor(options),
+    }
+    await resetMachine(run, host, marker, hasMajority)
+    await emptyDataDirectory(run, host, marker, async () => {
+      await hasMajority()
+      await drain(cluster, host)
+      // The etcdctl of this member may be broken. etcd also transfers leadership when it stops.
+      await transferLeadership(host).catch(hasMajority)
+    })
+  }
+
+  // 3. Repair the machine.
+  await include(install, undefined, hosts)
+  await include(unit, undefined, hosts)
+  await include(datadir, { membersWillJoin: true }, hosts)
+  if (issuesCertificates) {
+    await include(pki, undefined, hosts)
+    await recordCertificateSerials(run)
+  }
+
+  // 4. Join. The final settings differ only in keys for the first start, so etcd does not restart.
+  for (const host of inJoinOrder(await inspectMembers(hosts))) {
+    await joinCluster(run, host)
+    if (!options.dryRun)
+      await run.rolling(`Write the final settings of ${host.name}`, [host], memberSettings, etcdService(run))
+    await finishJoin(run, host)
+  }
+  await restoreTools(run, hosts)
+}
+
 /** etcd adds no member while a voting member is down. A member with a new address needs new settings to start. */
 async function startVoters({ members, include }: Run) {
   const joining = (await joiningMembers(members)).map(({ name }) => name)
@@ -176,40 +252,55 @@ async function startVoters({ members, include }: Run) {
 
 /** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */
 export async function addMembers(run: Run, agreed: Host[]) {
+  const { cluster, options } = run
   // Another member may have lost its data since the first question.
   for (const host of await confirmJoins(run, agreed)) {
     await run.check(`Check that ${host.name} can join`, cannotJoin(host))
     const member = await inspectMember(host)
-    const [peer] = servingPeers(member)
     // Only a dry run continues after a failed check.
-    if (!peer) return
-    const done = joinProgress(member)
-
-    if (!done.emptied) await emptyDataDirectory(run, host)
-    if (!done.added) await addLearner(run, host, peer)
-    // With other settings, an empty member would bootstrap a new cluster.
-    if (!done.joined)
-      await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings, {
-        unskippable: true,
-      })
-    if (!done.started) await startLearner(run, host)
-    if (!done.promoted) await promoteLearner(run, host, peer)
+    if (!servingPeers(member).length) return
+    if (!joinProgress(member).emptied) {
+      const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
+      const again = cluster.oldClusterUrl ? '16-move.ts' : '11-members.ts'
+      const marker: Marker = { format: 1, again, stage: 'stopping', timestamp }
+      await emptyDataDirectory(run, host, marker, () => recheck(cluster, () => cannotJoin(host)))
+    }
+    await joinCluster(run, host)
     await finishJoin(run, host)
   }
 }
 
-async function emptyDataDirectory({ cluster, options, change, report }: Run, host: Host) {
+/** Makes an empty member a voting member. No step of a join can be skipped. */
+async function joinCluster(run: Run, host: Host) {
+  if (!run.options.dryRun) await stopIf(waitFor(run.cluster, () => cannotJoin(host)))
   const member = await inspectMember(host)
-  const { name, hasData } = member
+  const peer = servingPeers(member)[0]!
+  const done = joinProgress(member)
+
+  if (!done.added) await addLearner(run, host, peer)
+  // With other settings, an empty member would bootstrap a new cluster.
+  if (!done.joined)
+    await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings, {
+      unskippable: true,
+    })
+  if (!done.started) await startLearner(run, host)
+  if (!done.promoted) await promoteLearner(run, host, peer)
+}
+
+async function emptyDataDirectory(
+  { cluster, change, report }: Run,
+  host: Host,
+  marker: Marker,
+  beforeStop: () => Promise<void>,
+) {
+  const { name, hasData } = await inspectMember(host)
   const data = dataDirectory(cluster, host)
-  const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
-  const again = cluster.oldClusterUrl ? '16-move.ts' : '11-members.ts'
-  const marker: Marker = { format: 1, again, stage: 'stopping', timestamp }
+  const { timestamp } = marker
 
   if (hasData) await report(keptData(host, timestamp))
 
   const empty = async () => {
-    await recheck(cluster, () => cannotJoin(host))
+    await beforeStop()
     await host.change({ timeout })`
       ${disableMember(host, marker)}
       ${stopMember(host)}
@@ -273,9 +364,11 @@ async function promoteLearner({ cluster, change }: Run, host: Host, peer: Host) 
   })
 }
 
-async function finishJoin({ cluster, change }: Run, host: Host) {
+async function finishJoin(run: Run, host: Host) {
+  const { cluster, change } = run
   const enable = async () => {
     await stopIf(waitFor(cluster, () => notInCluster(host)))
+    await undrain(run, host)
     await host.change({ timeout })`
       ${untilHealthy(await inspectMember(host))}
       ${enableMember(host)}`

@@ -90,10 +90,20 @@ export const unsafeDirectories = (host: Host, exempt = dataParents(host)) => {
 export const unsafeBackupDirectory = (host: Host) =>
   unsafeDirectory(host, [backupDirectory(host.cluster)], dataParents(host))
 
+const markerPaths = (host: Host) =>
+  ['bootstrapping', 'restoring', 'restored', 'restore'].map(
+    suffix => `${dataDirectory(host.cluster, host)}.${suffix}`,
+  )
+
+/** The paths that `plantedFiles` refuses. */
+export const plantedPaths = async (host: Host): Promise<string[]> => {
+  const problems = await Promise.all(plantedFiles(host))
+  return markerPaths(host).filter((_, at) => problems[at])
+}
+
 /** Root did not create a marker file or the staging directory. The etcd user could do that while it owned etcd.dataBase. */
 export const plantedFiles = (host: Host) =>
-  ['bootstrapping', 'restoring', 'restored', 'restore'].map(async suffix => {
-    const path = `${dataDirectory(host.cluster, host)}.${suffix}`
+  markerPaths(host).map(async path => {
     const found = await host.file(path)
     if (!found || found.owner === 'root') return
     return refused(`${path} on ${host.name} belongs to ${asWord(found.owner)}, not to root`, {

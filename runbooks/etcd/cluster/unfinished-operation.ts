@@ -2,6 +2,9 @@ import { type Problem, type RunbookCommand, refused, zx } from '../../../lib/err
 import { names } from '../../../lib/util/text.ts'
 import type { ClusterState, Member } from './state.ts'
 
+/** `again` in the marker file of a member that is being replaced. It has no name, so it cannot name another member. */
+export const REPLACING = '11-members.ts --replace'
+
 /** The command that continues the work of a marker file. The file comes from a host, so it cannot name any other command, or a URL. */
 export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): RunbookCommand => {
   if (/^16-move\.ts( --back)?$/.test(again)) return zx('16-move', '--from', 'URL', again.split(' ')[1])
@@ -11,9 +14,10 @@ export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): Run
 }
 
 /** The command that resumes a data swap on this member. A damaged marker file also counts. */
-export const unfinishedRunbook = ({ operationMarker }: Member): RunbookCommand | undefined => {
+export const unfinishedRunbook = ({ name, operationMarker }: Member): RunbookCommand | undefined => {
   if (operationMarker === undefined) return
   const again = /"again":"([^"]+)"/.exec(operationMarker)?.[1]
+  if (again === REPLACING) return zx('11-members', '--replace', name)
   return resumeCommand({ again }, operationMarker.includes('"stage":"giving-up"') && '--give-up')
 }
 

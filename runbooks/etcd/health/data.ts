@@ -7,15 +7,12 @@ import { unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
+import { canBeReplaced } from './last-resort.ts'
 
 // The condition of one member's data.
 
 /** Why etcd cannot run on a member's files, as words that follow “etcd1 has”. */
-export type DataFault =
-  | 'no write-ahead log'
-  | 'a corrupt write-ahead log'
-  | 'a corrupt database'
-  | 'data that was set back in time'
+export type DataFault = 'no write-ahead log' | 'a corrupt write-ahead log' | 'a corrupt database'
 
 // Only errors about the content of a file. A full disk or a wrong owner is not a reason to replace data.
 const CORRUPT_WAL =
@@ -46,9 +43,6 @@ export const lastDataFault = async (member: Member): Promise<DataFault | undefin
   const [error, revision] = await Promise.all([lastStart(member), loadedRevision(member)])
   // A member of another cluster may hold the only copy of its keys. Revision 1 means that it was started empty.
   if (error.includes('cluster ID mismatch')) return revision === '1' ? 'no write-ahead log' : undefined
-  // Only the current leader knows what the member has acknowledged. Without a leader, the member starts and votes.
-  if (/tocommit\(\d+\) is out of range/.test(error))
-    return serving(member.cluster).length ? 'data that was set back in time' : undefined
   if (revision) return
   if (CORRUPT_DATABASE.test(error)) return 'a corrupt database'
   if (CORRUPT_WAL.test(error)) return 'a corrupt write-ahead log'
@@ -105,8 +99,7 @@ const majoritySetBack = (member: Member): Problem => {
       `keep the data of ${name}, and discard the writes since the other members were set back:`,
       zx('09-restore', '--from-survivor'),
       `or keep the data of the leader, and discard the writes that only ${name} has:`,
-      setDataAside(member, 'newer'),
-      zx('11-members'),
+      zx('11-members', '--replace', name),
     ],
   })
 }
@@ -135,12 +128,11 @@ export const ifQuorumLacksData = (state: ClusterState): Advice => {
 export const mustBeReplaced = async (member: Member): Promise<Problem | undefined> => {
   const { cluster, name } = member
   if (member.operationMarker !== undefined) return
-  const intact = serving(cluster).filter(other => other !== member && other.hasData)
-  const canJoin = intact.length >= quorum(cluster.members.length)
+  const canJoin = canBeReplaced(member)
   const details = {
     kind: 'member-down',
     next: canJoin
-      ? [`replace ${name}. It gets all keys from the other members:`, zx('11-members')]
+      ? [`replace ${name}. It gets all keys from the other members:`, zx('11-members', '--replace', name)]
       : (ifQuorumLacksData(cluster) ?? saveAndRestore(member)),
   }
   if (runsWithoutData(member))

@@ -1,14 +1,15 @@
-import { type Advice, listOption, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, adviceLines, listOption, warning, zx } from '../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
-import { hasNewPeerAddress, UPDATE_INVENTORY } from '../cluster/member-list.ts'
+import { hasNewPeerAddress, listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { inspect, type Member } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-operation.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
 import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
+import { lastResort } from './last-resort.ts'
 import { isKnownMember } from './other-members.ts'
 import type { Finding } from './status/table.ts'
 
@@ -29,7 +30,7 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
     ...onEach(state.members, member => unreachableMember(member, diagnosis)),
     ...(lostAddresses ? [fail('lost-addresses', lostAddresses.message, lostAddresses.details.next)] : []),
     ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
-    ...onEach(causesFirst, member => memberHealth(member, diagnosis)),
+    ...onEach(causesFirst, member => withLastResort(member, memberHealth(member, diagnosis))),
   ]
 }
 
@@ -100,7 +101,28 @@ function* unfinishedRun({ host, name }: MemberDiagnosis): Findings {
   const resume = unfinishedRunbook(host)
   if (!resume) return
   const message = `${resume.runbook} is not finished on ${name}. Do not change or start this member`
-  yield fail('interrupted', message, resume)
+  // A damaged marker file counts as a restore. But a restore has a marker file on every member.
+  const isLeftover = !host.cluster.members.some(other => other !== host && unfinishedRunbook(other))
+  yield fail('interrupted', message, [
+    resume,
+    isLeftover && resume.runbook === '09-restore' && lastResort(host),
+  ])
+}
+
+/** Ends the advice for a member that does not serve with the repair that needs no diagnosis. */
+function* withLastResort(member: MemberDiagnosis, findings: Findings): Findings {
+  const mayHelp = !isServing(member) && !member.task && !member.newAddress && !member.host.leftAt
+  for (const finding of findings) {
+    const isOffered = adviceLines(finding.next).some(
+      line => 'runbook' in line && line.args.includes('--replace'),
+    )
+    const offers =
+      mayHelp &&
+      finding.level === 'fail' &&
+      !isOffered &&
+      (member.host.hasData || listEntry(member.host)?.name)
+    yield offers ? { ...finding, next: [finding.next, lastResort(member.host)] } : finding
+  }
 }
 
 /** Why a member does not serve, and restarts after crashes. */

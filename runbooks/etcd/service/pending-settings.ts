@@ -8,12 +8,13 @@ import { flagsOf } from '../config/formats.ts'
 
 // Settings of the inventory that a runbook with another purpose must not apply.
 
+/** The port of the `client`, `peer` or `metrics` listener. */
+export const portIn = (flags: Flags, use: string): string | undefined =>
+  /:(\d+)(,|$)/.exec(flags[`listen-${use}-urls`] ?? '')?.[1]
+
 /** A member can get another address without getting another port, or opening its metrics to other machines. */
 function withListeners(flags: Flags): Flags {
-  const ports = ['client', 'peer', 'metrics'].map(use => [
-    `etcd.${use}Port`,
-    /:(\d+)(,|$)/.exec(flags[`listen-${use}-urls`] ?? '')?.[1],
-  ])
+  const ports = ['client', 'peer', 'metrics'].map(use => [`etcd.${use}Port`, portIn(flags, use)])
   const isMonitored = !/^http:..127\.0\.0\.1:\d+$/.test(flags['listen-metrics-urls'] ?? '')
   return { ...flags, ...Object.fromEntries(ports), ...(isMonitored && { 'monitoring.from': 'set' }) }
 }

@@ -12,18 +12,20 @@ import {
   type Member,
   serving,
 } from '../../etcd/cluster/state.ts'
+import { lastResort } from '../../etcd/health/last-resort.ts'
 import { bootstrapMarker, startupFiles } from '../../etcd/inventory/paths.ts'
 import { hasExitedSinceStart, needsBootstrap } from './bootstrap.ts'
 
 // Which members start, and what they need first.
 
-export const IF_START_FAILS = {
+export const ifStartFails = (member: Member) => ({
   state: 'started members keep running, and systemd retries the other members',
   next: [
     'if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:',
     zx('status'),
+    lastResort(member),
   ],
-}
+})
 
 export const isRunning = async (host: Host) => !isStopped(await inspectMember(host))
 

@@ -11,8 +11,8 @@ import { joiningMembers, joinProgress, replayedBytes } from './joining.ts'
 import { unseenClients, votes } from './leaving.ts'
 
 /** A new member starts with the inventory's quota. Raising it therefore also helps while a member is lost. */
-export async function checkCapacity({ cluster, members, check }: Run) {
-  const joining = (await joiningMembers(members)).filter(member => !joinProgress(member).joined)
+export async function checkCapacity({ cluster, members, check }: Run, replaced?: Member[]) {
+  const joining = replaced ?? (await joiningMembers(members)).filter(member => !joinProgress(member).joined)
   if (!joining.length) return
   const state = await inspect(cluster)
   const database = await largestDatabase(state)

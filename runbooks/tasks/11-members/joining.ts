@@ -34,13 +34,18 @@ export const reasonToJoin = async (member: Member): Promise<string | undefined> 
   if (!member.hasData) return entry?.name ? 'is replaced: its data directory is empty' : 'joins'
   if (!entry) return 'joins empty: it is not a member, so its data directory is renamed'
   if (entry.isLearner) return 'joins again: it is a leftover learner, and its data directory is renamed'
+  if (!entry.name && !member.isBootstrapping && !isConnected(member.cluster, entry))
+    return 'joins empty: it was added again with its old data, so its data directory is renamed'
   const fault = await dataFault(member)
   return fault && `is replaced: it has ${fault}, so its data directory is renamed`
 }
 
-/** The members that must join, in order. etcd allows only one learner, so an unfinished join comes first. */
-export const joiningMembers = async (hosts: Host[]): Promise<Member[]> => {
-  const joining = await hostsWhere(await inspectMembers(hosts), reasonToJoin)
+/** The members that must join, in order. */
+export const joiningMembers = async (hosts: Host[]): Promise<Member[]> =>
+  inJoinOrder(await hostsWhere(await inspectMembers(hosts), reasonToJoin))
+
+/** etcd allows only one learner, so an unfinished join comes first. */
+export const inJoinOrder = (joining: Member[]): Member[] => {
   const rank = (member: Member) => (listEntry(member)?.isLearner ? 0 : markerOf(member) ? 1 : 2)
   return joining.toSorted((a, b) => rank(a) - rank(b))
 }

@@ -30,3 +30,10 @@ untruncated_log_size() { # DATA WAL: prints the bytes of a log that still starts
   set -- "$2"/*.wal
   [ $# = 1 ] || du -cb "$@" | tail -n 1 | cut -f 1
 }
+
+# Other runs compare only the sizes and times in the manifest.
+damaged_binaries() { # DIRECTORY: prints their names
+  while read -r program _ _ sum; do
+    { [ -x "$1/$program" ] && [ "$(sha256sum <"$1/$program")" = "$sum  -" ]; } || printf '%s\n' "$program"
+  done <"$1/.manifest"
+}

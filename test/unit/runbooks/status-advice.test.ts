@@ -23,8 +23,9 @@ const findingsOf = async (w: Secured, inventory: ClusterSpec) => {
 const assertRepairs = async (w: Secured, kind: string, inventory = w.demo) => {
   const found = (await findingsOf(w, inventory)).filter(one => one.kind === kind)
   assert.ok(found.length, `status does not report ${kind}`)
+  // The last resort would hide that the better advice does not work.
   for (const line of distinct(adviceLines(found.map(({ next }) => next))))
-    if ('runbook' in line)
+    if ('runbook' in line && !line.args.includes('--replace'))
       await w.run((await import(`../../../runbooks/${line.runbook}.ts`)).default, line.args, inventory)
   const left = (await findingsOf(w, inventory)).filter(one => one.kind === kind)
   assert.deepEqual(left.map(remarkText), [])

@@ -45,7 +45,7 @@ export function* differentData(cluster: ClusterReading): Findings {
   const member = cluster.diverged
   if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
   const message = `The data of ${member.name} differs from the other members. Do not restart them: they could receive its data`
-  const next = [setDataAside(member, 'corrupt'), addAgain(member)]
+  const next = zx('11-members', '--replace', member.name)
   yield { ...fail('different-data', message, next), host: member.name }
 }
 

@@ -55,7 +55,7 @@ export const corruptDatabase: Fault = {
 export const setBack: Fault = {
   name: 'old VM snapshot',
   inject: whileDown(`rm -r "$data"; cp -a ${OLD_DATA} "$data"`),
-  finding: /^member-down: .*set back in time/,
+  finding: /^member-down: .*tocommit/,
 }
 
 export const changedValue: Fault = {

@@ -58,8 +58,9 @@ const FAULTS: [string, Hosts, RegExp][] = [
   [
     'one member that was set back',
     { etcd3: crashes(SET_BACK) },
-    /^etcd3 .* set back in time → replace etcd3.* zx runbooks\/11/,
+    /^etcd3 .*04-cluster.* zx runbooks\/11-members.ts --replace etcd3\n/,
   ],
+  ['an unknown error', { etcd3: crashes('fatal error: fault') }, /^etcd3 .*04-cluster.* --replace etcd3\n/],
   [
     'a majority that was set back',
     { etcd1: at(1, 10), etcd3: at(3, 28, 'stalled') },
@@ -83,6 +84,9 @@ const FAULTS: [string, Hosts, RegExp][] = [
 ]
 for (const [name, hosts, expected] of FAULTS)
   test(`status has the recovery for ${name}`, async () => assert.match(await findings(hosts), expected))
+
+test('status offers no replacement without quorum', async () =>
+  assert.doesNotMatch(await findings({ etcd1: NO_LEADER, etcd2: DOWN, etcd3: DOWN }), /--replace/))
 
 const HARMLESS: [string, Hosts][] = [
   ['a wrong owner', { etcd3: crashes(cannotOpen('permission denied')) }],

@@ -32,6 +32,7 @@ export const dataFunctions: More['functions'] = {
     remove(m, `${staging}/data`)
   },
   chown: () => {},
+  mv: (m, [, from = '', to = '']) => rename(m, from, to),
   move_as_etcd: (m, [from = '', to = '']) => rename(m, from, to),
   seal_staged_data: () => {},
   wait_for_replay: () => {},

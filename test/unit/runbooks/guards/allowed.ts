@@ -15,12 +15,12 @@ export const PASS_EVERY_GUARD = [
 
 /** In each state of the guard. A runbook without an option stands for all its options. */
 export const PASS_GUARD: Record<GuardName, string[]> = {
-  'planted-file': [],
-  'unfinished-run': [],
-  'former-member': ['16-move'],
+  'planted-file': ['11-members --replace'],
+  'unfinished-run': ['11-members --replace'],
+  'former-member': ['11-members --replace', '16-move'],
   'unfinished-move': ['08-backup', '16-move'],
-  'unmounted-data': [],
-  'unmounted-disk': ['16-move --back'],
+  'unmounted-data': ['11-members --replace'],
+  'unmounted-disk': ['11-members --replace', '16-move --back'],
   'unmanaged-etcd': ['17-adopt'],
   'removed-cluster': [
     '04-cluster --new-cluster',
@@ -32,18 +32,19 @@ export const PASS_GUARD: Record<GuardName, string[]> = {
   'other-cluster': [],
   'split-cluster': ['09-restore'],
   'other-members': [
+    '11-members --replace',
     '09-restore --keys',
     '09-restore --all-keys',
     '09-restore --give-up',
     '16-move',
     '17-adopt',
   ],
-  'newer-data': ['09-restore', '10-upgrade --back', '16-move --back'],
-  'pending-upgrade': ['09-restore', '10-upgrade', '16-move --back'],
-  'old-pki': ['09-restore', '16-move --back'],
-  'unsafe-directory': [],
-  'unrelated-change': ['all'],
-  'refused-etcdctl': ['09-restore --give-up', '17-adopt', '19-remove --skip-backup'],
+  'newer-data': ['11-members --replace', '09-restore', '10-upgrade --back', '16-move --back'],
+  'pending-upgrade': ['11-members --replace', '09-restore', '10-upgrade', '16-move --back'],
+  'old-pki': ['11-members --replace', '09-restore', '16-move --back'],
+  'unsafe-directory': ['11-members --replace'],
+  'unrelated-change': ['11-members --replace', 'all'],
+  'refused-etcdctl': ['11-members --replace', '09-restore --give-up', '17-adopt', '19-remove --skip-backup'],
 }
 
 /** More commands for a guard that refuses while every member is healthy. */

@@ -27,7 +27,10 @@ const adviceWith = async (hosts: Hosts) =>
     .map(({ next }) => adviceText(next))
 
 test('a member that serves without its data is replaced if the others have a quorum', async () => {
-  assert.match((await adviceWith({ etcd1: deleted(0) })).join(), /^replace etcd1.*11-members.ts$/s)
+  assert.match(
+    (await adviceWith({ etcd1: deleted(0) })).join(),
+    /^replace etcd1.*11-members.ts --replace etcd1$/s,
+  )
 })
 
 test('if the quorum needs that member, no finding advises 11-members, which would refuse', async () => {

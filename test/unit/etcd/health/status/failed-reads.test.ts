@@ -116,6 +116,8 @@ for (const [title, hosts] of Object.entries({
     const asked: string[][] = []
     const before = others(await statusWhere((...read) => !asked.push(read), hosts, ALL_FEATURES))
     assert.ok(asked.length > 100)
+    // The last resort needs a majority that could be read.
+    before.push(...before.map(line => line.replace(/\nIf nothing else helps.*/s, '')))
     const wrong: string[] = []
     for (const [name, one] of [...asked, ['etcd1'], ['lb1']]) {
       const fails: Fails = (host, query) => host === name && query === (one ?? query)

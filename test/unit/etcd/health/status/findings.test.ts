@@ -47,7 +47,11 @@ onMember(
   NO_SSH,
   /^fail host-unreachable etcd2: .* over ssh: nothing answered → start it\nIf it is gone .*\n.*11-members.ts$/,
 )
-onMember('stopped', service('inactive'), /^fail member-down etcd2: .* not running → zx \S+04-cluster.ts$/)
+onMember(
+  'stopped',
+  service('inactive'),
+  /^fail member-down etcd2: .* not running → zx \S+04-cluster.ts\nIf nothing else helps.*\n.* --replace etcd2$/,
+)
 onMember('failed', service('failed', 'exit-code', '5'), /failed \(exit-code\) → ssh 10.0.0.12 journalctl/)
 onMember('crashed', service('failed', 'exit-code', '5', PANIC), /crashed: failed to open database: perm/)
 onMember('crash loop', crashing(PANIC), /crashing: .*permission denied/)
@@ -127,7 +131,7 @@ const differs = (status = {}) => ({ etcd1: hash(1), etcd2: hash(1), etcd3: { ...
 finds(
   'one hash differs without an alarm',
   differs(),
-  /^fail different-data etcd3.* → ssh 10.0.0.13 .*\n.*\n.*11-members/,
+  /^fail different-data etcd3.* → zx \S+11-members.ts --replace etcd3$/,
 )
 finds('a large database is not hashed', differs({ dbSize: 2e8, dbSizeInUse: 2e8 }), /quota/)
 const compacted = (hash: number, revision = 9, previous = 5) => ({
@@ -208,7 +212,7 @@ onMember('half an upgrade', runs('3.6.14'), /half done.* → .*3.6.14.*3.5.33.*-
 onMember(
   'an unfinished restore comes first',
   { ...DOWN, texts: { [paths.operationMarker(demo, etcd2)]: '{"again":"09-restore.ts --without etcd3"}' } },
-  /^fail interrupted .* → zx runbooks\/09-restore.ts --without etcd3$/,
+  /^fail interrupted .* → zx runbooks\/09-restore.ts --without etcd3\nIf nothing else/,
   /member-down/,
 )
 onMember(

@@ -1,0 +1,155 @@
+import type { Options } from '../../../lib/cli/options.ts'
+import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
+import { firstFailure, listOption, type Problem, refused, usage, zx } from '../../../lib/errors/problem.ts'
+import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { listed, names } from '../../../lib/util/text.ts'
+import { demotionRisk } from '../../etcd/clients/patroni.ts'
+import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
+import {
+  hasNewPeerAddress,
+  listEntry,
+  UPDATE_INVENTORY,
+  unlistedMembers,
+} from '../../etcd/cluster/member-list.ts'
+import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
+import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
+import { type ClusterState, inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
+import { unfinishedOperation } from '../../etcd/cluster/unfinished-operation.ts'
+import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
+import { divergedMember } from '../../etcd/health/hashes.ts'
+import type { Exception } from '../../etcd/launcher/exceptions.ts'
+import { GUARDS } from '../../etcd/launcher/guards.ts'
+import { checkCapacity } from './checks.ts'
+import { nameOrId, votes } from './leaving.ts'
+import { isJoining } from './replace.ts'
+
+// What --replace needs. The condition of the replaced member itself is not a reason to refuse.
+
+const STATUS = zx('status')
+const DISK_GUARDS = ['unmounted-data', 'unmounted-disk', 'unsafe-directory'] as const
+
+/** The guards that --replace leaves out. `checkReplacement` has the parts that still apply. */
+export const REPLACE_EXCEPTIONS: Exception<'replace'>[] = [
+  {
+    guards: ['planted-file', 'unfinished-run', 'former-member', 'refused-etcdctl'],
+    options: ['replace'],
+    reason: 'It repairs that on the replaced member, and restarts no other member.',
+  },
+  { guards: [...DISK_GUARDS], options: ['replace'], reason: 'It checks that only on the replaced member.' },
+  {
+    guards: ['other-members', 'newer-data', 'pending-upgrade', 'old-pki', 'unrelated-change'],
+    options: ['replace'],
+    reason: 'The member keeps its address, and joins the cluster as it runs now.',
+  },
+]
+
+/** The members that --replace names. @throws Problem exit 2 for any other name */
+export function replacedHosts<One extends { name: string }>(members: One[], { own }: Options<'replace'>) {
+  const known = members.map(({ name }) => name)
+  const unknown = own.list('replace').find(name => !known.includes(name))
+  if (unknown !== undefined)
+    throw usage(
+      `--replace ${unknown} is not a member in the inventory${didYouMean(unknown, known, 'it has')}`,
+    )
+  return members.filter(({ name }) => own.list('replace').includes(name))
+}
+
+const othersOf = ({ members }: ClusterState, hosts: Host[]) =>
+  members.filter(member => !hosts.some(({ name }) => name === member.name))
+
+/** All checks before the question. @throws Problem exit 5 */
+export async function checkReplacement(run: Run, hosts: Host[]) {
+  const { cluster, options, check } = run
+  const state = await inspect(cluster)
+  const members = await inspectMembers(hosts)
+  const others = reachable(othersOf(state, hosts))
+  await check(
+    'Check that the other members are a healthy majority',
+    firstFailure(
+      unfinishedOperation({ ...state, members: others }, run.name),
+      refusedEtcdctl(others),
+      cannotReplace(hosts),
+    ),
+  )
+  await check(
+    `Check the machine of ${names(hosts)}`,
+    firstFailure(
+      members.map(otherMachine),
+      DISK_GUARDS.map(guard => GUARDS[guard].check({ ...run, hosts, members: hosts })),
+      members.map(otherEtcdProcess),
+      conflictingSettings(members),
+    ),
+  )
+  await checkCapacity(run, await hostsWhere(members, async member => !(await isJoining(member))))
+  if (members.some(({ status }) => status?.isLearner === false))
+    await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
+}
+
+/** The other members could not remove these members, add them again, and give them all keys. */
+export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined> {
+  const state = await inspect(hosts[0]!.cluster)
+  const others = othersOf(state, hosts)
+  const refuse = (why: string, details: Problem['details']) =>
+    refused(`Not replacing ${names(hosts)}: ${why}`, details)
+
+  const found = await readQuorum(state)
+  const healthy = found.healthy.filter(member => member.hasData && others.includes(member))
+  const tooFew =
+    found.voters > 2
+      ? 'replace one member at a time'
+      : 'first grow the cluster to three members, or see docs/restore.md'
+  if (!state.lists.length || !formQuorum(healthy, found))
+    return refuse('the other members are not a healthy majority', {
+      because: `${quorum(found.voters)} other members must commit writes, and be connected to each other. Healthy now: ${names(healthy) || 'none'}`,
+      next: found.healthy.length < found.voters || found.cutLinks.length ? STATUS : tooFew,
+    })
+
+  const diverged = await divergedMember(state)
+  if (others.some(({ name }) => name === diverged?.name))
+    return refuse(`the data of ${diverged!.name} differs, and could be copied`, { next: STATUS })
+
+  const because = 'etcd adds no member while another member is down, or is a learner'
+  const unlisted = unlistedMembers(state).filter(entry => !votes(state, entry))
+  if (unlisted.length)
+    return refuse(`${listed(unlisted.map(nameOrId))} must leave the cluster first`, {
+      because,
+      next: [UPDATE_INVENTORY, 'Otherwise:', zx('11-members')],
+    })
+
+  const down = others.filter(blocksJoin)
+  if (!down.length) return
+  return refuse(`${names(down)} must serve first`, {
+    because,
+    next: [
+      STATUS,
+      !down.some(member => member.unreachable) && [
+        `If ${names(down)} cannot be repaired either:`,
+        zx('11-members', listOption('--replace', [...hosts, ...down])),
+      ],
+    ],
+  })
+}
+
+/** The join removes the entry of an empty member: see `replacedEntries`. */
+function blocksJoin(member: Member): boolean {
+  const entry = listEntry(member)
+  if (!entry) return false
+  if (member.unreachable) return !votes(member.cluster, entry)
+  return member.hasData && member.status?.isLearner !== false
+}
+
+/** An old inventory can name a machine that has left. A new machine also needs changes on the other hosts. */
+function otherMachine(member: Member): Problem | undefined {
+  const { name, hasData, leftAt, operationMarker } = member
+  const wasMember = !leftAt && (hasData || operationMarker !== undefined)
+  if (listEntry(member) ? !hasNewPeerAddress(member) : wasMember) return
+  return refused(`Not replacing ${name}: the cluster has no such member at ${member.peerAddress}`, {
+    next: [
+      UPDATE_INVENTORY,
+      'Otherwise add or move the member:',
+      zx('11-members'),
+      hasData && `If ${name} cannot start, first replace it with its old address in the inventory.`,
+    ],
+  })
+}

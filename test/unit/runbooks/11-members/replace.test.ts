@@ -1,0 +1,172 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseOptions } from '../../../../lib/cli/options.ts'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import settings from '../../../../runbooks/04-cluster.ts'
+import members from '../../../../runbooks/11-members.ts'
+import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
+import { started, withConfig } from '../../simulation/started.ts'
+import { restorable } from '../09-restore/restorable.ts'
+import { findingsOf, refusal } from '../guards/fixture.ts'
+import { lose, type Restorable, restarted, skipWaits, withEtcd } from '../promises/fixture.ts'
+
+const DATA = '/var/lib/etcd/etcd2.etcd'
+const UNVERIFIED = '/var/lib/etcd-runbooks/kept/etcd.service/.paths'
+const REPLACE = ['--replace', 'etcd2']
+const filesOf = (w: Restorable, name = 'etcd2') => w.machines.get(name)!.files
+const replace = (w: Restorable, inventory = w.cluster) => w.join(inventory, REPLACE)
+const stop = (w: Restorable, name = 'etcd2') => Object.assign(w.machines.get(name)!, { runs: false })
+const marker = (again: string) =>
+  JSON.stringify({ format: 1, again, stage: 'exchanged', timestamp: '20261121T100000Z' })
+const unmount = (w: Restorable, name: string) => w.write(name, '/etc/fstab', 'LABEL=opt /opt ext4 nofail 0 2')
+
+const assertReplaced = (w: Restorable) => {
+  assert.deepEqual([w.wrong, [...w.learners], restarted(w)], [[], [], []])
+  const left = w.left()[1]!
+  assert.match(
+    left,
+    /etcd\.before-TIME\/member: old\n.*etcd\/member: old\n.*enabled etcd.service.*runs: true/s,
+  )
+  assert.doesNotMatch(left, /\.(restoring|bootstrapping|paths):/)
+  assert.match(filesOf(w).get(configFile)!.text!, /advertise-client-urls: .?https:..10.0.0.12:2379/)
+}
+
+const STATES: Record<string, (w: Restorable) => unknown> = {
+  'a healthy member': () => {},
+  'a failed rollback': w => stop(w) && w.write('etcd2', UNVERIFIED, ''),
+  'a leftover bootstrap marker file': w => w.write('etcd2', `${DATA}.bootstrapping`, ''),
+  'a damaged marker file': w => w.write('etcd2', `${DATA}.restoring`, '\0'),
+  'a join whose new data does not work': w =>
+    stop(w) && w.write('etcd2', `${DATA}.restoring`, marker('11-members.ts --replace')),
+  'a planted marker file': w => {
+    w.write('etcd2', `${DATA}.restoring`, marker('11-members.ts --replace'))
+    filesOf(w).get(`${DATA}.restoring`)!.owner = 'etcd'
+  },
+  'an overwritten unit': w => w.write('etcd2', unitFile, '\0'),
+  'overwritten settings': w => w.write('etcd2', configFile, '\0'),
+  'settings that have lost TLS': w =>
+    w.write(
+      'etcd2',
+      configFile,
+      '# Managed by etcd-runbooks\nname: etcd2\nlisten-client-urls: http://10.0.0.12:2379',
+    ),
+  'a missing mount on another member': w => unmount(w, 'etcd1'),
+}
+for (const [name, cause] of Object.entries(STATES))
+  test(`--replace works with ${name}`, async () => {
+    const w = restorable()
+    cause(w)
+    const others = () => structuredClone([filesOf(w, 'etcd1'), filesOf(w, 'etcd3')])
+    const before = others()
+    await replace(w)
+    assertReplaced(w)
+    assert.deepEqual(others(), before)
+  })
+
+test('--replace applies no pending minor version, port or style', async () => {
+  const w = restorable()
+  await replace(w, withEtcd(w.cluster, { version: '3.7.1', clientPort: 2479, style: 'env' }))
+  assertReplaced(w)
+  assert.ok(filesOf(w).get(unitFile)!.text!.includes(`/${w.cluster.etcd.version}/etcd --config-file`))
+})
+
+test('--replace transfers leadership before it stops the leader', async () => {
+  const w = restorable()
+  await w.join(w.cluster, ['--replace', 'etcd1'])
+  assert.match(w.log.join('\n'), /move-leader.*systemctl stop etcd.service/s)
+})
+
+test('--replace resumes after a kill, and status prints that command', async t => {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() })
+  const count = await commandsOf(restorable(), replace)
+  for await (const { w, at } of killedRuns(moments(count, 4), restorable, replace)) {
+    if (filesOf(w).has(`${DATA}.restoring`))
+      assert.match((await findingsOf(w)).join('\n'), /interrupted.*\n.*11-members.ts --replace etcd2/)
+    if (at % 3 === 0) w.reboot()
+    const hasJoined = w.learners.has('etcd2') && w.machines.get('etcd2')!.runs
+    t.mock.timers.tick(5000)
+    await replace(w)
+    assertReplaced(w)
+    if (hasJoined) assert.equal(w.log.filter(line => line.includes('member add')).length, 1)
+  }
+})
+
+test('--replace needs the name of the cluster, and a dry run changes nothing', async () => {
+  const w = restorable()
+  w.closeTerminal()
+  await assert.rejects(w.join(w.cluster, [...REPLACE, '--yes']), { exit: 2 })
+  assert.ok(await w.join(w.cluster, [...REPLACE, '--dry-run']))
+  assert.match(JSON.stringify(w.events), /Promote etcd2/)
+  assert.deepEqual(w.log, [])
+})
+
+test('a wrong name for --replace is refused before any login', () => {
+  const options = parseOptions(['--replace', 'etcd9'], members)
+  assert.throws(() => members.prepare!(restorable().cluster, options, undefined as never), { exit: 2 })
+})
+
+const REFUSALS: [string, number, (w: Restorable) => unknown, RegExp][] = [
+  ['a stopped peer', 3, w => stop(w, 'etcd3'), /not a healthy majority/],
+  ['a lost quorum', 3, w => stop(w) && stop(w, 'etcd3'), /not a healthy majority/],
+  ['a cluster of two', 2, () => {}, /not a healthy majority/],
+  ['a peer that would block the join', 5, w => stop(w, 'etcd5'), /--replace etcd2,etcd5$/],
+  ['a missing mount', 3, w => unmount(w, 'etcd2'), /Nothing is mounted/],
+  ['another address', 3, w => w.onLocalhost.push('etcd2'), /no such member at 10.0.0.12/],
+  [
+    'an unfinished restore',
+    3,
+    w => w.write('etcd3', '/var/lib/etcd/etcd3.etcd.restoring', marker('09-restore.ts')),
+    /09-restore is not finished on etcd3/,
+  ],
+]
+for (const [name, size, cause, expected] of REFUSALS)
+  test(`--replace refuses ${name}`, async () => {
+    const w = restorable(size)
+    cause(w)
+    assert.match(await refusal(w, members, [...REPLACE, '--allow-downtime']), expected)
+  })
+
+test('--replace changes nothing if a peer fails while the question is open', async t => {
+  const w = restorable()
+  skipWaits(t)
+  w.onAsked(() => stop(w, 'etcd3'))
+  await assert.rejects(replace(w), { exit: 5 })
+  assert.deepEqual(w.log, [])
+})
+
+test('--replace repairs two of five members, and works next to an empty member', async () => {
+  for (const [fail, names] of [
+    [stop, 'etcd2,etcd5'],
+    [lose, 'etcd2'],
+  ] as const) {
+    const w = restorable(5)
+    stop(w)
+    fail(w, 'etcd5')
+    await w.join(w.cluster, ['--replace', names])
+    assertReplaced(w)
+  }
+})
+
+test('a member that was added by hand with its old data joins empty, without its unverified change', async () => {
+  const w = restorable()
+  stop(w)
+  w.named.delete('old etcd2')
+  w.write('etcd2', UNVERIFIED, '')
+  await w.join()
+  assertReplaced(w)
+})
+
+test('a failed start and a failed rollback offer --replace after status', async () => {
+  for (const isStopped of [true, false]) {
+    let isDamaged = false
+    const w = await started(withConfig(), {
+      functions: { wait_joined: (_, __, { name }) => (isDamaged && name === 'etcd2' ? 'fault' : undefined) },
+    })
+    isDamaged = true
+    ;[...w.machines.values()][1]!.runs = !isStopped
+    const error: Problem = await w.run(settings, [], withConfig('snapshot-count: 5000')).catch(error => error)
+    assert.match(adviceText(error.details.next), /status.ts\n.*\n.*11-members.ts --replace etcd2$/)
+  }
+})
