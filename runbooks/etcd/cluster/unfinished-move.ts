@@ -30,7 +30,7 @@ const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
     return [
       `start ${stopped.name}:`,
       onHost(stopped, 'systemctl start etcd.service'),
-      'If its data is damaged, replace it:',
+      'If its data is damaged, stop etcd there and rename its data directory. Then replace it:',
       join,
     ]
   const missing = members.filter(member => listEntry(member)?.isLearner !== false)

@@ -8,12 +8,13 @@ import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import {
   hasNewPeerAddress,
+  isConnected,
   listEntry,
   UPDATE_INVENTORY,
   unlistedMembers,
 } from '../../etcd/cluster/member-list.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
-import { formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
+import { cutOffFrom, formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
 import { type ClusterState, inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { unfinishedOperation } from '../../etcd/cluster/unfinished-operation.ts'
 import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
@@ -21,6 +22,7 @@ import { divergedMember } from '../../etcd/health/hashes.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import { GUARDS } from '../../etcd/launcher/guards.ts'
 import { checkCapacity } from './checks.ts'
+import { servingPeers } from './joining.ts'
 import { nameOrId, votes } from './leaving.ts'
 import { isJoining } from './replace.ts'
 
@@ -40,7 +42,7 @@ export const REPLACE_EXCEPTIONS: Exception<'replace'>[] = [
   {
     guards: ['other-members', 'newer-data', 'pending-upgrade', 'old-pki', 'unrelated-change'],
     options: ['replace'],
-    reason: 'The member keeps its address, and joins the cluster as it runs now.',
+    reason: 'The member joins the cluster as it runs now. No other member restarts.',
   },
 ]
 
@@ -76,6 +78,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
     `Check the machine of ${names(hosts)}`,
     firstFailure(
       members.map(otherMachine),
+      members.map(cutOff),
       DISK_GUARDS.map(guard => GUARDS[guard].check({ ...run, hosts, members: hosts })),
       members.map(otherEtcdProcess),
       conflictingSettings(members),
@@ -140,16 +143,21 @@ function blocksJoin(member: Member): boolean {
 }
 
 /** An old inventory can name a machine that has left. A new machine also needs changes on the other hosts. */
-function otherMachine(member: Member): Problem | undefined {
-  const { name, hasData, leftAt, operationMarker } = member
-  const wasMember = !leftAt && (hasData || operationMarker !== undefined)
-  if (listEntry(member) ? !hasNewPeerAddress(member) : wasMember) return
+async function otherMachine(member: Member): Promise<Problem | undefined> {
+  const { name, cluster, hasData, leftAt, operationMarker } = member
+  const entry = listEntry(member)
+  if (entry && !hasNewPeerAddress(member)) return
+  // It was removed by hand or by an interrupted run, or it cannot start at its new address.
+  const wasMember = (hasData || operationMarker !== undefined) && !leftAt
+  if (wasMember && !(entry && isConnected(cluster, entry))) return
   return refused(`Not replacing ${name}: the cluster has no such member at ${member.peerAddress}`, {
-    next: [
-      UPDATE_INVENTORY,
-      'Otherwise add or move the member:',
-      zx('11-members'),
-      hasData && `If ${name} cannot start, first replace it with its old address in the inventory.`,
-    ],
+    next: [UPDATE_INVENTORY, 'Otherwise add or move the member:', zx('11-members')],
   })
+}
+
+/** New data does not repair the network. */
+async function cutOff(member: Member): Promise<Problem | undefined> {
+  const cut = cutOffFrom(member.name, await readQuorum(member.cluster))
+  if (servingPeers(member).some(({ name }) => !cut.includes(name))) return
+  return refused(`Not replacing ${member.name}: it cannot connect to the other members`, { next: STATUS })
 }

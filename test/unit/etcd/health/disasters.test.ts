@@ -22,6 +22,7 @@ const FORMER_DEAD_ENDS: Disaster['events'][] = [
   [['full database', 1], ['off', 3]],
   [['full database', 1], ['no ssh', 3]],
   [['new address', 2], ['new address', 1]],
+  [['set back', 2], ['new address', 2]],
   [['new address', 2], ['empty disk', 1, 3]],
   [['full database', 1], ['cut link', 3]],
   [['drill', 1], ['gone', 1, 2], ['empty disk', 3]],

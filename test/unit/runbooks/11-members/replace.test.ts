@@ -4,12 +4,12 @@ import { parseOptions } from '../../../../lib/cli/options.ts'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import settings from '../../../../runbooks/04-cluster.ts'
 import members from '../../../../runbooks/11-members.ts'
-import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { configFile, pair, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { started, withConfig } from '../../simulation/started.ts'
 import { restorable } from '../09-restore/restorable.ts'
-import { findingsOf, refusal } from '../guards/fixture.ts'
+import { findingsOf, freshCluster, refusal } from '../guards/fixture.ts'
 import { lose, type Restorable, restarted, skipWaits, withEtcd } from '../promises/fixture.ts'
 
 const DATA = '/var/lib/etcd/etcd2.etcd'
@@ -148,6 +148,40 @@ test('--replace repairs two of five members, and works next to an empty member',
     assertReplaced(w)
   }
 })
+
+test('--replace refuses a member that cannot connect to its peers', async () => {
+  const w = await freshCluster()
+  for (const peer of ['etcd1', 'etcd3']) w.answers[`${peer} output probe_ports`] = '10.0.0.12/2380 filtered'
+  w.answers['etcd2 output probe_ports'] = '10.0.0.11/2380 filtered\n10.0.0.13/2380 filtered'
+  assert.match(await refusal(w, members, REPLACE), /cannot connect to the other members/)
+})
+
+test('--replace reissues a damaged certificate, unless a peer may not have loaded its CA', async () => {
+  const w = await freshCluster()
+  w.write('etcd1', UNVERIFIED, '')
+  assert.ok(await w.run(members, [...REPLACE, '--dry-run']))
+  w.write('etcd2', pair('peer').key, 'noise')
+  assert.match(await refusal(w, members, REPLACE), /etcd1 has not loaded every CA/)
+  w.on('etcd1').files.delete(UNVERIFIED)
+  await w.run(members, [...REPLACE, '--dry-run'])
+  assert.match(JSON.stringify(w.events), /replace: its files were modified/)
+})
+
+for (const [upgraded, expected] of [
+  [['etcd1'], /with etcd 3\.6\.\d+\. Its data is renamed, not deleted\. Until/],
+  [['etcd2'], /with etcd 3\.7\.1\. Its data is renamed, not deleted\. Until/],
+  [['etcd1', 'etcd3'], /with etcd 3\.7\.1\..* finishes the upgrade to 3\.7/],
+] as const)
+  test(`--replace etcd2 names its version after the upgrade of ${upgraded}`, async () => {
+    const w = await started()
+    for (const name of upgraded) {
+      const m = w.machines.get(withConfig().members.find(member => member.name === name)!.machine)!
+      m.version = '3.7.1'
+      w.write(name, unitFile, m.files.get(unitFile)!.text!.replace(/3\.6\.\d+/, '3.7.1'))
+    }
+    w.onAsked(() => assert.fail(w.asked.at(-1)))
+    await assert.rejects(w.run(members, REPLACE, withEtcd(withConfig(), { version: '3.7.1' })), expected)
+  })
 
 test('a member that was added by hand with its old data joins empty, without its unverified change', async () => {
   const w = restorable()

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { sha256 } from '../../../../lib/resources/files.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { call, sandbox, sent } from '../../simulation/sandbox.ts'
 import { restorable } from '../09-restore/restorable.ts'
@@ -75,4 +76,17 @@ test('the raft log counts from its second file until the first raft snapshot', a
     await run([sh`untruncated_log_size ${at('data')} ${at('data/wal')} >${at('size')}`])
     assert.equal(Number(read('size')), size)
   }
+})
+
+test('a binary is damaged if its content or its mode has changed', async t => {
+  const { run, at, read } = sandbox(t)
+  writeFileSync(at('etcd'), 'evil', { mode: 0o755 })
+  writeFileSync(at('etcdctl'), 'good', { mode: 0o755 })
+  writeFileSync(at('etcdutl'), 'good', { mode: 0o644 })
+  writeFileSync(
+    at('.manifest'),
+    ['etcd', 'etcdctl', 'etcdutl'].map(name => `${name} 4 0 ${sha256('good')}\n`).join(''),
+  )
+  await run([call(['damaged_binaries', at('.')])])
+  assert.equal(read('printed')?.trim(), 'etcd\netcdutl')
 })
