@@ -128,8 +128,7 @@ export default runbook(
     if (isOverQuota) {
       await check('Check that the database fits the quota again', stillFull(members, absent))
       await change('Disarm the NOSPACE alarm', oneMember, async member => {
-        // This command would also disarm a CORRUPT alarm.
-        await recheck(cluster, async () => corruptAlarm(await inspect(cluster), 'Not disarming the alarm'))
+        await recheck(cluster, () => cannotDisarm(members, absent))
         await member.change`etcdctl alarm disarm`
       })
       if (leftOut.length)
@@ -260,13 +259,15 @@ async function shouldGoOffline(run: Run, member: Member) {
   if (member.status!.used <= SMALL_DATABASE || member.hasUnverifiedChange) return false
   const clients = await clientsOf(member)
   if (!clients.length) return false
-  const obstacle = await firstFailure(cannotRestart(member), demotionRisk(member.cluster, false))
+  const risk = demotionRisk(member.cluster, false)
+  const obstacle = await firstFailure(cannotRestart(member), risk)
   if (obstacle)
     await run.report(
       warning(`Clients on ${listed(clients)} will wait while ${member.name} defragments online`, {
         because: obstacle.message,
       }),
     )
+  else await run.report(risk)
   return !obstacle
 }
 
@@ -296,6 +297,13 @@ function needlessWithout({ options }: Run<'without'>) {
     return refused('--without applies only during a NOSPACE alarm', {
       next: ['make every host reachable, then:', zx('14-maintenance')],
     })
+}
+
+/** `alarm disarm` would also disarm a CORRUPT alarm. Only members that serve report their alarms and sizes. */
+async function cannotDisarm(hosts: Host[], absent: Host[]) {
+  const members = await inspectMembers(hosts)
+  const corrupt = corruptAlarm(members[0]!.cluster, 'Not disarming the alarm')
+  return [corrupt, members.map(notServing), stillFull(hosts, absent)]
 }
 
 async function stillFull(members: Host[], absent: Host[]) {

@@ -1,3 +1,5 @@
+import { type Problem, warning } from '../../../lib/errors/problem.ts'
+import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
 import { HEX_ID, hasForm, INTEGER, optional, parseJson, SHA256 } from '../cluster/answers.ts'
@@ -74,16 +76,29 @@ export const goodBackups = ({ name }: { name: string }, lines = ''): Manifest[] 
     .filter(({ restored, cluster, file }) => restored && cluster === name && file.startsWith(`${name}-`))
     .sort(newestFirst)
 
-/** A script that prints each manifest whose snapshot exists. */
+/** A script that prints each manifest whose snapshot exists. Its last line is `unread` if some may be missing. */
 export const listManifests = (cluster: ClusterSpec): string =>
-  `cd ${quote(backupDirectory(cluster))} 2>/dev/null || exit 0
+  `directory=${quote(backupDirectory(cluster))}
+case $(ls "$directory/" 2>&1 >/dev/null) in '') cd "$directory" ;; *'No such file'*) exit 0 ;; *) echo unread && exit ;; esac
 set --
 for manifest in *.json; do [ ! -e "\${manifest%.json}.db" ] || set -- "$@" "$manifest"; done
-[ $# = 0 ] || cat -- "$@" 2>/dev/null || :`
+[ $# = 0 ] || cat -- "$@" 2>/dev/null || printf '\\nunread\\n'`
 
 /** The good backups on a member, the newest first. */
 export const backupsOn = async (host: Host): Promise<Manifest[]> =>
   goodBackups(host.cluster, await host.output(listManifests(host.cluster)))
+
+/** A warning if `backupsOn` may lack backups. A broken disk on one member must not prevent a restore. */
+export const unreadBackups = async (host: Host): Promise<Problem | undefined> => {
+  const output = await host.output(listManifests(host.cluster))
+  if (output !== undefined && !output.endsWith('unread')) return
+  return warning(`Cannot read all backups on ${host.name}, so a newer backup may be left out`, {
+    next: [
+      'to see the error:',
+      onHost(host, `grep -R --include=*.json revision ${quote(backupDirectory(host.cluster))}`),
+    ],
+  })
+}
 
 /** The newest good backup on any of these hosts that is reachable. */
 export const newestBackupOf = async (hosts: Host[]): Promise<Manifest | undefined> =>

@@ -6,10 +6,10 @@ import { UNIT } from '../inventory/paths.ts'
 import type { Member } from './state.ts'
 
 /** Prints the variables that systemd passes to every service, and the drop-ins of etcd.service. */
-const OVERRIDES = `systemctl show -p Environment
+const OVERRIDES = `systemctl show -p Environment || [ ! -d /run/systemd/system ] || read_failed systemctl
 for file in /etc/systemd/system/${UNIT}.d/*.conf /run/systemd/system/${UNIT}.d/*.conf \\
   /usr/lib/systemd/system/${UNIT}.d/*.conf /etc/systemd/system/service.d/*.conf; do
-  [ ! -f "$file" ] || { printf '== %s\\n' "$file"; cat "$file"; }
+  [ ! -f "$file" ] || { printf '== %s\\n' "$file"; cat "$file"; } || read_failed cat
 done`
 
 const overridesIn = (output = '') => {

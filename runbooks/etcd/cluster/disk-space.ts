@@ -93,7 +93,9 @@ export const tooLittleSpace = async (
 
 /** The data directory cannot be renamed. */
 export const dataIsMountPoint = async (host: Host) =>
-  (await host.output(sh`mountpoint -q ${dataDirectory(host.cluster, host)}`)) !== undefined &&
+  (await host.output(
+    sh`mountpoint -q ${dataDirectory(host.cluster, host)} || read_failed mountpoint 1 32 127`,
+  )) !== undefined &&
   refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
     next: 'mount the disk one directory higher, at etcd.dataBase of the inventory',
   })

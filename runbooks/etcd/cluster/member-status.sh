@@ -21,7 +21,7 @@ STATUS='
 # While etcd is stopped, any local user can listen on its ports. ss prints no user for a socket of root.
 etcd_listens() { # PORT: like listening, for root, the etcd user, and the user of an unmanaged etcd.service
   for listener in $(ss -Hltne "sport = :$1" | sed 's/.* uid:\([0-9]*\).*/\1/; t; s/.*/0/'); do
-    case $listener in 0 | "$(id -u etcd 2>/dev/null)") return ;; esac
+    case $listener in 0 | "$(id -u etcd 2>/dev/null)") return 0 ;; esac
     ! grep -qs "^Uid:.$listener\b" "/proc/$(systemctl show -p MainPID --value etcd.service)/status" || return 0
   done
   return 1
@@ -54,7 +54,8 @@ probe_commit() { # CLIENT_PORT METRICS_PORT ETCDCTL...
   shift 2
   # A leader election drops the request, so a healthy member may need a second try.
   for limit in 3s 2s; do
-    if etcd_listens "$client_port" && reply=$("$@" --command-timeout=$limit alarm list 2>&1); then
+    if { etcd_listens "$client_port" || etcd_listens "$(own_port)"; } &&
+      reply=$("$@" --command-timeout=$limit alarm list 2>&1); then
       printf '%s\n' "$reply"
       return
     fi

@@ -32,10 +32,16 @@ export type MemberStatus = {
   list?: MemberList
 }
 
-/** Reads the status from the metrics port, which needs no certificate. Undefined if etcd is down or has no leader. */
+const readMetrics = (host: Host) =>
+  host.output(sh`member_status ${host.cluster.etcd.metricsPort} etcdctl member list -w json`)
+
+/** False if the metrics cannot be read. A missing status alone does not prove that the member has no leader. */
+export const reportsNoLeader = async (host: Host): Promise<boolean> =>
+  linesAfter(await readMetrics(host), 'hasLeader ')[0] === '0'
+
+/** Reads the status from the metrics port, which needs no certificate. Undefined if etcd does not answer or has no leader. */
 export const statusFromMetrics = async (host: Host): Promise<MemberStatus | undefined> => {
-  const { metricsPort } = host.cluster.etcd
-  const page = await host.output(sh`member_status ${metricsPort} etcdctl member list -w json`)
+  const page = await readMetrics(host)
   // Each `client-api-version` header of a client adds a line to the metrics, until etcd restarts.
   if (page === 'timeout') {
     const texts = await Promise.all(SETTINGS_FILES.map(async path => [path, await host.text(path)]))

@@ -34,7 +34,9 @@ type OtherEtcd = ReturnType<typeof parseOtherEtcd>
 
 const otherEtcdOn = async (member: Member): Promise<OtherEtcd | undefined> => {
   if (member.hasData) return
-  const other = parseOtherEtcd(await member.output(sh`find_etcd_data ${member.cluster.etcd.dataBase}`))
+  const other = parseOtherEtcd(
+    await member.output(sh`find_etcd_data ${member.cluster.etcd.dataBase} || read_failed find_etcd_data`),
+  )
   // A running etcd can have its data in a directory that the search misses.
   if (other.directories.length || (member.isActive && !runsWithoutData(member))) return other
 }

@@ -4,7 +4,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { hostIn, listEntry, peerEndpoint } from './member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from './state.ts'
-import { isStalled } from './writes.ts'
+import { commits, isStalled } from './writes.ts'
 
 /** The names of two members that cannot exchange raft messages. */
 export type CutLink = [string, string]
@@ -17,6 +17,8 @@ export type Quorum = {
   healthy: Member[]
   /** Voting members that report a leader, but commit nothing. */
   stalled: Member[]
+  /** Voting members that report a leader, but do not answer etcdctl. */
+  unread: Member[]
   cutLinks: CutLink[]
 }
 
@@ -29,7 +31,7 @@ const target = (member: Member): string => {
 /** Opens new connections, because etcd's metrics still show a link long after it has started to drop packets. */
 const blockedPeers = async (member: Member, members: Member[]): Promise<Member[]> => {
   const peers = members.filter(peer => peer !== member)
-  const lines = linesOf(await member.output(sh`probe_ports ${peers.map(target)}`))
+  const lines = linesOf(await member.output(sh`probe_ports ${peers.map(target)} || read_failed probe_ports`))
   const is = (peer: Member, result: string) => lines.includes(`${target(peer)} ${result}`)
   return peers.filter(peer => is(peer, 'filtered') || (peer.isActive && is(peer, 'refused')))
 }
@@ -55,12 +57,14 @@ const cutLinksOf = async (state: ClusterState): Promise<CutLink[]> => {
 
 /** Tests each member with a raft entry, and each link with a connection. */
 export const readQuorum = async (state: ClusterState): Promise<Quorum> => {
-  const { stalled, cutLinks } = await gather({
+  const { healthy, stalled, cutLinks } = await gather({
+    healthy: hostsWhere(serving(state), commits),
     stalled: hostsWhere(serving(state), isStalled),
     cutLinks: cutLinksOf(state),
   })
   const voters = (state.lists[0]?.members.filter(({ isLearner }) => !isLearner) ?? state.members).length
-  return { voters, stalled, cutLinks, healthy: serving(state).filter(member => !stalled.includes(member)) }
+  const unread = serving(state).filter(member => !healthy.includes(member) && !stalled.includes(member))
+  return { voters, healthy, stalled, unread, cutLinks }
 }
 
 /** The members that `name` has no link with. */

@@ -43,7 +43,7 @@ type Facts = {
   settings?: Flags
   style?: EtcdStyle
   tlsPhase?: TlsPhase
-  /** Undefined if etcd is down or has no leader. */
+  /** Undefined if etcd is down, has no leader, or cannot be read. */
   status?: MemberStatus
   /** Only in 17-adopt: the etcd that these runbooks do not manage yet. */
   unmanaged?: UnmanagedProcess

@@ -4,6 +4,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { readAlarms } from './etcdctl-json.ts'
+import { reportsNoLeader } from './member-status.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
 
 // Whether members commit writes. Metrics do not show it: a member with a hung disk still reports a leader.
@@ -13,7 +14,8 @@ const STATUS = zx('status')
 const MAX_LAG = 5000
 
 const probeCommit = async ({ cluster: { etcd }, etcdctl, output }: Member) => {
-  const lines = linesOf(await output(sh`probe_commit ${etcd.clientPort} ${etcd.metricsPort} ${etcdctl}`))
+  const reply = await output(sh`probe_commit ${etcd.clientPort} ${etcd.metricsPort} ${etcdctl}`)
+  const lines = linesOf(reply ?? 'unknown')
   return {
     stalled: lines.includes('stalled'),
     unknown: lines.includes('unknown'),
@@ -30,13 +32,24 @@ export const isStalled = async (member: Member): Promise<boolean> => {
   return stalled || (unknown && awaitsFirstCommit)
 }
 
-/** The member is down, a learner, stalled or far behind. Check all members before work that pauses one member. */
+/** The member has just committed a raft entry. If it is not stalled either, etcdctl could not ask it. */
+export const commits = async (member: Member): Promise<boolean> => {
+  const { stalled, unknown } = await probeCommit(member)
+  return !stalled && !unknown
+}
+
+/** If the metrics cannot be read, a commit also shows that the member has a leader. */
+export const hasLeader = async (member: Member): Promise<boolean> =>
+  member.status !== undefined || (member.isActive && !(await reportsNoLeader(member)) && commits(member))
+
+/** The member is down, a learner, stalled, unreadable or far behind. Check all members before work that pauses one member. */
 export const notServing = async (member: Member): Promise<Problem | undefined> => {
   const { name, status, cluster } = member
   const refuse = (what: string, next: Advice) => refused(`${name} ${what}; this needs every member`, { next })
   if (!status) return refuse('does not serve', STATUS)
   if (status.isLearner) return refuse('is a learner', ['promote it:', zx('11-members')])
   if (await isStalled(member)) return refuse('cannot commit writes', STATUS)
+  if (!(await commits(member))) return refuse('does not answer etcdctl', STATUS)
   const lag = Math.max(...cluster.members.map(other => other.status?.applied ?? 0)) - status.applied
   if (lag > MAX_LAG)
     return refuse(`is ${lag} entries behind`, 'wait until it has caught up, then run this again')
@@ -60,7 +73,10 @@ export const freeSpace = (state: ClusterState): Advice => {
   return zx('14-maintenance', listOption('--without', off))
 }
 
-/** A member compares its data with its peers when it starts. Next to a corrupt peer, a good member stays down. */
+/**
+ * A member compares its data with its peers when it starts. Next to a corrupt peer, a good member stays down.
+ * Only a member that commits reports alarms, so also check that with `commits` or `notServing`.
+ */
 export const corruptAlarm = async (state: ClusterState, doing: string): Promise<Problem | undefined> => {
   const probes = await onAll(serving(state), probeCommit)
   if (!probes.some(({ alarms }) => alarms.includes('CORRUPT'))) return

@@ -101,6 +101,9 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
 
 const readError = (host: Host) => host.output('etcdctl_error')
 
+/** A second request of etcdctl fails too, for example because etcd has not loaded a CA. The cure can need restarts. */
+export const rejectsEtcdctl = async (host: Host): Promise<boolean> => Boolean(await readError(host))
+
 /** The member serves, but the etcdctl of the runbooks cannot manage it. */
 export const etcdctlFault = async (member: Member): Promise<EtcdctlFault | undefined> => {
   // An unverified change may be the cause, and the next rolling restart rolls it back.

@@ -1,6 +1,7 @@
+import { type Problem, warning, zx } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import type { ClusterState, Member } from '../cluster/state.ts'
+import { type ClusterState, type Member, serving } from '../cluster/state.ts'
 import { UNIT } from '../inventory/paths.ts'
 
 /** Bytes. A new hash reads the whole database, and that can stall the member. */
@@ -9,11 +10,10 @@ const MAX_HASHED = 100e6
 /** A number in the JSON of `endpoint hashkv`, or of a log line. */
 const field = (key: string) => (json?: string) => new RegExp(`"${key}":(-?\\d+)`).exec(json ?? '')?.[1]
 
+const SCOPE = ['cluster_id', 'compact_revision']
+
 /** The hash in each JSON text. Undefined if a hash is missing, or if the texts differ in a key of `scope`. */
-export const comparableHashes = (
-  replies: (string | undefined)[],
-  scope = ['cluster_id', 'compact_revision'],
-) => {
+export const comparableHashes = (replies: (string | undefined)[], scope = SCOPE) => {
   const hashes = replies.map(field('hash'))
   const isSameScope = scope.every(key => new Set(replies.map(field(key))).size === 1)
   return isSameScope && hashes.every(hash => hash !== undefined) ? hashes : undefined
@@ -21,10 +21,12 @@ export const comparableHashes = (
 
 const newHashes = async (members: Member[]) => {
   const revision = Math.min(...members.map(({ status }) => status!.revision))
+  // Until the next write, etcd refuses the revision of a compaction. It accepts 0, which means the newest revision.
+  const isCompacted = members.some(({ status }) => status!.compacted >= revision)
   const replies = await onAll(members, ({ output, etcdctl }) =>
-    output(sh`${etcdctl} endpoint hashkv -w json --rev ${revision}`),
+    output(sh`${etcdctl} endpoint hashkv -w json --rev ${isCompacted ? 0 : revision}`),
   )
-  return comparableHashes(replies)
+  return comparableHashes(replies, isCompacted ? [...SCOPE, 'revision'] : SCOPE)
 }
 
 const compactionHashes = async (members: Member[]) => {
@@ -32,22 +34,35 @@ const compactionHashes = async (members: Member[]) => {
   return comparableHashes(lines, ['revision', 'compact-revision'])
 }
 
+/** Empty if a comparison could not name a member. Undefined if it could, but the hashes are not available. */
+const readHashes = async ({ members }: ClusterState, hasAlarm = false) => {
+  const statuses = members.flatMap(({ status }) => status ?? [])
+  // Versions of etcd can hash the same keys differently.
+  const isOneVersion = statuses.every(({ version }) => version === statuses[0]!.version)
+  const allRun = members.every(({ status, isActive }) => status || isActive)
+  if (members.length < 3 || !allRun || !(hasAlarm || isOneVersion)) return []
+  if (statuses.length < members.length) return
+
+  const isSmall = statuses.every(({ size }) => size <= MAX_HASHED)
+  const hashes = hasAlarm || isSmall ? await newHashes(members) : undefined
+  return isSmall ? hashes : (hashes ?? compactionHashes(members))
+}
+
 /**
  * The one member whose keys differ, if all other members agree on the same revisions (etcd docs, "Data corruption").
  * Large databases are compared as of their last compaction. After an alarm, a new hash is tried first.
  */
-export const divergedMember = async (
-  { members }: ClusterState,
-  hasAlarm = false,
-): Promise<Member | undefined> => {
-  const statuses = members.flatMap(({ status }) => status ?? [])
-  // Versions of etcd can hash the same keys differently.
-  const isOneVersion = statuses.every(({ version }) => version === statuses[0]!.version)
-  if (members.length < 3 || statuses.length < members.length || !(hasAlarm || isOneVersion)) return
-
-  const isSmall = statuses.every(({ size }) => size <= MAX_HASHED)
-  let hashes = hasAlarm || isSmall ? await newHashes(members) : undefined
-  if (!isSmall) hashes ??= await compactionHashes(members)
+export const divergedMember = async (state: ClusterState, hasAlarm = false): Promise<Member | undefined> => {
+  const hashes = await readHashes(state, hasAlarm)
   if (!hashes || new Set(hashes).size !== 2) return
-  return members.find((_, at) => hashes.filter(hash => hash === hashes[at]).length === 1)
+  return state.members.find((_, at) => hashes.filter(hash => hash === hashes[at]).length === 1)
+}
+
+/** A warning if `divergedMember` lacks a hash. A large database has none between a restart and the next compaction. */
+export const notCompared = async (state: ClusterState): Promise<Problem | undefined> => {
+  if (await readHashes(state)) return
+  return warning('The data of the members was not compared. A restart can spread corrupt data', {
+    because: 'not every member has reported a hash of the same revisions',
+    next: serving(state).length > 0 && ['to compare the data:', zx('14-maintenance', '--compare')],
+  })
 }

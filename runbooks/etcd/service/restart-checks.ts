@@ -1,13 +1,17 @@
 import { type Details, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
-import type { Host } from '../../../lib/steps/host.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import { UPDATE_INVENTORY, unlistedMembers } from '../cluster/member-list.ts'
+import { reportsNoLeader } from '../cluster/member-status.ts'
 import { formQuorum, readQuorum } from '../cluster/quorum.ts'
-import { type ClusterState, type Member, quorum, serving } from '../cluster/state.ts'
-import { corruptAlarm, isStalled } from '../cluster/writes.ts'
+import { type ClusterState, inspectMember, type Member, quorum, serving } from '../cluster/state.ts'
+import { commits, corruptAlarm, hasLeader, isStalled } from '../cluster/writes.ts'
 import { mustBeReplaced } from '../health/data.ts'
-import { divergedMember } from '../health/hashes.ts'
+import { rejectsEtcdctl } from '../health/etcdctl-faults.ts'
+import { divergedMember, notCompared } from '../health/hashes.ts'
+import { etcdctlOn } from '../install/etcdctl-wrapper.ts'
 import { clientCaFile, pair, peerCaFile, revokedFile } from '../inventory/paths.ts'
 import { readableCertificates } from '../pki/certificate.ts'
 import { isIntact } from '../pki/host-certificates.ts'
@@ -20,27 +24,60 @@ export const cannotRestart = (member: Member, allowDowntime = false): Promise<Pr
   const usesTls = (member.tlsPhase ?? 'plain') !== 'plain'
   return firstFailure(
     quorumWouldBeLost(member, allowDowntime),
-    member.status && [hungDisk(member), corruptAlarm(member.cluster, `Not restarting ${member.name}`)],
+    member.status && hungDisk(member),
+    (member.status ?? member.isActive) && corruptAlarm(member.cluster, `Not restarting ${member.name}`),
     missingBinary(member),
     usesTls && [missingRevocationList(member), unusableCertificate(member)],
     mustBeReplaced(member),
   )
 }
 
-/** The other healthy members have no quorum. A member that does not serve may always stop. `doing` starts the message. */
+/** Seconds. An election starts within two election timeouts, and a split vote repeats it (Raft paper, section 5.2). */
+const electionTime = ({ settings }: Member) =>
+  Math.ceil((5 * (Number(settings?.['election-timeout']) || 1000)) / 1000)
+
+/** Whether an active member without a status may still vote. */
+const mayVote = async (member: Member) =>
+  (await hasLeader(member)) || (serving(member.cluster).length > 0 && !(await reportsNoLeader(member)))
+
+/**
+ * The other healthy members have no quorum. `doing` starts the message.
+ * A member may stop once it has had no leader for some seconds, because a restart can be the cure for a lost quorum.
+ */
 export const quorumWouldBeLost = async (
   member: Member,
   allowDowntime = false,
   doing = `Not restarting ${member.name}`,
 ): Promise<Problem | undefined> => {
+  const problem = await tooFewOthers(member, allowDowntime, doing)
+  if (!problem || member.status) return problem
+
+  const noLeader = async () =>
+    !(await inspectMember(member)).status && refused(`${member.name} runs, but has not reported a leader`)
+  await waitFor(member.cluster, noLeader, electionTime(member))
+  const now = await inspectMember(member)
+  if (await mayVote(now)) return tooFewOthers(now, allowDowntime, doing)
+}
+
+const tooFewOthers = async (member: Member, allowDowntime: boolean, doing: string) => {
   const { cluster } = member
+  if (member.status ? member.status.isLearner : !member.isActive) return
   const up = serving(cluster)
-  if (!up.includes(member)) return
   // Members that ssh does not reach, or that the inventory does not list, count as down.
   const found = await readQuorum(cluster)
   const size = found.voters
-  const others = found.healthy.filter(other => other !== member)
-  if (formQuorum(others, found) || (size <= 2 && allowDowntime)) return
+  // Only a runbook that repairs such members gets here. It must rely on their metrics.
+  const rejecting = await hostsWhere(found.unread, rejectsEtcdctl)
+  const others = [...found.healthy, ...rejecting].filter(other => other !== member)
+  if (size <= 2 && allowDowntime) return
+  if (formQuorum(others, found)) {
+    if (cluster.lists.length || rejecting.length) return
+    return refused(`${doing}: the member list cannot be read.`, {
+      because: 'the cluster may have more members than the inventory',
+      state: `${member.name} is unchanged`,
+      next: ['run the same command again when this works:', etcdctlOn(others[0]!, 'member', 'list')],
+    })
+  }
 
   const left = others.length
   if (left >= quorum(size)) {
@@ -52,16 +89,21 @@ export const quorumWouldBeLost = async (
     })
   }
   const stalled = found.stalled.filter(other => other !== member)
-  const down = cluster.members.filter(other => !up.includes(other))
+  const absent = cluster.members.filter(other => other !== member && !up.includes(other))
+  const down = absent.filter(other => other.status || !other.isActive)
+  const unconfirmed = [...absent, ...found.unread].filter(
+    other => ![member, ...down, ...others].includes(other),
+  )
   const unlisted = unlistedMembers(cluster).filter(({ name, isLearner }) => name && !isLearner)
   const causes = [
     unlisted.length && `the inventory does not list ${names(unlisted)}`,
     down.length && `${names(down)} ${down.length > 1 ? 'are' : 'is'} down`,
     stalled.length && `${names(stalled)} cannot commit writes`,
+    unconfirmed.length && `${names(unconfirmed)} did not pass the health check`,
     `without ${member.name} only ${left} of ${size} members would be left (${quorum(size)} needed)`,
   ]
   const otherwise =
-    size <= 2 && !stalled.length
+    size <= 2 && !stalled.length && !unconfirmed.length
       ? 'accept the interruption: --allow-downtime'
       : [unlisted.length > 0 && [UPDATE_INVENTORY, 'Otherwise:'], STATUS]
   return refused(`${doing}: ${causes.filter(Boolean).join(', and ')}.`, {
@@ -70,10 +112,10 @@ export const quorumWouldBeLost = async (
   })
 }
 
-/** A corrupt leader sends its database to a member that must catch up. */
+/** A corrupt leader sends its database to a member that must catch up. Missing hashes are only a warning. */
 export const corruptPeer = async (state: ClusterState): Promise<Problem | undefined> => {
   const member = await divergedMember(state)
-  if (!member) return
+  if (!member) return notCompared(state)
   return refused(`Not restarting any member: the data of ${member.name} differs from the other members.`, {
     because: `${member.name} could become the leader, and copy its data to other members`,
     state: 'no member was restarted',
@@ -90,11 +132,12 @@ const notRestarting = ({ name, address }: Host, reason: string, details: Details
 
 const hungDisk = async (member: Member) => {
   // An unverified change may be the cause, and its rollback needs a restart.
-  if (member.hasUnverifiedChange || !(await isStalled(member))) return
-  return notRestarting(member, `${member.name} cannot commit writes`, {
-    because: 'its disk may hang, and then etcd cannot start again',
-    next: STATUS,
-  })
+  if (member.hasUnverifiedChange || (await commits(member))) return
+  const details = { because: 'its disk may hang, and then etcd cannot start again', next: STATUS }
+  if (await isStalled(member)) return notRestarting(member, `${member.name} cannot commit writes`, details)
+  // A learner never lists alarms.
+  if (member.status!.isLearner || (await rejectsEtcdctl(member))) return
+  return notRestarting(member, 'it does not answer etcdctl', details)
 }
 
 const missingBinary = (member: Member) => {

@@ -26,7 +26,7 @@ import {
   allBackups,
   copiesElsewhere,
   fetchFromRepository,
-  unlistedCopies,
+  unlistedBackups,
 } from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { writeJson } from '../../etcd/cluster/marker.ts'
@@ -55,9 +55,7 @@ export async function chooseSnapshot(run: RestoreRun): Promise<Source | undefine
   const repeated = await alreadyRestored(run, snapshot)
   const problem =
     repeated ??
-    (snapshot
-      ? wantsLatest(options) && [unlistedCopies(run.cluster), doubtAboutLatest(run, snapshot.manifest!)]
-      : noSnapshot(run))
+    (snapshot ? wantsLatest(options) && doubtAboutLatest(run, snapshot.manifest!) : noSnapshot(run))
   await check('Choose the snapshot', problem)
   if (repeated || !snapshot) return
   await checkCapacity(run, snapshot)
@@ -96,7 +94,10 @@ export async function findSnapshot(run: RestoreRun): Promise<Source | undefined>
   if (snapshotPath(options)) return snapshotAt(name)
 
   const latest = wantsLatest(options) ? await latestBackup(cluster) : undefined
-  const all = await allBackups(cluster, !latest?.member || !usesScratchEtcd(options))
+  const withCopies = !latest?.member || !usesScratchEtcd(options)
+  const all = await allBackups(cluster, withCopies)
+  // Without any backup, `noSnapshot` has the error of the repository.
+  if (wantsLatest(options)) await run.report(unlistedBackups(cluster, withCopies && latest !== undefined))
   const rivals = rivalBackups(await inspect(cluster), latest, all)
   await stopIf(unclearLatest(rivals, file => restoreCommand(run, ['--snapshot', file])))
   const withId = findById(name, all)

@@ -16,12 +16,13 @@ import {
 } from '../../etcd/backup/catalog.ts'
 import { fetchBackup } from '../../etcd/backup/fetch.ts'
 import type { Manifest } from '../../etcd/backup/manifest.ts'
-import { allBackups, fetchFromRepository, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import { allBackups, fetchFromRepository, unlistedBackups } from '../../etcd/backup/restic/copies.ts'
 import { snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { INTEGER, parseJson, SHA256 } from '../../etcd/cluster/answers.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
+import { hasLeader } from '../../etcd/cluster/writes.ts'
 import { isAheadOfLeader, lastDataFault, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
@@ -112,7 +113,7 @@ async function newerBackup(run: RestoreRun, host: Host, revision: number): Promi
   const clusterId = revision > 1 && (await host.output(LOGGED_CLUSTER_ID))
   // A local backup needs no fetch, so it comes first.
   const all = [...localBackups(cluster).map(manifest => ({ manifest })), ...(await allBackups(cluster))]
-  await report(unlistedCopies(cluster))
+  await report(unlistedBackups(cluster))
   const own = all.filter(
     ({ manifest }) => manifest.restored && (!clusterId || manifest.clusterId === clusterId),
   )
@@ -158,7 +159,7 @@ async function quorumNotLost(run: RestoreRun) {
   const { members } = await inspect(run.cluster)
   if ((await hostsWhere(members, isAheadOfLeader)).length) return
   if (await waitsForUnlistedPeer(members[0]!)) return
-  const withLeader = members.filter(member => member.status)
+  const withLeader = await hostsWhere(members, hasLeader)
   if (withLeader.length)
     return refused('The cluster still has quorum', {
       because: `etcd reports a leader on ${names(withLeader)}`,

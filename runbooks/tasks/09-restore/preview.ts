@@ -17,7 +17,7 @@ import {
   utcMinute,
 } from '../../etcd/backup/catalog.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
-import { allBackups, copiesElsewhere, unlistedCopies } from '../../etcd/backup/restic/copies.ts'
+import { allBackups, copiesElsewhere, unlistedBackups } from '../../etcd/backup/restic/copies.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { clusterHasAuth, wantsAuth } from '../../etcd/clients/users.ts'
 import { MANY_KEYS } from '../../etcd/cluster/large-reads.ts'
@@ -68,7 +68,7 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   table({ columns, rows, optional: ['CLUSTER ID', 'SAVED', 'COMPARED TO NOW'] })
   const hasForgery = copies.some(backup => isAmbiguous(backup, copies))
   if (hasForgery) await report(warning('Different backups have the same name', { next: FORGED_COPY }))
-  await report(unreachable, unlistedCopies(cluster))
+  await report(unreachable, unlistedBackups(cluster))
   suggest(isNew ? restore('NAME', '--set-up') : [restore('NAME', '--keys', 'PREFIX'), restore('NAME')])
 }
 

@@ -111,7 +111,9 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
 export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
   const { name, cluster, status, output } = member
   if (!status || minor(status.version) !== '3.5' || minor(cluster.etcd.version) !== '3.6') return
-  const key = await output(sh`first_v2_key ${dataDirectory(cluster, member)}`)
+  const key = await output(
+    sh`first_v2_key ${dataDirectory(cluster, member)} || read_failed 'the search for v2 keys'`,
+  )
   if (key)
     return refused(`${name} has keys in its v2 store, such as ${key}`, {
       because: 'etcd 3.6 does not start with v2 keys',
@@ -127,15 +129,15 @@ export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
     })
 }
 
-/** Warns if the cluster has users. 3.4 ignores a password that 3.5 has hashed (etcd docs, "Upgrade etcd from 3.4 to 3.5"). */
+/** Warns if the cluster may have users. 3.4 ignores a password that 3.5 has hashed (etcd docs, "Upgrade etcd from 3.4 to 3.5"). */
 export const passwordsAtRisk = async (state: ClusterState): Promise<Problem | undefined> => {
   const versions = [...runningVersions(state), state.etcd.version].map(minor)
   if (!versions.includes('3.4') || !versions.includes('3.5')) return
   const authRevision = sh`metrics ${state.etcd.metricsPort} 's/^etcd_debugging_auth_revision //p'`
-  const withUsers = await hostsWhere(
-    serving(state),
-    async member => Number(await member.output(authRevision)) > 1,
-  )
+  const withUsers = await hostsWhere(serving(state), async member => {
+    const revision = await member.output(authRevision)
+    return revision === undefined || Number(revision) > 1
+  })
   if (withUsers.length)
     return warning('Do not set the password of an etcd user until all members run the same version', {
       because: 'some members would reject that password permanently',

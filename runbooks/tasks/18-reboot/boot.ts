@@ -48,7 +48,9 @@ const failingMount = async (machine: Host, path: string, mounts: Mount[]) => {
 
   if (path === '/' && (await machine.output('systemd-detect-virt --container'))) return
   const [output] =
-    WRONG_SOURCE.exec((await machine.output(sh`findmnt --verify --mountpoint ${path} || :`)) ?? '') ?? []
+    WRONG_SOURCE.exec(
+      (await machine.output(sh`findmnt --verify --mountpoint ${path} || read_failed findmnt 1 || :`)) ?? '',
+    ) ?? []
   if (!output) return
   return refused(`/etc/fstab is wrong for ${shown}`, {
     because,
@@ -85,7 +87,7 @@ const fullBootDisk = async (machine: Host) => {
 
 /** A file that the boot loader needs is missing or damaged. An upgrade can repair that. */
 export const brokenBootFile = async (machine: Host) => {
-  const [path] = linesOf(await machine.output('broken_boot_files'))
+  const [path] = linesOf(await machine.output('broken_boot_files || read_failed broken_boot_files'))
   if (!path) return
   const repair = path.endsWith('grub.cfg') ? 'create it again with grub-mkconfig' : 'reinstall that kernel'
   return refused(`${asWord(path)} is missing or damaged`, {
@@ -98,7 +100,7 @@ export const brokenBootFile = async (machine: Host) => {
 const WITHOUT_SSH = /^(rescue|emergency|poweroff|halt|reboot)\.target$/
 
 const wrongDefaultTarget = async (machine: Host) => {
-  const target = (await machine.output('systemctl get-default')) ?? ''
+  const target = (await machine.output('systemctl get-default || read_failed systemctl')) ?? ''
   if (!WITHOUT_SSH.test(target)) return
   return refused(`it would boot into ${target}`, {
     because: 'that target starts neither sshd nor other services',
@@ -107,7 +109,7 @@ const wrongDefaultTarget = async (machine: Host) => {
 }
 
 const invalidSshdSettings = async (machine: Host) => {
-  const output = await machine.output('sshd_errors')
+  const output = await machine.output('sshd_errors || read_failed sshd')
   if (!output) return
   return refused('sshd rejects its settings', {
     because: 'sshd would not start at boot',

@@ -29,7 +29,9 @@ unfinished_packages() { # prints the packages of a failed or interrupted upgrade
 
 broken_boot_files() { # prints the files of the newest kernel and of GRUB that are missing or damaged
   for file in /boot/grub*/grub.cfg; do [ ! -e "$file" ] || [ -s "$file" ] || echo "$file"; done
-  kernel=$(find /boot/ -maxdepth 1 -type f -name 'vmlinu[xz]-*' | sort -V | tail -n 1)
+  [ -e /boot/ ] || return 0
+  kernels=$(find /boot/ -maxdepth 1 -type f -name 'vmlinu[xz]-*') || return
+  kernel=$(printf '%s\n' "$kernels" | sort -V | tail -n 1)
   [ "$kernel" ] || return 0
   [ -s "$kernel" ] || echo "$kernel"
   # Some machines boot without an initramfs.

@@ -83,6 +83,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
     const serves = m.runs && hasQuorum()
     if (script.startsWith('probe_commit') && !serves) return m.runs ? 'stalled' : 'unknown'
     if (/alarm|^probe_commit/.test(script)) return alarms().join('\n')
+    if (m.runs && /endpoint hashkv|^last_compaction_hash/.test(script)) return '"hash":1'
     if (!self || !m.runs || !/^(member_status|query_endpoint)/.test(script)) return
     const links = up().filter(member => member !== self)
     const list = JSON.stringify({

@@ -67,6 +67,7 @@ export const serving = (
       ...Array.from({ length: size }, (_, at) => `link ${at + 1}`),
       list,
     ].join('\n'),
+    probe_commit: '',
     ...rest.outputs,
   },
 })

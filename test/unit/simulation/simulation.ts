@@ -6,6 +6,7 @@ import { type Advice, unreachable } from '../../../lib/errors/problem.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import type { Connection, Request } from '../../../lib/ssh/connection.ts'
 import type { Result } from '../../../lib/ssh/protocol.ts'
+import { readError } from '../../../lib/ssh/read-error.ts'
 import { describeCall } from '../../../lib/ssh/shell-functions.ts'
 import { trackProgress } from '../../../lib/steps/progress.ts'
 import { openRun, type Runbook } from '../../../lib/steps/run.ts'
@@ -118,6 +119,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
   let needsLock = true
   let hasTerminal = true
   let sending = (_host: HostSpec, _request: Request) => {}
+  let isFailing = (_host: HostSpec, _script: string) => false
 
   const of = (host: { machine: string }) => machines.get(host.machine)!
   const etcd = simulateEtcd(cluster, of)
@@ -193,11 +195,11 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     logins.push(host.address)
     if (off.has(host.machine) || !machines.has(host.machine))
       return fakeConnection(host, unreachable(`${host.machine} is off`))
-    const connection = fakeConnection(
-      host,
-      query =>
-        more.query?.(host, query) ?? model.query?.(host, query, of(host)) ?? answer(host.machine, query),
-    )
+    const connection = fakeConnection(host, query => {
+      if (query.startsWith('output ') && isFailing(host, query.slice('output '.length)))
+        return query.includes('|| read_failed') ? readError(host, query, 'Input/output error') : undefined
+      return more.query?.(host, query) ?? model.query?.(host, query, of(host)) ?? answer(host.machine, query)
+    })
     let isLocked = false
     const unlock = () => {
       isLocked = false
@@ -304,6 +306,10 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     /** Runs before each script is sent. */
     onRequest: (happens: typeof sending) => {
       sending = happens
+    },
+    /** Makes these scripts of `host.output` exit with an error. */
+    failReads: (which: typeof isFailing) => {
+      isFailing = which
     },
     switchOff: (name: string) => void off.add(name),
     switchOn: (name: string) => void off.delete(name),

@@ -1,11 +1,11 @@
-import { failed, type Problem, toProblem, warning } from '../../../../lib/errors/problem.ts'
+import { failed, type Problem, type Problems, toProblem, warning } from '../../../../lib/errors/problem.ts'
 import type { FactCache } from '../../../../lib/steps/facts.ts'
-import type { Cluster } from '../../../../lib/steps/host.ts'
+import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { dataTimeout } from '../../inventory/data-timeout.ts'
 import { type Backup, CHOOSE_BACKUP, LIST_BACKUPS, localBackups, memberBackups } from '../catalog.ts'
 import { receiveBackup } from '../fetch.ts'
-import { goodBackups, type Manifest } from '../manifest.ts'
+import { goodBackups, type Manifest, unreadBackups } from '../manifest.ts'
 import { restic, resticSnapshots } from './repository.ts'
 
 /** A backup in the repository that a member has read back. */
@@ -43,8 +43,13 @@ export const allBackups = async (cluster: Cluster, withCopies = true): Promise<B
   ...(withCopies ? (await copiesElsewhere(cluster)).copies : []),
 ]
 
-/** A warning if the repository cannot be read. */
-export const unlistedCopies = async (cluster: Cluster): Promise<Problem | undefined> => {
+/** A warning for each place that `allBackups` cannot read. */
+export const unlistedBackups = (cluster: Cluster, withCopies = true): Problems => [
+  reachable(cluster.members).map(unreadBackups),
+  withCopies && unlistedCopies(cluster),
+]
+
+const unlistedCopies = async (cluster: Cluster): Promise<Problem | undefined> => {
   const { problem } = await copiesElsewhere(cluster)
   if (!problem) return
   const { output, because = output, next } = problem.details

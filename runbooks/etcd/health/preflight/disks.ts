@@ -77,7 +77,11 @@ const wrongBootOptions = (volume: Volume, fstab: Mount[]) => {
 }
 
 const manualMounts = async (member: Member) =>
-  linesOf(await member.output(sh`manual_mounts ${directoriesOf(member).map(({ path }) => path)}`)).map(path =>
+  linesOf(
+    await member.output(
+      sh`manual_mounts ${directoriesOf(member).map(({ path }) => path)} || read_failed manual_mounts`,
+    ),
+  ).map(path =>
     warning(`${path} is mounted, but is not in /etc/fstab`, {
       kind: NEXT_BOOT,
       because: "etcd's files on it would be missing after a reboot",

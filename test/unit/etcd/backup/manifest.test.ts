@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { goodBackups, listManifests, parseManifest } from '../../../../runbooks/etcd/backup/manifest.ts'
@@ -40,7 +40,7 @@ test('good backups are the test-restored ones, the newest first', () => {
   assert.deepEqual(goodBackups({ name: 'demo' }, lines.join('\n')), [manifestAt(LATE), manifestAt(EARLY)])
 })
 
-test('a manifest is listed only if its snapshot exists', () => {
+test('a manifest is listed only if its snapshot exists, and a failed read is marked', () => {
   const { place, directory } = host()
   const list = (folder: string) => {
     const spec = cluster()
@@ -51,4 +51,9 @@ test('a manifest is listed only if its snapshot exists', () => {
   for (const file of ['a 1.json', 'a 1.db', 'b.json', 'c.json', 'c.db'])
     writeFileSync(join(directory, file), `${file}\n`)
   assert.equal(list('backups'), 'a 1.json\nc.json\n')
+
+  symlinkSync('loop', join(place, 'loop'))
+  symlinkSync('b2.json', join(directory, 'b2.json'))
+  writeFileSync(join(directory, 'b2.db'), '')
+  assert.deepEqual([list('loop'), list('backups')], ['unread\n', 'a 1.json\nc.json\n\nunread\n'])
 })

@@ -21,3 +21,11 @@ test('a member whose metrics take too long is asked with etcdctl', async t => {
   )
   assert.deepEqual(names, ['etcd1'])
 })
+
+test('the commit probe also asks a member that still has its old client port', async t => {
+  const { run, stub, read, write } = sandbox(t, { '/etc/etcd': 'work' })
+  write('work/etcd.yaml', 'listen-client-urls: https://10.0.0.11:2479\n')
+  stub('ss', 'case $* in *:2479) echo LISTEN ;; esac')
+  await run([call(['probe_commit', '2379', '2381', 'echo'])])
+  assert.match(read('printed')!, /alarm list/)
+})

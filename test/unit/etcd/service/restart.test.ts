@@ -55,8 +55,18 @@ test('--allow-downtime lets one or two members restart, and never more', async (
   assert.ok(await refusal(3, 1, true))
 })
 
-test('a member that does not serve may always restart', async () => {
+test('a stopped member may always restart', async () => {
   for (const down of [1, 2, 3]) assert.equal(await refusal(3, down, false, 2), undefined)
+})
+
+test('members that all reject etcdctl can restart, because that can be the cure', async () => {
+  const problem = (etcdctl_error: string) => {
+    const outputs = { probe_commit: 'unknown', etcdctl_error }
+    const answers = [1, 2, 3].map(n => serving(n, 3, { list: '', outputs }))
+    return asked(clusterOf(3), answers, ({ members }) => quorumWouldBeLost(members[0]!))
+  }
+  assert.equal(await problem('remote error: tls: unknown certificate authority'), undefined)
+  assert.match(String(await problem('')), /etcd2, etcd3 did not pass the health check/)
 })
 
 test('quorum is counted from the voters in the member list', async () => {

@@ -27,7 +27,7 @@ test('namespaces are disabled by a limit, by the kernel, or by the last line in 
 test('only a host without user namespaces gets a unit without PrivateUsers', async () => {
   const { run, machines } = simulate(cluster(), {
     output: (_, script, { name }) =>
-      script === 'disabled_namespaces' && name === 'etcd2' ? 'user boot' : undefined,
+      script.startsWith('disabled_namespaces') && name === 'etcd2' ? 'user boot' : undefined,
   })
   await run(unit)
   const isPrivate = [...machines.values()].map(({ files }) =>

@@ -170,7 +170,10 @@ for (const [title, words, answers, expected] of [
   })
 
 for (const [message, answers, words = []] of [
-  [/etcd3 is down, and without etcd2 only 1 of 3/, { 'etcd3 output member_status': '' }],
+  [
+    /etcd3 did not pass the health check, and without etcd2 only 1 of 3/,
+    { 'etcd3 output member_status': '' },
+  ],
   [/lb2 is not healthy/, { 'lb2 unit keepalived': STOPPED }],
   [/no other load balancer serves/, { 'lb2 unit haproxy': STOPPED }, ['--limit=lb1']],
   [/etcd1: this command runs on it/, { [`etcd1 text ${BOOT_ID}`]: readFileSync(BOOT_ID, 'utf8') }],

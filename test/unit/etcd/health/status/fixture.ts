@@ -71,6 +71,7 @@ const etcdOutputs = (id: string, own: Overrides): Record<string, string> => {
   const endpoint = JSON.stringify([{ Status: { header, ...status, leader: leaderId } }])
   return {
     query_endpoint: ['https', endpoint, members, own.health].join('\n'),
+    probe_commit: '',
     member_status: [
       `id ${id}`,
       `version ${status.version}`,
