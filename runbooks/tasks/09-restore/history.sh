@@ -68,14 +68,14 @@ read_history() ( # DIRECTORY URL FIRST_REVISION LAST_REVISION PREFIX...
   url=$2 first=$3 last=$4
   shift 4
   printf '%s\n' "$@" >prefixes
-  touch deletions overwrites gone newer revision deleted changed new leased unchanged
+  touch deletions overwrites gone newer revision deleted changed new leased patroni unchanged
   limit_file_size
   # etcdctl needs up to six times the size of the values of 1,000 revisions. The member on this host must keep its memory.
   # shellcheck disable=SC3045 # dash and bash have it
   ulimit -d $(($(half_of_free_memory | tr -d M) * 1024))
   [ "$first" -gt "$last" ] || read_events "$url" "$first" "$last" | summarize_events "$(cat revision)" || exit
   for kind in deletions overwrites; do sort -k 1,1nr -k 2,2nr -o $kind $kind; done
-  sort -u gone | without_keys deleted | sort -u - newer | without_keys changed new leased unchanged >only-in-history
+  sort -u gone | without_keys deleted | sort -u - newer | without_keys changed new leased patroni unchanged >only-in-history
 )
 
 without_keys() { # LIST...: filters a list that has each key once

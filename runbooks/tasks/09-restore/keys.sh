@@ -22,8 +22,16 @@ read_page() { # FILE OPTIONS START END ETCDCTL...
 }
 
 # Appends each key to the list of its state. Writes one file for each transaction, with lines of KEY, MOD_REVISION and VALUE.
+# Patroni elects a primary by some keys without a lease (patroni/dcs/__init__.py). Their values identify them in any namespace.
 compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES keep|overwrite
   awk -v page="$1" -v max_operations="$2" -v max_bytes="$3" -v if_changed="$4" '
+    function is_patroni_state(json) {
+      if (key ~ /\/status"$/) return json ~ /\\"optime\\":/
+      if (key ~ /\/sync"$/) return json ~ /\\"sync_standby\\":/
+      if (key ~ /\/failover"$/) return json ~ /^"[{]\\"(leader|member)\\":/
+      if (key ~ /\/failsafe"$/) return json ~ /\/patroni\\"/
+      return key ~ /\/optime\/leader"$/
+    }
     function plan(revision,   size) {
       size = 2 * length(key) + length(value) + 64
       if (!batch || operations == max_operations || bytes + size > max_bytes) {
@@ -44,6 +52,7 @@ compare_pages() { # PAGE_NUMBER MAX_OPERATIONS MAX_BYTES keep|overwrite
       saved[key]
       if (key in values && values[key] == value) print key >>"unchanged"
       else if ($3 != 0 || leased[key]) print key >>"leased"
+      else if (is_patroni_state(value) || (key in values && is_patroni_state(values[key]))) print key >>"patroni"
       else if (key in values) { print key >>"changed"; if (if_changed == "overwrite") plan(revisions[key]) }
       else { print key >>"deleted"; plan(0) }
     }
@@ -73,7 +82,7 @@ compare_keys() { # DIRECTORY URL backup|REVISION PAGE_SIZE MAX_OPERATIONS MAX_BY
   url=$2 source=$3 limit=$4 max_operations=$5 max_bytes=$6 if_changed=$7 pages=0
   shift 7
   mkdir batches
-  touch deleted changed new leased unchanged conflicts oversized empty
+  touch deleted changed new leased patroni unchanged conflicts oversized empty
   [ "$source" = backup ] || echo "$source" >revision
   ranges=0
   while [ $# -gt 0 ]; do

@@ -52,6 +52,7 @@ const actionsOf = ({ options }: RestoreRun) => ({
   changed: options.own.has('only-deleted') ? 'keep' : 'overwrite',
   new: 'keep',
   leased: 'skip',
+  patroni: 'skip',
 })
 
 /** --keys: writes keys of a backup or a revision to the running cluster. It deletes no key, and stops no member. */
@@ -106,12 +107,12 @@ async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Or
   const difference = await compareKeys(run, scratch, origin)
   await warnAboutHistory(run, scratch, origin.revision)
   const { name, next } = origin
-  const { deleted, changed, leased, unchanged, empty } = difference
+  const { deleted, changed, leased, patroni, unchanged, empty } = difference
   const prefixes = prefixesOf(run.options)
   const unused = prefixes.filter((_, at) => empty.keys.includes(String(at)))
   await run.check(
     `Check that ${name} has the keys`,
-    [deleted, changed, leased, unchanged].every(({ total }) => !total)
+    [deleted, changed, leased, patroni, unchanged].every(({ total }) => !total)
       ? failed(`There are no keys${under(prefixes)} in ${name}`, {
           because: 'the prefix is wrong, or the keys did not exist at that time',
           state: NO_CHANGE,
@@ -152,6 +153,7 @@ async function compareKeys(run: RestoreRun, scratch: Workspace, { name, revision
     changed: listKeys(scratch, 'changed', limit),
     new: listKeys(scratch, 'new', limit),
     leased: listKeys(scratch, 'leased', limit),
+    patroni: listKeys(scratch, 'patroni', limit),
     unchanged: listKeys(scratch, 'unchanged', 0),
     empty: listKeys(scratch, 'empty', ranges.length),
     size: host.text(`${directory}/bytes`).then(Number),
@@ -174,7 +176,9 @@ function explainLongKeys(error: unknown): never {
 
 async function showDifference(run: RestoreRun, { name }: Origin, difference: Difference) {
   const actions = actionsOf(run)
-  const states = Object.keys(actions) as (keyof typeof actions)[]
+  const states = (Object.keys(actions) as (keyof typeof actions)[]).filter(
+    state => state !== 'patroni' || difference.patroni.total,
+  )
   const rows = states.flatMap(state => {
     const { total, keys } = difference[state]
     const more = total > keys.length ? [andMore(run, total - keys.length)] : []
@@ -186,6 +190,11 @@ async function showDifference(run: RestoreRun, { name }: Origin, difference: Dif
     notice(`since ${name}: ${totals.join(', ')}`),
     difference.leased.total > 0 &&
       warning('Keys with a lease, such as locks, are skipped. Their clients must write them again'),
+    difference.patroni.total > 0 &&
+      warning("Patroni's replication state is skipped. A running primary writes it again", {
+        because: 'with old values, a lagging replica can become the primary and lose rows',
+        next: 'if these keys were deleted and the primary is down, stop Patroni on the replicas. Start the last primary first',
+      }),
   )
 }
 

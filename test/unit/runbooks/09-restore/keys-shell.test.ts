@@ -45,3 +45,40 @@ test('a truncated page is an error, and an error of etcdctl shows no value', asy
   assert.match((await run('read_page page --limit=1 a b echo')).stderr, /too full/)
   assert.deepEqual(await run('commit_batch batch repeat'), { code: 1, stderr: 'invalid txn request: \n' })
 })
+
+for (const source of ['backup', '586'])
+  test(`the keys that choose a Patroni primary are not restored from the source ${source}`, async t => {
+    const box = sandbox(t)
+    const page = (keys: Record<string, unknown>) =>
+      Object.entries(keys)
+        .map(
+          ([key, value]) =>
+            `"Key" : "${key}"\n"ModRevision" : 7\n"Value" : ${JSON.stringify(JSON.stringify(value))}\n"Lease" : 0\n`,
+        )
+        .concat('"More" : false\n"Count" : 9\n')
+        .join('')
+    const skipped = {
+      '/db/pg/failover': { leader: 'pg2', member: 'pg1' },
+      '/db/pg/failsafe': { pg1: 'http://10.0.0.31:8008/patroni' },
+      '/db/pg/optime/leader': 50331744,
+      '/db/pg/status': { optime: 50331744, retain_slots: ['pg1'] },
+      '/db/pg/sync': { leader: 'pg2', quorum: 0, sync_standby: 'pg1' },
+      '/service/new/sync': {},
+    }
+    const restored = { '/db/pg/config': { ttl: 30 }, '/shop/status': { open: true }, '/shop/sync': 'on' }
+    box.write('old', page({ ...skipped, ...restored }))
+    box.write(
+      'now',
+      page({ '/db/pg/status': { optime: 69206016 }, '/service/new/sync': { sync_standby: 'a' } }),
+    )
+    box.write('revision', '586')
+    const { code, stderr } = await box.run([
+      sh`scratch_etcdctl() { cat old; }`,
+      sh`etcdctl_at() { if grep -q rev=586; then cat old; else cat now; fi; }`,
+      sh`compare_keys ${box.directory} url ${source} 100 100 9999 overwrite ${keyRange('/')} /`,
+    ])
+    assert.equal(code, 0, stderr)
+    const keysIn = (file: string) => box.read(file)?.match(/(?<=^")[^"]+/gm)
+    assert.deepEqual(keysIn('batches/00000001.0001'), Object.keys(restored))
+    assert.deepEqual(keysIn('patroni'), Object.keys(skipped))
+  })

@@ -114,6 +114,14 @@ test('no scratch etcd starts with a file whose checksum differs from its manifes
   assert.deepEqual([ran(w, 'scratch_etcdctl'), ran(w, 'for_each_batch')], [false, false])
 })
 
+test('a backup and a revision both report the skipped keys of Patroni', async () => {
+  for (const words of [KEYS, [...KEYS, '--revision', '1']]) {
+    const w = comparing({ patroni: 1 })
+    assert.equal(await w.restore(words), 0)
+    assert.match(JSON.stringify(w.events), /1 patroni.*Patroni's replication state is skipped/)
+  }
+})
+
 test('only overwriting a key needs the name of the cluster', async () => {
   const withoutName: typeof restore = {
     ...restore,
