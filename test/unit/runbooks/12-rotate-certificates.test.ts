@@ -6,7 +6,7 @@ import rotate from '../../../runbooks/12-rotate-certificates.ts'
 import { clientFolders } from '../../../runbooks/etcd/clients/access.ts'
 import { ensureClientFolder } from '../../../runbooks/etcd/clients/folder.ts'
 import { clientCaFile, pair, peerCaFile, startedLink } from '../../../runbooks/etcd/inventory/paths.ts'
-import { ensureCa } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
+import { ensureCa, oldCas } from '../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn } from '../../../runbooks/etcd/pki/certificate.ts'
 import { CLIENTS } from '../etcd/clients/programs.ts'
 import { DAY } from '../etcd/pki/fixtures.ts'
@@ -162,4 +162,11 @@ test('a new CA does not sign while a member may not have loaded it', async () =>
     message: /etcd2 has not loaded/,
   })
   assert.doesNotMatch(JSON.stringify(w.events), /Start signing/)
+})
+
+test('an old CA is not removed while a host has a certificate from it', async () => {
+  const { w, demo } = await runningCluster()
+  w.skip('Install the server, peer and admin certificates')
+  await w.run(rotate, ['--ca', 'peer', '--confirm'])
+  assert.deepEqual([oldCas(demo, 'peer').length, onEtcd1(w, peerCaFile).length], [1, 2])
 })

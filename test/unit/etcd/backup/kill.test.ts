@@ -61,3 +61,14 @@ for (const when of ['before', 'after'] as const)
       assert.ok(after.includes(`demo-etcd1-${OLD[1]}.db`), `call ${call}: ${after}`)
     }
   })
+
+test('a power cut leaves no damaged backup: each file is synced before its rename, and the manifest is last', () => {
+  const { run, tool, place } = host()
+  const calls = join(place, 'calls')
+  for (const name of ['sync', 'mv']) tool(name, `echo "${name} $*" >>${calls}; exec /bin/${name} "$@"`)
+  assert.equal(run().status, 0)
+  assert.match(
+    readFileSync(calls, 'utf8'),
+    /^sync (\S+) (\S+)\nmv \1 \S+\.db\nsync \.\nmv \2 \S+\.json\nsync \.$/m,
+  )
+})

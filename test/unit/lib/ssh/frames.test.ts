@@ -128,3 +128,9 @@ test('the bash of a probe does not read root’s .bashrc', async t => {
   const shell = farShell(t, temporaryFolder(), { command: [...login, 'dash'] })
   assert.equal((await shell.run('bash -c "echo open"')).stdout, 'open\n')
 })
+
+test('other users cannot read an upload, even if the login has the umask 000', async t => {
+  const shell = farShell(t, temporaryFolder(), { command: ['dash', '-c', 'umask 000; exec dash'] })
+  shell.put('p0', Buffer.from('a private key'))
+  assert.equal((await shell.run('stat -c %a "$SESSION" "$SESSION/p0"')).stdout, '700\n600\n')
+})

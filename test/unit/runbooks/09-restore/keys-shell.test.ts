@@ -82,3 +82,20 @@ for (const source of ['backup', '586'])
     assert.deepEqual(keysIn('batches/00000001.0001'), Object.keys(restored))
     assert.deepEqual(keysIn('patroni'), Object.keys(skipped))
   })
+
+test('a key that a client has written since the comparison keeps its value', async t => {
+  const box = sandbox(t)
+  mkdirSync(box.at('batches'))
+  box.write('batches/1', '"idle"\t7\t"1"\n"changed"\t7\t"2"\n"missing"\t0\t"3"\n"created"\t0\t"4"\n')
+  box.write('true', 'mod("idle") = "7"\nmod("changed") = "8"\nmod("missing") = "0"\nmod("created") = "9"\n\n')
+  // Like `etcdctl txn`: the comparisons end at the first empty line.
+  box.stub(
+    'txn',
+    `[ "$1" != --help ] || exit
+    cat >request
+    if sed '/^$/q' request | grep -qvxFf true; then echo FAILURE; else echo SUCCESS; grep ^put request >>written; fi`,
+  )
+  await box.run([sh`for_each_batch ${box.directory} txn`])
+  assert.equal(box.read('written'), 'put -- "idle" "1"\nput -- "missing" "3"\n')
+  assert.equal(box.read('conflicts'), '"changed"\n"created"\n')
+})

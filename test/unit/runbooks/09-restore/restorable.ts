@@ -52,6 +52,8 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     /** The last error in the journal of every member. */
     journal: '',
     loggedClusterId: '',
+    /** The revision in the database of a survivor, if it is not 9. */
+    survivorRevisions: {} as Record<string, number>,
     /** Members that the member list has at localhost. */
     onLocalhost: [] as string[],
   }
@@ -144,12 +146,13 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       return rename(m, staged, givenUp)
     },
     save_survivor: (m, [, staging], { name }) => {
-      const { bytes, manifest } = snapshotOf(50, { revision: 9 })
+      const revision = play.survivorRevisions[name] ?? 9
+      const { bytes, manifest } = snapshotOf(41 + revision, { revision })
       const { sha256, size } = manifest
-      contents.set(`${name} survivor.db`, bytes)
+      contents.set(`${staging}/survivor.db`, bytes)
       m.files.set(
         `${staging}/survivor`,
-        entry(JSON.stringify({ sha256, size, status: { hash: 1, revision: 9, totalKey: 3 } })),
+        entry(JSON.stringify({ sha256, size, status: { hash: 1, revision, totalKey: 3 } })),
       )
     },
     retry_unless: (_, words) => {
@@ -242,7 +245,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
       if (script === '/usr/bin/etcd --version') return m.files.get('/usr/bin/etcd')?.text
       if (script.includes('hashkv') && m.runs) return JSON.stringify([{ HashKV: { hash: keysOf(host) } }])
       if (/^dd if=\S+\.db /.test(script)) {
-        const known = [...contents].find(([name]) => script.includes(name.split(' ').at(-1)!))
+        const known = [...contents].find(([name]) => script.includes(name))
         return known?.[1].toString('latin1') ?? ''
       }
       if (script.startsWith('etcdctl member list')) return memberList(host)
