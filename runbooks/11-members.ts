@@ -337,10 +337,10 @@ async function startLearner({ cluster, change }: Run, host: Host) {
     total: leader(await inspect(cluster))?.status?.size,
     files: { 'catch up': `${dataDirectory(cluster, host)}/member/snap/*` },
   }
-  const start = () => host.change({ ...dataTimeout(cluster), growth })`
+  const start = async () => host.change({ ...dataTimeout(cluster), growth })`
     ${clearFailedStart(UNIT)}
     systemctl start etcd.service --no-block
-    ${untilReady(host)}`
+    ${untilReady(await inspectMember(host))}`
   await change(`Start ${host.name}`, [host], start, { ...dataTimeout(cluster), unskippable: true })
 }
 

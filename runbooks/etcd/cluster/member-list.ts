@@ -3,6 +3,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import type { HostSpec } from '../inventory/cluster.ts'
 import { bracket, url } from '../inventory/formats.ts'
+import { validUrls } from './answers.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import type { ClusterState, Member } from './state.ts'
 import { serving } from './state.ts'
@@ -72,4 +73,13 @@ export const endpointOption = ({ address, cluster }: Host): string =>
 export const hasNewPeerAddress = (member: Member): boolean => {
   const entry = listEntry(member)
   return entry !== undefined && !hasPeerEndpoint(peerEndpoint(member), entry)
+}
+
+/** The client URLs of the other members. Only the member list has those of a move, and there is no list without quorum. */
+export const otherClientUrls = (member: Member): string[] => {
+  const { lists, members } = member.cluster
+  const listed = lists[0]?.members.filter(entry => entry !== listEntry(member))
+  if (listed) return listed.flatMap(({ clientUrls }) => clientUrls)
+  const others = members.filter(({ name }) => name !== member.name)
+  return others.flatMap(({ settings }) => validUrls(settings?.['advertise-client-urls']?.split(',')))
 }

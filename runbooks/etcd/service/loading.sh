@@ -7,10 +7,11 @@ read_uptime() { # sets $uptime, in seconds
 }
 
 # With IDLE_SECONDS, a wait exits with code 110 (ETIMEDOUT) after that long without a startup task.
-watch_startup() { # UNIT METRICS_PORT [IDLE_SECONDS]: later waits of the script print the startup task
+watch_startup() { # UNIT METRICS_PORT [IDLE_SECONDS [URL,URL...]]: later waits of the script print the startup task
   read_uptime
   while_waiting=check_startup print_errors=last_etcd_errors
-  startup_unit=$1 startup_port=$2 idle_limit=${3-} shown_task='' busy_at=$uptime checked_at=$uptime
+  startup_unit=$1 startup_port=$2 idle_limit=${3-} other_members=${4:+$4,}
+  shown_task='' busy_at=$uptime checked_at=$uptime
 }
 
 check_startup() {
@@ -26,11 +27,21 @@ check_startup() {
     echo "timed out waiting until ${awaited-}: no progress for $idle_limit s" >&2
     exit 110
   fi
+  [ -n "$task" ] || request_raft_entry
+}
+
+# Since 3.6, a starting member must commit a request. After a snapshot from the leader, it refuses that request with
+# "too many requests" until it has applied one more raft entry. `alarm list` adds an entry, and changes no key.
+request_raft_entry() { # asks the next of the other members, because some may be down
+  [ -n "$other_members" ] || return 0
+  asked=${other_members%%,*}
+  other_members=${other_members#*,}$asked,
+  (etcdctl_over "${asked%%:*}" "$asked" --dial-timeout=1s --command-timeout=1s alarm list) >/dev/null 2>&1 || :
 }
 
 # etcd reports READY=1 once it has joined with quorum.
 # Shown as: wait until $1 has joined the cluster
-wait_joined() { # UNIT [METRICS_PORT [IDLE_SECONDS]]
+wait_joined() { # UNIT [METRICS_PORT [IDLE_SECONDS [URL,URL...]]]: takes the client URLs of the other members
   print_errors=last_etcd_errors
   [ $# = 1 ] || watch_startup "$@"
   wait_ready "$1"

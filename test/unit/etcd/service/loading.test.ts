@@ -43,3 +43,11 @@ test('the database of a survivor is not copied while etcd loads it', async t => 
   const { stderr } = await starting(t, 'exit 1', 5100).run([sh`wait_for_replay etcd 2381 >&2`])
   assert.match(stderr, /etcd is loading its database\n+$/)
 })
+
+test('a member that hangs until the next raft entry joins, also if the first other member is down', async t => {
+  const host = starting(t, log('2e+06'), 400)
+  const serving = '--endpoints=https://10.0.0.13:2379*--cert=*alarm?list'
+  host.stub('etcdctl', `case $* in *${serving}) echo 400 >${host.at('uptime')} ;; *) exit 1 ;; esac`)
+  const wait = sh`wait_joined etcd 2381 120 http://10.0.0.11:2379,https://10.0.0.13:2379`
+  assert.deepEqual(await host.run([wait]), { code: 0, stderr: '' })
+})
