@@ -48,7 +48,10 @@ groups:
             Compact and defragment: zx runbooks/14-maintenance.ts {{ clusterOptions }}
 
       - alert: EtcdCorrupt
-        expr: max by (cluster) (etcd_debugging_server_alarms{cluster="{{ cluster }}", alarm_type="CORRUPT"}) > 0
+        # The alarm has a metric only since etcd 3.6. All versions count the writes that it refuses.
+        expr: >-
+          max by (cluster) (etcd_debugging_server_alarms{cluster="{{ cluster }}", alarm_type="CORRUPT"}) > 0 or
+          sum by (cluster) (rate(grpc_server_handled_total{cluster="{{ cluster }}", grpc_code="DataLoss"}[2m])) > 0
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -122,6 +122,13 @@ all_seen() { [ "$(asked 'sum(up{job="etcd"})' | grep -c '=> 3 ')" = 1 ]; }
   eventually 180 has_room
 }
 
+@test "F12: a CORRUPT alarm fires an alert when a client tries to write" {
+  on etcd1 sh -c 'cd /etc/etcd/ssl && curl -fsS --cacert client-ca.crt --cert client/tls.crt --key client/tls.key "$@"' - \
+    https://127.0.0.1:2379/v3/maintenance/alarm -d '{"action":"ACTIVATE","alarm":"CORRUPT","memberID":1}'
+  run ! etcdctls etcd1 put /refused yes
+  eventually 40 calls EtcdCorrupt
+}
+
 # The restarts of earlier tests can fire the alert for frequent leader changes.
 has_room() { [[ $(alerts) != *Full* ]]; }
 

@@ -171,6 +171,12 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
     ['EtcdCorrupt'],
   ],
   [
+    'etcd 3.5 refuses writes, because members have different data',
+    { 'grpc_server_handled_total{cluster="demo", grpc_method="Txn", grpc_code="DataLoss"}': '0+5x60' },
+    5,
+    ['EtcdCorrupt'],
+  ],
+  [
     'one write in ten to the log takes a second',
     {
       'etcd_disk_wal_fsync_duration_seconds_bucket{cluster="demo", instance="etcd1", le="0.1"}': '0+90x60',
