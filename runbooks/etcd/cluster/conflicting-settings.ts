@@ -12,6 +12,11 @@ for file in /etc/systemd/system/${UNIT}.d/*.conf /run/systemd/system/${UNIT}.d/*
   [ ! -f "$file" ] || { printf '== %s\\n' "$file"; cat "$file"; } || read_failed cat
 done`
 
+const SETTING = /^(ExecStart=|EnvironmentFile=.|(Pass)?Environment=.*\bETCD_)/
+/** Lines that keep etcd's log out of `journalctl -u etcd` (systemd.exec(5)). */
+const HIDES_LOG =
+  /^(Standard(Output|Error)=(null|file:|append:|truncate:)|LogNamespace=.|LogLevelMax=(?!info|debug|[67]|$))/
+
 const overridesIn = (output = '') => {
   const [environment = '', ...dropIns] = output.split(/^== /m)
   return [
@@ -22,12 +27,13 @@ const overridesIn = (output = '') => {
     ...execWords(environment.trim().replace(/^Environment=/, ''))
       .filter(variable => variable.startsWith('ETCD_'))
       .map(variable => ({ where: 'the environment of systemd itself', line: `Environment=${variable}` })),
-  ].filter(({ line }) => /^(ExecStart=|EnvironmentFile=.|(Pass)?Environment=.*\bETCD_)/.test(line))
+  ]
 }
 
 const conflictsOn = async (member: Member) => {
   const { name, address, cluster, unmanaged, output } = member
-  const overrides = overridesIn(await output(OVERRIDES))
+  const lines = overridesIn(await output(OVERRIDES))
+  const overrides = lines.filter(({ line }) => SETTING.test(line))
   // With a configuration file, etcd ignores all variables.
   const conflicts = overrides.filter(
     ({ line }) => cluster.etcd.style !== 'file' || line.startsWith('ExecStart='),
@@ -47,14 +53,22 @@ const conflictsOn = async (member: Member) => {
           ]
         : 'move that setting to etcd.config in the inventory, then run the same command again',
     })
-  if (unmanaged) return []
-  return overrides.map(({ where, line }) =>
+  const hiddenLog = lines
+    .filter(({ line }) => HIDES_LOG.test(line))
+    .map(({ where, line }) =>
+      warning(`${name}: “${line}” in ${where} can hide etcd's errors from the runbooks`, {
+        next: 'remove that line. To also log to a file, see docs/inventory.md',
+      }),
+    )
+  if (unmanaged) return hiddenLog
+  const ignored = overrides.map(({ where, line }) =>
     warning(`${name}: etcd ignores “${line}” in ${where}, because it has a configuration file`, {
       next: 'move that setting to etcd.config in the inventory',
     }),
   )
+  return [...ignored, ...hiddenLog]
 }
 
-/** systemd passes settings to etcd that are not in the inventory. Settings that etcd ignores are only warnings. */
+/** systemd passes settings to etcd that are not in the inventory. Ignored settings and a hidden log are only warnings. */
 export const conflictingSettings = async (members: Member[]): Promise<Problem[]> =>
   (await onAll(reachable(members), conflictsOn)).flat()

@@ -1,7 +1,7 @@
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
 import { memoize } from '../../../lib/util/functions.ts'
 import type { ClusterSpec } from './cluster.ts'
-import { conflictProblem, typeProblem } from './etcd-values.ts'
+import { conflictProblem, logProblem, typeProblem } from './etcd-values.ts'
 import { compareVersions, minor, supports } from './releases.ts'
 
 /**
@@ -106,6 +106,7 @@ const RESERVED = {
     'listen-peer-urls initial-advertise-peer-urls',
   'is derived from `etcd.metricsPort` and `monitoring.from`. Set those instead': 'listen-metrics-urls',
   'would open a second client port that is unmanaged. Remove it': 'listen-client-http-urls',
+  'is the old name of `log-outputs`. Set that instead': 'log-output',
   'is derived from `members`. Remove it': 'initial-cluster',
   'depends on the data directories. Remove it': 'initial-cluster-state',
   'is `etcd.token`. Set that instead': 'initial-cluster-token',
@@ -211,7 +212,7 @@ const styleProblem = (key: string, value: unknown, { version, style }: Etcd): st
 const valueProblem = (key: string, value: unknown, etcd: Etcd): string | undefined =>
   value === null
     ? 'has no value. Set a value, or remove the key'
-    : (styleProblem(key, value, etcd) ?? typeProblem(key, value))
+    : (styleProblem(key, value, etcd) ?? typeProblem(key, value) ?? logProblem(key, value))
 
 /** The entries of `etcd.config` that are managed, or that etcd would refuse, ignore or misread. */
 export const configProblems = ({

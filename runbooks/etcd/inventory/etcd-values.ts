@@ -50,6 +50,20 @@ export const typeProblem = (key: string, value: unknown): string | undefined => 
   return accepts(value) ? undefined : `must be ${form}`
 }
 
+/** health/log.sh reads only JSON. etcd logs a refused setting and a wrong cluster ID only as warnings. */
+const READABLE_LOG: Record<string, unknown[]> = {
+  logger: ['zap'],
+  'log-format': ['json'],
+  'log-level': ['debug', 'info', 'warn'],
+}
+
+/** A value hides the cause of a failure from the runbooks. The error continues the key's name. */
+export const logProblem = (key: string, value: unknown): string | undefined => {
+  const readable = READABLE_LOG[key]
+  if (readable && !readable.includes(value))
+    return `must be ${readable.join(' or ')}, because the runbooks read etcd's log. Remove it`
+}
+
 const MAX_ELECTION_MS = 50_000
 
 /** A value is out of range, or conflicts with another value or its default. The error continues the key's name. */

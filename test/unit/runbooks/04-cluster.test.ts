@@ -25,6 +25,16 @@ test('one run bootstraps the cluster, and a rerun changes nothing', async () => 
   assert.ok(w.counts.probes - probes <= 3 * 3, 'at most three round trips for each member')
 })
 
+test("a drop-in that keeps etcd's log out of the journal gets a warning", async () => {
+  const dropIn = '== /a.conf\n[Service]\nStandardOutput=journal\nStandardError=append:/var/log/etcd.log'
+  const w = await started(before, {
+    output: (_, script) => (script.includes('show -p Environment') ? dropIn : undefined),
+  })
+  await w.run(cluster)
+  assert.match(JSON.stringify(w.events), /StandardError=append:.var.log.etcd.log” in .a.conf can hide/)
+  assert.doesNotMatch(JSON.stringify(w.events), /“StandardOutput=journal”/)
+})
+
 test('--new-cluster changes nothing in a running cluster, and the run reports that', async () => {
   const w = await started()
   assert.equal(await w.run(cluster, ['--new-cluster']), 0)

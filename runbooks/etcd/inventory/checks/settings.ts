@@ -72,7 +72,7 @@ const directories: Check = ({ etcd, backup, install }, { error }) => {
 }
 
 /** With log rotation, etcd silently drops the lines that it cannot write. */
-const logs: Check = ({ etcd }, { keyError }) => {
+const logs: Check = ({ etcd }, { keyError, warn }) => {
   const refuse = (problem: string) =>
     keyError(
       `etcd.config: \`log-outputs\` ${problem}. Use [stderr, ${logDirectory}/etcd.log]`,
@@ -83,6 +83,11 @@ const logs: Check = ({ etcd }, { keyError }) => {
   if (outside) refuse(`has ${outside}, but etcd may write logs only in ${logDirectory}`)
   else if (files.length && !logOutputs(etcd).some(output => ['stderr', 'stdout'].includes(output)))
     refuse("needs stderr, because the runbooks read etcd's errors from the journal")
+  if (etcd.config['log-level'] === 'warn')
+    warn(
+      'etcd.config: `log-level: warn` hides the hashes and the cluster ID that status and 09-restore read. Remove it',
+      'etcd.config.log-level',
+    )
 }
 
 const install: Check = ({ etcd, install }, { has, error, warn }) => {

@@ -166,3 +166,12 @@ test('random settings never make the check throw', () => {
     }),
   )
 })
+
+test('a log that the runbooks cannot read is refused', () => {
+  assert.match(errorOf({ 'log-format': 'console' }, '3.6.14'), /^log-format must be json, because/)
+  assert.match(errorOf({ logger: 'capnslog' }, '3.4.23'), /^logger must be zap/)
+  assert.match(errorOf({ 'log-output': ['/dev/null'] }, '3.4.23'), /old name of `log-outputs`/)
+  for (const level of ['error', 'panic', 'fatal'])
+    assert.match(errorOf({ 'log-level': level }), /^log-level must be/)
+  assert.equal(errorOf({ logger: 'zap', 'log-format': 'json', 'log-level': 'debug' }, '3.6.14'), '')
+})

@@ -106,6 +106,12 @@ test('the rotation of a log file is left out with that file, because etcd would 
   assert.match(shown, /etcd will log to the journal instead of .var.log.etcd.log/)
 })
 
+test('settings that hide the log from the runbooks are left out, with a comment', async () => {
+  const { etcd, comments } = await inventoryOf(withFile('log-level: error\nlog-format: console\n'))
+  assert.deepEqual(etcd.config, { 'auto-compaction-retention': '0' })
+  assert.match(comments, /Not imported: log-level: error.*Not imported: log-format: console/s)
+})
+
 test('a new name, and lines that the new unit lacks, get a warning', async () => {
   const vendorUnit = '/usr/lib/systemd/system/etcd.service'
   const query = (_: unknown, question: string) =>
