@@ -42,6 +42,11 @@ describe_process() { # UNIT: fails unless the unit's main process is etcd
   tr '\0' '\n' <"$proc/environ" | sed -n 's/^ETCD_/variable &/p'
 }
 
+blocks_member() { # PID DATABASE PORT: prints nothing, unless the process has this file open, or listens on this port
+  find -L "/proc/$1/fd" -maxdepth 1 -samefile "$2" 2>/dev/null || :
+  ss -Hltnp "sport = :$3" | grep -F "pid=$1," || :
+}
+
 # Any user can give a process any name.
 is_of_login() { # /proc/PID: whether a regular account runs it from a login or a scheduled job
   grep -qsE '^Uid:.[0-9]{4}' "$1/status" && grep -qsE '/(user[.]slice|(sshd?|crond?|atd)(@.*)?[.]service)(/|$)' "$1/cgroup"

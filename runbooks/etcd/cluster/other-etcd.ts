@@ -1,15 +1,15 @@
 import { type Advice, zx } from '../../../lib/errors/advice.ts'
-import { type Details, type Problem, refused } from '../../../lib/errors/problem.ts'
+import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
-import { dataDirectory, UNIT, unitFile } from '../inventory/paths.ts'
+import { dataDirectory, UNIT, unitFile, walDirectory } from '../inventory/paths.ts'
 import { asWord, validUrls } from './answers.ts'
 import { hostIn } from './member-list.ts'
-import { hasManagedSettings, type Member, runsWithoutData } from './state.ts'
+import { hasManagedSettings, type Member, quorum, runsWithoutData, serving } from './state.ts'
 
 // Checks for the data and processes of an etcd that these runbooks did not set up.
 
@@ -151,10 +151,33 @@ const unmanagedMembers = (members: Member[]): Problem | undefined => {
   })
 }
 
-/** A member's host runs an etcd that these runbooks did not set up, or has its data. An unfinished run explains both. */
+/** An etcd outside of etcd.service has the member's database or client port. `systemctl stop` does not stop it. */
+const etcdOutsideUnit = async (member: Member): Promise<Problem | undefined> => {
+  if (member.isActive || !member.hasManagedUnit) return
+  const { name, cluster } = member
+  const database = `${dataDirectory(cluster, member)}/member/snap/db`
+  const directories = [dataDirectory(cluster, member), walDirectory(cluster, member) ?? []].flat()
+  for (const { pid, what } of await otherProcesses(member)) {
+    if (!(await member.output(sh`blocks_member ${pid} ${database} ${cluster.etcd.clientPort}`))) continue
+    const isNeeded = member.status && serving(cluster).length <= quorum(cluster.members.length)
+    return refusedOn([member], `etcd runs outside of ${UNIT} (${what})`, {
+      because: "that process has the member's database or client port, and the runbooks cannot stop it",
+      next: [
+        isNeeded && `Quorum needs ${name}, so writes pause. First start any stopped member, with --limit.`,
+        'Stop that process. If it has its own unit or container, stop that instead:',
+        onHost(member, `kill ${pid}`),
+        'It may have created files as root. Correct their owner, and start the member:',
+        onHost(member, commandLine(['chown', '-R', 'etcd:etcd', ...directories])),
+        zx('04-cluster', '--limit', name),
+      ],
+    })
+  }
+}
+
+/** A member's host runs an etcd that these runbooks did not start, or has its data. An unfinished run explains the data. */
 export const unmanagedEtcd = async (members: Member[]): Promise<Problem | undefined> => {
   const unmarked = members.filter(member => !member.operationMarker)
-  return (await otherEtcdData(unmarked)) ?? unmanagedMembers(unmarked)
+  return firstFailure(otherEtcdData(unmarked), unmanagedMembers(unmarked), members.map(etcdOutsideUnit))
 }
 
 /** The member's own data directory does not match its settings. */
