@@ -112,6 +112,16 @@ groups:
             Stop other work on that disk, or give etcd its own SSD.
             Check the members: zx runbooks/status.ts {{ clusterOptions }}
 
+      - alert: EtcdOpenFiles
+        expr: process_open_fds{job="etcd", cluster="{{ cluster }}"} / process_max_fds > 0.75
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} of etcd {{ cluster }} has used {{ $value | humanizePercentage }} of its limit of open files'
+          description: >-
+            Near the limit it accepts no new clients. Usually a client leaks connections.
+            Find that client: zx runbooks/status.ts {{ clusterOptions }}
+
       - alert: EtcdLeaderChanges
         expr: max by (cluster) (increase(etcd_server_leader_changes_seen_total{cluster="{{ cluster }}"}[15m])) > 8
         for: 5m

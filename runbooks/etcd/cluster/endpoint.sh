@@ -2,7 +2,7 @@
 
 # Prints the scheme of a member's client port, its status and its member list. Or prints `none` and the error of etcdctl.
 query_endpoint() { # URL
-  scheme=none reply='' tls_error=''
+  scheme=none reply='' tls_error='' first_error=''
   order='http https'
   if uses_tls; then order='https http'; fi
   if etcd_listens "${1##*:}"; then
@@ -12,13 +12,14 @@ query_endpoint() { # URL
         scheme=$candidate
         break
       fi
+      first_error=${first_error:-$reply}
       # A rejected certificate explains more than the error of the other scheme.
       case $reply in
         *'first record does not look like'*) ;;
         *'tls: '* | *'x509: '* | *'client preface'*) tls_error=${tls_error:-$reply} ;;
       esac
     done
-    [ "$scheme" != none ] || reply=${tls_error:-$reply}
+    [ "$scheme" != none ] || reply=${tls_error:-$first_error}
   fi
   printf '%s\n' "$scheme" "$reply"
   # Without a leader, the next commands would only time out.

@@ -12,9 +12,11 @@ import { type ClusterState, type Member, serving, startupTask } from '../cluster
 import { unfinishedRunbook } from '../cluster/unfinished-operation.ts'
 import { isStalled } from '../cluster/writes.ts'
 import * as paths from '../inventory/paths.ts'
+import { sourcesNotInCertificate } from '../pki/host-names.ts'
 import { restartIfCaChanged } from '../pki/trusted-cas.ts'
 import { mustBeReplaced, survivorsOf } from './data.ts'
 import { etcdctlFault, explainEtcdctl } from './etcdctl-faults.ts'
+import { fileShortage } from './open-files.ts'
 import { lostData, nothingToJoin, removedCluster } from './recovery.ts'
 
 // Reads the condition of the members. The plain functions in members.ts turn it into findings.
@@ -51,6 +53,8 @@ const diagnoseMember = async (host: Member) => {
     task: host.service.ActiveState === 'activating' && host.service.NRestarts === '0' && startupTask(host),
     lostWal: mustBeReplaced(host),
     newAddress: newAddress(host),
+    fileShortage: fileShortage(host),
+    uncoveredSources: host.tlsPhase === 'tls' ? sourcesNotInCertificate(host) : [],
   })
   const { status, scheme, error } = endpoint
   const healthy = scheme ? endpoint.healthy : await readHealthPage(host)

@@ -18,3 +18,17 @@ etcdctl_error() { # prints why the etcdctl of the runbooks cannot manage this ho
   error=$(etcdctl --command-timeout=3s endpoint hashkv --rev=9223372036854775807 2>&1) && return
   case $error in *'future revision'*) ;; *) printf '%s\n' "$error" | last_lines 3 ;; esac
 }
+
+# The metrics have both numbers, but an etcd at its limit may not answer.
+open_files() { # UNIT: prints the number of open files of its main process, and their limit
+  proc=/proc/$(systemctl show -p MainPID --value "$1")
+  find "$proc/fd" -mindepth 1 | wc -l
+  awk '/^Max open files/ { print $4 }' "$proc/limits"
+}
+
+busiest_client() { # PORT: prints the address with the most connections to this port
+  ss -Htn "sport = :$1" | tr -d '[]' | awk '
+    { sub(/:[0-9]+$/, "", $5) }
+    ++connections[$5] > most { most = connections[$5]; client = $5 }
+    END { print client }'
+}

@@ -10,6 +10,7 @@ import { clientCaFile, pair, revokedFile } from '../inventory/paths.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { readableCertificates } from '../pki/certificate.ts'
 import { restartIfCaChanged } from '../pki/trusted-cas.ts'
+import { fileShortage } from './open-files.ts'
 import { howToRenew } from './status/certificates.ts'
 
 // Why etcdctl fails on the host of a running member. Each restart and each restore waits for that etcdctl.
@@ -73,6 +74,8 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
       'check etcd.clientPort. If clients should use that port, apply the inventory:',
       zx('all'),
     ])
+  const shortage = await fileShortage(member)
+  if (shortage?.isAtLimit) return fault('other', shortage.why, shortage.next)
 
   // etcd sends a TLS alert (RFC 8446, section 6), but the connection can close before etcdctl reads it.
   const closed = error.includes('client preface') ? 'it closes the connection' : undefined

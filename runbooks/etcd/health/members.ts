@@ -7,6 +7,7 @@ import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { inspect, type Member } from '../cluster/state.ts'
 import { unfinishedRunbook } from '../cluster/unfinished-operation.ts'
+import { hasProvidedCertificates } from '../pki/ca.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
 import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
 import { lastResort } from './last-resort.ts'
@@ -29,6 +30,7 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
     ...onEach(members, unfinishedRun),
     ...onEach(state.members, member => unreachableMember(member, diagnosis)),
     ...(lostAddresses ? [fail('lost-addresses', lostAddresses.message, lostAddresses.details.next)] : []),
+    ...onEach(members, member => uncoveredSource(member, diagnosis)),
     ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
     ...onEach(causesFirst, member => withLastResort(member, memberHealth(member, diagnosis))),
   ]
@@ -83,6 +85,23 @@ function* unreachableMember(
   // A machine that has left cannot show its marker file while it is off.
   const mayHaveLeft = !away.every(isKnownMember)
   yield { ...finding, next: [finding.next, mayHaveLeft && UPDATE_INVENTORY, ifGone] }
+}
+
+/** Peers verify the source address only of a new connection. So the member can serve until the next restart. */
+function* uncoveredSource(member: MemberDiagnosis, { state, quorum }: Diagnosis): Findings {
+  const { host, name, uncoveredSources } = member
+  // A move issues a new certificate, and has its own finding.
+  if (!uncoveredSources.length || member.newAddress || hasNewPeerAddress(host)) return
+  const sources = uncoveredSources.join(', ')
+  const isConnected = isServing(member) && !cutOffFrom(name, quorum).length
+  const add = hasProvidedCertificates(state, 'peer')
+    ? `add it to the peer certificate in ${state.pki.from}`
+    : `add “addresses: [${sources}]” to the member in the inventory`
+  yield (isConnected ? warn : fail)(
+    'source-address',
+    `${name} connects to its peers from ${sources}, which is not in its peer certificate. They refuse its new connections`,
+    [`correct the route. Or, if that address belongs to ${name}, ${add}. Then run:`, zx('05-pki')],
+  )
 }
 
 function* cutLinks({ name }: MemberDiagnosis, { state, quorum, members }: Diagnosis): Findings {
@@ -142,6 +161,11 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
   if (member.newAddress) {
     const message = `${name} has the new address ${member.newAddress} in the inventory, and has not moved there yet`
     return yield (isServing(member) ? warn : fail)('new-address', message, recovery ?? zx('11-members'))
+  }
+  if (member.fileShortage) {
+    const { isAtLimit, why, next } = member.fileShortage
+    yield (isAtLimit ? fail : warn)('open-files', `${name} runs, but ${why}`, next)
+    if (isAtLimit) return
   }
   if (role === 'down' && !member.etcdctlFault) yield whyDown(member, recovery)
 

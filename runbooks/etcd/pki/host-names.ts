@@ -8,7 +8,15 @@ import { hostsOf } from '../inventory/cluster.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
 import { configFile, environmentFile, pair, unitFile } from '../inventory/paths.ts'
 import { hasProvidedCertificates } from './ca.ts'
-import { certificatesIn, covers, inspectCertificate, issuerAmong, san, sanValue } from './certificate.ts'
+import {
+  certificatesIn,
+  covers,
+  inspectCertificate,
+  issuerAmong,
+  readableCertificates,
+  san,
+  sanValue,
+} from './certificate.ts'
 import { namesOf, peerSpec, serverSpec } from './profiles.ts'
 import { pairFor } from './provided.ts'
 import { revokedOnAnyMember } from './revocation.ts'
@@ -66,6 +74,13 @@ export const keptNames = async (host: Host) => {
   const ofMachine = host.cluster.members.flatMap(one => (one.machine === host.machine ? one.peerAddress : []))
   const kept = (names: string[]) => names.filter(name => granted.includes(name) || ofMachine.includes(name))
   return { server: kept(advertised), peer: kept([...sources, ...advertised]) }
+}
+
+/** The source addresses that the installed peer certificate lacks. It needs no local `pki/`. */
+export const sourcesNotInCertificate = async (host: Host): Promise<string[]> => {
+  const [sources, pem = ''] = await Promise.all([sourceAddresses(host), host.text(pair('peer').certificate)])
+  const [leaf] = readableCertificates(pem)
+  return sources.filter(source => leaf && !covers(leaf, san(source)))
 }
 
 /** The peer certificate would lack a source address, which peers verify (etcd docs, "Transport security model"). */

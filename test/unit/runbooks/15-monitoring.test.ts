@@ -186,6 +186,12 @@ const CASES: [what: string, series: Record<string, string>, minute: number, aler
     20,
     ['EtcdSlowDisk'],
   ],
+  [
+    'a client leaks connections',
+    { [on('process_open_fds', 2)]: '50000x60', [on('process_max_fds', 2)]: '65536x60' },
+    6,
+    ['EtcdOpenFiles'],
+  ],
   ['the leader changes each minute', { [on(ELECTIONS, 1)]: '0+1x60' }, 30, ['EtcdLeaderChanges']],
 ]
 

@@ -1,4 +1,4 @@
-import { count, listed } from '../../../../lib/util/text.ts'
+import { count, listed, names } from '../../../../lib/util/text.ts'
 import { unlistedMembers } from '../../cluster/member-list.ts'
 import { failureTolerance } from '../../cluster/quorum.ts'
 import { type ClusterState, quorum } from '../../cluster/state.ts'
@@ -33,6 +33,8 @@ const availability = (cluster: ClusterReading): string => {
   if (alarms.length)
     return `${serve} reads. The alarm ${listed([...new Set(alarms.map(({ type }) => type))])} stops writes`
   if (cluster.diverged) return `${serve}, but ${cluster.diverged.name} has different data`
+  const full = members.filter(({ fileShortage }) => fileShortage?.isAtLimit)
+  if (full.length) return `${serve}, but new clients cannot connect to ${names(full)}`
   if (voters === 1) return `${serve}. If it fails, writes stop`
   if (serving === needed) return `${serve}. One more failure stops writes`
   const tolerance = failureTolerance(up, cluster.quorum)
