@@ -18,7 +18,7 @@ import { cutOffFrom, formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts
 import { type ClusterState, inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { unfinishedOperation } from '../../etcd/cluster/unfinished-operation.ts'
 import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
-import { divergedMember } from '../../etcd/health/hashes.ts'
+import { divergedMember, notCompared } from '../../etcd/health/hashes.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 import { GUARDS } from '../../etcd/launcher/guards.ts'
 import { checkCapacity } from './checks.ts'
@@ -74,6 +74,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
       cannotReplace(hosts),
     ),
   )
+  await run.report(notCompared(state))
   await check(
     `Check the machine of ${names(hosts)}`,
     firstFailure(

@@ -74,6 +74,12 @@ const SCENARIOS: Record<string, () => Promise<Scenario>> = {
     const w = restorable()
     return { w, run: () => w.join(smaller(w)), before: 'systemctl stop' }
   },
+  'a replacement': async () => {
+    const w = restorable(3, undefined, {
+      query: (_, query) => (query.includes('hashkv') ? '"hash":1' : undefined),
+    })
+    return { w, run: () => w.join(w.cluster, ['--replace', 'etcd2']), before: 'systemctl stop' }
+  },
   'a defragmentation': async () => {
     const w = await started(withConfig(), {
       output: (_, script) => (script.startsWith('connected') ? '10.0.9.9:40000' : undefined),
@@ -103,7 +109,10 @@ const HARMLESS: [read: RegExp, reason: string][] = [
   [/upgrade.*for manifest in/s, 'The upgrade takes its own backup.'],
   [/reboot.*systemd-detect-virt/, 'The root file system is checked too.'],
   [/removal: etcd3: member_status/, 'The member stops only after its removal.'],
-  [/removal.*(revoked\.crl|tls\.crt)/, 'It serves the revocation, not the stop.'],
+  [/replacement: etcd2: (probe_commit|damaged_binaries)/, 'Only the other members must be healthy.'],
+  [/replacement.*readlink/, 'The rename waits until no process has the database open.'],
+  [/untruncated_log_size/, 'It only refines the estimate of the space for a join.'],
+  [/(removal|replacement).*(revoked\.crl|tls\.crt)/, 'It serves the revocation, not the stop.'],
   [/chosen.*(probe_commit|query_endpoint|health_pages|last_etcd_errors)/, 'It serves only the diagnosis.'],
   [/backup is chosen.*member_status/, 'The other members have the cluster ID and the revision.'],
   [/chosen_backup/, 'The latest backup is chosen again, and the question names it.'],
