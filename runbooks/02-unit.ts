@@ -23,6 +23,7 @@ import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { noAutomaticRestart } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
 import { effectiveUnit, unitValues } from './etcd/config/unit.ts'
+import { keepsVersion } from './etcd/health/minor-version.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { ALLOWED_BEFORE_RESTORE } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -53,8 +54,9 @@ export default runbook(
       const member = await inspectMember(host)
       const resources = [directory('/etc/etcd'), ...etcdUnit(member, tlsPhaseFor(member))]
       const reason = reasonToPostpone(member)
-      if (!reason) return resources
-      if ((await compare(member, resources)).length) await report(notice(`${member.name}: ${reason}`))
+      const postponed = (await keepsVersion(member)) ?? (reason && notice(`${member.name}: ${reason}`))
+      if (!postponed) return resources
+      if ((await compare(member, resources)).length) await report(postponed)
       return []
     })
   },

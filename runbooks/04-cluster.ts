@@ -34,6 +34,7 @@ import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspectMember, inspectMembers, type Member, tlsPhaseFor } from './etcd/cluster/state.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
+import { keepsVersion } from './etcd/health/minor-version.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -69,8 +70,12 @@ export default runbook(
     prepare: checkLocalFiles,
   },
   async run => {
-    const { cluster, members, options, ensure, rolling } = run
-    const settings = (member: Host) => memberSettings(member, { plaintext: options.own.has('plaintext') })
+    const { cluster, members, options, ensure, rolling, report } = run
+    const settings = async (member: Host) => {
+      const kept = await keepsVersion(await inspectMember(member))
+      await report(kept)
+      return kept ? [] : memberSettings(member, { plaintext: options.own.has('plaintext') })
+    }
 
     // 1. Check first, because a reboot starts etcd with whatever is on the disk. A new cluster gets its certificates here.
     await checkAndPrepare(run)

@@ -17,10 +17,18 @@ import { demotionRisk } from './etcd/clients/patroni.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { tooLittleSpace } from './etcd/cluster/disk-space.ts'
 import { inventoryQuota, largestDatabase, overQuota, quotaTooSmall } from './etcd/cluster/quota.ts'
-import { type ClusterState, inspect, inspectMember, type Member, serving } from './etcd/cluster/state.ts'
+import {
+  type ClusterState,
+  inspect,
+  inspectMember,
+  isStopped,
+  type Member,
+  serving,
+} from './etcd/cluster/state.ts'
 import { isMixed, unfinishedUpgrade } from './etcd/cluster/versions.ts'
 import { notServing, raisedAlarms } from './etcd/cluster/writes.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
+import { keptVersion } from './etcd/health/minor-version.ts'
 import { minor, minorNumber } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
@@ -184,12 +192,20 @@ async function downgrade(run: Run<'back' | 'canary'>, service: Service): Promise
   ]
   await rolling('Downgrade the members', members, settingsFor(planned), service)
   if (await hasMissedMembers(run, planned)) return downgrade(run, service)
+  await downgradeStoppedMembers(run)
   await run.report(remainingSetting(await inspect(cluster)))
 
   // The older version cannot start from a backup of the newer version.
   const newest = await newestBackupOf(members)
   if (newest && minorNumber(newest.version) > minorNumber(cluster.etcd.version))
     await takeBackup(run, members)
+}
+
+/** The newer version may be the reason why a member is down. 04-cluster would start that version again. */
+async function downgradeStoppedMembers({ cluster, ensure }: Run) {
+  const state = await inspect(cluster)
+  const stopped = await hostsWhere(state.members.filter(isStopped), keptVersion)
+  await ensure('Downgrade stopped members', stopped, memberSettings)
 }
 
 /** `downgrade enable` returns immediately. No member may restart until all members have converted their data. */
@@ -320,7 +336,7 @@ function remainingWork(state: ClusterState) {
     mixed && passwordsAtRisk(state),
     down.length > 0 &&
       warning(`Skipped members that are down: ${names(down)}`, {
-        next: [`start them with etcd ${state.etcd.version}:`, zx('all')],
+        next: ['start them, then run the same command again:', zx('04-cluster')],
       }),
   ]
 }

@@ -1,4 +1,4 @@
-import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { notice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { type ClusterState, isInFormedCluster, type Member, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
@@ -9,18 +9,47 @@ import { setDataAside } from './data.ts'
 
 type MemberVersion = { member: Member; version: string }
 
-/** The versions of the serving members. If none serves, each member with data counts with the version in its unit. */
-const versionsOf = (state: ClusterState): Promise<MemberVersion[]> =>
-  onAll(serving(state).length ? serving(state) : state.members.filter(isInFormedCluster), async member => ({
-    member,
-    version: member.status?.version || (await installedEtcd(member)).version,
-  }))
+/** The version that the member runs, or that its unit starts. Undefined if it has lost that unit or its package. */
+const versionOf = async (member: Member): Promise<string | undefined> => {
+  if (member.status?.version) return member.status.version
+  const { version, isAssumed } = await installedEtcd(member)
+  return isAssumed ? undefined : version
+}
+
+/** The versions of the serving members. If none serves, each member with data counts. */
+const versionsOf = async (state: ClusterState): Promise<MemberVersion[]> => {
+  const members = serving(state).length ? serving(state) : state.members.filter(isInFormedCluster)
+  const versions = await onAll(members, versionOf)
+  return versions.flatMap((version, at) => (version ? { member: members[at]!, version } : []))
+}
 
 /** The member with the newest version, unless a member has the minor version of etcd.version. */
 const otherVersion = async (state: ClusterState): Promise<MemberVersion | undefined> => {
   const all = await versionsOf(state)
   if (all.some(({ version }) => minor(version) === minor(state.etcd.version))) return
   return all.toSorted((a, b) => compareVersions(b.version, a.version))[0]
+}
+
+/**
+ * The version of a member with data, if etcd.version is another minor version. Such a member keeps its packages and its
+ * unit. It also keeps its settings, because their names depend on the version.
+ */
+export const keptVersion = async (member: Member): Promise<string | undefined> => {
+  if (!isInFormedCluster(member)) return
+  const version = (await versionOf(member)) ?? (await otherVersion(member.cluster))?.version
+  return version && minor(version) !== minor(member.cluster.etcd.version) ? version : undefined
+}
+
+/** A notice for a member with a `keptVersion`. */
+export const keepsVersion = async (member: Member): Promise<Problem | undefined> => {
+  const version = await keptVersion(member)
+  if (!version) return
+  return notice(
+    `${member.name} keeps etcd ${version}. Only 10-upgrade changes the minor version of a member with data.`,
+    {
+      next: `only to repair its files, set etcd.version to ${version} and run the same command again`,
+    },
+  )
 }
 
 const difference = ({ member, version }: MemberVersion): string =>

@@ -76,13 +76,18 @@ export const requireArchive = (cluster: ClusterSpec): void => {
   if (!Object.values(ARCHITECTURES).some(one => attempt(() => requireFor(one)))) requireFor('amd64')
 }
 
-/** The etcd that the member's unit starts, or else the inventory's. In 3.4, `etcdutl` is the path of etcdctl. */
+/**
+ * The etcd that the member's unit starts. In 3.4, `etcdutl` is the path of etcdctl.
+ * `isAssumed`: the host shows no version, so this is the inventory's.
+ */
 export const installedEtcd = async (host: Host) => {
-  const { settingsTexts } = await inspectMember(host)
-  const [path = binary(host.cluster, 'etcd')] = commandOf(settingsTexts[unitFile] ?? '')
-  const version =
-    /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1] ??
-    /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1] ??
-    host.cluster.etcd.version
-  return { path, version: asWord(version), etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
+  const { cluster, settingsTexts } = await inspectMember(host)
+  const [inUnit] = commandOf(settingsTexts[unitFile] ?? '')
+  const path = inUnit ?? binary(cluster, 'etcd')
+  const inPath = /\/(\d+\.\d+\.\d+)\/etcd$/.exec(path)?.[1]
+  const found = inPath
+    ? inUnit && inPath
+    : /^etcd Version: (\S+)/m.exec((await host.output(sh`${path} --version`)) ?? '')?.[1]
+  const version = asWord(found ?? cluster.etcd.version)
+  return { path, version, isAssumed: !found, etcdutl: `${posix.dirname(path)}/${binariesOf(version).at(-1)}` }
 }

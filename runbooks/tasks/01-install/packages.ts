@@ -7,6 +7,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { inspectMembers, type Member } from '../../etcd/cluster/state.ts'
+import { keepsVersion } from '../../etcd/health/minor-version.ts'
 import { missingPackages, packagedEtcd, readPackages } from '../../etcd/install/packages.ts'
 import { program, unitFile } from '../../etcd/inventory/paths.ts'
 
@@ -26,10 +27,13 @@ export async function installPackages({ cluster, members, check, change, ensure,
 
   // There is only one /usr/bin/etcd. A member that crashes would start the new binary unverified.
   const inspected = await inspectMembers(members)
-  const running = await hostsWhere(inspected, runsFromPackage)
-  const others = inspected.filter(member => !running.includes(member))
+  const postponed = await hostsWhere(
+    inspected,
+    async one => (await runsFromPackage(one)) || keepsVersion(one),
+  )
+  const others = inspected.filter(member => !postponed.includes(member))
   await ensure(`Install and hold the packages of etcd ${version}`, others, packagedEtcd)
-  await report(running.map(postponedPackages))
+  await report((await inspectMembers(postponed)).map(postponedPackages))
 }
 
 async function needsRefresh(member: Host) {
@@ -56,9 +60,10 @@ async function runsFromPackage(member: Member) {
   )
 }
 
-async function postponedPackages(member: Host) {
+async function postponedPackages(member: Member) {
+  if (!(await compare(member, packagedEtcd(member))).length) return
   return (
-    (await compare(member, packagedEtcd(member))).length > 0 &&
+    (await keepsVersion(member)) ??
     notice(`${member.name}: etcd is running. 04-cluster changes its packages, one member at a time.`)
   )
 }

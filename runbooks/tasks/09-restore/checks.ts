@@ -9,6 +9,7 @@ import type { NewCluster } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
+import { keptVersion } from '../../etcd/health/minor-version.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { commandTimeoutFlag, dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { missingCertificates, missingPrerequisite } from '../../etcd/service/prerequisites.ts'
@@ -41,14 +42,25 @@ const cannotStart = async (member: Member) => {
   const missing = await missingPrerequisite(member)
   const { path } = await installedEtcd(member)
   const program = await member.file(path)
+  const kept = await keptVersion(member)
+  const ownVersion = kept && [
+    `set etcd.version to ${kept} in the inventory, then:`,
+    zx('01-install'),
+    zx('02-unit'),
+  ]
   // The inventory's version need not be installed: the restore uses the program in the unit.
-  if (missing && !(program && missing.runbook === '01-install'))
+  if (missing && !((program || kept) && missing.runbook === '01-install'))
     return refused(`${member.name} is not ready for a restore`, {
       because: missing.what,
-      next: ['for a new machine, run the same command with --set-up. Otherwise run:', zx(missing.runbook)],
+      next: ownVersion ?? [
+        'for a new machine, run the same command with --set-up. Otherwise run:',
+        zx(missing.runbook),
+      ],
     })
   if (!program)
-    return refused(`The unit on ${member.name} starts ${path}, which does not exist`, { next: zx('02-unit') })
+    return refused(`The unit on ${member.name} starts ${path}, which does not exist`, {
+      next: ownVersion ?? zx('02-unit'),
+    })
 }
 
 /** An interrupted restore resumes only with its own snapshot, and with a majority of its members. */

@@ -1,5 +1,4 @@
 import { type Advice, listOption, refused, zx } from '../../../lib/errors/problem.ts'
-import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
@@ -23,15 +22,15 @@ const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Pr
   const members = includedMembers(run)
   const limit = run.options.own.list('without').length > 0 && listOption('--limit', members)
   const distance = minorNumber(to) - minorNumber(from)
-  const withData = (await inspectMembers(members)).filter(member => member.hasData)
+  const withOtherData = await hostsWhere(
+    await inspectMembers(members),
+    async member => member.hasData && minor((await installedEtcd(member)).version) !== minor(to),
+  )
   if (!serving(await inspect(run.cluster)).length)
     return [
-      distance < 0
-        ? [
-            'stop etcd, and rename the data that the older version cannot start:',
-            withData.map(member => setDataAside(member, 'newer')),
-          ]
-        : ['stop etcd:', members.map(member => onHost(member, 'systemctl stop etcd'))],
+      withOtherData.length > 0 &&
+        'stop etcd and rename the data, because a member with data keeps its minor version:',
+      withOtherData.map(member => setDataAside(member, distance < 0 ? 'newer' : 'older')),
       `set etcd.version to ${to} in the inventory, then:`,
       ['01-install', '02-unit'].map(runbook => zx(runbook, limit)),
     ]

@@ -5,13 +5,17 @@ import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
+import { etcdUnit } from '../../02-unit.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
 import { markerOf } from '../../etcd/cluster/marker.ts'
 import { hasNewPeerAddress, isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, inspectMembers, type Member, serving, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
 import { dataFault } from '../../etcd/health/data.ts'
+import { packagedEtcd } from '../../etcd/install/packages.ts'
+import { installedEtcd } from '../../etcd/install/release.ts'
 import { dataDirectory, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
+import { minor } from '../../etcd/inventory/releases.ts'
 import { closedPeerUrls } from '../../etcd/network/closed-ports.ts'
 import { listensAtPeerAddress } from '../../etcd/service/peer-urls.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
@@ -157,15 +161,26 @@ export const replacedEntries = async (host: Host, hosts: Host[]): Promise<Listed
   return dead.concat(listEntry(member) ?? [])
 }
 
+/** What 01-install and 02-unit left out while the member had the data of another minor version. */
+const postponedVersion = async (member: Member): Promise<Resource[]> => {
+  const { etcd, install } = member.cluster
+  if (minor((await installedEtcd(member)).version) === minor(etcd.version)) return []
+  return [
+    ...(install.from === 'package' ? packagedEtcd(member) : []),
+    ...(etcd.style === 'flags' ? [] : etcdUnit(member, tlsPhaseFor(member))),
+  ]
+}
+
 /** The settings for the first start. `initial-cluster` must match etcd's member list, not the inventory. */
 export const joiningSettings = async (host: Host): Promise<Resource[]> => {
   const member = await inspectMember(host)
   const others = (member.cluster.lists[0]?.members ?? []).filter(entry => entry !== listEntry(member))
   const peers = others.flatMap(({ name, peerUrls }) => peerUrls.map(url => `${name}=${url}`))
-  return settingsFiles(member, tlsPhaseFor(member), {
+  const settings = settingsFiles(member, tlsPhaseFor(member), {
     'initial-cluster': [...peers, `${member.name}=${joiningUrl(member)}`].join(),
     'initial-cluster-state': 'existing',
   })
+  return [...settings, ...(await postponedVersion(member))]
 }
 
 /** The member's ID, and the client URLs of all voting members, with commas. Check `notInCluster` first. */

@@ -187,6 +187,17 @@ test('a canary is upgraded alone, and can be rolled back', async () => {
   assert.deepEqual([w.versions(), w.ran('downgrade')], ['3.5.33 3.5.33 3.5.33', ''])
 })
 
+test('a canary that is down is rolled back too', async () => {
+  const w = await started()
+  await w.run(runbook, ['--canary'], NEXT)
+  w.crash('etcd1')
+  await w.run(runbook, ['--back'])
+  assert.match(
+    w.machines.get('etcd1')!.files.get('/etc/systemd/system/etcd.service')!.text!,
+    /3\.5\.33.etcd /,
+  )
+})
+
 test('the advice for v2 keys in the new raft snapshot also removes snapshot-count: 1', async () => {
   const w = await started(cluster(), undefined, '/old')
   const { message, details } = await w.run(runbook, [], NEXT).catch(error => error)

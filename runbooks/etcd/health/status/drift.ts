@@ -86,10 +86,20 @@ export function* membership({ state, members, move, otherMembers }: ClusterReadi
   }
 }
 
-/** Members that run another version of etcd than the inventory has. */
+/** Members that run or will start another version of etcd than the inventory has. */
 export function* versions({ state, members, otherMinor }: ClusterReading): Findings {
   const wanted = state.etcd.version
-  if (otherMinor || members.every(({ status }) => !status || status.version === wanted)) return
+  if (otherMinor) return
+  const down = members.flatMap(({ name, status, keptVersion }) =>
+    !status && keptVersion ? `${name} will start etcd ${keptVersion}` : [],
+  )
+  if (down.length)
+    yield warn(
+      'version',
+      `An upgrade is half done: the inventory has etcd ${wanted}, but ${listed(down)}`,
+      'once the members serve, status prints how to finish it or roll it back',
+    )
+  if (members.every(({ status }) => !status || status.version === wanted)) return
   const upgrade = unfinishedUpgrade(state)
   const running = members.flatMap(({ name, status }) => (status ? `${name} runs ${status.version}` : []))
   if (upgrade) yield warn('version', `An upgrade is half done: ${upgrade.what}`, upgrade.next)

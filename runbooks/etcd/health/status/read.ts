@@ -23,7 +23,7 @@ import { configuredVirtualIp, holdsVirtualIp, virtualIpNotOnOneHost } from '../.
 import { outdatedCopyOfPki } from '../../pki/old-directory.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
-import { newerData, pendingUpgrade } from '../minor-version.ts'
+import { keptVersion, newerData, pendingUpgrade } from '../minor-version.ts'
 import { differentMembers } from '../other-members.ts'
 import { REFUSE_MS } from '../preflight/clock.ts'
 import { readCertificates } from './certificates.ts'
@@ -82,6 +82,7 @@ const readUpkeep = (host: Member, now: Date) =>
   gather({
     certificates: readCertificates(host, now),
     files: readProtectedFiles(host),
+    keptVersion: keptVersion(host),
     unsafePaths: allProblems([plantedFiles(host), unsafeDirectories(host, []), unsafeBackupDirectory(host)]),
     /** The time of the last restore on this member, or empty. */
     restoredAt: host

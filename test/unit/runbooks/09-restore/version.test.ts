@@ -28,6 +28,11 @@ const advice = async (w: ReturnType<typeof restorable>, snapshot: string): Promi
   return adviceText(problem.details.next)
 }
 
+const renameAsAdvised = (w: ReturnType<typeof restorable>, text: string) => {
+  for (const [, from, to] of text.matchAll(/&& mv (\S+) ([^\s"']+)/g))
+    for (const machine of w.machines.values()) rename(machine, from!, to!)
+}
+
 test('a newer snapshot is refused although the inventory has its version', async () => {
   const { path } = savedBy('3.7.1')
   assert.match(await advice(running('3.6.17', '3.7.1'), path), /^set etcd.version to 3.7.1.*10-upgrade.ts\n/s)
@@ -45,6 +50,26 @@ test('a cluster that is down gets advice that needs no quorum', async () => {
   assert.match(await advice(w, savedBy('3.6.1').path), /systemctl stop.*01-install.*02-unit.*09-restore/s)
 })
 
+test('a cluster that is down goes to a newer version, if the operator follows the advice', async () => {
+  const w = running('3.6.17', '3.5.33')
+  for (const member of w.cluster.members) w.furnish(member, false)
+  for (const machine of w.machines.values()) machine.runs = false
+  const { path, manifest } = savedBy('3.6.17')
+  renameAsAdvised(w, await advice(w, path))
+  const newer = withEtcd(w.cluster, { version: '3.6.17' })
+  for (const book of [install, unit]) await w.run(book, [], newer)
+  await w.run(restore, ['--snapshot', path], newer)
+  assert.ok(w.holds(manifest))
+})
+
+test('a member that has lost its program needs the version of its data, not that of the inventory', async () => {
+  const w = running('3.5.33', '3.6.17')
+  for (const machine of w.machines.values()) machine.runs = false
+  w.machines.get('etcd2')!.files.delete('/opt/etcd/3.5.33/etcd')
+  const { details }: Problem = await w.restore(['--snapshot', savedBy('3.5.33').path]).catch(error => error)
+  assert.match(adviceText(details.next), /^set etcd.version to 3.5.33 .*01-install/s)
+})
+
 test('a cluster that is down goes to an older version, if the operator follows the advice', async () => {
   // The simulation has the etcdutl of its first version only.
   const w = running(newestOf('3.6'), '3.7.1')
@@ -56,8 +81,7 @@ test('a cluster that is down goes to an older version, if the operator follows t
   const older = withEtcd(w.cluster, { version })
   await assert.rejects(w.run(install, [], older), { exit: 5, message: /has the data of etcd 3.7.1/ })
 
-  for (const [, from, to] of text.matchAll(/&& mv (\S+) ([^\s"']+)/g))
-    for (const machine of w.machines.values()) rename(machine, from!, to!)
+  renameAsAdvised(w, text)
   for (const book of [install, unit]) await w.run(book, [], older)
   await w.run(restore, ['--snapshot', path], older)
   assert.ok(w.holds(manifest))
