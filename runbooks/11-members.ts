@@ -15,7 +15,7 @@ import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
 import type { ListedMember } from './etcd/cluster/etcdctl-json.ts'
-import { whoLeft } from './etcd/cluster/former-members.ts'
+import { membersThatLeft, revokedLoadBalancers, whoLeft } from './etcd/cluster/former-members.ts'
 import { newAddress } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, writeMarker } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
@@ -71,7 +71,13 @@ import {
   REPLACE_EXCEPTIONS,
   replacedHosts,
 } from './tasks/11-members/replace-checks.ts'
-import { isEnabled, keptData, retireHosts, revokeCertificates } from './tasks/11-members/retire.ts'
+import {
+  isEnabled,
+  keptData,
+  retireHosts,
+  retireMachines,
+  revokeCertificates,
+} from './tasks/11-members/retire.ts'
 import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
 
 // For 16-move, like `addMembers`.
@@ -106,7 +112,10 @@ export default runbook(
     exceptions: [
       {
         guards: ['other-members', 'former-member'],
-        when: { text: 'while a member serves', holds: state => serving(state).length > 0 },
+        when: {
+          text: 'while a member serves, unless a load balancer has left',
+          holds: async state => serving(state).length > 0 && !(await revokedLoadBalancers(state)),
+        },
         reason: 'It gives the cluster the members of the inventory, and asks first.',
       },
       ...REPLACE_EXCEPTIONS,
@@ -136,14 +145,16 @@ export default runbook(
       leaving.length > 0 || state.members.some(member => !member.hasData && listEntry(member))
     await checkClients(run, withClients)
 
-    const returning = state.members.filter(member => member.leftAt)
+    const returning = await membersThatLeft(state)
     if (returning.length)
       await run.agreeByName(
         `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
       )
     const joining = await confirmJoins(run)
 
-    // Prepare the new machines.
+    // Prepare the new machines. With new certificates, the old data of a former member would look current.
+    const withOldData = (await inspectMembers(returning)).filter(member => member.hasData && !member.leftAt)
+    await retireMachines(run, withOldData, { unskippable: true })
     const noMarker = () => [noFile(leftMarker)]
     await run.ensure('Remove the marker files of former members', reachable(cluster.members), noMarker, {
       unskippable: true,

@@ -14,7 +14,7 @@ import pki from './05-pki.ts'
 import backup from './08-backup.ts'
 import { addMembers, confirmJoins } from './11-members.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
-import { markAsLeft } from './etcd/cluster/former-members.ts'
+import { markAsLeft, revokedHosts } from './etcd/cluster/former-members.ts'
 import { markerOf, timestampFor } from './etcd/cluster/marker.ts'
 import { listEntry, unlistedMembers } from './etcd/cluster/member-list.ts'
 import { etcdctlAt, inspect, inspectMember, tlsPhaseFor } from './etcd/cluster/state.ts'
@@ -46,11 +46,19 @@ export default runbook(
     includes: [preflight, install, unit, datadir, pki, backup],
     exceptions: [
       {
-        guards: ['unfinished-move', 'other-members', 'former-member', 'removed-cluster'],
+        guards: ['unfinished-move', 'other-members', 'removed-cluster'],
         reason: 'It adds empty machines to a cluster that has other members.',
       },
       {
-        guards: ['unmounted-disk', 'newer-data', 'pending-upgrade', 'old-pki'],
+        guards: ['former-member'],
+        when: {
+          text: 'unless a listed machine is revoked',
+          holds: async state => !(await revokedHosts(state)).length,
+        },
+        reason: 'A move that was undone can start again.',
+      },
+      {
+        guards: ['former-member', 'unmounted-disk', 'newer-data', 'pending-upgrade', 'old-pki'],
         options: ['back'],
         reason: 'Undoing a move installs nothing.',
       },

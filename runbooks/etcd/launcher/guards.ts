@@ -48,7 +48,7 @@ export const GUARDS = {
     check: inspected((state, run) => unfinishedOperation(state, run.name)),
   },
   'former-member': {
-    refuses: 'The inventory lists a machine that has left the cluster.',
+    refuses: 'The inventory lists a machine that has left the cluster, or whose certificates are revoked.',
     check: inspected(formerMembers),
   },
   'unfinished-move': {

@@ -31,7 +31,7 @@ const readCrl = async (host: Host) => {
   return text === undefined ? undefined : attempt(() => decodeCrl(Buffer.from(text, 'base64')))
 }
 
-const readCrls = async ({ members }: Cluster) =>
+const readCrls = async ({ members }: Pick<Cluster, 'members'>) =>
   (await onAll(reachable(members), readCrl)).filter(crl => crl !== undefined)
 
 /** Serial numbers that any reachable member refuses. */
@@ -39,7 +39,7 @@ export const revokedOnAnyMember = async (cluster: Cluster): Promise<string[]> =>
   (await readCrls(cluster)).flat()
 
 /** Serial numbers in a majority of the CRLs that can be read. So one compromised member cannot revoke for its peers. */
-export const revokedOnMembers = async (cluster: Cluster): Promise<string[]> => {
+export const revokedOnMembers = async (cluster: Pick<Cluster, 'members'>): Promise<string[]> => {
   const crls = (await readCrls(cluster)).map(serials => new Set(serials))
   const hasMajority = (serial: string) => crls.filter(crl => crl.has(serial)).length > crls.length / 2
   return [...new Set(crls.flatMap(crl => [...crl]))].filter(hasMajority)

@@ -7,6 +7,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { etcdUnit } from '../../02-unit.ts'
 import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
+import { isRevoked } from '../../etcd/cluster/former-members.ts'
 import { markerOf } from '../../etcd/cluster/marker.ts'
 import { hasNewPeerAddress, isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, inspectMembers, type Member, serving, tlsPhaseFor } from '../../etcd/cluster/state.ts'
@@ -37,6 +38,8 @@ export const reasonToJoin = async (member: Member): Promise<string | undefined> 
   const entry = listEntry(member)
   if (!member.hasData) return entry?.name ? 'is replaced: its data directory is empty' : 'joins'
   if (!entry) return 'joins empty: it is not a member, so its data directory is renamed'
+  if (await isRevoked(member.cluster, member))
+    return 'is replaced by a machine that left, whose data directory is renamed'
   if (entry.isLearner) return 'joins again: it is a leftover learner, and its data directory is renamed'
   if (!entry.name && !member.isBootstrapping && !isConnected(member.cluster, entry))
     return 'joins empty: it was added again with its old data, so its data directory is renamed'

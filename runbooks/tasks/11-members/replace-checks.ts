@@ -6,6 +6,7 @@ import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
+import { isRevoked } from '../../etcd/cluster/former-members.ts'
 import {
   hasNewPeerAddress,
   isConnected,
@@ -149,7 +150,8 @@ async function otherMachine(member: Member): Promise<Problem | undefined> {
   const entry = listEntry(member)
   if (entry && !hasNewPeerAddress(member)) return
   // It was removed by hand or by an interrupted run, or it cannot start at its new address.
-  const wasMember = (hasData || operationMarker !== undefined) && !leftAt
+  const wasMember =
+    (hasData || operationMarker !== undefined) && !leftAt && !(await isRevoked(cluster, member))
   if (wasMember && !(entry && isConnected(cluster, entry))) return
   return refused(`Not replacing ${name}: the cluster has no such member at ${member.peerAddress}`, {
     next: [UPDATE_INVENTORY, 'Otherwise add or move the member:', zx('11-members')],

@@ -9,7 +9,7 @@ import { noMetrics } from '../../etcd/backup/service.ts'
 import { markAsLeft } from '../../etcd/cluster/former-members.ts'
 import { timestampFor } from '../../etcd/cluster/marker.ts'
 import { unlistedMembers } from '../../etcd/cluster/member-list.ts'
-import { inspect, inspectMembers } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { dataDirectory } from '../../etcd/inventory/paths.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
 import { oldDataPath, PAUSE_BACKUPS, renameData, stopMember } from '../../etcd/service/replace-data.ts'
@@ -21,7 +21,8 @@ import { cannotRemove, isRemoved } from './leaving.ts'
 // The last steps of 11-members for machines that have left the cluster.
 
 /** Disables etcd and its backups on the hosts of removed members. */
-export async function retireHosts({ cluster, options, change, report }: Run, leaving: Host[]) {
+export async function retireHosts(run: Run, leaving: Host[]) {
+  const { cluster, options } = run
   // During an election there is no member list that shows who was removed.
   if (leaving.length && !options.dryRun)
     await stopIf(waitFor(cluster, async () => cannotRemove(await inspect(cluster))))
@@ -29,9 +30,17 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
     if (!options.dryRun && !isRemoved(host.cluster, host)) return false
     return host.isActive || host.hasData || !host.leftAt
   })
-  const timestamp = timestampFor(options)
+  await retireMachines(run, removed)
+}
 
-  await change('Stop etcd and rename the data of removed members', removed, async host => {
+/** Leaves these machines without data and backups, and with the marker file of a former member. */
+export async function retireMachines(
+  { options, change, report }: Run,
+  removed: Member[],
+  { unskippable = false } = {},
+) {
+  const timestamp = timestampFor(options)
+  const retire = async (host: Member) => {
     if (await isEnabled(host, 'etcd-backup.timer')) await host.change`systemctl disable etcd-backup.timer`
     await host.change`${PAUSE_BACKUPS}`
     // The metrics would raise alerts about the certificates of the host.
@@ -43,7 +52,8 @@ export async function retireHosts({ cluster, options, change, report }: Run, lea
       ${stopMember(host)}
       ${renameData(host, timestamp)}`
     if (host.hasData) await report(keptData(host, timestamp))
-  })
+  }
+  await change('Stop etcd and rename the data of removed members', removed, retire, { unskippable })
 }
 
 /** Revokes the certificates of removed and replaced machines, with a rolling change. */

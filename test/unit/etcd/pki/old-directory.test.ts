@@ -211,7 +211,7 @@ const withLoadBalancer = async () => {
 }
 
 test('a removed load balancer is revoked from a copy that knows it, and an old copy does not bring it back', async () => {
-  const { w, demo, serial, revoked } = await withLoadBalancer()
+  const { w, demo, lb, serial, revoked } = await withLoadBalancer()
   const without = { ...clone(demo), loadBalancers: [] }
   const unaware = { ...clone(demo), loadBalancers: [] }
   rmSync(join(unaware.pki.directory, 'serials'))
@@ -221,6 +221,8 @@ test('a removed load balancer is revoked from a copy that knows it, and an old c
   assert.match(w.asked.at(-1)!, /old lb1 can no longer serve clients/)
   assert.deepEqual(revoked(), [serial()])
   assert.equal(await w.run(haproxy, [], without), 0)
+  await assert.rejects(w.run(pki), { exit: 5, message: /^lb1 left the cluster/ })
+  lb.files.delete(`${balancerSsl.pairDirectory}/tls.crt`)
   await isRefused(w, demo, /revocation of the load balancer lb1/)
 })
 

@@ -82,6 +82,34 @@ test('the certificates of a member that leaves are revoked, and reissued when it
   )
 })
 
+test('a machine that was replaced while it was off returns only after the name is typed, and without its data', async () => {
+  const { w, issue } = await site(temporaryFolder())
+  const old = structuredClone(w.machines.get('etcd2')!)
+  w.wipe('etcd2')
+  w.furnish(w.cluster.members[1]!, false)
+  await issue('etcd2')
+  await w.join()
+  w.machines.set('etcd2', { ...old, runs: false })
+  w.closeTerminal()
+  w.log.length = 0
+  await assert.rejects(w.join(w.cluster, ['--yes']), {
+    exit: 2,
+    message: /etcd2 left .* inventory may be old/,
+  })
+  assert.equal(w.log.length, 0)
+  await w.join(w.cluster, ['--yes', '--confirm-cluster', 'demo'])
+  assert.match(w.log.join('\n'), /etcd2: rename_data.*remove_file \S+left.*member add etcd2/s)
+})
+
+test('--replace does not add a machine that was removed while it was off', async () => {
+  const { w } = await site(temporaryFolder())
+  w.switchOff('etcd3')
+  w.machines.get('etcd3')!.runs = false
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) }, ['--clients-updated'])
+  w.switchOn('etcd3')
+  await assert.rejects(w.join(w.cluster, ['--replace', 'etcd3']), { exit: 5, message: /has no such member/ })
+})
+
 test('a dry run lists the revocation of a member that leaves', async () => {
   const { w } = await site(temporaryFolder())
   const plan = await planOf(w, () =>

@@ -17,7 +17,7 @@ export const PASS_EVERY_GUARD = [
 export const PASS_GUARD: Record<GuardName, string[]> = {
   'planted-file': ['11-members --replace'],
   'unfinished-run': ['11-members --replace'],
-  'former-member': ['11-members --replace', '16-move'],
+  'former-member': ['11-members --replace', '16-move --back'],
   'unfinished-move': ['08-backup', '16-move'],
   'unmounted-data': ['11-members --replace'],
   'unmounted-disk': ['11-members --replace', '16-move --back'],
@@ -49,7 +49,7 @@ export const PASS_GUARD: Record<GuardName, string[]> = {
 
 /** More commands for a guard that refuses while every member is healthy. */
 export const PASS_WHILE_HEALTHY: Partial<Record<GuardName, string[]>> = {
-  'former-member': ['11-members'],
+  'former-member': ['11-members', '16-move'],
   'other-members': ['11-members'],
 }
 
@@ -57,8 +57,9 @@ export const PASS_WHILE_HEALTHY: Partial<Record<GuardName, string[]>> = {
 export const PASS_IN_STATE: Record<string, string[]> = {
   'an interrupted restore': ['09-restore'],
   'an interrupted join': ['11-members'],
-  'one machine that left': ['11-members'],
-  'machines that all left': ['19-remove --skip-backup'],
+  'one machine that left': ['11-members', '16-move'],
+  'a machine that was revoked while it was off': ['11-members'],
+  'machines that all left': ['16-move', '19-remove --skip-backup'],
   'a removed cluster': ['19-remove'],
   'a member that the inventory lacks': ['11-members'],
   'a member that has got another machine': ['11-members'],

@@ -2,10 +2,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import start from '../../../../runbooks/04-cluster.ts'
+import pki from '../../../../runbooks/05-pki.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { smaller } from '../promises/fixture.ts'
+import { freshCluster, refusal } from './fixture.ts'
+import { revoke, stop } from './states.ts'
 
 test('--yes does not add a machine again that has left, because the inventory may be old', async () => {
   const w = restorable()
@@ -25,4 +28,20 @@ test('stopped members can start after the advice about a machine that left', asy
   const { details }: Problem = await w.run(start).catch(error => error)
   assert.match(adviceText(details.next), /git pull.*remove etcd3 from the inventory/s)
   assert.ok(!adviceText(details.next).includes(paths.leftMarker))
+})
+
+test('a revoked machine gets no certificate without quorum either, although its own list is old', async () => {
+  const w = await freshCluster()
+  revoke(w, 'etcd3')
+  stop(w)
+  w.wipe('etcd2')
+  assert.match(await refusal(w, pki), /^etcd3 left the cluster.*git pull.*remove etcd3 from the inventory/s)
+})
+
+test('one member cannot declare that another member has left', async () => {
+  const w = await freshCluster()
+  revoke(w, 'etcd3', ['etcd1'])
+  stop(w, ['etcd3'])
+  await w.run(start)
+  assert.ok(w.on('etcd3').runs)
 })

@@ -3,6 +3,8 @@ import { markAsLeft } from '../../../../runbooks/etcd/cluster/former-members.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import type { GuardName } from '../../../../runbooks/etcd/launcher/guards.ts'
+import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
+import { encodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
 import { formatRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { edited, type Secured, withEtcd } from '../promises/fixture.ts'
 
@@ -33,6 +35,13 @@ export const leave = async (w: Secured, names: string[]) => {
       host => host.change`${markAsLeft(host)}`,
     ),
   )
+}
+/** The members `on` refuse the certificate of this member or load balancer. */
+export const revoke = (w: Secured, name: string, on = ALL.filter(other => other !== name)) => {
+  const { files } = ALL.includes(name) ? w.on(name) : w.machines.get(w.demo.loadBalancers[0]!.machine)!
+  const { text } = files.get('/etc/etcd/ssl/peer/tls.crt') ?? files.get('/etc/haproxy/etcd/check/tls.crt')!
+  const list = encodeCrl([inspectCertificate(text!)!.serial]).toString('latin1')
+  for (const member of on) w.write(member, paths.revokedFile, list)
 }
 export const unmount = (w: Secured, name: string, path: string) =>
   w.write(name, '/etc/fstab', `# disks\nUUID=1 / ext4 defaults 0 1\nLABEL=more\t${path}\text4 nofail 0 2\n`)
@@ -75,6 +84,15 @@ export const STATES: Record<GuardName, State[]> = {
   'former-member': [
     ['one machine that left', /^etcd3 left the cluster demo on 20.* UTC/, w => leave(w, ['etcd3'])],
     ['machines that all left', /^etcd1, etcd2, etcd3 left the cluster demo/, w => leave(w, ALL)],
+    [
+      'a machine that was revoked while it was off',
+      /^etcd3 left the cluster demo .*10.0.0.13 are revoked/,
+      w => {
+        stop(w, ['etcd3'])
+        revoke(w, 'etcd3')
+      },
+    ],
+    ['a revoked load balancer', /^lb1 left the cluster demo .*10.0.0.21 are revoked/, w => revoke(w, 'lb1')],
   ],
   'unfinished-move': [
     [

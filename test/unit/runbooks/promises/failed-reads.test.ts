@@ -119,6 +119,7 @@ const HARMLESS: [read: RegExp, reason: string][] = [
   [/chosen.*(--keys-only|auth_state)/, 'It only describes the cluster that is replaced.'],
   [/client_keys/, 'The usual run also lacks this answer, and warns about Patroni.'],
   [/survivor.*member_status/, 'probe_commit replaces it: see the test below.'],
+  [/survivor.*revoked\.crl/, 'The lists of the other members also show a machine that left.'],
   [/"cluster-id"/, 'Backups with any ID count, and the use of a backup has a warning.'],
   [/: ls \S+\.db$/, 'The snapshot is copied again.'],
 ]
