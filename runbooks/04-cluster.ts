@@ -44,7 +44,7 @@ import { settingsFiles } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import { beginBootstrap, finishBootstrap, needsBootstrap } from './tasks/04-cluster/bootstrap.ts'
 import { checkLocalFiles, checkVersions } from './tasks/04-cluster/checks.ts'
-import { GUARD_EXCEPTIONS, unrelatedChanges } from './tasks/04-cluster/guards.ts'
+import { GUARD_EXCEPTIONS, guardRunningMembers, unrelatedChanges } from './tasks/04-cluster/guards.ts'
 import { checkAndPrepare } from './tasks/04-cluster/prepare.ts'
 import { beforeStart, ifStartFails, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
 
@@ -95,6 +95,7 @@ export default runbook(
     // member in HAProxy, and restarts the leader last.
     const running = await hostsWhere(members, async host => wasRunning.includes(host) || isRunning(host))
     await checkVersions(run)
+    await guardRunningMembers(run, running, settings)
     // A member that has crashed during this run counts as running, so that it also restarts with the new settings.
     const etcd = { ...etcdService(run, quotaTooSmall), isRunning: async () => true }
     await rolling('Update the settings of running members', running, settings, etcd)

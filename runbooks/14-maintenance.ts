@@ -19,7 +19,8 @@ import { hostsOf } from './etcd/inventory/cluster.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { dataDirectory } from './etcd/inventory/paths.ts'
 import { includedHosts } from './etcd/inventory/without.ts'
-import { ONLY_READS } from './etcd/launcher/exceptions.ts'
+import { ONLY_READS, requireGuards } from './etcd/launcher/exceptions.ts'
+import { GUARD_NAMES } from './etcd/launcher/guards.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, whileDrained } from './etcd/network/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from './etcd/service/restart.ts'
@@ -194,6 +195,8 @@ function defragmentOffline(etcdutl: string, data: string) {
 /** Hashes the same revision on each member, while the other members serve its clients. */
 async function compareData(run: Run) {
   const { cluster, options, agree, change, check } = run
+  // The exception for a NOSPACE alarm only frees space.
+  await requireGuards(run, GUARD_NAMES)
   const state = await inspect(cluster)
   const members = leaderLast(state.members)
   await stopIf(members.map(notServing))

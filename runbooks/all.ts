@@ -13,8 +13,8 @@ import { endpointsOf } from './etcd/clients/configuration.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isInFormedCluster } from './etcd/cluster/state.ts'
 import { refusesWrites } from './etcd/cluster/writes.ts'
+import { etcdctlFaults } from './etcd/health/etcdctl-faults.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
-import { repairsEtcdctl } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { advertisedAddresses } from './etcd/pki/host-names.ts'
@@ -40,12 +40,20 @@ export default runbook(
     changesPki: () => true,
     exceptions: [
       { guards: ['unrelated-change'], reason: 'Its job is to apply the whole inventory.' },
-      repairsEtcdctl(
-        'a missing binary, the settings, or a certificate that 05-pki issues',
-        'binary',
-        'settings',
-        'certificate',
-      ),
+      {
+        guards: ['refused-etcdctl'],
+        when: {
+          text: 'if etcdctl fails only because of a missing binary, the settings, or a certificate that 05-pki issues',
+          holds: async ({ members }) => {
+            const faults = await etcdctlFaults(members)
+            return (
+              faults.length > 0 &&
+              faults.every(({ cause }) => ['binary', 'settings', 'certificate'].includes(cause))
+            )
+          },
+        },
+        reason: 'It repairs these causes.',
+      },
       {
         guards: ['removed-cluster'],
         options: ['new-cluster'],

@@ -1,12 +1,15 @@
 import type { Options } from '../../../lib/cli/options.ts'
-import { allProblems, type Problem } from '../../../lib/errors/problem.ts'
+import { allProblems, type Problem, stopIf } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { type ClusterState, inspect, serving } from '../cluster/state.ts'
+import { type ClusterState, inspect, membersOf, serving } from '../cluster/state.ts'
 import { type EtcdctlCause, etcdctlFaults } from '../health/etcdctl-faults.ts'
 import { GUARD_NAMES, GUARDS, type Guarded, type GuardName } from './guards.ts'
 
 /** A state of the cluster. `text` follows the name of a runbook in docs/safety.md. */
-export type Condition = { text: string; holds: (state: ClusterState) => boolean | Promise<boolean> }
+export type Condition = {
+  text: string
+  holds: (state: ClusterState, run: Run<string>) => boolean | Promise<boolean>
+}
 
 /** Guards that a runbook leaves out, because it repairs their states or must work in an emergency. */
 export type Exception<Own extends string = string> = {
@@ -39,8 +42,8 @@ export const repairsEtcdctl = (text: string, ...causes: EtcdctlCause[]) =>
     guards: ['refused-etcdctl'],
     when: {
       text: `if etcdctl fails because of ${text}`,
-      holds: async ({ members }) => {
-        const [first] = await etcdctlFaults(members)
+      holds: async (state, run) => {
+        const [first] = await etcdctlFaults(membersOf(state, run.members))
         return first !== undefined && causes.includes(first.cause)
       },
     },
@@ -70,6 +73,7 @@ const isGiven = ({ options }: Run, option: string): boolean => {
 export const checkGuards = async (
   run: Run,
   runbook: Guarded & { exceptions?: Exception[] } = {},
+  guards = GUARD_NAMES,
 ): Promise<Problem[]> => {
   const exceptions = (runbook.exceptions ?? []).filter(
     ({ options }) => options?.some(option => isGiven(run, option)) ?? true,
@@ -81,11 +85,23 @@ export const checkGuards = async (
     const problems = await allProblems(GUARDS[guard].check(run, runbook))
     // A condition can need another round trip, so it is read only for a problem.
     for (const { when } of problems.length ? own : [])
-      if (await when!.holds(await inspect(run.cluster))) return []
+      if (await when!.holds(await inspect(run.cluster), run as Run<string>)) return []
     return problems
   }
 
-  const problems = await allProblems(GUARD_NAMES.map(problemsOf))
+  const problems = await allProblems(guards.map(problemsOf))
   const refusal = problems.find(({ level }) => level === 'fail')
   return refusal ? [refusal] : problems
+}
+
+/**
+ * Ends the exceptions for these guards, before a step that their reasons do not cover. Only `remaining` still apply.
+ * An included runbook keeps the exceptions of the runbook that the operator started. @throws Problem exit 5
+ */
+export const requireGuards = async (
+  run: Run,
+  guards: GuardName[],
+  remaining: Exception[] = [],
+): Promise<void> => {
+  if (!run.isIncluded) await stopIf(checkGuards(run, { exceptions: remaining }, guards))
 }

@@ -1,29 +1,46 @@
 import { NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { compare, type ResourcesOf } from '../../../lib/steps/ensure.ts'
+import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { inspect, isStopped } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers, isStopped, membersOf } from '../../etcd/cluster/state.ts'
 import { lostData } from '../../etcd/health/recovery.ts'
-import { type Exception, repairsEtcdctl } from '../../etcd/launcher/exceptions.ts'
+import { type Exception, repairsEtcdctl, requireGuards } from '../../etcd/launcher/exceptions.ts'
 import type { Guarded } from '../../etcd/launcher/guards.ts'
 import { wouldChangeSettings } from '../../etcd/service/pending-settings.ts'
 import { needsBootstrap } from './bootstrap.ts'
 
+const STARTS_MEMBER = {
+  guards: ['old-pki', 'unmounted-disk', 'unsafe-directory', 'refused-etcdctl'],
+  when: {
+    text: 'while a member with data is stopped',
+    holds: (state, { members }) => membersOf(state, members).some(one => one.hasData && isStopped(one)),
+  },
+  reason:
+    'A stopped member may always get its settings, and start. The guards run again before a running member changes.',
+} satisfies Exception
+const REPAIRS_SETTINGS = repairsEtcdctl('the settings', 'settings')
+
 /** The guards that 04-cluster leaves out. */
 export const GUARD_EXCEPTIONS: Exception<'new-cluster'>[] = [
-  {
-    guards: ['old-pki', 'unmounted-disk', 'unsafe-directory', 'refused-etcdctl'],
-    when: {
-      text: 'while a member with data is stopped',
-      holds: ({ members }) => members.some(one => one.hasData && isStopped(one)),
-    },
-    reason: 'Starting a stopped member is always allowed.',
-  },
-  repairsEtcdctl('the settings', 'settings'),
+  STARTS_MEMBER,
+  REPAIRS_SETTINGS,
   {
     guards: ['removed-cluster'],
     options: ['new-cluster'],
     reason: 'It starts again without the old keys.',
   },
 ]
+
+/** Runs the guards that the start of a member left out, if a running member is about to change. @throws Problem exit 5 */
+export async function guardRunningMembers(run: Run, running: Host[], settings: ResourcesOf) {
+  if (run.isIncluded) return
+  const changing = await hostsWhere(
+    await inspectMembers(running),
+    async member =>
+      (member.status && member.hasUnverifiedChange) || (await compare(member, await settings(member))).length,
+  )
+  if (changing.length) await requireGuards(run, STARTS_MEMBER.guards, [REPAIRS_SETTINGS])
+}
 
 /** What 04-cluster must not do as a part of `parent`, a runbook with another purpose. */
 export const unrelatedChanges = async (run: Run, parent: Guarded) => [

@@ -8,6 +8,7 @@ import { names } from '../../../lib/util/text.ts'
 import { haproxyService, haproxySettings } from '../../07-haproxy.ts'
 import { inspectMember } from '../../etcd/cluster/state.ts'
 import { balancerSsl } from '../../etcd/inventory/paths.ts'
+import { requireGuards } from '../../etcd/launcher/exceptions.ts'
 import { hasHaproxy } from '../../etcd/network/haproxy.ts'
 import { isManagedCa } from '../../etcd/pki/ca.ts'
 import { certificatesIn } from '../../etcd/pki/certificate.ts'
@@ -84,6 +85,9 @@ export async function removeOldCas(run: Run, withOldCa: Host[]) {
     return report(
       withOldCa.map(({ name }) => notice(`${name} trusts the old CA until a run without --limit`)),
     )
+
+  // Neither a restore nor the repair of etcdctl needs the removal, which can cut off clients.
+  await requireGuards(run, ['unfinished-run', 'unfinished-move', 'split-cluster', 'pending-upgrade'])
 
   const members = withOldCa.filter(host => host.role === 'member')
   const loadBalancers = withOldCa.filter(host => host.role !== 'member')

@@ -24,7 +24,7 @@ export const beforeMove = (v2 = 'none', style?: 'flags') => {
   const etcd = { ...w.cluster.etcd, ...(style && { style }) }
   const inventory = { ...w.cluster, etcd, members, pki, oldClusterUrl: 'https://10.0.0.11:2379' }
   const alone: typeof move = { ...move, script: run => move.script({ ...run, include: async () => {} }) }
-  return { ...w, move: (words: string[]) => w.run(alone, words, inventory) }
+  return { ...w, inventory, move: (words: string[]) => w.run(alone, words, inventory) }
 }
 
 /** The same machines after 16-move. */

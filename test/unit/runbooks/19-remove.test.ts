@@ -6,64 +6,16 @@ import { sh } from '../../../lib/steps/script.ts'
 import install from '../../../runbooks/01-install.ts'
 import cluster from '../../../runbooks/04-cluster.ts'
 import remove from '../../../runbooks/19-remove.ts'
-import { listManifests, type Manifest } from '../../../runbooks/etcd/backup/manifest.ts'
 import * as paths from '../../../runbooks/etcd/inventory/paths.ts'
-import { manifestAt, withChecksum } from '../etcd/backup/fixture.ts'
+import { manifestAt } from '../etcd/backup/fixture.ts'
 import { runningCluster } from '../etcd/pki/running-cluster.ts'
 import { killedRuns, moments } from '../simulation/kill.ts'
-import type { Machine } from '../simulation/machine.ts'
 import { put } from '../simulation/machine.ts'
 import { sandbox } from '../simulation/sandbox.ts'
-import { started, withConfig } from '../simulation/started.ts'
+import { demo, move, running } from './19-remove-fixture.ts'
 
-const demo = withConfig()
 const ETCD3 = demo.members[2]!.machine
 
-/** Renames a path with everything below it. Without `to`, it deletes them. */
-const move = ({ files }: Machine, [from = '', to]: string[]) => {
-  for (const [path, file] of [...files].filter(([path]) => paths.isInDirectory(path, from))) {
-    files.delete(path)
-    if (to) files.set(path.replace(from, to), file)
-  }
-}
-
-const running = async (backupError?: string) => {
-  const backups: Manifest[] = []
-  const w = await started(demo, {
-    functions: {
-      'systemctl start etcd-backup-copy.service': () => {},
-      'systemctl start etcd-backup.service': () =>
-        backupError ??
-        void backups.push({ ...manifestAt(`06:1${backups.length}`), at: new Date().toISOString() }),
-      rename_data: move,
-      remove_release: move,
-      restore_before: (m, [path]) => move(m, [`${path}.before`, path!]),
-      rm: (m, words) => words.map(path => move(m, [path])),
-      remove_if_empty: () => {},
-      is_needed_by_none: () => {},
-      'apt-get purge': () => {},
-      chown: () => {},
-      userdel: m => m.files.get('process of etcd')?.text ?? move(m, ['getent passwd etcd']),
-    },
-    output: (m, script) => {
-      if (/^(getent passwd etcd|other_uses)/.test(script)) return m.files.get(script)?.text
-      if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
-      if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
-      if (script.endsWith("-name '3.*'")) return paths.releaseDirectory(demo)
-      const removed = [...m.files.keys()].find(path => path.includes('.removed-'))
-      if (script.endsWith("-name 'etcd3.etcd.*'")) return `etcd3.etcd.before-1\n${removed ?? ''}`
-      if (script.includes('.removed-*')) return removed
-      if (script.includes('.server-?'))
-        return [...m.files.keys()].filter(path => /\.server-\w+$/.test(path)).join('\n')
-      if (script.startsWith('connected')) return '10.9.9.9:40000'
-    },
-  })
-  for (const { name } of demo.members) {
-    w.write(name, paths.backupScript(demo), HEADER)
-    w.write(name, paths.releaseDirectory(demo), '')
-  }
-  return { ...w, backups }
-}
 type World = Awaited<ReturnType<typeof running>>
 const filesOn = (w: World) => w.machines.get(ETCD3)!.files
 
