@@ -114,6 +114,7 @@ const HARMLESS: [read: RegExp, reason: string][] = [
   [/untruncated_log_size/, 'It only refines the estimate of the space for a join.'],
   [/(removal|replacement).*(revoked\.crl|tls\.crt)/, 'It serves the revocation, not the stop.'],
   [/chosen.*(probe_commit|query_endpoint|health_pages|last_etcd_errors)/, 'It serves only the diagnosis.'],
+  [/survivor.*: (readlink .proc|open_files|ip -o route)/, 'It only explains why a member does not serve.'],
   [/backup is chosen.*member_status/, 'The other members have the cluster ID and the revision.'],
   [/chosen_backup/, 'The latest backup is chosen again, and the question names it.'],
   [/chosen.*(--keys-only|auth_state)/, 'It only describes the cluster that is replaced.'],
