@@ -119,11 +119,11 @@ upgraded() {
   runbook all --yes
   on etcd1 sh -c 'cd /etc/etcd/ssl && curl -fsZ --cacert client-ca.crt --cert client/tls.crt --key client/tls.key "$@"' - \
     'https://127.0.0.1:2379/v3/kv/put?[1-5500]' -d '{"key":"YQ=="}' >/dev/null
-  # The hang is a race. etcd then logs its error about a thousand times each second.
+  # etcd can hang only if its first request is lost, and that is a race.
   for _ in {1..12}; do
     on etcd2 sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/etcd2.etcd'
     runbook 11-members --yes
-    [ "$(on etcd2 journalctl -u etcd | grep -c 'too many requests')" -le 1000 ] || return 0
+    if on etcd2 journalctl -u etcd | grep -q 'failed to publish local member'; then return; fi
   done
-  skip 'no join met the hang'
+  skip 'no join lost its first request'
 }
