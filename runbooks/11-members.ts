@@ -379,7 +379,7 @@ async function finishJoin(run: Run, host: Host) {
   const { cluster, change } = run
   const enable = async () => {
     await stopIf(waitFor(cluster, () => notInCluster(host)))
-    await undrain(run, host)
+    if (markerOf(await inspectMember(host))?.again === REPLACING) await undrain(run, host)
     await host.change({ timeout })`
       ${untilHealthy(await inspectMember(host))}
       ${enableMember(host)}`

@@ -50,7 +50,7 @@ const STATES: Record<string, (w: Restorable) => unknown> = {
     w.write(
       'etcd2',
       configFile,
-      '# Managed by etcd-runbooks\nname: etcd2\nlisten-client-urls: http://10.0.0.12:2379',
+      '# Managed by etcd-runbooks\nname: etcd2\nlisten-client-urls: http://10.0.0.12:2379\nlisten-peer-urls: http://10.0.0.12:2380',
     ),
   'a missing mount on another member': w => unmount(w, 'etcd1'),
 }
