@@ -13,21 +13,25 @@ export type Site = {
   run: (runbook: string, words: string[]) => Promise<Fault | undefined>
   /** Repairs the machine, disk or network that this finding names. Returns what it did, or undefined if nothing. */
   repair: (finding: Finding) => Promise<string | undefined>
+  /** A text that stays the same while nothing changes. */
+  state: () => string
   /** Updates an old inventory. Returns the command, or undefined if the inventory is current. */
   update?: () => string | undefined
 }
 
 /** The runbooks in `next` other than status, with their arguments. */
-const runbooksIn = ({ next }: Fault): string[][] =>
+export const runbooksIn = ({ next }: Fault): string[][] =>
   adviceLines(next).flatMap(line =>
     'runbook' in line && line.runbook !== 'status' ? [[line.runbook, ...line.args]] : [],
   )
 
-/** Whether the advice names `git pull`, or a value for etcd.version, before its first runbook. */
+/** Whether the advice names `git pull`, a value for etcd.version or an edit to undo, before its first runbook. */
 const advisesUpdate = ({ next }: Fault): boolean => {
   const lines = adviceLines(next)
   const end = lines.findIndex(line => 'runbook' in line)
-  return /git pull|set etcd\.version to/.test(adviceText(end < 0 ? lines : lines.slice(0, end)))
+  return /git pull|set etcd\.version to|undo that edit/.test(
+    adviceText(end < 0 ? lines : lines.slice(0, end)),
+  )
 }
 
 /** A recovery may take this many commands. Runs of status do not count. */
@@ -36,7 +40,7 @@ export const MAX_COMMANDS = 5
 /**
  * Follows the first urgent finding of status until there is none. After a runbook fails, it follows that error instead.
  * Returns the commands. A repair counts as a command, and status does not.
- * @throws Error with a transcript, at a dead end or after `limit` commands
+ * @throws Error with a transcript, at a dead end, after `limit` commands, or if a command returns in an unchanged state
  */
 export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<string[]> => {
   const commands: string[] = []
@@ -47,6 +51,7 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
 
   const update = (fault?: Fault) => (fault && advisesUpdate(fault) ? site.update?.() : undefined)
 
+  const tried = new Set<string>()
   let error: Fault | undefined
   /** The runbooks that must follow an update of the inventory. */
   let queue: string[][] = []
@@ -65,6 +70,9 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     }
     const command = repaired ?? advised?.join(' ')
     if (!command) throw giveUp('Dead end: the advice has no runbook, and names nothing to repair')
+    const attempt = `${command} ${site.state()}`
+    if (tried.has(attempt)) throw giveUp(`Circle: ${command} is advised again in an unchanged state`)
+    tried.add(attempt)
     if (commands.length === limit) throw giveUp(`Not healthy after ${limit} commands`)
     commands.push(command)
     transcript.push(`$ ${command}`)

@@ -95,9 +95,14 @@ const siteOf = (testbed: Testbed, unrepaired: Map<string, Fault>, first: Finding
   const { inventory, name } = testbed.lab
   const unread = [first]
   let settleSeconds = 0
+  let findings = first
+  const isUrgent = ({ level }: Finding) => level === 'fail'
   return {
-    status: async () =>
-      unread.pop() ?? watchStatus(testbed, settleSeconds, all => all.every(({ level }) => level === 'warn')),
+    status: async () => {
+      findings = unread.pop() ?? (await watchStatus(testbed, settleSeconds, all => !all.some(isUrgent)))
+      return findings
+    },
+    state: () => [...unrepaired.keys(), ...findings.filter(isUrgent).map(textOf)].join('\n'),
     run: async (runbook, words) => {
       settleSeconds = 0
       const run = (...more: string[]) => endOf(startRun(runbook, inventory, [...words, '--yes', ...more]))

@@ -1,6 +1,7 @@
 import type { Unit } from '../../../../lib/ssh/batch.ts'
+import { configFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { QUOTA } from '../../../unit/simulation/etcd.ts'
-import { addressesOf, canConnect, isFull, type Node, type Raft } from './raft.ts'
+import { addressesOf, canConnect, isFull, type Node, type Raft, versionOf } from './raft.ts'
 
 // What systemd and etcd report about a simulated member.
 
@@ -12,7 +13,8 @@ export const unitOf = (raft: Raft, node: Node): Unit => {
 }
 
 /** The output of a script that queries a running etcd. */
-export const etcdOutput = (raft: Raft, node: Node, script: string, version: string): string | undefined => {
+export const etcdOutput = (raft: Raft, node: Node, script: string): string | undefined => {
+  const version = versionOf(node)
   const { cluster, id, writes, bump, garbage } = raft.dataOf(node)!
   const size = isFull(raft.dataOf(node)) ? QUOTA : 20480
   const alarm = raft.clusterOf(node)!.hasAlarm ? `memberID:${id} alarm:NOSPACE` : ''
@@ -21,11 +23,14 @@ export const etcdOutput = (raft: Raft, node: Node, script: string, version: stri
   const leader = raft.leaderOf(node) ?? (node.isHung ? raft.nodes.find(peer => peer !== node) : undefined)
   const { isLearner = false } = raft.entryOf(node)!
   const header = { cluster_id: cluster, member_id: id, revision: writes + bump, raft_term: 2 }
+  const scheme = node.disk.files.get(configFile)?.text?.includes('client-transport-security')
+    ? 'https'
+    : 'http'
   const members = raft.clusterOf(node)!.entries.map(({ id, node, address, hasStarted, isLearner }) => ({
     ID: id,
     name: hasStarted ? node.name : '',
-    peerURLs: [`http://${address}:2380`],
-    clientURLs: hasStarted ? [`http://${node.address}:2379`] : [],
+    peerURLs: [`${scheme}://${address}:2380`],
+    clientURLs: hasStarted ? [`${scheme}://${node.address}:2379`] : [],
     isLearner,
   }))
   const list = commits ? JSON.stringify({ header, members }) : ''
@@ -52,7 +57,7 @@ export const etcdOutput = (raft: Raft, node: Node, script: string, version: stri
     if (!node.isReady) return 'none\ncontext deadline exceeded'
     const errors = alarm ? [alarm] : []
     const Status = { header, version, isLearner, errors, leader: leader ? (raft.dataOf(leader)?.id ?? 1) : 0 }
-    return ['http', JSON.stringify([{ Status }]), list].join('\n')
+    return [scheme, JSON.stringify([{ Status }]), list].join('\n')
   }
   if (script.startsWith('probe_commit')) return commits ? alarm : node.isReady ? 'stalled' : 'unknown'
   if (script.startsWith('etcdctl alarm list')) return alarm

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { Problem } from '../../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../../lib/steps/run.ts'
+import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { walFilesDirectory } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { randomFrom, sample } from '../../random.ts'
 import { followNext, MAX_COMMANDS, type Site } from '../follow-next.ts'
@@ -44,11 +45,12 @@ export const titleOf = ({ size, before, events }: Disaster): string =>
 /** The simulated hosts have no operating system, TLS, load balancers or timers. */
 const NOT_SIMULATED = ['00', '05', '06', '07', '08']
 
-/** Without `before`, the operator has the current inventory. */
-const siteOf = (hosts: Hosts, before?: OperationName): Site => {
+/** Without `old`, the operator has the current inventory. Included runbooks with the `skipped` numbers do nothing. */
+export const siteOf = (hosts: Hosts, old?: ClusterSpec, skipped = NOT_SIMULATED): Site => {
   const { simulation, nodes, members, spec } = hosts
   const current = { ...spec, members: spec.members.slice(0, members.length) }
-  let inventory = before ? { ...spec, ...OPERATIONS[before].before(spec, members.length) } : current
+  let inventory = old ?? current
+  const clustersAtStart = new Set(nodes.flatMap(node => hosts.clusterOf(node) ?? [])).size || 1
   const run: Site['run'] = async (name, words) => {
     hosts.settle()
     for (const { away, machine } of nodes) (away ? simulation.switchOff : simulation.switchOn)(machine)
@@ -60,7 +62,7 @@ const siteOf = (hosts: Hosts, before?: OperationName): Site => {
       runbook.script({
         ...run,
         include: async (included, ...more) => {
-          if (!NOT_SIMULATED.includes(included.name.slice(0, 2))) await run.include(included, ...more)
+          if (!skipped.includes(included.name.slice(0, 2))) await run.include(included, ...more)
         },
       })
     try {
@@ -70,12 +72,22 @@ const siteOf = (hosts: Hosts, before?: OperationName): Site => {
       return { message: error.message, next: error.details.next }
     } finally {
       const serving = new Set(nodes.filter(hosts.commits).map(hosts.clusterOf))
-      assert.ok(serving.size < 2, `${[name, ...words].join(' ')} has started a second cluster`)
+      assert.ok(serving.size <= clustersAtStart, `${[name, ...words].join(' ')} has started a second cluster`)
     }
   }
   return {
     run,
     repair: async finding => repair(hosts, finding),
+    state: () => {
+      const faults = nodes.map(({ away, isHung, skew, former, blocks }) => [
+        away,
+        isHung,
+        skew,
+        former,
+        blocks.size,
+      ])
+      return JSON.stringify([inventory === current, faults]) + simulation.state()
+    },
     update: () => {
       if (inventory === current) return
       inventory = current
@@ -129,7 +141,15 @@ export const recover = async (disaster: Disaster): Promise<string[]> => {
   const hosts = await simulateHosts(size, leavingIn(before))
   if (leavingIn(before)) assert.equal(await siteOf(hosts).run('11-members', []), undefined)
   const most = strike(hosts, events)
-  const commands = await followNext(siteOf(hosts, before), MAX_COMMANDS + (before ? 1 : 0))
+  const old = before && { ...hosts.spec, ...OPERATIONS[before].before(hosts.spec, size) }
+  const commands = await followNext(siteOf(hosts, old), MAX_COMMANDS + (before ? 1 : 0))
+  assertRecovered(hosts, most, commands)
+  return commands
+}
+
+/** All members vote in one cluster that accepts writes, and that has `most` writes. */
+export const assertRecovered = (hosts: Hosts, most: number, commands: string[]): void => {
+  const size = hosts.members.length
   const after = `after: ${commands.join(', ') || 'no command'}`
   for (const node of hosts.members) {
     const votes = hosts.commits(node) && !hosts.entryOf(node)?.isLearner
@@ -140,5 +160,4 @@ export const recover = async (disaster: Disaster): Promise<string[]> => {
       `${node.name} has ${hosts.writesOf(node)} of ${most} writes ${after}`,
     )
   }
-  return commands
 }

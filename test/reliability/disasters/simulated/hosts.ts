@@ -1,18 +1,21 @@
 import { basename, join } from 'node:path'
 import { listManifests, type Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
-import type { HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
+import type { ClusterSpec, HostSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../../unit/etcd/backup/fixture.ts'
 import { loaded, withMembers } from '../../../unit/etcd/inventory/helper.ts'
 import { dataFunctions, entry } from '../../../unit/runbooks/09-restore/data-functions.ts'
-import { put, type ShellFunctions } from '../../../unit/simulation/machine.ts'
-import { simulate } from '../../../unit/simulation/simulation.ts'
+import { type Machine, put, type ShellFunctions } from '../../../unit/simulation/machine.ts'
+import { type More, simulate } from '../../../unit/simulation/simulation.ts'
 import { started } from '../../../unit/simulation/started.ts'
 import { temporaryFolder } from '../../../unit/simulation/temporary-folder.ts'
 import { clientPort, etcdOutput, peerPorts, unitOf } from './answers.ts'
 import { addressesOf, type Data, type Node, simulateRaft } from './raft.ts'
 
-export type Hosts = Awaited<ReturnType<typeof simulateHosts>>
+export type Hosts = ReturnType<typeof withRaft>
+
+/** The only other version that a restore can use. */
+export const NEXT_VERSION = '3.7.1'
 
 /** The time of the first backup. */
 const START = Date.now() - 2 * 86_400_000
@@ -30,7 +33,16 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
   const template = await templates.get(size)!
   spec.backup.fetchTo = temporaryFolder()
   spec.pki.directory = join(spec.backup.fetchTo, 'pki')
+  const hosts = withRaft(spec, template.machines)
+  return { ...hosts, members: hosts.nodes.slice(0, staying) }
+}
 
+/** Copies the machines of a serving cluster, and runs the raft model on them. */
+export const withRaft = (
+  spec: ClusterSpec,
+  machines: Map<string, Machine>,
+  create = (more: More) => simulate(spec, more),
+) => {
   const nodeOf = (host: Pick<HostSpec, 'name'>): Node => nodes.find(({ name }) => name === host.name)!
   const backups = new Map<Node, Manifest[]>()
   /** By SHA-256. */
@@ -106,7 +118,7 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
     )
     const data: Data = { cluster, id, writes, bump: bump + Number(flag('bump-revision')) }
     node.disk.files.set(`${flag('data-dir')}/member`, entry(JSON.stringify(data)))
-    node.disk.files.set(`${flag('data-dir')}/member/wal`, entry())
+    node.disk.files.set(spec.etcd.walBase ? flag('wal-dir') : `${flag('data-dir')}/member/wal`, entry())
   }
 
   const commands: Record<string, (node: Node, words: string[]) => unknown> = {
@@ -127,6 +139,9 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
     retry_unless: etcdctl,
     must_print: etcdctl,
     [paths.binary(spec, 'etcdutl')]: etcdutl,
+    [`${paths.releaseDirectory(spec, NEXT_VERSION)}/etcdutl`]: etcdutl,
+    'systemctl start etcd-backup.service': node =>
+      backups.set(node, [saveSnapshot(node), ...(backups.get(node) ?? [])]),
     pin_backup: (node, [, staging, sum]) => put(node.disk, `${staging}/${sum}.db`, []),
     save_survivor: node => {
       if (raft.dataOf(node)!.corrupt === 'database') return 'invalid database'
@@ -139,6 +154,7 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
   const functions: ShellFunctions = { ...dataFunctions }
   for (const [name, command] of Object.entries(commands))
     functions[name] = (_, words, host) => {
+      if (!nodeOf(host)) return
       const failure = command(nodeOf(host), words)
       raft.settle()
       return failure
@@ -157,21 +173,24 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
     const [, address] = /^probe_ports (\S+)\/2379$/.exec(script) ?? []
     if (address) return clientPort(raft, node, address)
     if (script.startsWith('probe_ports')) return peerPorts(raft, node)
+    if (script.startsWith('restored_wal') && raft.dataOf(node)?.bump)
+      return node.disk.runs ? 'written' : 'untouched'
     if (script.startsWith('saved_survivor')) return survivor
     if (script.startsWith('ls ') && node.disk.files.has(script.slice(3))) return script.slice(3)
     if (script.startsWith(`ls -d ${paths.backupDirectory(spec)}`)) return own[0]?.file
     if (script === listManifests(spec)) return own.map(manifest => JSON.stringify(manifest)).join('\n')
     if (/^dd if=\S+\.db /.test(script))
       return snapshots.get(/[0-9a-f]{64}/.exec(`${script} ${survivor}`)![0])!.bytes.toString('latin1')
-    if (raft.runs(node)) return etcdOutput(raft, node, script, spec.etcd.version)
+    if (raft.runs(node)) return etcdOutput(raft, node, script)
     if (script.startsWith('probe_commit')) return 'unknown'
     if (/^(member_status|query_endpoint)/.test(script)) return ''
   }
 
-  const simulation = simulate(spec, {
+  const simulation = create({
     functions,
-    output: (_, script, host) => output(nodeOf(host), script),
+    output: (_, script, host) => host && output(nodeOf(host), script),
     query: (host, query) => {
+      if (!nodeOf(host)) return
       const { skew = 0, unmounted } = nodeOf(host)
       if (query === 'clock') return { offsetMs: skew, uncertaintyMs: 0 }
       if (query === 'text /etc/fstab' && unmounted) return `LABEL=data ${spec.etcd.dataBase} ext4 nofail 0 2`
@@ -180,12 +199,10 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
       return { ...unitOf(raft, nodeOf(host)), UnitFileState: isEnabled ? 'enabled' : '' }
     },
   })
+  for (const [name, machine] of machines) simulation.machines.set(name, structuredClone(machine))
   const nodes: Node[] = spec.members.map(host => ({
     ...host,
-    disk: Object.assign(
-      simulation.machines.get(host.machine)!,
-      structuredClone(template.machines.get(host.machine)),
-    ),
+    disk: simulation.machines.get(host.machine)!,
     blocks: new Set(),
   }))
   const raft = simulateRaft(spec, nodes)
@@ -194,5 +211,5 @@ export const simulateHosts = async (staying: number, leaving = 0) => {
   raft.settle()
   /** The backups of this cluster on the operator's machine. */
   const fetched = [saveSnapshot(nodes[0]!, spec.backup.fetchTo)]
-  return { ...raft, members: nodes.slice(0, staying), spec, simulation, backups, fetched, saveSnapshot }
+  return { ...raft, members: nodes, spec, simulation, backups, fetched, saveSnapshot }
 }

@@ -5,6 +5,7 @@ import {
   unitFile,
   walFilesDirectory,
 } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { minorNumber } from '../../../../runbooks/etcd/inventory/releases.ts'
 import { type Machine, put } from '../../../unit/simulation/machine.ts'
 
 // A model of elections and replication. It shares no logic with the diagnosis that it tests.
@@ -15,7 +16,7 @@ export type Data = {
   id: number
   writes: number
   bump: number
-  corrupt?: 'wal' | 'database'
+  corrupt?: 'wal' | 'database' | 'unknown'
   /** Old revisions fill the database up to its quota. A compaction lets a defragmentation remove them. */
   garbage?: 'kept' | 'compacted' | 'removed'
 }
@@ -53,6 +54,7 @@ export type Node = HostSpec & {
 const FATAL = {
   wal: '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch"}',
   database: '{"level":"panic","msg":"failed to open database","error":"invalid database"}',
+  unknown: 'fatal error: fault',
   bind: '{"level":"fatal","msg":"discovery failed","error":"bind: cannot assign requested address"}',
   downgrade:
     '{"level":"fatal","msg":"invalid downgrade; server version is lower than determined cluster version"}',
@@ -66,12 +68,16 @@ export const addressesOf = ({ address, former }: Node) => [
   address,
   ...(former?.areBack ? former.addresses : []),
 ]
+/** The version of etcd in the unit. */
+export const versionOf = ({ disk }: Node) =>
+  /\/([\d.]+)\/etcd /.exec(disk.files.get(unitFile)?.text ?? '')?.[1] ?? '3.0.0'
 export const isFull = (data?: Data) => data?.garbage === 'kept' || data?.garbage === 'compacted'
 
 export type Raft = ReturnType<typeof simulateRaft>
 
 /** Call `settle` after each change to a node. */
 export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
+  const minorOfData = minorNumber(spec.etcd.version)
   /** By cluster ID. Each restore adds a cluster. */
   const clusters = new Map<
     number,
@@ -100,10 +106,11 @@ export const simulateRaft = (spec: ClusterSpec, nodes: Node[]) => {
       [a, b].some(node => entryOf(node)?.address === listensOn(node)))
 
   const crashOf = (node: Node): string | undefined => {
-    if (!node.disk.files.has(walFilesDirectory(spec, node))) return 'the unit does not start an empty member'
+    if (!dataOf(node) || !node.disk.files.has(walFilesDirectory(spec, node)))
+      return 'the unit does not start an empty member'
     const [{ corrupt }, { leader }, entry] = [dataOf(node)!, clusterOf(node)!, entryOf(node)]
     if (!listensOn(node)) return FATAL.bind
-    if (!node.disk.files.get(unitFile)?.text?.includes(`/${spec.etcd.version}/`)) return FATAL.downgrade
+    if (minorNumber(versionOf(node)) < minorOfData) return FATAL.downgrade
     if (corrupt) return FATAL[corrupt]
     if (!entry) return 'the member has been permanently removed from the cluster'
     if (leader && canTalk(node, leader) && writesOf(node) < (entry.matched ?? 0)) return FATAL.setBack

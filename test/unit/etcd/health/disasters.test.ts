@@ -74,12 +74,16 @@ for (const disaster of [
     await recover(disaster)
   })
 
-for (const [next, error] of [
-  [[command('journalctl -u etcd'), zx('status')], /Dead end/],
-  [zx('04-cluster'), /Not healthy after 5 commands/],
+for (const [next, changes, error] of [
+  [[command('journalctl -u etcd'), zx('status')], 0, /Dead end/],
+  [zx('04-cluster'), 1, /Circle: 04-cluster is advised again/],
+  [zx('04-cluster'), 9, /Not healthy after 5 commands/],
 ] as const)
   test(`useless advice fails with "${error.source}"`, async () => {
     const finding = { level: 'fail', kind: 'member-down', message: 'etcd1 is down', next } as const
     const nothing = async () => undefined
-    await assert.rejects(followNext({ status: async () => [finding], run: nothing, repair: nothing }), error)
+    let runs = 0
+    const run = async () => void runs++
+    const state = () => String(Math.min(runs, changes))
+    await assert.rejects(followNext({ status: async () => [finding], run, repair: nothing, state }), error)
   })

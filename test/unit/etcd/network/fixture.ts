@@ -20,11 +20,13 @@ export const inventory = (more = 'virtualAddress: 10.0.0.20'): ClusterSpec =>
     loadBalancers: { lb1: 10.0.0.21, lb2: 10.0.0.22 }
     ${more}`)[0]!
 
-/** Answers by the start of their query, such as `lb1 text /etc/hosts`. */
+/** Answers by the start of their query, such as `lb1 text /etc/hosts`. A function is called for each query. */
 export type Answers = Record<string, unknown>
 
-const answerTo = (answers: Answers, { name }: HostSpec, query: string) =>
-  Object.entries(answers).findLast(([start]) => `${name} ${query}`.startsWith(start))?.[1]
+const answerTo = (answers: Answers, { name }: HostSpec, query: string) => {
+  const answer = Object.entries(answers).findLast(([start]) => `${name} ${query}`.startsWith(start))?.[1]
+  return answer instanceof Function ? answer() : answer
+}
 
 /** A cluster with fixed answers. A problem under `lb1 login` makes lb1 unreachable. */
 export const answering = (answers: Answers, spec = inventory()) =>
@@ -68,4 +70,8 @@ const SERVICES: Model = {
 
 /** A simulation with packages, and with other units than etcd. `answers` come first, and may change between runs. */
 export const simulateServices = (spec: ClusterSpec, answers: Answers = {}, more: More = {}) =>
-  simulate(spec, { ...more, query: (host, query) => answerTo(answers, host, query) }, SERVICES)
+  simulate(
+    spec,
+    { ...more, query: (host, query) => answerTo(answers, host, query) ?? more.query?.(host, query) },
+    SERVICES,
+  )

@@ -41,7 +41,7 @@ export const dataFunctions: More['functions'] = {
   'systemctl is-enabled': () => {},
   'systemctl start etcd-backup.timer': m => void m.files.delete('paused'),
   rename_data: (m, [from = '', to = '']) => {
-    if (!has(m, `${from}/member`)) return
+    if (!has(m, from.endsWith('/wal') ? from : `${from}/member`)) return
     return has(m, to) ? `${to} is there already` : rename(m, from, to)
   },
   exchange_data: (m, [staged = '', data = '', aside = '']) => {
@@ -53,5 +53,6 @@ export const dataFunctions: More['functions'] = {
   },
   remove_staging: (m, [staging = '']) =>
     has(m, `${staging}/data`) ? 'it was not put into its place' : remove(m, staging),
+  close_connections: (m, [note = '']) => void m.files.set(note, { ...entry('closed'), modified: 1 }),
   switch_in: (m, [from = '', to = '']) => rename(m, from, to),
 }

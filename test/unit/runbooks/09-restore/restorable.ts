@@ -170,7 +170,6 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
     'etcdctl member update': (_, __, { name }) => {
       play.onLocalhost = play.onLocalhost.filter(other => other !== name)
     },
-    close_connections: (m, [note = '']) => void m.files.set(note, { ...entry('closed'), modified: 1 }),
     must_print: () => {},
     until_ok: () => {},
   }
