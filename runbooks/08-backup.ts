@@ -62,11 +62,11 @@ export default runbook(
     },
   },
   async (run, { since }: { since?: string } = {}) => {
-    const { cluster, members, options, ensure } = run
+    const { cluster, options, ensure } = run
 
     // A backup must also work in an emergency, when the rest of this runbook would be refused.
     if (options.own.has('now') && (await backUpDespiteGuards(run))) return
-    await checkBackups(run)
+    const members = await checkBackups(run)
 
     // 1. Install the program.
     await ensure('Install the backup program', members, async member => {
@@ -105,7 +105,7 @@ export default runbook(
     if (isFirst && !savedOn) await takeBackup(run, members)
 
     // 4. With backup.elsewhere, copy the backups and pki/ to restic. A broken repository cannot prevent step 3.
-    if (cluster.backup.elsewhere) await copyElsewhere(run, cluster.backup.elsewhere, savedOn)
+    if (cluster.backup.elsewhere) await copyElsewhere(run, members, cluster.backup.elsewhere, savedOn)
     else await removeCopyService(run)
     if (options.own.has('now')) await backUpPki(run, { alsoIfLostInRestic: true })
     else run.atEnd(backUpPki)

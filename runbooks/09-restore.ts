@@ -22,6 +22,7 @@ import { uploadSnapshot } from './etcd/backup/upload.ts'
 import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { type NewCluster, writeJson, writeMarker } from './etcd/cluster/marker.ts'
+import { unmountedBackups } from './etcd/cluster/mounts.ts'
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand, unfinishedOperation } from './etcd/cluster/unfinished-operation.ts'
 import { installedEtcd } from './etcd/install/release.ts'
@@ -117,6 +118,7 @@ export default runbook(
   },
   async run => {
     const { cluster, options } = run
+    await run.report(unmountedBackups(cluster.members))
     if (options.own.get('snapshot') === 'list') return listBackups(run, await latestBackup(cluster))
 
     // Only a whole restore can resume an interrupted restore.

@@ -24,6 +24,7 @@ import { giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { dataIsMountPoint } from './etcd/cluster/disk-space.ts'
 import { ofAnotherCluster } from './etcd/cluster/identity.ts'
 import { type Marker, markerOf, timestampFor, timestampOf, writeJson } from './etcd/cluster/marker.ts'
+import { unmountedBackups } from './etcd/cluster/mounts.ts'
 import { inspect, inspectMembers, leader, type Member, serving } from './etcd/cluster/state.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import { hostsOf } from './etcd/inventory/cluster.ts'
@@ -180,6 +181,8 @@ async function cannotBackUp({ cluster, options }: RemoveRun) {
       because: 'etcd is stopped, or still waits for quorum',
       next: ['start the cluster first. This command shows how:', zx('status'), orSkip],
     })
+  const unmounted = await unmountedBackups([member])
+  if (unmounted) return refused(unmounted.message, { next: [unmounted.details.next, orSkip] })
   if (!(await member.file(paths.backupScript(cluster))))
     return refused(`${member.name} has no backup service`, {
       next: ['install it first:', zx('08-backup', listOption('--limit', reachable(cluster.members))), orSkip],

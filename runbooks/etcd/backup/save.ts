@@ -1,7 +1,8 @@
-import { failed, notice } from '../../../lib/errors/problem.ts'
+import { failed, notice, refused, stopIf } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { unmountedBackups, withBackupDisk } from '../cluster/mounts.ts'
 import { readQuorum } from '../cluster/quorum.ts'
 import { inspect, membersOf } from '../cluster/state.ts'
 import { dataTimeout } from '../inventory/data-timeout.ts'
@@ -17,7 +18,9 @@ import { noRoomForBackup } from './space.ts'
  */
 export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {}): Promise<Host> => {
   const state = await inspect(run.cluster)
-  const candidates = membersOf(state, hosts)
+  const mounted = await withBackupDisk(hosts)
+  if (!mounted.length) await stopIf(unmountedBackups(hosts, refused))
+  const candidates = membersOf(state, mounted)
   const full = await hostsWhere(candidates, member => noRoomForBackup(member))
   const healthy = (await readQuorum(state)).healthy.filter(
     member => candidates.includes(member) && !full.includes(member),
@@ -26,7 +29,7 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
     healthy.find(({ status }) => !status?.isLeader) ??
     healthy[0] ??
     candidates.find(({ isActive }) => isActive) ??
-    hosts[0]!
+    mounted[0]!
   const timeout = backupTimeout(run.cluster)
   const marker = manual ? sh`touch ${backupDirectory(member.cluster)}/.manual` : []
   const working = `${backupDirectory(member.cluster)}/.working`

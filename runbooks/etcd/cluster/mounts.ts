@@ -1,4 +1,4 @@
-import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
@@ -55,9 +55,9 @@ export const unmountedData = async (members: Member[]): Promise<Problem | undefi
   })
 }
 
-/** All directories that the runbooks write to, except for etcd's data. */
+/** All directories that the runbooks write to, except for etcd's data and the backups. */
 const otherDirectories = (host: Host): string[] => [
-  ...directoriesOf(host).flatMap(directory => (isData(directory) ? [] : directory.path)),
+  ...directoriesOf(host).flatMap(one => (isData(one) || one.content === 'backups' ? [] : one.path)),
   ...[paths.stateDirectory, paths.firewallDirectory, paths.unitFile, host.cluster.install.directory],
   ...(host.role === 'member'
     ? [host.cluster.install.bin, paths.sslDirectory, paths.copyState, host.cluster.monitoring.textfiles]
@@ -82,5 +82,25 @@ const unmountedDisk = async (host: Host): Promise<Problem | undefined> => {
   })
 }
 
-/** Each host with a missing mount that `unmountedData` does not cover. */
+/** Each host with a missing mount that `unmountedData` and `unmountedBackups` do not cover. */
 export const unmountedDisks = (hosts: Host[]): Promise<(Problem | undefined)[]> => onAll(hosts, unmountedDisk)
+
+const missingBackupMount = (member: Host) => missingMount(member, paths.backupDirectory(member.cluster))
+
+/** The members whose backup directory is not below a missing mount. */
+export const withBackupDisk = <One extends Host>(members: One[]): Promise<One[]> =>
+  hostsWhere(members, async member => !(await missingBackupMount(member)))
+
+/** A warning, or a refusal for a step that must write to these backup directories. */
+export const unmountedBackups = async (members: Host[], level = warning): Promise<Problem | undefined> => {
+  const affected = await hostsWhere(reachable(members), missingBackupMount)
+  if (!affected.length) return
+  return level(`The backup disk in /etc/fstab is not mounted on ${names(affected)}`, {
+    because: 'its backups cannot be read, and a later mount would hide new backups',
+    next: [
+      'mount it:',
+      await onAll(affected, async member => mountCommand(member, (await missingBackupMount(member))!)),
+      'If the disk is lost, set backup.directory to a directory on another disk.',
+    ],
+  })
+}

@@ -13,7 +13,7 @@ import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/c
 import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { formerMembers } from '../cluster/former-members.ts'
 import { listEntry } from '../cluster/member-list.ts'
-import { unmountedData } from '../cluster/mounts.ts'
+import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
@@ -264,14 +264,15 @@ export const lostData = async (
 export const isAllEmpty = ({ members }: ClusterState): boolean =>
   members.every(member => isEmpty(member) && !member.hasData)
 
-/** A bootstrap is next, but the repository cannot be read. It may have the only evidence of an earlier cluster. */
-export const uncheckedRepository = async (state: ClusterState): Promise<Problem | undefined> => {
+/** A bootstrap is next, but the repository or a backup disk cannot be read. It may have the only evidence of an earlier cluster. */
+export const uncheckedBackups = async (state: ClusterState): Promise<Problem | undefined> => {
   if (!isAllEmpty(state) || canResumeBootstrap(state)) return
-  const { problem } = await copiesElsewhere(state)
+  const disk = await unmountedBackups(state.members)
+  const problem = disk ?? (await copiesElsewhere(state)).problem
   if (!problem) return
   return refused(problem.message, {
     ...problem.details,
-    state: `no empty member was started, because the repository may have backups of ${state.name}`,
+    state: `no empty member was started, because the ${disk ? 'disk' : 'repository'} may have backups of ${state.name}`,
   })
 }
 

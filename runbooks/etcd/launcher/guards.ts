@@ -60,7 +60,8 @@ export const GUARDS = {
     check: inspected((state, run) => unmountedData(chosenMembers(state, run))),
   },
   'unmounted-disk': {
-    refuses: 'Any other directory that the runbooks write to is below a missing mount.',
+    refuses:
+      'Any other directory that the runbooks write to is below a missing mount, except for the backup directory.',
     check: ({ hosts }) => unmountedDisks(reachable(hosts)),
   },
   'unmanaged-etcd': {

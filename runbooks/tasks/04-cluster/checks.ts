@@ -10,7 +10,7 @@ import type { ClusterState, Member } from '../../etcd/cluster/state.ts'
 import { inspect, isInFormedCluster, isStopped, membersOf, serving } from '../../etcd/cluster/state.ts'
 import { wouldEndUpgrade } from '../../etcd/cluster/versions.ts'
 import { mustBeReplaced } from '../../etcd/health/data.ts'
-import { isAllEmpty, lostData, uncheckedRepository } from '../../etcd/health/recovery.ts'
+import { isAllEmpty, lostData, uncheckedBackups } from '../../etcd/health/recovery.ts'
 import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 import { metricsPortWithoutFirewall } from '../../etcd/network/firewall/firewall.ts'
 import { requireDistinctPeerCertificates } from '../../etcd/pki/allowed-peer-names.ts'
@@ -36,7 +36,7 @@ export async function checkMembers(run: Run<'new-cluster'>) {
       members.map(dataWithoutSettings),
       members.map(mustBeReplaced),
       emptyMembers(state, members, options.own.has('new-cluster')),
-      !options.own.has('new-cluster') && uncheckedRepository(state),
+      !options.own.has('new-cluster') && uncheckedBackups(state),
       members.map(notReady),
       partialBootstrap(state, members),
     ),

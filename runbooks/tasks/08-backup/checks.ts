@@ -1,16 +1,23 @@
 import { zx } from '../../../lib/errors/advice.ts'
-import { NOT_SET_UP, refused, stopIf } from '../../../lib/errors/problem.ts'
+import { NOT_SET_UP, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { credentialFiles } from '../../etcd/backup/restic/service.ts'
 import { invalidSchedule } from '../../etcd/backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../etcd/backup/space.ts'
 import { unsafeBackupDirectory } from '../../etcd/cluster/directories.ts'
+import { unmountedBackups, withBackupDisk } from '../../etcd/cluster/mounts.ts'
 import { inspect, type Member, membersOf } from '../../etcd/cluster/state.ts'
 import { oldLocalRestic, oldResticOn } from '../../etcd/health/preflight/packages.ts'
-export async function checkBackups({ cluster, members: hosts, options, check, report }: Run<'now'>) {
+
+/** Returns the members on which backups can be set up. */
+export async function checkBackups(run: Run<'now'>): Promise<Host[]> {
+  const { cluster, options, check, report } = run
+  const hosts = await withBackupDisk(run.members)
+  await reportMissingDisks(run, hosts)
   const members = membersOf(await inspect(cluster), hosts)
   await stopIf(members.map(member => [unsafeBackupDirectory(member), loggedCredentials(member)]))
   await check('Check that etcd is installed', members.map(notInstalled))
@@ -22,6 +29,25 @@ export async function checkBackups({ cluster, members: hosts, options, check, re
     members.map(member => noRoomForBackup(member)),
     retentionTooLong(members),
   )
+  return hosts
+}
+
+/** A missing disk fails only a run that cannot do its own job. That run first does all its other work. */
+async function reportMissingDisks({ name, members, options, report, atEnd }: Run<'now'>, mounted: Host[]) {
+  const missing = await unmountedBackups(members)
+  if (!missing) return
+  const isNow = options.own.has('now')
+  const details = {
+    ...missing.details,
+    next: [missing.details.next, 'Then run:', zx('08-backup', isNow && '--now')],
+  }
+  if (isNow ? !mounted.length : ['08-backup', 'all'].includes(name))
+    atEnd(() =>
+      stopIf(
+        refused(missing.message, { ...details, state: 'only the backups of these members were left out' }),
+      ),
+    )
+  else await report(warning(missing.message, details))
 }
 
 function notInstalled({ name, cluster, isInstalled }: Member) {

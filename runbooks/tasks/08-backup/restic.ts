@@ -20,8 +20,8 @@ import type { Elsewhere } from '../../etcd/inventory/schema/elsewhere.ts'
 // backup.elsewhere. It installs templates/etcd-backup-copy.sh and its service.
 
 /** Only new credentials and --now contact the repository. So its outage does not block an upgrade or a new member. */
-export async function copyElsewhere(run: Run, elsewhere: Elsewhere, savedOn?: Host) {
-  const { cluster, members, check, change, changeLocally, ensure, report } = run
+export async function copyElsewhere(run: Run, members: Host[], elsewhere: Elsewhere, savedOn?: Host) {
+  const { cluster, check, change, changeLocally, ensure, report } = run
   const verified = await hostsWhere(
     reachable(cluster.members),
     async member => (await lastCopyOf(member)) && !(await compare(member, credentialFiles(elsewhere))).length,

@@ -1,6 +1,6 @@
 import { allProblems } from '../../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../../lib/steps/host.ts'
-import { unmountedData, unmountedDisks } from '../../cluster/mounts.ts'
+import { unmountedBackups, unmountedData, unmountedDisks } from '../../cluster/mounts.ts'
 import { type ClusterState, isMember } from '../../cluster/state.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { fail, warn } from '../finding.ts'
@@ -16,15 +16,20 @@ const problemsOn = async (host: Host) =>
 
 const mountFindings = async (state: ClusterState): Promise<Finding[]> => {
   const hosts = reachable(hostsOf(state))
-  const [data, others] = await Promise.all([unmountedData(state.members), unmountedDisks(hosts)])
-  const warnings = others.flatMap((problem, at) =>
-    problem
+  const [data, others, backups] = await Promise.all([
+    unmountedData(state.members),
+    unmountedDisks(hosts),
+    onAll(hosts, async host => isMember(host) && unmountedBackups([host])),
+  ])
+  const warnings = hosts.flatMap(({ name }, at) => {
+    const problem = others[at] ?? backups[at]
+    return problem
       ? {
           ...warn('mount', `${problem.message}: ${problem.details.because}`, problem.details.next),
-          host: hosts[at]!.name,
+          host: name,
         }
-      : [],
-  )
+      : []
+  })
   return data ? [fail('mount', data.message, data.details.next), ...warnings] : warnings
 }
 

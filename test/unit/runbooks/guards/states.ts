@@ -117,11 +117,6 @@ export const STATES: Record<GuardName, State[]> = {
     },
   ]),
   'unmounted-disk': [
-    [
-      'a missing disk for backups',
-      /Nothing is mounted on .var.backups of etcd2/,
-      w => unmount(w, 'etcd2', '/var/backups/'),
-    ],
     ['a missing disk for binaries', /Nothing is mounted on .opt of etcd1/, w => unmount(w, 'etcd1', '/opt')],
     [
       'a missing disk on a load balancer',
