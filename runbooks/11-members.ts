@@ -31,6 +31,7 @@ import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { disableMember, enableMember, renameData, stopMember } from './etcd/service/replace-data.ts'
 import { etcdService, transferLeadership, untilHealthy, untilReady } from './etcd/service/restart.ts'
+import { hostsBeforeJoins } from './tasks/11-members/certificates.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import {
   cannotJoin,
@@ -166,7 +167,7 @@ export default runbook(
     await include(install)
     await include(unit)
     await include(datadir, { membersWillJoin: true })
-    await include(pki)
+    await include(pki, undefined, await hostsBeforeJoins(run, joining))
     if (stillMembers.length) await recordCertificateSerials(run, { leaving: stillMembers })
 
     // A member that does not vote blocks every join, so it leaves first. A member that votes helps quorum, so it leaves last.

@@ -7,7 +7,8 @@ import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
-import { type CaKind, caPaths, hasProvidedCertificates, trustBundle } from './ca.ts'
+import { type CaKind, caPaths, hasProvidedCertificates, isManagedCa, trustBundle } from './ca.ts'
+import { hasNextCa } from './ca-lifecycle.ts'
 import { pemOf, readableCertificates, splitPem } from './certificate.ts'
 import { readProvidedCertificates } from './provided.ts'
 
@@ -94,6 +95,22 @@ export const casNotLoaded = async (host: Host, next?: Advice): Promise<Problem |
     state: 'no certificate was changed',
     next,
   })
+}
+
+/**
+ * Like `casNotLoaded`, but only for the CAs that can sign now. A managed CA signs only after all hosts have loaded it.
+ * So an interrupted rotation or restart does not keep a new machine from getting its certificates.
+ */
+export const signingCaNotLoaded = async (host: Host, next?: Advice): Promise<Problem | undefined> => {
+  const { cluster } = host
+  const problem = await casNotLoaded(host, next)
+  if (!problem) return
+  const mayLackIt = (await readCaFiles(host)).some(({ kind, found, missing }) =>
+    isManagedCa(cluster, kind)
+      ? missing.length > (hasNextCa(cluster, kind) ? 1 : 0)
+      : missing.length > 0 || found.length > 1,
+  )
+  return mayLackIt ? problem : undefined
 }
 
 /** The client CA is in the system trust store if `pki.trustStore` is set, and is removed from it otherwise. */

@@ -11,11 +11,13 @@ import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { uncoveredSourceAddress } from '../../etcd/pki/host-names.ts'
 import { prepareCertificates } from '../../etcd/pki/prepare.ts'
 import { pairFor } from '../../etcd/pki/provided.ts'
-import { casNotLoaded } from '../../etcd/pki/trusted-cas.ts'
+import { signingCaNotLoaded } from '../../etcd/pki/trusted-cas.ts'
 /** Also checks the hosts outside --limit, because they must accept the new certificates. */
 export async function trustProblems({ cluster, hosts }: Run) {
   const problemOf = (host: Host) =>
-    hosts.includes(host) ? uncoveredSourceAddress(host) : casNotLoaded(host, 'run this again without --limit')
+    hosts.includes(host)
+      ? uncoveredSourceAddress(host)
+      : signingCaNotLoaded(host, 'run this again without --limit')
   return onAll(hostsOf(cluster), problemOf)
 }
 

@@ -32,7 +32,7 @@ import { compareVersions, minor } from '../../etcd/inventory/releases.ts'
 import { hostCertificates, isIntact } from '../../etcd/pki/host-certificates.ts'
 import { outdatedPki } from '../../etcd/pki/old-directory.ts'
 import { revocationList } from '../../etcd/pki/revocation.ts'
-import { casNotLoaded, readCaFiles } from '../../etcd/pki/trusted-cas.ts'
+import { readCaFiles, signingCaNotLoaded } from '../../etcd/pki/trusted-cas.ts'
 import { portIn } from '../../etcd/service/pending-settings.ts'
 import { oldDataPath } from '../../etcd/service/replace-data.ts'
 import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
@@ -115,7 +115,7 @@ export async function needsCertificates(run: Run, hosts: Host[]): Promise<boolea
   const { cluster } = run
   if ((await peersOf(hosts)).every(peer => peer.tlsPhase === 'plain')) return false
   const notLoaded = () =>
-    hostsOf(cluster).map(host => !hosts.includes(host) && casNotLoaded(host, zx('05-pki')))
+    hostsOf(cluster).map(host => !hosts.includes(host) && signingCaNotLoaded(host, zx('05-pki')))
   if ((await onAll(hosts, hasWorkingCertificates)).every(Boolean)) {
     if (await firstFailure(outdatedPki(cluster), notLoaded())) return false
     const differs = async (host: Host) =>
