@@ -1,7 +1,8 @@
+import { adviceLines, zx } from '../../../../lib/errors/advice.ts'
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
-import { memberFindings } from '../members.ts'
+import { isServing, memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
 import { authentication, membership, oldPki, unfinishedSetup, versions, wrongInventory } from './drift.ts'
@@ -27,6 +28,15 @@ import {
 } from './storage.ts'
 import { summarize } from './summary.ts'
 import type { Finding, Status } from './table.ts'
+
+/** These runbooks need quorum. For an urgent finding, 11 and 12 can be the way to regain it. */
+const NEEDS_QUORUM = { fail: /^(10|13|14)-/, warn: /^(06|1[0-4])-/ }
+
+/** Replaces advice that cannot work while no member serves. */
+const postponed = (finding: Finding): Finding =>
+  adviceLines(finding.next).some(line => 'runbook' in line && NEEDS_QUORUM[finding.level].test(line.runbook))
+    ? { ...finding, next: ['this needs quorum. First fix the other findings, then run:', zx('status')] }
+    : finding
 
 /** All findings. Urgent findings come first, and causes come before their effects. */
 const findingsIn = (cluster: Reading): Finding[] => {
@@ -76,7 +86,9 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each(members, futureBackup),
     ...missingBackup(cluster),
     ...missingCopy(cluster),
-  ].filter(finding => isVerified(finding, cluster))
+  ]
+    .filter(finding => isVerified(finding, cluster))
+    .map(finding => (members.some(isServing) ? finding : postponed(finding)))
   return [...all.filter(({ level }) => level === 'fail'), ...all.filter(({ level }) => level === 'warn')]
 }
 
@@ -89,9 +101,18 @@ const readReachable = async (cluster: Cluster, now: Date): Promise<Reading> => {
   })
 }
 
+/** After quorum is lost, a member reports its leader for up to two election timeouts. The failed requests take that time. */
+const readSettled = async (cluster: Cluster, now: Date): Promise<Reading> => {
+  const reading = await readReachable(cluster, now)
+  const { members } = reading
+  if (members.some(isServing) || !members.some(({ host }) => host.status)) return reading
+  cluster.facts.clear()
+  return readReachable(cluster, now)
+}
+
 /** Reads and judges the whole cluster. Rows and findings of hosts that are not `shown` are left out. */
 export const readStatus = async (cluster: Cluster, shown = hostsOf(cluster), now = new Date()) => {
-  const reading = await readReachable(cluster, now)
+  const reading = await readSettled(cluster, now)
   const isShown = ({ name }: { name: string }) => shown.some(host => host.name === name)
   const findings = findingsIn(reading).filter(({ host }) => !host || isShown({ name: host }))
   const isDown = reading.members.every(({ role }) => role === 'down')
