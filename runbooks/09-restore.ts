@@ -10,7 +10,7 @@
 // A marker file next to each data directory records the progress, so an interrupted restore resumes.
 // To bring back only deleted keys, use --keys: no member stops. That and the other options are in tasks/09-restore.
 
-import { type Problems, stopIf, zx } from '../lib/errors/problem.ts'
+import { failed, type Problems, stopIf, zx } from '../lib/errors/problem.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { showLog } from '../lib/ssh/arguments.ts'
 import type { Host } from '../lib/steps/host.ts'
@@ -46,7 +46,7 @@ import {
 import { hasLowerQuota, raisedQuota } from './tasks/09-restore/capacity.ts'
 import { cannotCopy, cannotRestore } from './tasks/09-restore/checks.ts'
 import { latestBackup } from './tasks/09-restore/choose-snapshot.ts'
-import { cancelGiveUp, giveUp, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
+import { cancelGiveUp, giveUp, remainingAfterLoss, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
 import { GUARD_EXCEPTIONS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
@@ -126,6 +126,9 @@ export default runbook(
     if (options.own.get('revision') === 'list') return listHistory(run)
     if (restoresKeys(options)) return restoreKeys(run)
     if (options.own.has('give-up')) return giveUp(run)
+
+    const remaining = await remainingAfterLoss(run)
+    if (remaining.length) return endAfterLoss(run, remaining)
 
     const interrupted = await checkAndPrepare(run)
     if (!options.own.has('rehearse')) run.atEnd(updateClientCredentials)
@@ -229,14 +232,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   // 5. Start the new cluster, and test it.
   await startNewCluster(run, notStarted, marker)
   await testNewCluster(run, members, marker)
-  await run.change(
-    'Enable etcd and resume the backups',
-    unfinished,
-    member => member.change`
-      remove_staging ${staging(member)}
-      ${enableMember(member)}`,
-    QUICK,
-  )
+  await enableMembers(run, unfinished)
   if (!run.options.dryRun)
     await run.report(restartPatroni(earlierUse, await patroniUse(run.cluster)), missingAuth(run.cluster))
 }
@@ -308,5 +304,21 @@ async function startNewCluster(
       ...slow(cluster),
       ...onFailure(member),
     })`${untilHealthy(await inspectMember(member))}`
+  })
+}
+
+async function enableMembers({ change }: RestoreRun, members: Host[]) {
+  const enable = (member: Host) => member.change`
+    remove_staging ${staging(member)}
+    ${enableMember(member)}`
+  await change('Enable etcd and resume the backups', members, enable, QUICK)
+}
+
+async function endAfterLoss(run: RestoreRun, remaining: Host[]) {
+  await enableMembers(run, remaining)
+  if (run.options.dryRun) return
+  throw failed('A member has lost its data since the restored cluster started', {
+    state: 'the interrupted restore has ended. The other members keep the restored keys and later writes',
+    next: zx('status'),
   })
 }

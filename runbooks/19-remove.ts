@@ -99,7 +99,7 @@ export default runbook(
     const machines = await hostsWhere(allMachines, hasSomethingToRemove)
     if (!machines.length) return showWhatStays(run)
 
-    const interrupted = members.map(markerOf).find(Boolean)
+    const interrupted = members.map(markerOf).find(marker => marker?.again === '19-remove.ts')
     const timestamp = interrupted?.timestamp ?? timestampFor(options)
     const needsBackup = !options.own.has('skip-backup') && members.some(member => member.hasData)
     await check('Check that the data can be renamed', members.map(dataIsMountPoint))

@@ -56,3 +56,63 @@ teardown_file() {
   recorded=$(on etcd1 stat -c %Y /run/systemd/units/invocation:etcd.service)
   ((measured >= recorded - 2 && measured <= recorded + 5))
 }
+
+lose_data() { on "$1" sh -c "systemctl stop etcd && mv /var/lib/etcd/$1.etcd /srv/lost.$SRANDOM"; }
+
+@test 'a missing backup mount blocks only the backups on its member' {
+  unmount() { on "$1" sh -c 'mv /var/backups/etcd /srv/nfs && mkdir /var/backups/etcd &&
+    echo "/srv/nfs /var/backups/etcd none bind,noauto 0 0" >>/etc/fstab'; }
+  unmount etcd1
+  unmount etcd2
+  run -0 runbook 08-backup --now
+  [[ $output == *'not mounted on etcd1, etcd2'*'a snapshot on etcd3'* ]]
+
+  unmount etcd3
+  run -0 runbook 09-restore --snapshot list
+  [[ $output == *'mount /var/backups/etcd'* ]]
+  lose_data etcd3
+  run -0 runbook 11-members --yes
+  run -0 runbook 09-restore --snapshot "$ROOT/test/lab/backups/$LAB"/*.db --yes --confirm-cluster "$LAB"
+  run -5 runbook 08-backup --now
+  [ -z "$(each ls -A /var/backups/etcd)" ]
+  follow 'ssh .* mount '
+  run -0 runbook 08-backup --now
+}
+
+@test 'two members do not start for an unknown reason, and the survivor restores the cluster' {
+  head -c 500000 /dev/zero | tr '\0' x | ctl etcd1 put /large
+  for host in etcd2 etcd3; do
+    on "$host" sh -c "systemctl stop etcd && truncate -s 16384 /var/lib/etcd/$host.etcd/member/snap/db &&
+      systemctl start etcd --no-block"
+  done
+  eventually 30 on etcd3 sh -c 'systemctl show -p NRestarts etcd | grep -v =0'
+  run -1 runbook status
+  [[ $output == *'cannot be repaired'*09-restore.ts*--from-survivor* && $output != *11-members* ]]
+  for _ in etcd2 etcd3 restored; do
+    run runbook 09-restore --from-survivor --yes --confirm-cluster "$LAB"
+    [ "$status" != 0 ] || break
+    follow 'ssh .* mv '
+  done
+  [ "$(ctl etcd3 get /kept --print-value-only)" = yes ]
+}
+
+@test 'quorum is lost during a join, and the survivor restores the cluster' {
+  lab up --name "$LAB" --members 4 --lbs 0
+  spare=$(address etcd4)
+  setting 'config: { quota-backend-bytes: 20000000 }'
+  lose_data etcd3
+  begin 11-members --yes
+  eventually 180 happened '"phase":"end".*"step":"Add etcd3'
+  kill_run
+  ctl etcd1 put /last yes
+  fault kill etcd2
+  run -1 runbook status
+  [[ $output == *'give etcd2 a new machine'* && $output != *11-members.ts* ]]
+
+  sed -i "s/^      etcd2: .*/      etcd2: $spare/" "$INVENTORY"
+  run -1 runbook status
+  [[ $output == *09-restore.ts*'--from-survivor --set-up'* && $output != *11-members.ts* ]]
+  run -0 runbook 09-restore --from-survivor --set-up --yes --confirm-cluster "$LAB" --wait 2m
+  for host in etcd1 etcd3 etcd4; do [ "$(ctl "$host" get /last --print-value-only)" = yes ]; done
+  run -0 runbook status
+}

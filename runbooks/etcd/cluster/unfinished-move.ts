@@ -2,11 +2,11 @@ import { type Advice, type Problem, refused, zx } from '../../../lib/errors/prob
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
-import { moveMarker } from '../inventory/paths.ts'
+import { moveMarker, operationMarker } from '../inventory/paths.ts'
 import type { ListedMember } from './etcdctl-json.ts'
 import { listEntry, unlistedMembers } from './member-list.ts'
-import type { ClusterState, Member } from './state.ts'
-import { resumeCommand } from './unfinished-operation.ts'
+import { type ClusterState, type Member, membersOf } from './state.ts'
+import { resumeCommand, unfinishedRunbook } from './unfinished-operation.ts'
 
 // From 16-move until 11-members, the cluster also has old members, which another tool runs.
 
@@ -40,6 +40,11 @@ const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
   )
 }
 
+const markerFiles = (member: Member): string[] =>
+  unfinishedRunbook(member)?.runbook === '16-move'
+    ? [moveMarker, operationMarker(member.cluster, member)]
+    : [moveMarker]
+
 /** The old members may still serve. A bootstrap or a restore would start a second cluster, and new settings could reject them. */
 const withoutQuorum = async (state: ClusterState) => {
   const hosts = await hostsInMove(state)
@@ -54,7 +59,7 @@ const withoutQuorum = async (state: ClusterState) => {
       'To undo the move, or to finish --back:',
       resumeCommand({ again: '16-move.ts --back' }),
       'If the old members are lost, keep them off. This ends the move, so that you can restore a backup:',
-      hosts.map(host => onHost(host, `rm ${moveMarker}`)),
+      membersOf(state, hosts).map(member => onHost(member, `rm ${markerFiles(member).join(' ')}`)),
     ],
   })
 }

@@ -1,6 +1,7 @@
 import { type Problem, type RunbookCommand, refused, zx } from '../../../lib/errors/problem.ts'
 import { names } from '../../../lib/util/text.ts'
-import type { ClusterState, Member } from './state.ts'
+import { markerOf } from './marker.ts'
+import { type ClusterState, type Member, serving } from './state.ts'
 
 /** `again` in the marker file of a member that is being replaced. It has no name, so it cannot name another member. */
 export const REPLACING = '11-members.ts --replace'
@@ -13,13 +14,28 @@ export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): Run
   return zx(runbook, without && ['--without', without], option)
 }
 
-/** The command that resumes a data swap on this member. A damaged marker file also counts. */
-export const unfinishedRunbook = ({ name, operationMarker }: Member): RunbookCommand | undefined => {
+/** A damaged marker file also counts. */
+const recordedRunbook = ({ name, operationMarker }: Member): RunbookCommand | undefined => {
   if (operationMarker === undefined) return
   const again = /"again":"([^"]+)"/.exec(operationMarker)?.[1]
   if (again === REPLACING) return zx('11-members', '--replace', name)
   return resumeCommand({ again }, operationMarker.includes('"stage":"giving-up"') && '--give-up')
 }
+
+/** 11-members has begun to add or replace this member, so it may have no vote. */
+export const isJoining = (member: Member): boolean => recordedRunbook(member)?.runbook === '11-members'
+
+/** A member has the marker file of a restore. */
+export const hasUnfinishedRestore = ({ members }: ClusterState): boolean =>
+  members.some(member => markerOf(member)?.newCluster)
+
+/** A join needs quorum, and a restore replaces it. */
+const canResumeJoin = (state: ClusterState): boolean =>
+  serving(state).length > 0 && !hasUnfinishedRestore(state)
+
+/** The command that resumes a data swap on this member. A join that cannot resume does not count. */
+export const unfinishedRunbook = (member: Member): RunbookCommand | undefined =>
+  isJoining(member) && !canResumeJoin(member.cluster) ? undefined : recordedRunbook(member)
 
 /** Another runbook than `running` (`run.name`) was interrupted while it replaced the data of a member. */
 export const unfinishedOperation = ({ members }: ClusterState, running?: string): Problem | undefined => {

@@ -5,6 +5,7 @@ import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, leader, type Member, quorum, runsWithoutData, serving } from '../cluster/state.ts'
+import { isJoining } from '../cluster/unfinished-operation.ts'
 import { isStalled } from '../cluster/writes.ts'
 import { dataDirectory, UNIT } from '../inventory/paths.ts'
 import { canBeReplaced } from './last-resort.ts'
@@ -54,11 +55,21 @@ export const dataFault = async (member: Member): Promise<DataFault | undefined> 
     ? lastDataFault(member)
     : undefined
 
-/** The members whose database can become a snapshot. That needs no write-ahead log. */
+/** etcd has exited with an error, and has not loaded its data since. The cause can be anything. */
+export const failsToStart = async (member: Member): Promise<boolean> => {
+  const { ActiveState, Result, NRestarts } = member.service
+  const hasFailed = Result === 'exit-code' || (ActiveState === 'activating' && Number(NRestarts) > 0)
+  return hasFailed && !(await loadedRevision(member))
+}
+
+/** The members whose database can become a snapshot. That needs no write-ahead log, but a joining member has no keys without it. */
 export const survivorsOf = ({ members }: ClusterState): Promise<Member[]> =>
   hostsWhere(
     members,
-    async member => member.hasData && (await lastDataFault(member)) !== 'a corrupt database',
+    async member =>
+      member.hasData &&
+      (member.hasWal || !isJoining(member)) &&
+      (await lastDataFault(member)) !== 'a corrupt database',
   )
 
 /** A majority was set back in time and has elected a leader. Only this member has the lost writes. */

@@ -17,7 +17,7 @@ import { restartIfCaChanged } from '../pki/trusted-cas.ts'
 import { mustBeReplaced, survivorsOf } from './data.ts'
 import { etcdctlFault, explainEtcdctl } from './etcdctl-faults.ts'
 import { fileShortage } from './open-files.ts'
-import { lostData, nothingToJoin, removedCluster } from './recovery.ts'
+import { lostData, nothingToJoin, removedCluster, restoreAsLastResort } from './recovery.ts'
 
 // Reads the condition of the members. The plain functions in members.ts turn it into findings.
 
@@ -105,4 +105,5 @@ export const diagnose = (state: ClusterState) =>
     servingWithoutSsh: hostsWhere(state.members, servesWithoutSsh),
     /** The commands to run if lost disks have cost the cluster its quorum. */
     recovery: isRestoring(state) ? undefined : nothingToJoin(state).then(problem => problem?.details.next),
+    ifBeyondRepair: !isRestoring(state) && restoreAsLastResort(state),
   })

@@ -6,7 +6,7 @@ import { hasNewPeerAddress, listEntry, UPDATE_INVENTORY } from '../cluster/membe
 import { adoptionAdvice } from '../cluster/other-etcd.ts'
 import { cutOffFrom, readQuorum } from '../cluster/quorum.ts'
 import { inspect, type Member } from '../cluster/state.ts'
-import { unfinishedRunbook } from '../cluster/unfinished-operation.ts'
+import { hasUnfinishedRestore, unfinishedRunbook } from '../cluster/unfinished-operation.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { type Diagnosis, diagnose, type MemberDiagnosis } from './diagnose.ts'
 import { type Findings, fail, onEach, refusesLogin, unreachableHost, warn } from './finding.ts'
@@ -26,9 +26,15 @@ export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
   const rank = ({ isVoting, isStalled, role }: MemberDiagnosis) =>
     isVoting && isStalled ? 0 : role === 'down' ? 1 : 2
   const causesFirst = members.toSorted((a, b) => rank(a) - rank(b))
+  // An unfinished run needs every member that it has not left out.
+  const leftOut = state.members.flatMap(
+    member => /--without (\S+)/.exec(unfinishedRunbook(member)?.args.join(' ') ?? '')?.[1]?.split(',') ?? [],
+  )
+  const unreachable = onEach(state.members, member => unreachableMember(member, diagnosis))
   return [
+    ...unreachable.filter(({ host }) => !leftOut.includes(host!)),
     ...onEach(members, unfinishedRun),
-    ...onEach(state.members, member => unreachableMember(member, diagnosis)),
+    ...unreachable.filter(({ host }) => leftOut.includes(host!)),
     ...(lostAddresses ? [fail('lost-addresses', lostAddresses.message, lostAddresses.details.next)] : []),
     ...onEach(members, member => uncoveredSource(member, diagnosis)),
     ...onEach(mostIsolatedFirst, member => cutLinks(member, diagnosis)),
@@ -58,10 +64,8 @@ export const isServing = (member: MemberDiagnosis): boolean =>
     ? !member.isStalled && !failsReads(member)
     : member.role === 'unknown' && member.healthy === true && !member.isStalled
 
-function* unreachableMember(
-  member: Member,
-  { state, members, servingWithoutSsh, survivors }: Diagnosis,
-): Findings {
+function* unreachableMember(member: Member, diagnosis: Diagnosis): Findings {
+  const { state, servingWithoutSsh } = diagnosis
   const [finding] = unreachableHost(member)
   if (!finding) return
   if (servingWithoutSsh.includes(member)) {
@@ -70,21 +74,35 @@ function* unreachableMember(
   }
   if (refusesLogin(member)) return yield finding
   const away = state.members.filter(({ unreachable }) => unreachable)
-  const hasLostQuorum = !members.some(isServing) && members.length <= away.length && !away.some(refusesLogin)
-  // A member with a hung disk still reports a leader, and its database cannot be copied.
-  const needsSurvivor = hasLostQuorum && survivors.length > 0 && !members.some(({ host }) => host.status)
-  const ifGone = needsSurvivor
-    ? [
-        `Only if ${names(away)} can never come back (the last writes may be lost):`,
-        zx('09-restore', '--from-survivor', listOption('--without', away)),
-      ]
-    : [
-        `If it is gone for good, give ${member.name} a new machine in the inventory, and run:`,
-        members.some(isServing) ? zx('11-members') : STATUS,
-      ]
   // A machine that has left cannot show its marker file while it is off.
   const mayHaveLeft = !away.every(isKnownMember)
-  yield { ...finding, next: [finding.next, mayHaveLeft && UPDATE_INVENTORY, ifGone] }
+  yield { ...finding, next: [finding.next, mayHaveLeft && UPDATE_INVENTORY, ifGone(member, away, diagnosis)] }
+}
+
+const ifGone = ({ name }: Member, away: Member[], { state, members, survivors }: Diagnosis): Advice => {
+  const newMachine = `If it is gone for good, give ${name} a new machine in the inventory, and run:`
+  const without = listOption('--without', away)
+  const reachesMajority = members.length > away.length
+  if (hasUnfinishedRestore(state))
+    return reachesMajority
+      ? [
+          `If ${names(away)} can never come back, finish the restore with the other members:`,
+          zx('09-restore', without),
+        ]
+      : [newMachine, STATUS]
+  if (members.some(isServing)) return [newMachine, zx('11-members')]
+  // A member with a hung disk still reports a leader, and its database cannot be copied.
+  if (
+    reachesMajority ||
+    away.some(refusesLogin) ||
+    !survivors.length ||
+    members.some(({ host }) => host.status)
+  )
+    return [newMachine, STATUS]
+  return [
+    `Only if ${names(away)} can never come back (the last writes may be lost):`,
+    zx('09-restore', '--from-survivor', without),
+  ]
 }
 
 /** Peers verify the source address only of a new connection. So the member can serve until the next restart. */
@@ -145,7 +163,7 @@ function* withLastResort(member: MemberDiagnosis, findings: Findings): Findings 
 }
 
 /** Why a member does not serve, and restarts after crashes. */
-function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findings {
+function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, members }: Diagnosis): Findings {
   const { host, name, role } = member
   const loss = member.lostWal ?? member.lostData
   if (loss) return yield fail('member-down', loss.message, loss.details.next)
@@ -167,7 +185,10 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
     yield (isAtLimit ? fail : warn)('open-files', `${name} runs, but ${why}`, next)
     if (isAtLimit) return
   }
-  if (role === 'down' && !member.etcdctlFault) yield whyDown(member, recovery)
+  if (role === 'down' && !member.etcdctlFault) {
+    const finding = whyDown(member, recovery)
+    yield { ...finding, next: [finding.next, ifBeyondRepair] }
+  }
 
   const lacksLeader = role === 'no leader' || isWaitingForQuorum(member)
   if (role === 'unknown' && !lacksLeader && !member.isStalled) yield whyUnknown(member, recovery)
@@ -189,7 +210,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery }: Diagnosis): Findin
       [
         showLog(host, 'etcd'),
         `If the disk has failed, give ${name} an empty disk, and run:`,
-        zx('11-members'),
+        members.some(isServing) ? zx('11-members') : STATUS,
       ],
     )
   else if (member.etcdctlFault) yield whyUnknown(member, recovery)

@@ -96,11 +96,13 @@ const initialPeers = (member: Member): Peer[] =>
     return peersAt(member, name, url)
   })
 
-/** Whether the member list has this member, or else the settings of a reachable member. */
+/** Whether the member list has this member at its address, or else the settings of a reachable member. */
 export const isKnownMember = (member: Member): boolean =>
   member.cluster.lists.length
-    ? listEntry(member) !== undefined
-    : member.cluster.members.flatMap(initialPeers).some(({ name }) => name === member.name)
+    ? listEntry(member) !== undefined && !hasNewPeerAddress(member)
+    : member.cluster.members
+        .flatMap(initialPeers)
+        .some(({ name, target }) => name === member.name && target.startsWith(`${member.peerAddress}/`))
 
 /** The members in `initial-cluster` and in haproxy.cfg. 11-members updates both. */
 const configuredPeers = async ({ members, loadBalancers, etcd }: ClusterState): Promise<Peer[]> => {

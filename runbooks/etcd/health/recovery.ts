@@ -15,10 +15,11 @@ import { formerMembers } from '../cluster/former-members.ts'
 import { listEntry } from '../cluster/member-list.ts'
 import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
+import { isJoining } from '../cluster/unfinished-operation.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
-import { dataFault, ifQuorumLacksData, survivorsOf } from './data.ts'
+import { dataFault, failsToStart, ifQuorumLacksData, survivorsOf } from './data.ts'
 import { refusesLogin } from './finding.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
@@ -72,8 +73,9 @@ const tracesOf = async (state: ClusterState): Promise<string[]> => {
     .concat(copies.length ? `there are backups in ${state.backup.elsewhere!.repository}` : [])
 }
 
-/** Without a write-ahead log, etcd would start as a new member. */
-export const isEmpty = (member: Member): boolean => !member.unreachable && !member.hasWal && !member.isActive
+/** Without a write-ahead log, etcd would start as a new member. A log on its own disk is useless without the data. */
+export const isEmpty = (member: Member): boolean =>
+  !member.unreachable && !(member.hasWal && member.hasData) && !member.isActive
 
 /** All members get a marker file before any member starts. A member that lacks it later has lost its disk. */
 const canResumeBootstrap = ({ members }: ClusterState): boolean => {
@@ -113,12 +115,19 @@ const withBestBackup = async (
   return restore(best || problem ? 'latest' : 'FILE')
 }
 
+/** Why the quorum cannot rely on a member with data, as words that follow “etcd1 has”. */
+const faultOf = async (member: Member): Promise<string | undefined> =>
+  isJoining(member) && !serving(member.cluster).length ? 'not finished its join' : dataFault(member)
+
+const intactMembers = ({ members }: ClusterState) =>
+  hostsWhere(members, async member => member.hasWal && member.hasData && !(await faultOf(member)))
+
 /** The commands that recover the most data, except for the runbook that is `done`. */
 const recovery = async (state: ClusterState, done?: string): Promise<Advice> => {
   const { members } = state
   const unmounted = await unmountedData(members)
   if (unmounted) return unmounted.details.next
-  const intact = await hostsWhere(members, async member => member.hasWal && !(await dataFault(member)))
+  const intact = await intactMembers(state)
   const stopped = intact.filter(member => !member.hasProcess)
   const start = zx('04-cluster', listOption('--limit', intact))
   const replace = zx('11-members')
@@ -131,7 +140,25 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
     const reconnect = `${names(intact)} have all keys, but no leader. Repair their connections on port ${state.etcd.peerPort}, then run:`
     return [stopped.length ? start : reconnect, replace]
   }
+  return rebuild(state, done)
+}
 
+/** A majority seems to have its data, but too few of these members start. This advice needs no diagnosis. */
+export const restoreAsLastResort = async (state: ClusterState): Promise<Advice> => {
+  if (serving(state).length || state.members.some(member => member.isBootstrapping)) return
+  const needed = quorum(state.members.length)
+  const intact = await intactMembers(state)
+  const failing = await hostsWhere(intact, failsToStart)
+  if (intact.length < needed || intact.length - failing.length >= needed) return
+  return [
+    `Only if ${names(failing)} cannot be repaired, restore the cluster. The last writes may be lost:`,
+    await rebuild(state),
+  ]
+}
+
+/** The restore from a survivor or a backup, and what must come first. */
+const rebuild = async (state: ClusterState, done?: string): Promise<Advice> => {
+  const { members } = state
   const away = members.filter(member => member.unreachable)
   const lockedOut = away.filter(refusesLogin)
   if (lockedOut.length) return [`first repair the login to ${names(lockedOut)}, and run:`, zx('status')]
@@ -157,7 +184,7 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
 
 /** Some of `members` have files that etcd cannot start with. */
 const unusableData = async (state: ClusterState, members: Member[], done?: string) => {
-  const faults = await onAll(members, dataFault)
+  const faults = await onAll(members, faultOf)
   const sentences = members.flatMap(({ name }, at) =>
     faults[at] ? `${name} cannot start: it has ${faults[at]}` : [],
   )

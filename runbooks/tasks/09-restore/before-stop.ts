@@ -3,7 +3,7 @@ import { giveDataParentsToRoot } from '../../etcd/cluster/directories.ts'
 import { reportDiagnosis } from '../../etcd/health/members.ts'
 import { checkCapacity } from './capacity.ts'
 import { cannotRestore, cannotResume, outdatedPreparation } from './checks.ts'
-import { chooseSnapshot, findSnapshot } from './choose-snapshot.ts'
+import { chooseSnapshot, fetchedSnapshot, findSnapshot } from './choose-snapshot.ts'
 import { snapshotOfSurvivor, uncopiedSurvivors } from './from-survivor.ts'
 import { confirmResume } from './new-cluster.ts'
 import { includedMembers, type RestoreRun, validateOptions } from './options.ts'
@@ -27,7 +27,7 @@ export async function checkAndPrepare(run: RestoreRun) {
   const { cluster, options, check } = run
   const interrupted = await interruptedRestore(cluster)
   await chooseScheme(run)
-  if (options.own.has('set-up') && !interrupted) await setUpNewMachines(run)
+  if (options.own.has('set-up')) await setUpNewMachines(run)
   await check('Check that the members can be restored', cannotRestore(run))
   if (!options.own.has('rehearse')) await giveDataParentsToRoot(run, includedMembers(run))
   return interrupted
@@ -62,10 +62,11 @@ export async function confirmSwitch(run: RestoreRun, marker: RestoreMarker, snap
 
 /** Checks an interrupted restore, and asks. Returns its snapshot, which is needed only if a member lost its copy. */
 export async function checkResume(run: RestoreRun, marker: RestoreMarker) {
-  const snapshot = await findSnapshot(run)
+  const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
+  const snapshot =
+    (await findSnapshot(run)) ?? (unprepared.length ? fetchedSnapshot(run, marker.newCluster) : undefined)
   await run.check('Check that the interrupted restore can resume', cannotResume(run, marker, snapshot))
   await confirmResume(run, marker)
-  const unprepared = await notYet('prepared', membersIn(run, marker.newCluster), marker.newCluster)
   if (snapshot) await checkCapacity(run, snapshot, unprepared)
   return snapshot
 }

@@ -7,7 +7,7 @@ import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
 import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import type { NewCluster } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
-import { resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
+import { hasUnfinishedRestore, resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { keptVersion } from '../../etcd/health/minor-version.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
@@ -29,6 +29,7 @@ export const cannotRestore = async (run: RestoreRun) => {
     })
   const members = await inspectMembers(includedMembers(run))
   return firstFailure(
+    members.map(member => replacedDuringRestore(run, member)),
     members.map(cannotStart),
     members.map(dataIsMountPoint),
     missingCertificates(members),
@@ -37,6 +38,16 @@ export const cannotRestore = async (run: RestoreRun) => {
     ),
   )
 }
+
+/** 01 to 05 refuse to run alone until the restore is finished. */
+const replacedDuringRestore = (run: RestoreRun, { name, cluster, hasData, hasManagedUnit }: Member) =>
+  hasUnfinishedRestore(cluster) &&
+  !hasData &&
+  !hasManagedUnit &&
+  !run.options.own.has('set-up') &&
+  refused(`${name} is a new machine`, {
+    next: ['set it up and resume the restore:', restoreCommand(run, ['--set-up'])],
+  })
 
 const cannotStart = async (member: Member) => {
   const missing = await missingPrerequisite(member)

@@ -12,6 +12,7 @@ import {
   highestFirst,
   isAmbiguous,
   LIST_BACKUPS,
+  localBackups,
   memberBackups,
   otherPlaces,
   pickLatest,
@@ -29,7 +30,7 @@ import {
   unlistedBackups,
 } from '../../etcd/backup/restic/copies.ts'
 import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
-import { writeJson } from '../../etcd/cluster/marker.ts'
+import { type NewCluster, writeJson } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
@@ -116,6 +117,12 @@ export async function findSnapshot(run: RestoreRun): Promise<Source | undefined>
     state: NO_CHANGE,
     next: LIST_BACKUPS,
   })
+}
+
+/** The snapshot of an interrupted restore, if this machine has fetched it. */
+export function fetchedSnapshot({ cluster }: RestoreRun, { sha256 }: NewCluster) {
+  const manifest = localBackups(cluster).find(one => one.sha256 === sha256)
+  return manifest && snapshotAt(join(cluster.backup.fetchTo, manifest.file))
 }
 
 const lastRestoreOfLatest = async ({ members }: Cluster) =>

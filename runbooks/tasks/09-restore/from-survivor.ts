@@ -22,8 +22,15 @@ import { INTEGER, parseJson, SHA256 } from '../../etcd/cluster/answers.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
+import { isJoining } from '../../etcd/cluster/unfinished-operation.ts'
 import { hasLeader } from '../../etcd/cluster/writes.ts'
-import { isAheadOfLeader, lastDataFault, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
+import {
+  failsToStart,
+  isAheadOfLeader,
+  lastDataFault,
+  survivorsOf,
+  waitsForUnlistedPeer,
+} from '../../etcd/health/data.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
@@ -173,7 +180,12 @@ async function quorumNotLost(run: RestoreRun) {
   const { survivors, unsaved } = await findSurvivors(run)
   const intact = await hostsWhere(
     members,
-    async member => member.hasData && member.hasWal && !(await lastDataFault(member)),
+    async member =>
+      member.hasData &&
+      member.hasWal &&
+      !isJoining(member) &&
+      !(await lastDataFault(member)) &&
+      !(await failsToStart(member)),
   )
   // If every database is copied, an interrupted run has stopped these members.
   if (unsaved.length && intact.length >= quorum(members.length))

@@ -4,14 +4,14 @@ import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host
 import { sh } from '../../../lib/steps/script.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
-import { markerOf, writeMarker } from '../../etcd/cluster/marker.ts'
+import { writeMarker } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, quorum } from '../../etcd/cluster/state.ts'
 import { resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
 import { dataDirectory, operationMarker, UNIT, walFilesDirectory } from '../../etcd/inventory/paths.ts'
 import { dataPaths, oldDataPath, RESUME_BACKUPS, stopMember } from '../../etcd/service/replace-data.ts'
 import { untilHealthy } from '../../etcd/service/restart.ts'
 import type { RestoreRun } from './options.ts'
-import { interruptedRestore, notYet, peersOf, type RestoreMarker } from './progress.ts'
+import { interruptedRestore, notYet, peersOf, type RestoreMarker, restoreMarkerOf } from './progress.ts'
 import { QUICK, stagedPath, stagedPaths, staging } from './staging.ts'
 
 /** --give-up: rolls back an unfinished restore, and starts the members with their previous data. */
@@ -136,6 +136,22 @@ export async function cancelGiveUp(
   return resumed
 }
 
+/**
+ * The remaining members of a restored cluster that has run, and that has then lost the data of a member. Otherwise empty.
+ * The snapshot must not replace that data, because the member may have acknowledged later writes.
+ */
+export async function remainingAfterLoss({ cluster }: RestoreRun): Promise<Host[]> {
+  const marker = await interruptedRestore(cluster)
+  if (!marker) return []
+  const members = reachable((await inspect(cluster)).members).filter(({ name }) =>
+    peersOf(marker.newCluster).has(name),
+  )
+  const marked = members.filter(restoreMarkerOf)
+  const hasLoss = members.some(member => !member.hasData && !marked.includes(member))
+  if (!hasLoss || marked.some(member => restoreMarkerOf(member)!.stage !== 'exchanged')) return []
+  return (await onAll(marked, restoredWal)).includes('written') ? marked : []
+}
+
 const givenUpPath = (path: string, timestamp: string) => `${path}.given-up-${timestamp}`
 
 function undoExchange(host: Host, path: string, timestamp: string) {
@@ -143,7 +159,7 @@ function undoExchange(host: Host, path: string, timestamp: string) {
   return sh`undo_exchange ${staging(host)} ${stagedPath(host, path)} ${path} ${previous} ${givenUp}`
 }
 
-const stageOf = async (host: Host) => markerOf(await inspectMember(host))?.stage
+const stageOf = async (host: Host) => restoreMarkerOf(await inspectMember(host))?.stage
 
 const dataAndWal = (host: Host) => [dataDirectory(host.cluster, host), walFilesDirectory(host.cluster, host)]
 

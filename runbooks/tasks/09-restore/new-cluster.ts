@@ -3,11 +3,11 @@ import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import { revisionOf } from '../../etcd/backup/catalog.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
-import { markerOf, type NewCluster, timestampFor } from '../../etcd/cluster/marker.ts'
+import { type NewCluster, timestampFor } from '../../etcd/cluster/marker.ts'
 import { inspectMembers, quorum, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { peerUrl } from '../../etcd/config/etcd-yaml.ts'
 import { includedMembers, type RestoreRun, wantsLatest } from './options.ts'
-import { lastRestore, membersIn, notYet, peersOf, type RestoreMarker } from './progress.ts'
+import { lastRestore, membersIn, notYet, peersOf, type RestoreMarker, restoreMarkerOf } from './progress.ts'
 import { preparedOn, stagedPaths, staging } from './staging.ts'
 import { canBumpRevision } from './version.ts'
 
@@ -87,7 +87,7 @@ export const markerFor = async (
 /** The marker files are written after the operator's confirmation. One member could forge its own, but not a majority. */
 export const confirmResume = async (run: RestoreRun, { newCluster, timestamp }: RestoreMarker) => {
   const members = await inspectMembers(membersIn(run, newCluster))
-  const unmarked = members.filter(member => !markerOf(member))
+  const unmarked = members.filter(member => !restoreMarkerOf(member))
   const unaware = await notYet('finished', unmarked, newCluster)
   if (members.length - unaware.length >= quorum(members.length)) return
   await run.agreeByName(`Only a minority of the members has recorded the restore of ${timestamp}. Continue only if you or a colleague started it.

@@ -5,7 +5,7 @@ import { type Cluster, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
 import { type Marker, markerOf, type NewCluster, parseMarker } from '../../etcd/cluster/marker.ts'
-import { inspect, inspectMember } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { restoredMarker } from '../../etcd/inventory/paths.ts'
 import { includedMembers, type RestoreRun } from './options.ts'
 import { preparedOn, snapshotCopy, staging } from './staging.ts'
@@ -14,10 +14,16 @@ import { preparedOn, snapshotCopy, staging } from './staging.ts'
 
 export type RestoreMarker = Marker & { newCluster: NewCluster }
 
+/** Undefined for the marker of a join, which the restore overwrites. */
+export const restoreMarkerOf = (member: Member): RestoreMarker | undefined => {
+  const marker = markerOf(member)
+  return marker?.newCluster && { ...marker, newCluster: marker.newCluster }
+}
+
 /** The marker of an unfinished restore. A decision to give up wins. @throws Problem exit 5 if members disagree */
 export const interruptedRestore = async (cluster: Cluster): Promise<RestoreMarker | undefined> => {
-  const marked = (await inspect(cluster)).members.filter(member => markerOf(member)?.newCluster)
-  const markers = marked.map(markerOf) as RestoreMarker[]
+  const marked = (await inspect(cluster)).members.filter(restoreMarkerOf)
+  const markers = marked.map(member => restoreMarkerOf(member)!)
   if (markers.some(({ newCluster }) => !isDeepStrictEqual(newCluster, markers[0]!.newCluster)))
     throw refused(`${names(marked)} are in the middle of different restores`, {
       next: 'follow docs/restore.md, “By hand”',
@@ -48,7 +54,7 @@ const milestoneOf = async (host: Host, newCluster: NewCluster): Promise<Mileston
     stagedData: host.file(`${staging(host)}/data/member`),
     copy: host.output(sh`ls ${snapshotCopy(host, newCluster)}`),
   })
-  const marker = markerOf(member)
+  const marker = restoreMarkerOf(member)
   if (marker?.stage === 'exchanged') return member.status ? 'started' : 'exchanged'
   if (marker) return 'prepared'
   if (isDeepStrictEqual(last?.newCluster, newCluster)) return 'finished'

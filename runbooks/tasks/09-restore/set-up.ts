@@ -9,12 +9,14 @@ import { isEmpty } from '../../etcd/health/recovery.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
 import { findSnapshot } from './choose-snapshot.ts'
 import type { RestoreRun } from './options.ts'
+import { restoreMarkerOf } from './progress.ts'
 
 /** --set-up: gives members without data everything that etcd needs to start. It starts nothing. */
 export async function setUpNewMachines(run: RestoreRun): Promise<void> {
   const { cluster, include } = run
   const state = await inspect(cluster)
-  const empty = state.members.filter(isEmpty)
+  // A member is also empty between the two renames of an interrupted restore.
+  const empty = state.members.filter(member => isEmpty(member) && !restoreMarkerOf(member))
   if (!empty.length) return
   const usesTls = empty.some(member => tlsPhaseFor(member) !== 'plain')
 

@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { followNext } from '../../../reliability/disasters/follow-next.ts'
+import { assertRecovered, siteOf } from '../../../reliability/disasters/simulated/disaster.ts'
+import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { clusterWithRaft, operatorOf } from '../guards/operator.ts'
+import { loseData } from '../guards/states.ts'
+
+test('status advises the restore although the survivor first reports its former leader', async () => {
+  const w = await clusterWithRaft()
+  loseData(w, ['etcd2', 'etcd3'])
+  const stale = [`id 64\nversion ${w.demo.etcd.version}\nhasLeader 1\nisLeader 0\nisLearner 0`]
+  w.answers['etcd1 output member_status'] = () => stale.pop()
+  const advice = adviceText((await operatorOf(w).status()).map(({ next }) => next))
+  assert.match(advice, /09-restore.ts --from-survivor/)
+  assert.doesNotMatch(advice, /11-members/)
+})
+
+test('a majority that crashes for an unknown reason does not block the restore, which status offers last', async () => {
+  const hosts = await simulateHosts(3)
+  hosts.store(hosts.nodes[0]!, { writes: 11 })
+  for (const node of hosts.nodes.slice(1)) hosts.store(node, { corrupt: 'unknown' })
+  const site = siteOf(hosts)
+  const [first] = await site.status()
+  assert.match(adviceText(first!.next), /04-cluster.*etcd2, etcd3 cannot be repaired.*--from-survivor$/s)
+  assert.ifError(await site.run('09-restore', ['--from-survivor']))
+  assert.deepEqual(hosts.nodes.filter(hosts.commits).map(hosts.writesOf), [11, 11, 11])
+})
+
+test('the advice that ends a move also ends its interrupted join', async () => {
+  const w = await clusterWithRaft()
+  loseData(w, ['etcd1', 'etcd2', 'etcd3'])
+  w.write('etcd1', '/var/lib/etcd-runbooks/move', '9\n')
+  w.write('etcd1', '/var/lib/etcd/etcd1.etcd.restoring', '{"again":"16-move.ts"}')
+  assertRecovered(w.hosts, 10, await followNext(operatorOf(w)))
+})
