@@ -16,7 +16,7 @@ import { freshCluster } from './fixture.ts'
 /** The cluster of `freshCluster`, with elections and data. Its members have 11 writes, and its fetched backup has 10. */
 export const clusterWithRaft = async () => {
   const template = await freshCluster()
-  const demo = withCopiedFolders(template.demo).copied
+  const demo = { ...withCopiedFolders(template.demo).copied, etcd: { ...template.demo.etcd } }
   const answers: Answers = {}
   const hosts = withRaft(demo, template.machines, more => simulateServices(demo, answers, more))
   for (const node of hosts.nodes) {
@@ -54,7 +54,7 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
   // 00-preflight needs an operating system.
   const site = siteOf(w.hosts, inventory, ['00'])
   let hasPulled = false
-  const state = () => `${hasPulled} ${Object.keys(w.answers)} ${site.state()}`
+  const state = () => `${hasPulled} ${w.demo.etcd.version} ${Object.keys(w.answers)} ${site.state()}`
 
   /** Runs the first group of commands that changes a host, unless a runbook comes first. */
   const runCommands = ({ next }: Fault) => {
@@ -75,6 +75,11 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
     if (advice.includes('put a new machine under its name')) {
       for (const node of w.hosts.nodes) node.away = undefined
       return 'put new machines in the inventory'
+    }
+    const [edit, version] = /^set etcd.version to ([\d.]+) /.exec(advice) ?? []
+    if (version) {
+      w.demo.etcd.version = version
+      return edit
     }
     const [line, host] = /Remove the line for \S+ from \/etc\/fstab on (\w+)/.exec(advice) ?? []
     if (host && w.on(host).files.delete('/etc/fstab')) return line

@@ -1,0 +1,160 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { HEADER } from '../../../../lib/resources/files.ts'
+import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { followNext, runbooksIn, type Site } from '../../../reliability/disasters/follow-next.ts'
+import { ACCIDENTS } from '../../../reliability/disasters/simulated/accidents.ts'
+import { assertRecovered } from '../../../reliability/disasters/simulated/disaster.ts'
+import { NEXT_VERSION } from '../../../reliability/disasters/simulated/hosts.ts'
+import { moments } from '../../simulation/kill.ts'
+import { Killed } from '../../simulation/simulation.ts'
+import { edited, skipWaits, withEtcd } from '../promises/fixture.ts'
+import { clusterWithRaft, operatorOf, type World } from './operator.ts'
+import { ALL, loseData, STATES, stop, unmount } from './states.ts'
+
+// Each state of the guards meets each outage. The operator follows the advice until the cluster is healthy.
+// All pairs take minutes, so they need KILL_AT=all. Otherwise the former circles and a random sample run.
+
+type Cause = (w: World) => unknown
+
+/** Kills a run after the first script with this command. */
+const interrupt = async (w: World, command: RegExp, line: string) => {
+  const [name, ...words] = line.split(' ')
+  w.onRequest(() => w.log.some(logged => command.test(logged)) && w.killAfter(0))
+  await assert.rejects(async () => assert.ifError(await operatorOf(w).run(name!, words)), Killed)
+  w.onRequest(() => {})
+  w.killAfter(Number.POSITIVE_INFINITY)
+}
+
+const joinUntil = (command: RegExp) => (w: World) => {
+  loseData(w, ['etcd3'])
+  return interrupt(w, command, '11-members')
+}
+
+const restoreUntil = (command: RegExp) => (w: World) => {
+  const { file } = w.hosts.saveSnapshot(w.hosts.nodes[0]!, w.demo.backup.fetchTo)
+  return interrupt(w, command, `09-restore --snapshot ${file}`)
+}
+
+const CAUSES: Record<string, Cause> = {
+  ...Object.fromEntries(
+    Object.values(STATES).flatMap(states => states.map(([name, , cause]) => [name, cause])),
+  ),
+
+  // The guards need only a trace of these states, but a recovery needs the whole state.
+  'an interrupted restore': restoreUntil(/systemctl disable etcd/),
+  'one machine that left': async w => {
+    w.hosts.members = w.hosts.nodes.slice(0, 2)
+    assert.ifError(await operatorOf(w).run('11-members', ['--clients-updated']))
+    return w.demo
+  },
+  'a member that has got another machine': ({ demo }) => {
+    const old = { ...demo.members[2]!, address: '10.0.0.3', peerAddress: '10.0.0.3', machine: '10.0.0.3:22' }
+    return { ...demo, members: demo.members.with(2, old) }
+  },
+  'a hand-made etcd at the managed paths': w => {
+    w.write('etcd3', unitFile, w.on('etcd3').files.get(unitFile)!.text!.replace(HEADER, ''))
+    w.write('etcd3', configFile, '# By hand.')
+  },
+  'a split cluster': ({ hosts: { nodes, store, form } }) =>
+    store(nodes[2]!, { cluster: 80, id: form(80, [nodes[2]!], nodes[2]!) }),
+
+  // No guard needs these states.
+  'a join with an empty learner': joinUntil(/member add/),
+  'a join with a started learner': joinUntil(/systemctl start etcd.service/),
+  'a join with a promoted member': joinUntil(/member promote/),
+  'a restore with exchanged data': restoreUntil(/exchange_data/),
+  'a restore whose cluster has acknowledged a write': async w => {
+    await restoreUntil(/until_ok/)(w)
+    for (const node of w.hosts.nodes) w.hosts.store(node, { writes: 12 })
+  },
+  'an unverified setting': w => {
+    Object.assign(w.demo, edited(w.demo))
+    return interrupt(w, /systemctl restart etcd/, '04-cluster')
+  },
+  'an interrupted rotation': w => interrupt(w, /systemctl restart etcd/, '12-rotate-certificates --ca peer'),
+  'a half-done upgrade': w => {
+    const unit = w.on('etcd1').files.get(unitFile)!
+    for (const [path, file] of [...w.on('etcd1').files])
+      w.on('etcd1').files.set(path.replace(w.demo.etcd.version, NEXT_VERSION), file)
+    w.write('etcd1', unitFile, unit.text!.replaceAll(w.demo.etcd.version, NEXT_VERSION))
+    Object.assign(w.demo, withEtcd(w.demo, { version: NEXT_VERSION }))
+  },
+  'a missing disk for backups': w => {
+    for (const name of ALL) unmount(w, name, '/var/backups/')
+  },
+}
+
+const lose = (w: World, names: string[]) => {
+  for (const node of w.hosts.nodes.filter(({ name }) => names.includes(name))) {
+    ACCIDENTS.gone(node, w.hosts)
+    for (const query of Object.keys(w.answers))
+      if (query.startsWith(node.name) && w.answers[query] !== 'served') delete w.answers[query]
+  }
+}
+
+const OUTAGES: [string, Cause][] = [
+  ['all members are stopped', w => stop(w)],
+  [
+    'etcd2 and etcd3 have new machines',
+    w => {
+      lose(w, ['etcd2', 'etcd3'])
+      for (const node of w.hosts.nodes) node.away = undefined
+    },
+  ],
+  ...ALL.flatMap((name): [string, Cause][] => [
+    [`${name} is dead`, w => lose(w, [name])],
+    [
+      `only ${name} survives`,
+      w =>
+        lose(
+          w,
+          ALL.filter(other => other !== name),
+        ),
+    ],
+  ]),
+]
+
+/** Without quorum, no finding starts with a runbook that needs quorum. */
+const checkingFindings = ({ hosts }: World, site: Site): Site => ({
+  ...site,
+  status: async () => {
+    const findings = await site.status()
+    for (const finding of hosts.nodes.some(hosts.commits) ? [] : findings)
+      assert.doesNotMatch(runbooksIn(finding)[0]?.[0] ?? '', /^1[0-4]-/, finding.message)
+    return findings
+  },
+})
+
+const FORMER_CIRCLES = [
+  'a join with an empty learner, and etcd2 is dead',
+  'a join with a started learner, and etcd2 is dead',
+  'a join with a started learner, and all members are stopped',
+  'a join with a promoted member, and etcd2 is dead',
+  'an interrupted restore, and etcd2 is dead',
+  'an interrupted restore, and only etcd1 survives',
+  'a restore whose cluster has acknowledged a write, and only etcd1 survives',
+  'an interrupted rotation, and etcd2 is dead',
+  'an interrupted rotation, and etcd2 and etcd3 have new machines',
+  'a split cluster, and all members are stopped',
+  'a member that has got another machine, and all members are stopped',
+]
+
+const PAIRS = Object.entries(CAUSES).flatMap(([state, cause]) =>
+  OUTAGES.map(([outage, strike]) => ({ title: `${state}, and ${outage}`, cause, strike })),
+)
+const sample = moments(PAIRS.length, 15)
+
+for (const { title, cause, strike } of PAIRS.filter(
+  ({ title }, at) => sample.includes(at) || FORMER_CIRCLES.includes(title),
+))
+  test(`the advice ends with a healthy cluster: ${title}`, async t => {
+    skipWaits(t)
+    const w = await clusterWithRaft()
+    const given = await cause(w)
+    w.hosts.settle()
+    strike(w)
+    const most = Math.max(10, ...w.hosts.nodes.map(w.hosts.writesOf))
+    const operator = operatorOf(w, Object(given).members && given)
+    assertRecovered(w.hosts, most, await followNext(checkingFindings(w, operator), 8))
+  })
