@@ -53,7 +53,12 @@ export const joiningMembers = async (hosts: Host[]): Promise<Member[]> =>
 
 /** etcd allows only one learner, so an unfinished join comes first. */
 export const inJoinOrder = (joining: Member[]): Member[] => {
-  const rank = (member: Member) => (listEntry(member)?.isLearner ? 0 : markerOf(member) ? 1 : 2)
+  const rank = (member: Member) => {
+    if (listEntry(member)?.isLearner) return 0
+    // Quorum may need this vote until the other members have joined.
+    if (member.status && !joinProgress(member).emptied) return 3
+    return markerOf(member) ? 1 : 2
+  }
   return joining.toSorted((a, b) => rank(a) - rank(b))
 }
 

@@ -131,6 +131,7 @@ const FORMER_CIRCLES = [
   'a join with a started learner, and etcd2 is dead',
   'a join with a started learner, and all members are stopped',
   'a join with a promoted member, and etcd2 is dead',
+  'an interrupted join, and etcd1 is dead',
   'an interrupted restore, and etcd2 is dead',
   'an interrupted restore, and only etcd1 survives',
   'a restore whose cluster has acknowledged a write, and only etcd1 survives',
@@ -154,7 +155,10 @@ for (const { title, cause, strike } of PAIRS.filter(
     const given = await cause(w)
     w.hosts.settle()
     strike(w)
-    const most = Math.max(10, ...w.hosts.nodes.map(w.hosts.writesOf))
+    const hasUnmountedData = ALL.some(name =>
+      w.on(name).files.get('/etc/fstab')?.text?.includes('/var/lib/etcd'),
+    )
+    const most = Math.max(hasUnmountedData ? 11 : 10, ...w.hosts.nodes.map(w.hosts.writesOf))
     const operator = operatorOf(w, Object(given).members && given)
     assertRecovered(w.hosts, most, await followNext(checkingFindings(w, operator), 8))
   })
