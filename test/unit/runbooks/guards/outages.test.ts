@@ -36,6 +36,13 @@ const restoreUntil = (command: RegExp) => (w: World) => {
   return interrupt(w, command, `09-restore --snapshot ${file}`)
 }
 
+/** Returns the inventory from before the removal. */
+const removeLast = async (w: World) => {
+  w.hosts.members = w.hosts.nodes.slice(0, 2)
+  assert.ifError(await operatorOf(w).run('11-members', ['--clients-updated']))
+  return w.demo
+}
+
 const CAUSES: Record<string, Cause> = {
   ...Object.fromEntries(
     Object.values(STATES).flatMap(states => states.map(([name, , cause]) => [name, cause])),
@@ -43,10 +50,19 @@ const CAUSES: Record<string, Cause> = {
 
   // The guards need only a trace of these states, but a recovery needs the whole state.
   'an interrupted restore': restoreUntil(/systemctl disable etcd/),
-  'one machine that left': async w => {
-    w.hosts.members = w.hosts.nodes.slice(0, 2)
+  'one machine that left': removeLast,
+  'a machine that was revoked while it was off': async w => {
+    const node = w.hosts.nodes[2]!
+    ACCIDENTS.off(node)
+    const old = await removeLast(w)
+    node.away = undefined
+    return old
+  },
+  'a revoked load balancer': async w => {
+    const old = { ...w.demo }
+    w.demo.loadBalancers = []
     assert.ifError(await operatorOf(w).run('11-members', ['--clients-updated']))
-    return w.demo
+    return old
   },
   'a member that has got another machine': ({ demo }) => {
     const old = { ...demo.members[2]!, address: '10.0.0.3', peerAddress: '10.0.0.3', machine: '10.0.0.3:22' }
@@ -141,9 +157,14 @@ const FORMER_CIRCLES = [
   'a member that has got another machine, and all members are stopped',
 ]
 
-const PAIRS = Object.entries(CAUSES).flatMap(([state, cause]) =>
-  OUTAGES.map(([outage, strike]) => ({ title: `${state}, and ${outage}`, cause, strike })),
-)
+/** No reachable host shows that the inventory is old. See “Known limits” in docs/restore.md. */
+const KNOWN_LIMIT = 'a machine that was revoked while it was off, and only etcd3 survives'
+
+const PAIRS = Object.entries(CAUSES)
+  .flatMap(([state, cause]) =>
+    OUTAGES.map(([outage, strike]) => ({ title: `${state}, and ${outage}`, cause, strike })),
+  )
+  .filter(({ title }) => title !== KNOWN_LIMIT)
 const sample = moments(PAIRS.length, 15)
 
 for (const { title, cause, strike } of PAIRS.filter(
