@@ -1,0 +1,156 @@
+import { stopIf, zx } from '../../../lib/errors/problem.ts'
+import { clearFailedStart } from '../../../lib/resources/systemd.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import type { Run } from '../../../lib/steps/run.ts'
+import { recheck, waitFor } from '../../../lib/steps/wait.ts'
+import { type Marker, markerOf, timestampFor, writeMarker } from '../../etcd/cluster/marker.ts'
+import { etcdctlAt, inspect, inspectMember, leader } from '../../etcd/cluster/state.ts'
+import { REPLACING } from '../../etcd/cluster/unfinished-operation.ts'
+import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
+import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
+import { undrain } from '../../etcd/network/drain.ts'
+import { disableMember, enableMember, renameData, stopMember } from '../../etcd/service/replace-data.ts'
+import { untilHealthy, untilReady } from '../../etcd/service/restart.ts'
+import {
+  cannotJoin,
+  confirmJoins,
+  joiningSettings,
+  joiningUrl,
+  joinProgress,
+  notInCluster,
+  promotionOf,
+  replacedEntries,
+  servingPeers,
+} from './joining.ts'
+import { keptData } from './retire.ts'
+
+// The commands of a join, for new, replaced and moved members.
+
+/** Seconds to stop etcd. */
+const timeout = 120
+
+/** One member at a time, because etcd allows only one learner. Each join resumes where an interrupted run has left it. */
+export async function addMembers(run: Run, agreed: Host[]) {
+  const { cluster, options } = run
+  // Another member may have lost its data since the first question.
+  for (const host of await confirmJoins(run, agreed)) {
+    await run.check(`Check that ${host.name} can join`, cannotJoin(host))
+    const member = await inspectMember(host)
+    // Only a dry run continues after a failed check.
+    if (!servingPeers(member).length) return
+    if (!joinProgress(member).emptied) {
+      const timestamp = markerOf(member)?.timestamp ?? timestampFor(options)
+      const again = cluster.oldClusterUrl ? '16-move.ts' : '11-members.ts'
+      const marker: Marker = { format: 1, again, stage: 'stopping', timestamp }
+      await emptyDataDirectory(run, host, marker, () => recheck(cluster, () => cannotJoin(host)))
+    }
+    await joinCluster(run, host)
+    await finishJoin(run, host)
+  }
+}
+
+/** Makes an empty member a voting member. No step of a join can be skipped. */
+export async function joinCluster(run: Run, host: Host) {
+  if (!run.options.dryRun) await stopIf(waitFor(run.cluster, () => cannotJoin(host)))
+  const member = await inspectMember(host)
+  const peer = servingPeers(member)[0]!
+  const done = joinProgress(member)
+
+  if (!done.added) await addLearner(run, host, peer)
+  // With other settings, an empty member would bootstrap a new cluster.
+  if (!done.joined)
+    await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings, {
+      unskippable: true,
+    })
+  if (!done.started) await startLearner(run, host)
+  if (!done.promoted) await promoteLearner(run, host, peer)
+}
+
+export async function emptyDataDirectory(
+  { cluster, change, report }: Run,
+  host: Host,
+  marker: Marker,
+  beforeStop: () => Promise<void>,
+) {
+  const { name, hasData } = await inspectMember(host)
+  const data = dataDirectory(cluster, host)
+  const { timestamp } = marker
+
+  if (hasData) await report(keptData(host, timestamp))
+
+  const empty = async () => {
+    await beforeStop()
+    await host.change({ timeout })`
+      ${disableMember(host, marker)}
+      ${stopMember(host)}
+      ${renameData(host, timestamp)}
+      make_directory ${data} 0700 etcd etcd
+      ${writeMarker(host, { ...marker, stage: 'exchanged' })}`
+  }
+  await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout, unskippable: true })
+}
+
+/** A learner does not count towards quorum, so a failed join cannot cost the quorum. */
+async function addLearner({ cluster, members, change }: Run, host: Host, peer: Host) {
+  const { name } = host
+  const url = joiningUrl(await inspectMember(host))
+  const etcdctl = etcdctlAt(cluster.oldClusterUrl)
+  const onFailure = {
+    state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
+    next: ['start the member that is down, then run this again. To find it:', zx('status')],
+  }
+
+  const add = async () => {
+    for (const { id } of await replacedEntries(host, members))
+      await peer.change(onFailure)`retry_unless 'member not found' ${etcdctl} member remove ${id}`
+    await peer.change(onFailure)`
+      retry_unless 'Peer URLs already exists' ${etcdctl} member add ${name} --peer-urls=${url} --learner
+      until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.oldClusterUrl ? etcdctl : []}`
+  }
+  await change(`Add ${name} as a learner`, [peer], add, { unskippable: true })
+}
+
+async function startLearner({ cluster, change }: Run, host: Host) {
+  // The leader sends either its database, which arrives in a temporary file, or its log.
+  const growth = {
+    total: leader(await inspect(cluster))?.status?.size,
+    files: { 'catch up': `${dataDirectory(cluster, host)}/member/snap/*` },
+  }
+  const start = async () => host.change({ ...dataTimeout(cluster), growth })`
+    ${clearFailedStart(UNIT)}
+    systemctl start etcd.service --no-block
+    ${untilReady(await inspectMember(host))}`
+  await change(`Start ${host.name}`, [host], start, { ...dataTimeout(cluster), unskippable: true })
+}
+
+/** etcd refuses the promotion until the learner has caught up with the leader. */
+async function promoteLearner({ cluster, change }: Run, host: Host, peer: Host) {
+  const promote = async () => {
+    await stopIf(waitFor(cluster, () => notInCluster(host)))
+    const { id, voters } = cluster.isPlan()
+      ? { id: '<ID of the learner>', voters: '<voters>' }
+      : await promotionOf(host)
+    // Quorum may depend on the new vote, so a reboot must start this member from now on.
+    await host.change`
+      systemctl enable etcd.service --no-reload
+      flush_links`
+    await peer.change(dataTimeout(cluster))`
+      retry_unless 'can only promote a learner member$' at_leader ${voters} etcdctl member promote ${id}`
+  }
+  await change(`Promote ${host.name} when it has all keys`, [peer], promote, {
+    ...dataTimeout(cluster),
+    unskippable: true,
+  })
+}
+
+export async function finishJoin(run: Run, host: Host) {
+  const { cluster, change } = run
+  const enable = async () => {
+    await stopIf(waitFor(cluster, () => notInCluster(host)))
+    if (markerOf(await inspectMember(host))?.again === REPLACING) await undrain(run, host)
+    await host.change({ timeout })`
+      ${untilHealthy(await inspectMember(host))}
+      ${enableMember(host)}`
+  }
+  await change(`Resume the backups on ${host.name}`, [host], enable, { timeout, unskippable: true })
+}
