@@ -98,9 +98,12 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
     state,
     run: async (runbook, words) => {
       const error = await site.run(runbook, words)
-      return adviceText(error?.next).includes('add --adopt')
-        ? site.run(runbook, [...words, '--adopt'])
-        : error
+      const advice = adviceText(error?.next)
+      if (!inventory && advice.includes('give the inventory the values of the members')) {
+        w.demo.etcd.config = {}
+        return site.run(runbook, words)
+      }
+      return advice.includes('add --adopt') ? site.run(runbook, [...words, '--adopt']) : error
     },
     repair: async finding => (await site.repair(finding)) ?? followSentence(finding) ?? runCommands(finding),
   }
