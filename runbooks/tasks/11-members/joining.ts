@@ -56,7 +56,7 @@ export const inJoinOrder = (joining: Member[]): Member[] => {
   const rank = (member: Member) => {
     if (listEntry(member)?.isLearner) return 0
     // Quorum may need this vote until the other members have joined.
-    if (member.status && !joinProgress(member).emptied) return 3
+    if (member.status && member.hasData && !joinProgress(member).emptied) return 3
     return markerOf(member) ? 1 : 2
   }
   return joining.toSorted((a, b) => rank(a) - rank(b))
