@@ -1,5 +1,5 @@
 import { type Advice, failed, listOption, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
-import { onAll, reachable } from '../../../lib/steps/host.ts'
+import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import { hostsOf } from '../inventory/cluster.ts'
@@ -39,8 +39,13 @@ export const commits = async (member: Member): Promise<boolean> => {
 }
 
 /** If the metrics cannot be read, a commit also shows that the member has a leader. */
-export const hasLeader = async (member: Member): Promise<boolean> =>
-  member.status !== undefined || (member.isActive && !(await reportsNoLeader(member)) && commits(member))
+export const hasLeader = async (member: Member): Promise<boolean> => {
+  const { status, isActive, cluster } = member
+  if (!status) return isActive && !(await reportsNoLeader(member)) && commits(member)
+  if (!status.isLearner) return true
+  // A learner starts no election, so it reports its last leader for ever. It needs a link to a member that could lead.
+  return status.links.length > (await hostsWhere(reachable(cluster.members), reportsNoLeader)).length
+}
 
 /** The member is down, a learner, stalled, unreadable or far behind. Check all members before work that pauses one member. */
 export const notServing = async (member: Member): Promise<Problem | undefined> => {

@@ -96,7 +96,7 @@ const ifGone = ({ name }: Member, away: Member[], { state, members, survivors }:
     reachesMajority ||
     away.some(refusesLogin) ||
     !survivors.length ||
-    members.some(({ host }) => host.status)
+    members.some(({ host }) => host.status?.isLearner === false)
   )
     return [newMachine, STATUS]
   return [

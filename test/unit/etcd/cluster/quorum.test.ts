@@ -74,3 +74,9 @@ test('--allow-downtime is not advised if the inventory lacks members, because it
     assert.match(adviceText(details.next), /git pull\n.*\n.*status.ts$/)
   }
 })
+
+test('the restore is offered although a learner still reports its dead leader', async () => {
+  const etcd3 = { status: { isLearner: true }, links: [] }
+  const { findings } = await statusWith({ etcd1: NO_SSH, etcd2: NO_SSH, etcd3 })
+  assert.match(adviceText(findings[0]!.next), /--from-survivor --without etcd1,etcd2$/)
+})

@@ -35,3 +35,23 @@ test('the advice that ends a move also ends its interrupted join', async () => {
   w.write('etcd1', '/var/lib/etcd/etcd1.etcd.restoring', '{"again":"16-move.ts"}')
   assertRecovered(w.hosts, 10, await followNext(operatorOf(w)))
 })
+
+/** etcd3 is a learner that reports a leader, and has links to these IDs. etcd1 reports no leader. */
+const withLearner = async (...links: string[]) => {
+  const w = await clusterWithRaft()
+  loseData(w, ['etcd2', 'etcd3'])
+  const page = `id 66\nversion ${w.demo.etcd.version}\nhasLeader 1\nisLeader 0\nisLearner 1`
+  w.answers['etcd3 output member_status'] = () => [page, ...links.map(id => `link ${id}`)].join('\n')
+  return operatorOf(w)
+}
+
+test('a learner that still reports its former leader does not block the restore', async () => {
+  const operator = await withLearner('64')
+  assert.ifError(await operator.run('09-restore', ['--from-survivor', '--dry-run']))
+})
+
+test('a learner with a link to a possible leader blocks the restore', async () => {
+  const operator = await withLearner('64', '65')
+  const problem = await operator.run('09-restore', ['--from-survivor', '--dry-run'])
+  assert.match(String(problem?.message), /still has quorum/)
+})
