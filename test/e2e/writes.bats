@@ -97,10 +97,9 @@ has_corrupt_alarm() { ctl etcd1 alarm list | grep CORRUPT; }
   [ "$(pids)" = "$before" ]
 
   run -1 runbook status
-  [[ $output == *'Alarm CORRUPT by etcd3'*'CORRUPT stops writes'* ]]
-  follow 'ssh .*systemctl stop etcd'
+  [[ $output == *'Alarm CORRUPT: the data of etcd3'*'--replace etcd3'*'alarm disarm'*'CORRUPT stops writes'* ]]
+  runbook 11-members --replace etcd3 --confirm-cluster "$LAB"
   etcdctls etcd1 alarm disarm
-  runbook 11-members --yes --confirm-cluster "$LAB"
   [ "$(ctl etcd3 get /canary --print-value-only)" = original-value ]
   ctl etcd3 put /canary again
 }

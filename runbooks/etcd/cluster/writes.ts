@@ -78,13 +78,13 @@ export const freeSpace = (state: ClusterState): Advice => {
   return zx('14-maintenance', listOption('--without', off))
 }
 
-/**
- * A member compares its data with its peers when it starts. Next to a corrupt peer, a good member stays down.
- * Only a member that commits reports alarms, so also check that with `commits` or `notServing`.
- */
+/** Only a member that commits reports alarms, so also check that with `commits` or `notServing`. */
+export const hasCorruptAlarm = async (state: ClusterState): Promise<boolean> =>
+  (await onAll(serving(state), probeCommit)).some(({ alarms }) => alarms.includes('CORRUPT'))
+
+/** A member compares its data with its peers when it starts. Next to a corrupt peer, a good member stays down. */
 export const corruptAlarm = async (state: ClusterState, doing: string): Promise<Problem | undefined> => {
-  const probes = await onAll(serving(state), probeCommit)
-  if (!probes.some(({ alarms }) => alarms.includes('CORRUPT'))) return
+  if (!(await hasCorruptAlarm(state))) return
   return refused(`${doing}: the cluster has a CORRUPT alarm.`, {
     because: 'the members hold different data, and a member that stops could receive corrupt data',
     state: 'etcd refuses all writes',

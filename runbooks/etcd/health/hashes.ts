@@ -59,8 +59,8 @@ export const divergedMember = async (state: ClusterState, hasAlarm = false): Pro
 }
 
 /** A warning if `divergedMember` lacks a hash. A large database has none between a restart and the next compaction. */
-export const notCompared = async (state: ClusterState): Promise<Problem | undefined> => {
-  if (await readHashes(state)) return
+export const notCompared = async (state: ClusterState, hasAlarm = false): Promise<Problem | undefined> => {
+  if (await readHashes(state, hasAlarm)) return
   return warning('The data of the members was not compared, so corrupt data could spread', {
     because: 'not every member has reported a hash of the same revisions',
     next: serving(state).length === state.members.length && [

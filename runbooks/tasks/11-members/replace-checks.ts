@@ -18,6 +18,7 @@ import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { cutOffFrom, formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
 import { type ClusterState, inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { unfinishedOperation } from '../../etcd/cluster/unfinished-operation.ts'
+import { hasCorruptAlarm } from '../../etcd/cluster/writes.ts'
 import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
 import { divergedMember, notCompared } from '../../etcd/health/hashes.ts'
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
@@ -75,7 +76,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
       cannotReplace(hosts),
     ),
   )
-  await run.report(notCompared(state))
+  await run.report(notCompared(state, await hasCorruptAlarm(state)))
   await check(
     `Check the machine of ${names(hosts)}`,
     firstFailure(
@@ -110,7 +111,7 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
       next: found.healthy.length < found.voters || found.cutLinks.length ? STATUS : tooFew,
     })
 
-  const diverged = await divergedMember(state)
+  const diverged = await divergedMember(state, await hasCorruptAlarm(state))
   if (others.some(({ name }) => name === diverged?.name))
     return refuse(`the data of ${diverged!.name} differs, and could be copied`, { next: STATUS })
 

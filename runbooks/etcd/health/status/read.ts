@@ -152,7 +152,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     alarms,
     diverged: await divergedMember(
       state,
-      alarms.some(({ id, type }) => type === 'CORRUPT' && id === '0'),
+      alarms.some(({ type }) => type === 'CORRUPT'),
     ),
   }
 }

@@ -11,7 +11,6 @@ import { unfinishedRunbook } from '../../cluster/unfinished-operation.ts'
 import { freeSpace } from '../../cluster/writes.ts'
 import { etcdctlOn } from '../../install/etcdctl-wrapper.ts'
 import { backupDirectory } from '../../inventory/paths.ts'
-import { setDataAside } from '../data.ts'
 import { type Findings, fail, warn } from '../finding.ts'
 import { isServing } from '../members.ts'
 import type { ClusterReading, MemberReading } from './read.ts'
@@ -29,16 +28,25 @@ const backUpAgain = (host: Host, unit: string) => [
   'Fix the cause, then run:',
   zx('08-backup', '--now', '--limit', host.name),
 ]
-const addAgain = ({ name }: Host) => [`then add ${name} again:`, zx('11-members')]
 
-/** Repairs a corrupt member. `other` is a member that answers. */
-const repair = (other: Host, member?: Host): Advice =>
-  member
-    ? [setDataAside(member, 'corrupt'), etcdctlOn(other, 'alarm', 'disarm'), addAgain(member)]
-    : [
-        'compare the members, then see "Clear a CORRUPT alarm" in docs/restore.md:',
-        etcdctlOn(other, 'endpoint', 'hashkv', '-w', 'table', '--command-timeout=5m'),
-      ]
+/** Only the hashes name the member. The leader compares the others with itself, so a corrupt leader blames a good member. */
+const corruption = ({ diverged, members }: ClusterReading) => {
+  const { host } = members.find(({ status, name }) => status && name !== diverged?.name) ?? members[0]!
+  return fail(
+    'alarm-corrupt',
+    `Alarm CORRUPT: the data of ${diverged?.name ?? 'an unknown member'} differs. etcd refuses writes`,
+    diverged
+      ? [
+          zx('11-members', '--replace', diverged.name),
+          'then clear the alarm:',
+          etcdctlOn(host, 'alarm', 'disarm'),
+        ]
+      : [
+          'compare the members, then see "Clear a CORRUPT alarm" in docs/restore.md:',
+          etcdctlOn(host, 'endpoint', 'hashkv', '-w', 'table', '--command-timeout=5m'),
+        ],
+  )
+}
 
 /** Corruption that etcd has not detected. */
 export function* differentData(cluster: ClusterReading): Findings {
@@ -60,26 +68,18 @@ export function* alarms(cluster: ClusterReading): Findings {
     const ids = [
       ...new Set(cluster.alarms.flatMap(alarm => (alarm.type === type && alarm.id !== '0' ? alarm.id : []))),
     ]
-    // The periodic corruption check raises its alarm without a member ID.
-    const suspect = type === 'CORRUPT' && !ids.length ? cluster.diverged : ids.map(memberWith).find(Boolean)
-    const source = listed(ids.map(id => memberWith(id)?.name ?? `member ${id}`)) || suspect?.name
-    const others = cluster.members.filter(({ status, name }) => status && name !== suspect?.name)
-    const { host: other } = others[0] ?? cluster.members[0]!
+    const source = listed(ids.map(id => memberWith(id)?.name ?? `member ${id}`)) || 'an unknown member'
+    const { host } = cluster.members.find(({ status }) => status) ?? cluster.members[0]!
     const alarm = (effect: string, next: Advice) =>
-      fail(
-        `alarm-${type.toLowerCase()}`,
-        `Alarm ${type} by ${source ?? 'an unknown member'}: ${effect}`,
-        next,
-      )
+      fail(`alarm-${type.toLowerCase()}`, `Alarm ${type} by ${source}: ${effect}`, next)
 
     if (type === 'NOSPACE')
       yield alarm('the database is over its space quota. etcd accepts only reads and deletes', [
         freeSpace(cluster.state),
         turnOnCompaction(cluster.state),
       ])
-    else if (type === 'CORRUPT')
-      yield alarm('its data differs from the other members. etcd refuses writes', repair(other, suspect))
-    else yield alarm('etcd has raised an alarm', etcdctlOn(other, 'alarm', 'list'))
+    else if (type === 'CORRUPT') yield corruption(cluster)
+    else yield alarm('etcd has raised an alarm', etcdctlOn(host, 'alarm', 'list'))
   }
 }
 

@@ -204,3 +204,13 @@ test('a failed start and a failed rollback offer --replace after status', async 
     assert.match(adviceText(error.details.next), /status.ts\n.*\n.*11-members.ts --replace etcd2$/)
   }
 })
+
+test('during a CORRUPT alarm, --replace hashes a large database before it trusts the other members', async () => {
+  const w = await started(withConfig(), {
+    output: (_, script, { name }) =>
+      script.includes('hashkv') ? `"hash":${Number(name === 'etcd1')}` : undefined,
+  })
+  for (const machine of w.machines.values()) machine.size = 2e8
+  w.database.otherAlarm = 'memberID:2 alarm:CORRUPT'
+  await assert.rejects(w.run(members, REPLACE), { exit: 5, message: /data of etcd1 differs/ })
+})

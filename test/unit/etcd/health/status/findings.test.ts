@@ -121,12 +121,23 @@ const corrupt = (etcd2: Overrides, etcd3: Hosts[string]) => ({
 const NO_SUSPECT = /^fail alarm-corrupt .* unknown member.* → .*\nssh .*etcdctls endpoint hashkv/
 
 finds('NOSPACE', onAllMembers(FULL), /^fail alarm-nospace -: Alarm NOSPACE by etcd2: .*14-maintenance.ts$/)
-onMember(
-  'CORRUPT: stop the member, disarm, then rejoin',
-  { status: { errors: ['memberID:2 alarm:CORRUPT '] } },
-  /→ ssh 10.0.0.12 "systemctl stop etcd && mv (\S+etcd2.etcd) \1.corrupt"\nssh 10.0.0.11 \S+etcdctls alarm disarm\n.*\nzx \S+11-members/,
+finds(
+  'CORRUPT, one hash differs: replace that member, then disarm',
+  corrupt(hash(1), hash(2)),
+  /data of etcd3 differs.* → zx \S+11-members.ts --replace etcd3\n.*\nssh 10.0.0.11 \S+etcdctls alarm disarm$/,
 )
-finds('CORRUPT, one hash differs', corrupt(hash(1), hash(2)), /by etcd3.* → ssh 10.0.0.13 "systemctl stop /)
+const BLAMES_ETCD2 = { errors: ['memberID:2 alarm:CORRUPT '] }
+for (const [size, status, ...more] of [
+  ['small', BLAMES_ETCD2],
+  ['large', { ...BLAMES_ETCD2, dbSize: 2e8, dbSizeInUse: 2e8 }, /quota/],
+] as const)
+  finds(
+    `CORRUPT, a corrupt leader with a ${size} database blames a good member`,
+    { etcd1: { ...hash(2), status }, etcd2: hash(1), etcd3: hash(1) },
+    /data of etcd1 differs.* --replace etcd1\n/,
+    ...more,
+  )
+onMember('CORRUPT, the ID in the alarm does not choose a member', { status: BLAMES_ETCD2 }, NO_SUSPECT)
 const differs = (status = {}) => ({ etcd1: hash(1), etcd2: hash(1), etcd3: { ...hash(2), status } })
 finds(
   'one hash differs without an alarm',
@@ -143,7 +154,7 @@ finds('the hash of a compaction differs', large(compacted(2)), /^fail different-
 finds(
   'CORRUPT, a new hash of a large database times out',
   large({ ...compacted(2), status: { ...compacted(2).status, errors: ['alarm:CORRUPT '] } }),
-  /alarm-corrupt .* by etcd3/,
+  /alarm-corrupt .* data of etcd3/,
   /quota/,
 )
 finds('one member has compacted further', large(compacted(2, 12)), /quota/)
