@@ -4,7 +4,7 @@ import { parseOptions } from '../../../../lib/cli/options.ts'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import settings from '../../../../runbooks/04-cluster.ts'
 import members from '../../../../runbooks/11-members.ts'
-import { configFile, pair, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { configFile, pair, peerCaFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { started, withConfig } from '../../simulation/started.ts'
@@ -161,10 +161,10 @@ test('--replace reissues a damaged certificate, unless a peer may not have loade
   w.write('etcd1', UNVERIFIED, '')
   assert.ok(await w.run(members, [...REPLACE, '--dry-run']))
   w.write('etcd2', pair('peer').key, 'noise')
-  assert.match(await refusal(w, members, REPLACE), /etcd1 has not loaded every CA/)
-  w.on('etcd1').files.delete(UNVERIFIED)
   await w.run(members, [...REPLACE, '--dry-run'])
   assert.match(JSON.stringify(w.events), /replace: its files were modified/)
+  w.on('etcd1').files.delete(peerCaFile)
+  assert.match(await refusal(w, members, REPLACE), /etcd1 has not loaded every CA/)
 })
 
 for (const [upgraded, expected] of [
