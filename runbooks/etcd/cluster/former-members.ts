@@ -38,9 +38,11 @@ export const isRevoked = async (state: ClusterState, host: Host): Promise<boolea
 export const revokedHosts = (state: ClusterState): Promise<Host[]> =>
   hostsWhere(reachable([...state.members, ...state.loadBalancers]), host => isRevoked(state, host))
 
-/** The listed members that have the marker file, or revoked certificates. */
+/** The listed members that have the marker file, or else revoked certificates. A marker file with another name means that the machine is reused. */
 export const membersThatLeft = (state: ClusterState): Promise<Member[]> =>
-  hostsWhere(reachable(state.members), member => member.leftAt ?? isRevoked(state, member))
+  hostsWhere(reachable(state.members), async member =>
+    (await member.text(leftMarker)) ? member.leftAt : isRevoked(state, member),
+  )
 
 /** `etcd4 and etcd5 left the cluster demo on 2026-11-21 10:00 UTC` */
 export const whoLeft = (hosts: (Host & { leftAt?: string })[]): string => {

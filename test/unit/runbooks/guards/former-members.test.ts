@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
+import install from '../../../../runbooks/01-install.ts'
 import start from '../../../../runbooks/04-cluster.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
@@ -44,4 +45,12 @@ test('one member cannot declare that another member has left', async () => {
   stop(w, ['etcd3'])
   await w.run(start)
   assert.ok(w.on('etcd3').runs)
+})
+
+test('a machine that was retired under another name is a new machine, although its certificates are revoked', async () => {
+  const w = await freshCluster()
+  revoke(w, 'etcd3')
+  stop(w, ['etcd3'])
+  w.write('etcd3', paths.leftMarker, 'etcd4 left demo on 2026-11-21 10:00 UTC\n')
+  await w.run(install)
 })
