@@ -296,7 +296,7 @@ export const restorable = (size = 3, change: (of: ClusterSpec) => void = () => {
         return [`runs: ${runs}`, ...all.map(([path, { text = '' }]) => `${path}: ${text}`)]
           .sort()
           .join('\n')
-          .replaceAll(/\d{8}T\d{6}Z/g, 'TIME')
+          .replaceAll(/\d{8}T\d{6}Z|[\d-]{10} \d\d:\d\d UTC/g, 'TIME')
       }),
     /** Calls `happen` while --confirm asks about the step whose title starts with these words. */
     onConfirm: (title: string, happen: () => void) =>
