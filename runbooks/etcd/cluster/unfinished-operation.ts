@@ -29,13 +29,25 @@ export const isJoining = (member: Member): boolean => recordedRunbook(member)?.r
 export const hasUnfinishedRestore = ({ members }: ClusterState): boolean =>
   members.some(member => markerOf(member)?.newCluster)
 
+/** --replace has not stopped this member yet, and must not while another member is down. */
+const mustKeepServing = (member: Member): boolean => {
+  const { again, stage } = markerOf(member) ?? {}
+  const up = serving(member.cluster)
+  return (
+    again === REPLACING &&
+    stage === 'stopping' &&
+    up.includes(member) &&
+    up.length < member.cluster.members.length
+  )
+}
+
 /** A join needs quorum, and a restore replaces it. */
-const canResumeJoin = (state: ClusterState): boolean =>
-  serving(state).length > 0 && !hasUnfinishedRestore(state)
+const canResumeJoin = (member: Member): boolean =>
+  serving(member.cluster).length > 0 && !hasUnfinishedRestore(member.cluster) && !mustKeepServing(member)
 
 /** The command that resumes a data swap on this member. A join that cannot resume does not count. */
 export const unfinishedRunbook = (member: Member): RunbookCommand | undefined =>
-  isJoining(member) && !canResumeJoin(member.cluster) ? undefined : recordedRunbook(member)
+  isJoining(member) && !canResumeJoin(member) ? undefined : recordedRunbook(member)
 
 /** Another runbook than `running` (`run.name`) was interrupted while it replaced the data of a member. */
 export const unfinishedOperation = ({ members }: ClusterState, running?: string): Problem | undefined => {
