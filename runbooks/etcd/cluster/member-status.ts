@@ -39,6 +39,13 @@ const readMetrics = (host: Host) =>
 export const reportsNoLeader = async (host: Host): Promise<boolean> =>
   linesAfter(await readMetrics(host), 'hasLeader ')[0] === '0'
 
+/** The IDs of a member and of its connected peers. Undefined unless it reports that it has no leader. */
+export const linksWithoutLeader = async (host: Host) => {
+  const page = await readMetrics(host)
+  const [id] = linesAfter(page, 'id ')
+  return id && (await reportsNoLeader(host)) ? { id, links: linesAfter(page, 'link ') } : undefined
+}
+
 /** Reads the status from the metrics port, which needs no certificate. Undefined if etcd does not answer or has no leader. */
 export const statusFromMetrics = async (host: Host): Promise<MemberStatus | undefined> => {
   const page = await readMetrics(host)

@@ -199,6 +199,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
       recovery ?? [
         'first fix the other findings. If there are none, read its log, and the log of a peer:',
         showLog(host, 'etcd'),
+        ifBeyondRepair,
       ],
     )
   else if (role === 'learner')

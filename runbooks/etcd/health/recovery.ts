@@ -12,7 +12,7 @@ import { makeUntracked } from '../../../lib/util/untracked.ts'
 import { chooseRival, localBackups, pickLatest, rivalBackups } from '../backup/catalog.ts'
 import { copiesElsewhere } from '../backup/restic/copies.ts'
 import { formerMembers } from '../cluster/former-members.ts'
-import { listEntry } from '../cluster/member-list.ts'
+import { listEntry, UPDATE_INVENTORY } from '../cluster/member-list.ts'
 import { unmountedBackups, unmountedData } from '../cluster/mounts.ts'
 import { type ClusterState, type Member, quorum, serving, tlsPhaseFor } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
@@ -20,6 +20,7 @@ import type { ClusterSpec } from '../inventory/cluster.ts'
 import { backupDirectory, dataDirectory, unitFile } from '../inventory/paths.ts'
 import { hasCertificates } from '../pki/host-certificates.ts'
 import { dataFault, failsToStart, ifQuorumLacksData, survivorsOf } from './data.ts'
+import { lacksVotes } from './election.ts'
 import { refusesLogin } from './finding.ts'
 
 // Distinguishes a cluster that lost data from a cluster that never existed, and chooses the command that recovers it.
@@ -136,6 +137,7 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
     return stopped.some(member => listEntry(member))
       ? [start, replace]
       : (ifQuorumLacksData(state) ?? [replace])
+  if (await lacksVotes(state)) return findVotersOrRebuild(state, done)
   if (intact.length >= quorum(members.length)) {
     const reconnect = `${names(intact)} have all keys, but no leader. Repair their connections on port ${state.etcd.peerPort}, then run:`
     return [stopped.length ? start : reconnect, replace]
@@ -143,9 +145,18 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
   return rebuild(state, done)
 }
 
-/** A majority seems to have its data, but too few of these members start. This advice needs no diagnosis. */
+const findVotersOrRebuild = async (state: ClusterState, done?: string): Promise<Advice> => [
+  'The running members are connected, but elect no leader. The cluster may have members that the inventory does not list.',
+  UPDATE_INVENTORY,
+  'Only if no other member can be started or connected, restore the cluster. The last writes may be lost:',
+  await rebuild(state, done),
+]
+
+/** A majority seems to have its data, but does not start or elects no leader. This advice needs no diagnosis. */
 export const restoreAsLastResort = async (state: ClusterState): Promise<Advice> => {
   if (serving(state).length || state.members.some(member => member.isBootstrapping)) return
+  // After a loss of data, `recovery` has the same advice.
+  if (await lacksVotes(state)) return !(await lostData(state)) && findVotersOrRebuild(state)
   const needed = quorum(state.members.length)
   const intact = await intactMembers(state)
   const failing = await hostsWhere(intact, failsToStart)

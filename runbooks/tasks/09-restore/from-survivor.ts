@@ -22,15 +22,9 @@ import { INTEGER, parseJson, SHA256 } from '../../etcd/cluster/answers.ts'
 import { queryEndpoint } from '../../etcd/cluster/endpoint.ts'
 import { timestampOf } from '../../etcd/cluster/marker.ts'
 import { inspect, quorum } from '../../etcd/cluster/state.ts'
-import { isJoining } from '../../etcd/cluster/unfinished-operation.ts'
 import { hasLeader } from '../../etcd/cluster/writes.ts'
-import {
-  failsToStart,
-  isAheadOfLeader,
-  lastDataFault,
-  survivorsOf,
-  waitsForUnlistedPeer,
-} from '../../etcd/health/data.ts'
+import { isAheadOfLeader, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
+import { keepsLackingVotes, lacksVotes, possibleVoters } from '../../etcd/health/election.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
@@ -48,7 +42,8 @@ import { oldestVersionOn } from './version.ts'
  */
 export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | undefined> {
   const { cluster, check, change } = run
-  const checkQuorum = () => check('Check that quorum is lost for good', quorumNotLost(run))
+  const election = keepsLackingVotes(cluster)
+  const checkQuorum = () => check('Check that quorum is lost for good', quorumNotLost(run, election))
 
   await checkQuorum()
   const found = await findSurvivors(run)
@@ -63,7 +58,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   // One check for all survivors, because the first stop changes its result.
   let lastCheck: Promise<unknown> | undefined
   const save = async (host: Host) => {
-    lastCheck ??= recheck(cluster, () => quorumNotLost(run))
+    lastCheck ??= recheck(cluster, () => quorumNotLost(run, election))
     await lastCheck
     const data = dataDirectory(cluster, host)
     const { etcdutl } = await installedEtcd(host)
@@ -162,8 +157,11 @@ async function findSurvivors({ cluster }: RestoreRun) {
   return { survivors, unsaved: await hostsWhere(survivors, async host => !(await savedDatabase(host))) }
 }
 
-async function quorumNotLost(run: RestoreRun) {
-  const { members } = await inspect(run.cluster)
+/** `election` is the result of `keepsLackingVotes`. All checks of a run share that one wait. */
+async function quorumNotLost(run: RestoreRun, election: Promise<boolean>) {
+  const hasWaited = await election
+  const state = await inspect(run.cluster)
+  const { members } = state
   if ((await hostsWhere(members, isAheadOfLeader)).length) return
   if (await waitsForUnlistedPeer(members[0]!)) return
   const withLeader = await hostsWhere(members, hasLeader)
@@ -178,20 +176,15 @@ async function quorumNotLost(run: RestoreRun) {
       ],
     })
   const { survivors, unsaved } = await findSurvivors(run)
-  const intact = await hostsWhere(
-    members,
-    async member =>
-      member.hasData &&
-      member.hasWal &&
-      !isJoining(member) &&
-      !(await lastDataFault(member)) &&
-      !(await failsToStart(member)),
-  )
+  if (hasWaited && (await lacksVotes(state))) return
+  const intact = await possibleVoters(state)
   // If every database is copied, an interrupted run has stopped these members.
   if (unsaved.length && intact.length >= quorum(members.length))
     return refused(`${names(intact)} still have their data, and together they are a majority`, {
       because: 'a majority has every acknowledged write, but a single member may not',
-      next: ['start these members:', zx('04-cluster', listOption('--limit', intact))],
+      next: intact.every(member => member.hasProcess)
+        ? ['find out why they have no leader:', zx('status')]
+        : ['start these members:', zx('04-cluster', listOption('--limit', intact))],
     })
   if (!survivors.length)
     return failed('No reachable member has any usable data', {
@@ -208,6 +201,8 @@ async function question({ cluster, options }: RestoreRun, survivors: Host[]): Pr
       'All members stop, and the highest revision is restored. Writes since the majority was set back are lost.',
     cluster.restoredPhase && `${schemeSentence(cluster)}.`,
     absent && `${absent} must stay off. Otherwise the old cluster can serve clients next to the new cluster.`,
+    (await lacksVotes(await inspect(cluster))) &&
+      'Members that the inventory does not list must stay off. They could serve clients as a second cluster.',
     ...(await onAll(survivors, async host => {
       const { revision, raftAppliedIndex } = (await queryEndpoint(host)).status ?? {}
       return revision && `${host.name} is at revision ${revision}, raft index ${raftAppliedIndex}.`

@@ -92,6 +92,13 @@ export const ACCIDENTS = {
   'clock ahead': skew(1),
 } satisfies Record<string, (node: Node, hosts: Hosts) => void>
 
+/** `etcdctl member add` without --learner, for a machine that does not exist. */
+export const addAbsentVoter = ({ nodes, clusterOf }: Hosts): void => {
+  const address = '10.0.0.99'
+  const node = { ...nodes[0]!, name: 'absent', address }
+  clusterOf(nodes[0]!)!.entries.push({ id: 999, node, address, hasStarted: false })
+}
+
 /** Repairs only what the finding names. One edit of the inventory replaces all lost machines, but only on advice. */
 export const repair = (
   { nodes, spec }: Hosts,

@@ -17,6 +17,11 @@ const crashes = (log: string, outputs = {}, ActiveState = 'activating'): Overrid
   outputs: { last_start: log, ...outputs },
 })
 const NO_LEADER = { status: { leaderId: '0' } }
+const NO_LINKS = { ...NO_LEADER, links: [] }
+const DROPS_PACKETS = {
+  ...NO_LEADER,
+  outputs: { probe_ports: '10.0.0.11/2380 filtered\n10.0.0.12/2380 filtered' },
+}
 const at = (id: number, revision: number, probe_commit = ''): Overrides => ({
   outputs: {
     member_status: `id ${id}\nhasLeader 1\nisLeader ${Number(id === 1)}\nrevision ${revision}\nlink 1\nlink 2\nlink 3`,
@@ -78,7 +83,12 @@ const FAULTS: [string, Hosts, RegExp][] = [
   ],
   [
     'a torn log and a cut network',
-    { etcd1: NO_LEADER, etcd2: NO_LEADER, etcd3: crashes(TORN) },
+    { etcd1: NO_LINKS, etcd2: NO_LINKS, etcd3: crashes(TORN) },
+    /etcd1, etcd2 have all keys.*port 2380/,
+  ],
+  [
+    'a torn log and a cut that the metrics do not show yet',
+    { etcd1: DROPS_PACKETS, etcd2: DROPS_PACKETS, etcd3: crashes(TORN) },
     /etcd1, etcd2 have all keys.*port 2380/,
   ],
 ]

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { followNext } from '../../../reliability/disasters/follow-next.ts'
+import { ACCIDENTS, addAbsentVoter } from '../../../reliability/disasters/simulated/accidents.ts'
 import { assertRecovered, siteOf } from '../../../reliability/disasters/simulated/disaster.ts'
 import { simulateHosts } from '../../../reliability/disasters/simulated/hosts.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { clusterWithRaft, operatorOf } from '../guards/operator.ts'
 import { loseData } from '../guards/states.ts'
+import { skipWaits } from '../promises/fixture.ts'
 
 test('status advises the restore although the survivor first reports its former leader', async () => {
   const w = await clusterWithRaft()
@@ -54,4 +56,40 @@ test('a learner with a link to a possible leader blocks the restore', async () =
   const operator = await withLearner('64', '65')
   const problem = await operator.run('09-restore', ['--from-survivor', '--dry-run'])
   assert.match(String(problem?.message), /still has quorum/)
+})
+
+test('status offers the restore if a connected majority lacks the vote of a crashing member', async t => {
+  skipWaits(t)
+  const hosts = await simulateHosts(3)
+  addAbsentVoter(hosts)
+  hosts.store(hosts.nodes[2]!, { corrupt: 'unknown' })
+  const site = siteOf(hosts)
+  const finding = (await site.status()).find(({ kind }) => kind === 'no-leader')
+  assert.match(adviceText(finding!.next), /elect no leader.*--from-survivor$/s)
+  assert.ifError(await site.run('09-restore', ['--from-survivor']))
+  assert.match(hosts.simulation.asked.join(), /does not list must stay off/)
+  assertRecovered(hosts, 10, ['09-restore'])
+})
+
+for (const accident of ['stopped', 'isolated'] as const)
+  test(`a majority without a leader is not restored while an intact member is ${accident}`, async t => {
+    skipWaits(t)
+    const hosts = await simulateHosts(3)
+    addAbsentVoter(hosts)
+    ACCIDENTS[accident](hosts.nodes[2]!, hosts)
+    const error = await siteOf(hosts).run('09-restore', ['--from-survivor'])
+    assert.match(error!.message, /together they are a majority/)
+  })
+
+test('--from-survivor waits for the end of an election', async t => {
+  const hosts = await simulateHosts(3)
+  for (let count = 0; count < 3; count++) addAbsentVoter(hosts)
+  const election = setInterval(() => {
+    if (!JSON.stringify(hosts.simulation.events).includes('waiting up to 10 s')) return
+    hosts.clusterOf(hosts.nodes[0]!)!.entries.length = 3
+    hosts.settle()
+  }, 50)
+  t.after(() => clearInterval(election))
+  const error = await siteOf(hosts).run('09-restore', ['--from-survivor'])
+  assert.equal(error?.message, 'The cluster still has quorum')
 })

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { HEADER } from '../../../../lib/resources/files.ts'
 import { configFile, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { followNext, runbooksIn, type Site } from '../../../reliability/disasters/follow-next.ts'
-import { ACCIDENTS } from '../../../reliability/disasters/simulated/accidents.ts'
+import { ACCIDENTS, addAbsentVoter } from '../../../reliability/disasters/simulated/accidents.ts'
 import { assertRecovered } from '../../../reliability/disasters/simulated/disaster.ts'
 import { NEXT_VERSION } from '../../../reliability/disasters/simulated/hosts.ts'
 import { moments } from '../../simulation/kill.ts'
@@ -79,6 +79,9 @@ const CAUSES: Record<string, Cause> = {
   'a join with an empty learner': joinUntil(/member add/),
   'a join with a started learner': joinUntil(/systemctl start etcd.service/),
   'a join with a promoted member': joinUntil(/member promote/),
+  'a replacement before its stop': w => interrupt(w, /forget_old/, '11-members --replace etcd3'),
+  'a replacement with an empty learner': w => interrupt(w, /member add/, '11-members --replace etcd3'),
+  'a voter that never started': w => addAbsentVoter(w.hosts),
   'a restore with exchanged data': restoreUntil(/exchange_data/),
   'a restore whose cluster has acknowledged a write': async w => {
     await restoreUntil(/until_ok/)(w)
@@ -147,6 +150,8 @@ const FORMER_CIRCLES = [
   'a join with a started learner, and etcd2 is dead',
   'a join with a started learner, and all members are stopped',
   'a join with a promoted member, and etcd2 is dead',
+  'a replacement before its stop, and etcd2 is dead',
+  'a voter that never started, and etcd2 is dead',
   'an interrupted join, and etcd1 is dead',
   'an interrupted restore, and etcd2 is dead',
   'an interrupted restore, and only etcd1 survives',
