@@ -10,7 +10,10 @@ load network/open-ports.bash
 load config/host-files.bash
 
 setup_file() {
+  # The demo must also work in a hardened root shell.
+  umask 077
   lab_up "${SHARED_LAB-e2e-chain}"
+  umask 022
   for host in $HOSTS; do start_recording_files "$host"; done
 }
 

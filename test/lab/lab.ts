@@ -17,6 +17,8 @@ import { up } from './up.ts'
 $.quiet = true
 // After a plain `su`, PATH has no sbin directories.
 process.env['PATH'] += ':/usr/sbin:/sbin'
+// The hosts' root directories are made here, and their services must be able to enter them.
+process.umask(0o022)
 
 /** Runs one verb; returns the exit code. */
 const act = async (args: Arguments): Promise<number> => {
