@@ -126,8 +126,10 @@ export default runbook(
         withPassword.map(folder => hasAnotherPassword(member, folder)),
       )
     await ensure('Update users and roles', [member], host => allUsers(host, pending))
+    if (run.isIncluded && !run.hasChanged()) return
 
-    const isSwitching = await shouldEnableAuth(member)
+    // The switch needs work on the clients, so all.ts never makes it.
+    const isSwitching = !run.isIncluded && (await shouldEnableAuth(member))
     if (isSwitching) await enableAuth(run, member)
 
     await showClients(run, member)

@@ -9,6 +9,8 @@ import pki from './05-pki.ts'
 import tls from './06-tls.ts'
 import haproxy from './07-haproxy.ts'
 import backup from './08-backup.ts'
+import clientAccess from './13-client-access.ts'
+import { clientNames } from './etcd/clients/access.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
 import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isInFormedCluster } from './etcd/cluster/state.ts'
@@ -18,6 +20,7 @@ import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { advertisedAddresses } from './etcd/pki/host-names.ts'
+import { accessNotApplied, managesClients } from './tasks/all/access.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
 export default runbook(
@@ -65,7 +68,9 @@ export default runbook(
   async run => {
     const { cluster, options, include, check, report, summary } = run
 
-    const isNew = !(await inspect(cluster)).members.some(isInFormedCluster)
+    const formed = (await inspect(cluster)).members.filter(isInFormedCluster)
+    const isNew = !formed.length
+    const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
 
     await include(preflight, { membersWillStart: true })
     await include(install)
@@ -82,10 +87,17 @@ export default runbook(
     await include(tls)
     await include(haproxy)
     await include(backup)
+    if (await managesClients(cluster)) {
+      await run.prepare(clientAccess)
+      await include(clientAccess)
+    }
 
     await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
-    await report(isNew && !options.dryRun && firstSteps(cluster), missingAuth(cluster))
+    await report(isNew && !options.dryRun && firstSteps(cluster), !hadTls && missingAuth(cluster))
     await summary(() => memberTable(cluster))
+    // 13-client-access cannot run before TLS is on. This check comes last, so it does not block the copy of pki/.
+    if (hadTls && clientNames(cluster).length)
+      run.atEnd(() => check('Check that client access matches the inventory', accessNotApplied(cluster)))
     run.atEnd(() => run.hasChanged() || run.suggest([]))
   },
 )

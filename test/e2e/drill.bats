@@ -94,6 +94,7 @@ step() {
   new_lab
   as_m1 original etcd1
   runbook all --yes
+  runbook 13-client-access --yes
   save_orders 5
   as_m1 staging etcd2
   step 3 --confirm-cluster "$LAB"

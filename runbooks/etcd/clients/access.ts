@@ -1,10 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { sync } from '../../../lib/resources/local-files.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
 import type { Access, ClusterSpec } from '../inventory/cluster.ts'
 import { PROGRAMS } from '../inventory/schema/inventory.ts'
 import { localRecord, REVOKED, type Recorded, retire } from '../pki/local-record.ts'
+import { readCrls } from '../pki/revocation.ts'
 
 // The clients that the inventory lists under `access`.
 
@@ -79,7 +81,9 @@ export const previousFolders = ({ user, path }: ClientFolder): string[] =>
     .sort()
     .map(name => join(dirname(path), name))
 
-const recordedClients = (cluster: ClusterSpec) => localRecord(cluster).filter(({ kind }) => kind === 'client')
+/** The certificates that clients have had, including revoked certificates. */
+export const recordedClients = (cluster: ClusterSpec) =>
+  localRecord(cluster).filter(({ kind }) => kind === 'client')
 
 /** The record also has the clients whose folder was deleted or lost. */
 const unlistedOwners = (cluster: ClusterSpec, directory: string, isRetired: boolean): string[] => {
@@ -99,6 +103,14 @@ export const revokedClients = (cluster: ClusterSpec) =>
 /** All certificates that these clients have had. */
 export const certificatesOf = (cluster: ClusterSpec, clients: string[]): Recorded[] =>
   recordedClients(cluster).filter(({ name }) => clients.includes(name))
+
+/** Clients that were removed from the inventory, and whose certificates a reachable member still accepts. */
+export const removedWithAccess = async (cluster: Cluster): Promise<string[]> => {
+  const revoked = certificatesOf(cluster, revokedClients(cluster))
+  const crls = revoked.length ? await readCrls(cluster) : []
+  const accepted = revoked.filter(({ serial }) => crls.some(crl => !crl.includes(serial)))
+  return [...new Set([...removedClients(cluster), ...accepted.map(({ name }) => name)])]
+}
 
 /** Marks the certificates of these clients as revoked, and moves their folders to pki/<cluster>/revoked. */
 export const moveToRevoked = (cluster: ClusterSpec, clients: string[]): void => {

@@ -31,7 +31,8 @@ const readCrl = async (host: Host) => {
   return text === undefined ? undefined : attempt(() => decodeCrl(Buffer.from(text, 'base64')))
 }
 
-const readCrls = async ({ members }: Pick<Cluster, 'members'>) =>
+/** The serial numbers in each CRL that can be read. */
+export const readCrls = async ({ members }: Pick<Cluster, 'members'>) =>
   (await onAll(reachable(members), readCrl)).filter(crl => crl !== undefined)
 
 /** Serial numbers that any reachable member refuses. */

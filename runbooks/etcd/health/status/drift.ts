@@ -117,6 +117,16 @@ export function* authentication({ missingAuth, hasAuth }: ClusterReading): Findi
   if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
 }
 
+/** Removing a client from the inventory does not revoke it. An old PKI directory may lack the revocation. */
+export function* unrevokedClients({ removedClients, outdatedPki }: ClusterReading): Findings {
+  if (removedClients?.length && !outdatedPki)
+    yield fail(
+      'removed-client',
+      `${listed(removedClients)} can still connect, although the inventory lists no such client`,
+      ['if your inventory is current, revoke the certificates:', zx('13-client-access')],
+    )
+}
+
 /** Runs that use this copy of the PKI directory would refuse. */
 export function* oldPki({ outdatedPki: problem }: ClusterReading): Findings {
   if (problem) yield warn('old-pki', `${problem.message}: ${problem.details.because}`, problem.details.next)

@@ -8,6 +8,7 @@ import { isPkiCopyOutdated } from '../../backup/restic/pki.ts'
 import { lastCopyOf } from '../../backup/restic/service.ts'
 import { schedulePeriod } from '../../backup/schedule.ts'
 import { noRoomForBackup, retentionTooLong } from '../../backup/space.ts'
+import { removedWithAccess } from '../../clients/access.ts'
 import { patroniWarnings } from '../../clients/patroni.ts'
 import { clusterHasAuth, missingAuth } from '../../clients/users.ts'
 import { plantedFiles, unsafeBackupDirectory, unsafeDirectories } from '../../cluster/directories.ts'
@@ -138,6 +139,8 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
     hasAuth: clusterHasAuth(cluster),
     missingAuth: missingAuth(cluster),
+    // A user who only monitors may be unable to read pki/.
+    removedClients: removedWithAccess(cluster).catch(() => undefined),
     backupPeriod: schedulePeriod(state.members),
     closedPorts: portFindings(state),
     virtualIpProblem: state.virtualAddress && virtualIpNotOnOneHost(state),

@@ -5,7 +5,15 @@ import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
 import { isServing, memberFindings } from '../members.ts'
 import { expiringCertificates, unfinishedRotation } from './certificates.ts'
 import { insecureFiles, insecurePorts } from './cis-benchmark.ts'
-import { authentication, membership, oldPki, unfinishedSetup, versions, wrongInventory } from './drift.ts'
+import {
+  authentication,
+  membership,
+  oldPki,
+  unfinishedSetup,
+  unrevokedClients,
+  versions,
+  wrongInventory,
+} from './drift.ts'
 import { failedReads, isVerified, type Reading, readDespiteFailures } from './failed-reads.ts'
 import { backendDown, loadBalancerHealth, otherServers, virtualIpHolders } from './load-balancers.ts'
 import type { ClusterReading } from './read.ts'
@@ -71,6 +79,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each([...members, ...loadBalancers], insecureFiles),
     ...each(members, insecurePorts),
     ...authentication(cluster),
+    ...unrevokedClients(cluster),
     ...each(members, unsafePaths),
     ...cluster.patroni.map(({ kind, message, details }) => warn(kind!, message, details.next)),
     ...databaseSize(cluster),

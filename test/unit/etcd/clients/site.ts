@@ -13,8 +13,8 @@ import { patroniAnswer } from './patroni-keys.ts'
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
-/** A simulated TLS cluster with users and roles. */
-export const site = async (more: More = {}) => {
+/** etcd's users and roles, and the `hooks` that add them to a simulation. `passwordOf` reads a client's folder. */
+export const simulatedUsers = (passwordOf: (client: string) => string) => {
   const etcd = { users: new Map<string, string[]>(), roles: new Map<string, string[][]>(), on: false }
   const passwords = new Map<string, string>()
   const scan = { keys: {} as Record<string, unknown>, timesOut: false }
@@ -41,8 +41,7 @@ export const site = async (more: More = {}) => {
       etcd.on = true
     },
   }
-  const { w, demo } = emptyCluster({
-    ...more,
+  const hooks: More = {
     functions: {
       'etcdctl user add': (_, [, , name, option], _host, password) => {
         etcd.users.set(name!, [])
@@ -53,8 +52,7 @@ export const site = async (more: More = {}) => {
     },
     output: (_, script) => {
       const [, login] = /^login_error (\S+)/.exec(script) ?? []
-      if (login)
-        return etcd.on && passwords.get(login) !== fileOf(login, 'password') ? 'authentication failed' : ''
+      if (login) return etcd.on && passwords.get(login) !== passwordOf(login) ? 'authentication failed' : ''
       if (script.startsWith('auth_state')) return etcd.on ? 'on' : 'off'
       if (script.startsWith('client_keys'))
         return scan.timesOut ? 'incomplete' : [...Object.keys(scan.keys), 'complete'].join('\n')
@@ -75,7 +73,14 @@ export const site = async (more: More = {}) => {
         'complete',
       ].join('\n')
     },
-  })
+  }
+  return { etcd, passwords, scan, hooks }
+}
+
+/** A simulated TLS cluster with users and roles. */
+export const site = async (more: More = {}) => {
+  const { etcd, passwords, scan, hooks } = simulatedUsers(client => fileOf(client, 'password'))
+  const { w, demo } = emptyCluster({ ...more, ...hooks })
   demo.access = TEAMS
   const { directory } = demo.pki
   const fileOf = (client: string, name: string): string =>

@@ -27,9 +27,10 @@ export const emptyHosts = (lines: string[] = [], more: More = {}) => {
       'systemctl start etcd-backup.service': () => void backups.push(manifestAt(`06:${10 + backups.length}`)),
       ...more.functions,
     },
-    output: (_, script) => {
+    output: (machine, script, host) => {
       if (script === listManifests(demo)) return backups.map(one => JSON.stringify(one)).join('\n')
       if (/^dd if=\S+\.db /.test(script)) return withChecksum('keys').toString('latin1')
+      return more.output?.(machine, script, host)
     },
   })
   const on = (name: string) => w.machines.get(demo.members.find(member => member.name === name)!.machine)!

@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Problem } from '../../../../lib/errors/problem.ts'
+import access from '../../../../runbooks/13-client-access.ts'
+import all from '../../../../runbooks/all.ts'
+import { moveToRevoked } from '../../../../runbooks/etcd/clients/access.ts'
+import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { findingsOf } from '../guards/fixture.ts'
+import { emptyHosts, restarted, type Secured } from '../promises/fixture.ts'
+
+/** A new cluster whose inventory lists clients. 13-client-access has not run. */
+const listing = async () => {
+  const { etcd, hooks } = simulatedUsers(() => '')
+  const w = emptyHosts([], hooks)
+  w.demo.access = TEAMS
+  await w.run(all)
+  w.log.length = 0
+  return { w, etcd }
+}
+
+const assertRefused = async (w: Secured, expected: RegExp) => {
+  for (const option of ['--yes', '--dry-run']) {
+    const { exit, message, details }: Problem = await w.run(all, [option]).catch(error => error)
+    assert.equal(exit, 5, option)
+    assert.match(adviceText([message, details.next]), expected)
+  }
+}
+
+const removedInStatus = async (w: Secured) =>
+  (await findingsOf(w)).filter(finding => finding.includes('removed-client')).join()
+
+test('all.ts adds, changes and revokes clients, and asks before it revokes', async () => {
+  const { w, etcd } = await listing()
+  await w.run(access)
+  w.demo.access = { reports: { ...TEAMS.reports, read: ['/shop/'] }, shop: TEAMS['team-a'] }
+  assert.ok(await w.run(all, ['--dry-run']))
+  assert.match(await removedInStatus(w), /^fail .*team-a.*13-client-access/s)
+
+  w.asked.length = 0
+  await w.run(all)
+  assert.deepEqual(w.asked, ['The certificates of team-a stop working permanently. Revoke them?'])
+  assert.deepEqual([...etcd.users.keys()], ['root', 'reports', 'shop'])
+  assert.deepEqual(etcd.roles.get('reports'), [['read', '/shop/', '/shop0']])
+  assert.deepEqual([await w.run(all), await removedInStatus(w), restarted(w)], [0, '', []])
+
+  w.demo.access = undefined
+  assert.match(await removedInStatus(w), /reports and shop/)
+  await assertRefused(w, /would lock out reports and shop.*access: \{\}/s)
+  w.demo.access = {}
+  await w.run(all)
+  assert.deepEqual([[...etcd.users.keys()], etcd.on], [['root'], true])
+})
+
+test('a revocation that has not reached every member is reported, and all.ts finishes it', async () => {
+  const { w } = await listing()
+  await w.run(access)
+  w.demo.access = undefined
+  moveToRevoked(w.demo, Object.keys(TEAMS))
+  assert.match(await removedInStatus(w), /reports and team-a/)
+  assert.ok(await w.run(all, ['--dry-run']))
+  await w.run(access, ['--limit', 'etcd1,etcd2'])
+  assert.match(await removedInStatus(w), /reports and team-a/)
+  await w.run(all)
+  assert.deepEqual([await removedInStatus(w), await w.run(access)], ['', 0])
+})
+
+test('all.ts neither sets up the first clients nor switches authentication, and names the next step', async () => {
+  const { w, etcd } = await listing()
+  w.demo.authentication = false
+  await assertRefused(w, /not set up for team-a and reports.*13-client-access/s)
+  assert.equal(etcd.users.size, 0)
+  await w.run(access)
+  assert.equal(await w.run(all), 0)
+
+  w.demo.authentication = true
+  await assertRefused(w, /Authentication is off.*13-client-access/s)
+  assert.equal(etcd.on, false)
+
+  await w.run(access)
+  w.demo.authentication = false
+  await assertRefused(w, /Authentication is on.*docs\/clients.md/s)
+})
