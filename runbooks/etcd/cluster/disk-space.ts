@@ -17,6 +17,9 @@ export type Mount = { device: string; mountPoint: string; type: string; options:
 /** `free` is in bytes. `inodes` is undefined if the file system has no fixed number of them. */
 export type Volume = Directory & Mount & { free: number; inodes?: number }
 
+/** Advice for a member that has data. Its paths in the inventory must stay. */
+export const MOVE_DATA = 'To move the data to another disk, follow docs/bigger-disk.md'
+
 /** The directories that the runbooks write to. */
 export const directoriesOf = (host: Host): Directory[] => {
   if (host.role === 'loadBalancer') return [{ content: 'packages', path: '/var/lib' }]
@@ -84,6 +87,7 @@ export const tooLittleSpace = async (
           `If it lists ${host.cluster.backup.directory}, move that directory to another disk on each member.`,
           'Set directory: NEW_PATH under backup, and run the same command again. Then update the backup timer:',
           zx('08-backup'),
+          MOVE_DATA,
         ],
       },
     )
@@ -97,5 +101,5 @@ export const dataIsMountPoint = async (host: Host) =>
     sh`mountpoint -q ${dataDirectory(host.cluster, host)} || read_failed mountpoint 1 32 127`,
   )) !== undefined &&
   refused(`The data directory of ${host.name} is a mount point, so it cannot be renamed`, {
-    next: 'mount the disk one directory higher, at etcd.dataBase of the inventory',
+    next: ['mount the disk one directory higher, at etcd.dataBase of the inventory.', MOVE_DATA],
   })

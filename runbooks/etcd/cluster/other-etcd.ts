@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { type Advice, zx } from '../../../lib/errors/advice.ts'
 import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
@@ -6,8 +7,9 @@ import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command, commandLine } from '../../../lib/util/quote.ts'
 import { linesAfter, names } from '../../../lib/util/text.ts'
-import { dataDirectory, UNIT, unitFile, walDirectory } from '../inventory/paths.ts'
+import { dataDirectory, UNIT, unitFile, walDirectory, walFilesDirectory } from '../inventory/paths.ts'
 import { asWord, validUrls } from './answers.ts'
+import { MOVE_DATA } from './disk-space.ts'
 import { hostIn } from './member-list.ts'
 import { hasManagedSettings, type Member, quorum, runsWithoutData, serving } from './state.ts'
 
@@ -120,11 +122,15 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
   const other = affected[0] && (await otherEtcdOn(affected[0]))
   if (!other) return
   const { directories, version } = other
-  const configured = affected[0]!.settings?.['data-dir']
+  const { name, address, settings } = affected[0]!
+  const configured = settings?.['data-dir']
   if (configured && directories.includes(configured))
     return refusedOn(affected, 'the inventory names another data directory', {
       because: `the data is in ${configured}, and etcd would start without it`,
-      next: "correct etcd.dataBase, or the member's name, in the inventory",
+      next:
+        settings.name === name
+          ? [`set etcd.dataBase back to ${dirname(configured)}.`, MOVE_DATA]
+          : `correct the address or the name of ${name} in the inventory. ${address} has the member ${asWord(settings.name)}`,
     })
   const what = directories.length
     ? `${directories.join(' and ')} holds the data of another etcd`
@@ -133,6 +139,24 @@ export const otherEtcdData = async (members: Member[]): Promise<Problem | undefi
   return refusedOn(affected, what, {
     because: `a new member must not start next to the data${owners}${version ? `, version ${version}` : ''}`,
     next: (await adviceIfInUse(affected)) || (await migrationAdvice(affected, other)),
+  })
+}
+
+/** etcd.walBase has changed. Without this check, the member would seem to have lost its write-ahead log. */
+const walElsewhere = async (member: Member): Promise<Problem | undefined> => {
+  if (!member.hasData || !member.settings || !hasManagedSettings(member)) return
+  const separate = member.settings['wal-dir']
+  const current = separate || `${dataDirectory(member.cluster, member)}/member/wal`
+  if (current === walFilesDirectory(member.cluster, member) || member.hasWal || !(await member.file(current)))
+    return
+  return refusedOn([member], 'the inventory names another directory for the write-ahead log', {
+    because: `the log is in ${asWord(current)}, and etcd cannot start without it`,
+    next: [
+      separate
+        ? `set etcd.walBase back to ${asWord(dirname(dirname(separate)))}.`
+        : 'remove etcd.walBase from the inventory.',
+      MOVE_DATA,
+    ],
   })
 }
 
@@ -177,7 +201,12 @@ const etcdOutsideUnit = async (member: Member): Promise<Problem | undefined> => 
 /** A member's host runs an etcd that these runbooks did not start, or has its data. An unfinished run explains the data. */
 export const unmanagedEtcd = async (members: Member[]): Promise<Problem | undefined> => {
   const unmarked = members.filter(member => !member.operationMarker)
-  return firstFailure(otherEtcdData(unmarked), unmanagedMembers(unmarked), members.map(etcdOutsideUnit))
+  return firstFailure(
+    otherEtcdData(unmarked),
+    unmarked.map(walElsewhere),
+    unmanagedMembers(unmarked),
+    members.map(etcdOutsideUnit),
+  )
 }
 
 /** The member's own data directory does not match its settings. */
@@ -186,6 +215,15 @@ export const dataWithoutSettings = async (member: Member): Promise<Problem | und
   const directory = dataDirectory(member.cluster, member)
   if (!member.hasData || member.isBootstrapping) return
   if (settings?.name === name && settings['data-dir'] === directory) return
+  if (settings?.name === name && settings['data-dir'] && hasManagedSettings(member))
+    return refused(
+      `${name} has data in ${directory}, but its settings name ${asWord(settings['data-dir'])}`,
+      {
+        because: 'etcd.dataBase has changed, and this data may be an old copy',
+        state: 'it was neither changed nor started',
+        next: ['undo the change of etcd.dataBase. If you have moved the data, move it back.', MOVE_DATA],
+      },
+    )
   return refused(`${directory} on ${name} holds the data of an etcd that these runbooks did not set up`, {
     host: `${name} (${member.address})`,
     because: settings

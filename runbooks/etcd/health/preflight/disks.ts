@@ -8,6 +8,7 @@ import { bytes, linesOf } from '../../../../lib/util/text.ts'
 import {
   directoriesOf,
   isData,
+  MOVE_DATA,
   type Mount,
   readMounts,
   type Volume,
@@ -89,45 +90,61 @@ const manualMounts = async (member: Member) =>
     }),
   )
 
+/** etcd.dataBase and etcd.walBase apply to all members, so they are fixed once any member has data. */
+const canChoosePaths = ({ cluster }: Member) => !cluster.members.some(member => member.hasData)
+
 const unsafeForData = (host: Host, volume: Volume) => {
   if (!isMember(host) || !isData(volume)) return
   const { path, content, mountPoint, type } = volume
   // A refusal would keep the operator from repairing an existing member.
   const problem = host.hasData ? warning : refused
+  const [key, base] = [content === 'WAL' ? 'etcd.walBase' : 'etcd.dataBase', dirname(path)]
+  const subject = `etcd's ${content} ${host.hasData ? 'is' : 'would be'}`
+  const mount = `mount a local disk at ${base}`
+  const useLocalDisk = host.hasData
+    ? [`${mount}.`, MOVE_DATA]
+    : canChoosePaths(host)
+      ? `set ${key} to a directory on a local disk`
+      : mount
   if (IN_MEMORY.includes(type))
-    return problem(`etcd's ${content} would be in memory (${type} at ${mountPoint})`, {
+    return problem(`${subject} in memory (${type} at ${mountPoint})`, {
       kind: NEXT_BOOT,
       because: "a reboot would erase the member's identity and its acknowledged writes",
-      next: 'set etcd.dataBase (or etcd.walBase) to a directory on a disk',
+      next: useLocalDisk,
     })
   if (content === 'data' && mountPoint === path)
     return problem(`its data directory ${path} is a mount point`, {
       because: 'a restore must rename this directory, and a mount point cannot be renamed',
       next: host.hasData
-        ? `on one member at a time: stop etcd, mount that disk on ${dirname(path)}, move its files into ${path}, and run 03-datadir and 04-cluster`
-        : `mount that disk on ${dirname(path)} instead`,
+        ? [
+            `on one member at a time: stop etcd, mount that disk on ${base}, move its files into ${path}, and run 03-datadir and 04-cluster.`,
+            MOVE_DATA,
+          ]
+        : `mount that disk on ${base} instead`,
     })
   if (REMOTE.includes(type))
-    return warning(`etcd's ${content} would be on ${type}`, {
+    return warning(`${subject} on ${type}`, {
       because: 'each write waits for another machine, and file locks and fsync may be unreliable',
-      next: 'set etcd.dataBase to a directory on a local disk',
+      next: useLocalDisk,
     })
   // Test clusters live there. So only their first run warns, and --verbose shows the notice.
   if (type === 'overlay')
-    return (host.hasData ? notice : warning)(
-      `etcd's ${content} ${host.hasData ? 'is' : 'would be'} on overlay`,
-      {
-        because: 'the data is lost when the container is recreated',
-        next: `mount a volume at ${host.cluster.etcd.dataBase}, unless this is a test`,
-      },
-    )
+    return (host.hasData ? notice : warning)(`${subject} on overlay`, {
+      because: 'the data is lost when the container is recreated',
+      next: [`mount a volume at ${base}, unless this is a test`, host.hasData && MOVE_DATA],
+    })
 }
 
-const lowSpace = (host: Host, { path, content, mountPoint, free, inodes }: Volume) => {
+const lowSpace = (host: Host, volume: Volume) => {
+  const { path, content, mountPoint, free, inodes } = volume
   const member = isMember(host) ? host : undefined
   const exists = content === 'binaries' ? member?.isInstalled : member?.hasData
   const message = `${bytes(free)} free for the ${content}`
-  const next = [`free some space, or mount a disk for ${path}:`, onHost(host, `df -h ${quote(mountPoint)}`)]
+  const df = onHost(host, `df -h ${quote(mountPoint)}`)
+  const next =
+    exists && isData(volume)
+      ? ['free some space:', df, MOVE_DATA]
+      : [`free some space, or mount a disk for ${path}:`, df]
   if (!exists && free < MIN_FREE[content])
     return refused(message, { because: `${mountPoint} needs at least ${bytes(MIN_FREE[content])}`, next })
   if (inodes !== undefined && inodes < MIN_INODES)
@@ -150,7 +167,9 @@ const linkedData = (member: Member) =>
     if (file?.type !== 'link') return
     return refused(`${path} is a link to ${file.target}`, {
       because: 'if the disk behind the link is missing, etcd starts without its data',
-      next: `mount that disk on ${path} instead, or set etcd.dataBase (or etcd.walBase) to ${file.target}`,
+      next: canChoosePaths(member)
+        ? `mount that disk on ${path} instead, or set etcd.dataBase (or etcd.walBase) to ${file.target}`
+        : [`mount that disk on ${path} instead, while this member is stopped.`, MOVE_DATA],
     })
   })
 
@@ -186,7 +205,7 @@ export const fsyncProblem = async (member: Member): Promise<Problem | undefined>
   if (!output.endsWith('synced'))
     return refused(`cannot write to the disk of ${member.cluster.etcd.dataBase}`, {
       because: linesOf(output)[0]!.replace(/^.*: */, ''),
-      next: ['set etcd.dataBase to another disk, or look for disk errors:', onHost(member, 'dmesg | tail')],
+      next: ['mount another disk there, or look for disk errors:', onHost(member, 'dmesg | tail')],
     })
   if (ms <= SLOW_MS) return
   return warning(`an fsync takes ${Math.round(ms)} ms`, {

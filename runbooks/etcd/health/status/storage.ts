@@ -5,6 +5,7 @@ import { commandLine } from '../../../../lib/util/quote.ts'
 import { ago, bytes, count, listed, names } from '../../../../lib/util/text.ts'
 import { utcMinute } from '../../backup/catalog.ts'
 import { turnOnCompaction } from '../../cluster/compaction.ts'
+import { MOVE_DATA } from '../../cluster/disk-space.ts'
 import { listEntry } from '../../cluster/member-list.ts'
 import { isFragmented, quotaOf, raiseQuota } from '../../cluster/quota.ts'
 import { unfinishedRunbook } from '../../cluster/unfinished-operation.ts'
@@ -140,12 +141,12 @@ export function* raftLag({ host, name, status }: MemberReading, { members }: Clu
 /** Repeated fsyncs that take as long as the default election timeout. */
 export function* slowDisk({ host, name, slowFsyncs }: MemberReading): Findings {
   if (slowFsyncs < 3) return
+  const { dataBase, walBase } = host.cluster.etcd
   const message = `${count(slowFsyncs, 'fsync')} on ${name} took over 1 s in the last 15 minutes. Slow disk syncs cause leader elections`
-  yield warn(
-    'slow-disk',
-    message,
-    `stop other work on the disk of ${host.cluster.etcd.dataBase}, or give etcd its own SSD`,
-  )
+  yield warn('slow-disk', message, [
+    `stop other work on the disk of ${walBase ?? dataBase}, or give etcd its own SSD.`,
+    MOVE_DATA,
+  ])
 }
 
 /** A data disk that is 90 % full. It is urgent from 97 %. */
@@ -155,6 +156,7 @@ export function* fullDisk({ host, name, diskUsed = 0 }: MemberReading): Findings
   yield (diskUsed < 97 ? warn : fail)('disk', message, [
     'free space, or enlarge the disk. To find its mount point and size:',
     onHost(host, `df -h ${host.cluster.etcd.dataBase}`),
+    MOVE_DATA,
   ])
 }
 

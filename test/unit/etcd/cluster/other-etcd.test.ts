@@ -162,7 +162,7 @@ test('the advice never restores into an existing managed cluster', async () => {
 test('a changed data directory in the inventory is refused', async () => {
   const config = '# Managed by etcd-runbooks\nname: etcd1\ndata-dir: /var/lib/etcd\n'
   const error = await refusal({ ...otherEtcd('active'), texts: { '/etc/etcd/etcd.yaml': config } })
-  assert.match(adviceText(error.details.next), /^correct etcd\.dataBase/)
+  assert.match(adviceText(error.details.next), /^set etcd\.dataBase back/)
 })
 
 test('managed data, no data and the data of an unfinished bootstrap pass', async () => {

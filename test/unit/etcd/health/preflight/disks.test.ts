@@ -135,3 +135,28 @@ test('a mount without a line in fstab or a unit is manual, except in a container
     assert.equal(read('printed'), expected)
   }
 })
+
+test('a member with data is sent to the guide, and never to another path', async () => {
+  const machines: Machine[] = [
+    ...['tmpfs', 'nfs4', 'overlay'].map(type => ({ texts: mounts(`there / ${type} rw 0 0\n`) })),
+    { prints: rooms('1000 1000000 900000 /') },
+    { files: { ...settled.files, '/var/lib/etcd': '/mnt/big' } },
+  ]
+  for (const machine of machines) {
+    const advice = adviceText((await onlyFinding({ etcd1: { ...settled, ...machine } })).next)
+    assert.match(advice, /docs\/bigger-disk.md/)
+    assert.doesNotMatch(advice, /set etcd/)
+  }
+})
+
+test('a finding about the WAL names the directory and the key of the WAL', async () => {
+  const spec = cluster({})
+  for (const [type, advice] of [
+    ['overlay', /a volume at \/wal,/],
+    ['nfs4', /set etcd.walBase/],
+  ] as const) {
+    const etcd1 = { texts: mounts(`there /wal ${type} rw 0 0\n`), prints: rooms(ROOM, '78377132 0 0 /wal') }
+    const [found] = await foundWith({ etcd1 }, { ...spec, etcd: { ...spec.etcd, walBase: '/wal' } })
+    assert.match(adviceText(found!.problem.details.next), advice)
+  }
+})
