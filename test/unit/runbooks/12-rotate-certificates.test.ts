@@ -23,6 +23,17 @@ test('without options, every certificate is reissued once and nothing restarts',
   await w.run(rotate)
   assert.equal(w.log.filter(line => line.includes('put_pair')).length, 9)
   assert.doesNotMatch(w.log.join(), /systemctl restart/)
+  assert.match(JSON.stringify(w.events), /The old certificates stay valid/)
+})
+
+test('--ca warns that it keeps the CA of an unfinished rotation', async () => {
+  const { w } = await runningCluster()
+  await w.run(run => ensureClientFolder(run, clientFolders({ ...run.cluster, access: CLIENTS })[0]!))
+  const warnings = () => JSON.stringify(w.events.splice(0).filter(({ event }) => event === 'warning'))
+  await w.run(rotate, ['--ca', 'client'])
+  assert.doesNotMatch(warnings(), /no new/)
+  await w.run(rotate, ['--ca'])
+  assert.match(warnings(), /no new client CA.*--ca\W+client/)
 })
 
 test('a new CA signs only after all members trust it, and the old CA is removed last', async () => {
