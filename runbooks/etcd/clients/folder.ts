@@ -20,7 +20,7 @@ import {
   type PassphrasePrompt,
   revealKey,
 } from '../pki/keys.ts'
-import { revokedLocally } from '../pki/local-record.ts'
+import { localRecord, revokedLocally, writeLocalRecord } from '../pki/local-record.ts'
 import { prepareCertificates } from '../pki/prepare.ts'
 import { clientSpec, gatewayClientSpec, needOfClient } from '../pki/profiles.ts'
 import { clientPair, type Pair } from '../pki/provided.ts'
@@ -127,6 +127,8 @@ export const folderChange = (cluster: ClusterSpec, folder: ClientFolder) => {
         [folder.certificate]: certificate,
         [folder.key]: revealKey(key),
       })
+      // This records the new certificate, so it can be revoked even if its folder is deleted.
+      writeLocalRecord(cluster, localRecord(cluster))
     }
     return { how, work }
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { compare } from '../../../../lib/steps/ensure.ts'
@@ -80,6 +80,16 @@ test('a removed client is revoked on every member, after a kill at any point', a
   const points = moments(await commandsOf(whole, w => w.remove()), 2)
   await assertRemoved(whole)
   for await (const { w } of killedRuns(points, prepare, w => w.remove())) await assertRemoved(w)
+})
+
+test('a client is revoked although its first run was interrupted, and its folder was deleted', async () => {
+  const { w, demo, directory, fileOf, revoked } = await site()
+  const ctrlC = (after: string) => assert.doesNotMatch(after, /folder of team-a/, 'stopped')
+  await assert.rejects(w.run(access, [], demo, ctrlC), /stopped/)
+  const { serial } = inspectCertificate(fileOf('team-a', 'team-a.crt'))!
+  rmSync(join(directory, 'access', 'team-a'), { recursive: true })
+  await w.run(access, [], { ...demo, access: {} })
+  assert.deepEqual(revoked()[0], [serial])
 })
 
 test('authentication stays off while a valid certificate has no user', async () => {
