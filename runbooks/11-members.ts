@@ -40,6 +40,7 @@ import { stopMember } from './etcd/service/replace-data.ts'
 import { etcdService, transferLeadership } from './etcd/service/restart.ts'
 import { hostsBeforeJoins } from './tasks/11-members/certificates.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
+import { abandonedJoins } from './tasks/11-members/former-machines.ts'
 import { addMembers, emptyDataDirectory, finishJoin, joinCluster } from './tasks/11-members/join-steps.ts'
 import {
   confirmJoins,
@@ -186,6 +187,7 @@ export default runbook(
     await include(tls, { skipsMigration: true })
     await include(haproxy)
     await include(backup)
+    await run.report(abandonedJoins(cluster))
     if (cluster.backup.elsewhere && losesMachine)
       await run.report(
         notice('A lost or stolen machine can still read all copies in restic', {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -18,11 +19,13 @@ import {
   formatRecord,
   LOCAL_RECORD,
   localRecord,
+  revokedLocally,
   writeLocalRecord,
 } from '../../../../runbooks/etcd/pki/local-record.ts'
 import { showRetirement } from '../../../../runbooks/tasks/11-members/plan.ts'
 import { clusterWith, entry } from '../../etcd/health/status/fixture.ts'
 import { authority } from '../../etcd/pki/fixtures.ts'
+import { remarkText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE_FUNCTIONS, type ShellFunctions } from '../../simulation/machine.ts'
 import { planOf } from '../../simulation/plan.ts'
@@ -249,4 +252,25 @@ test('a machine of a staging copy with the same pki/ is not taken for a former m
   writeLocalRecord(w.cluster, [...localRecord(w.cluster), { ...staging, isUnconfirmed: true }])
   assert.equal(await w.join(), 0)
   assert.ok(!w.logins.includes(staging.address))
+})
+
+test('the certificates of a join that was given up are named, until the printed command has retired them', async () => {
+  const { w } = await site(temporaryFolder())
+  const sent = { kind: 'member', address: '10.9.9.9', isUnconfirmed: true } as const
+  const [givenUp, renewed] = ['4A'.repeat(16), '4B'.repeat(16)]
+  writeLocalRecord(w.cluster, [
+    ...localRecord(w.cluster),
+    { ...sent, name: 'etcd4', serial: givenUp },
+    { ...sent, name: 'etcd1', serial: renewed },
+  ])
+  const warnings = async () => {
+    w.events.length = 0
+    await w.join()
+    return w.events.flatMap(event => (event.event === 'warning' ? remarkText(event) : [])).join('\n')
+  }
+  const printed = await warnings()
+  assert.match(printed, /^etcd4 .*admin certificate.*13-client-access/ms)
+  execSync(printed.match(/^sed .*/gm)!.join('\n'))
+  assert.deepEqual(revokedLocally(w.cluster), [givenUp])
+  assert.doesNotMatch(await warnings(), /etcd4/)
 })
