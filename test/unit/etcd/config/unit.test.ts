@@ -82,6 +82,13 @@ test('comments, descriptions, blank lines and [Install] mean no restart; setting
   assert.notEqual(effectiveUnit(unit(cluster({ version: '3.5.32' }))), effectiveUnit(text))
 })
 
+test('etcd starts etcd-firewall.service only if the inventory has a firewall, and that line needs no restart', () => {
+  const withTool = (tool: 'off' | 'ufw') => unit({ ...cluster(), firewall: { ...cluster().firewall, tool } })
+  assert.doesNotMatch(withTool('off'), /etcd-firewall/)
+  assert.match(withTool('ufw'), /^Wants=etcd-firewall.service$/m)
+  assert.equal(effectiveUnit(withTool('off')), effectiveUnit(withTool('ufw')))
+})
+
 test('etcd inherits no proxy, Go setting, size limit or log target from systemd', () => {
   for (const line of [
     /^UnsetEnvironment=.*HTTPS_PROXY.*https_proxy/m,
