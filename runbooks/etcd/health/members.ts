@@ -16,6 +16,9 @@ import type { Finding } from './status/table.ts'
 
 const STATUS = zx('status')
 
+/** The journal gives all of etcd's lines the priority info, so `journalctl -p` would hide its errors. */
+const FAILURE_LINES = 'level.:.error|fatal|panic|verify flags|Refusing|etcd.service:'
+
 /** What keeps members from serving. Causes come before their effects. */
 export const memberFindings = (diagnosis: Diagnosis): Finding[] => {
   const { state, members, quorum, removed, lostAddresses } = diagnosis
@@ -224,7 +227,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
       'restarts',
       `systemd has restarted etcd on ${name} ${count(restarts, 'time')} after a failure`,
       [
-        onHost(host, 'journalctl -u etcd -p warning -n 20 --no-pager'),
+        onHost(host, `journalctl -u etcd -b | grep -E '${FAILURE_LINES}' | tail -n 20`),
         'Fix the cause, then reset the counter. etcd keeps running:',
         onHost(host, 'systemctl reset-failed etcd'),
       ],
