@@ -13,9 +13,10 @@ export const addressesOf = async (host: Host) => {
 export const interfaceWith = async (host: Host, address: string): Promise<string | undefined> =>
   (await addressesOf(host)).find(known => known.address === address)?.interface
 
-/** The listening TCP sockets of a host. `name` and `pid` are empty if the process is unknown. */
-export const listeners = async (host: Host) => {
-  const lines = (await host.output('ss -Hltnp || read_failed ss 127')) ?? ''
+/** The listening TCP sockets of a host, or of one port. `name` and `pid` are empty if the process is unknown. */
+export const listeners = async (host: Host, onlyPort?: number) => {
+  const filter = onlyPort ? `sport = :${onlyPort} ` : ''
+  const lines = (await host.output(`ss -Hltnp ${filter}|| read_failed ss 127`)) ?? ''
   return [...lines.matchAll(/^LISTEN +\d+ +\d+ +(\S+):(\d+) (?:.*?"([^"]+)",pid=(\d+))?/gm)].map(
     ([, address = '', port, name = '', pid = '']) => ({ address, port: Number(port), name, pid }),
   )

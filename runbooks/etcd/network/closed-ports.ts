@@ -20,9 +20,15 @@ const socketsOf = ({ role, address, peerAddress, cluster: { etcd, haproxy } }: H
       ]
     : [[address, haproxy.port]]
 
-const listensOn = async (host: Host, address: string, port: number) => {
+/** A crashing program opens and closes its port. So one process must listen both before and after a refused connection. */
+const isRejected = async (from: Host, to: Host, address: string, port: number): Promise<boolean> => {
+  if (to.unreachable) return false
   const fits = (own: string) => !isIP(address) || ['*', '0.0.0.0', '[::]', bracket(address)].includes(own)
-  return !host.unreachable && (await listeners(host)).some(own => own.port === port && fits(own.address))
+  const before = (await listeners(to)).find(own => own.port === port && fits(own.address))
+  const target = `${address}/${port}`
+  if (!before || !linesOf(await from.output(sh`probe_ports ${target}`)).includes(`${target} refused`))
+    return false
+  return (await listeners(to, port)).some(({ pid }) => pid === before.pid)
 }
 
 /** Opens new connections to the other machines. A port is closed if it does not answer, or refuses although it listens. */
@@ -35,7 +41,7 @@ export const closedPorts = async (from: Host, hosts: Host[]): Promise<ClosedPort
     const ports: number[] = []
     for (const [address, port] of socketsOf(to)) {
       const is = (answer: string) => answers.includes(`${address}/${port} ${answer}`)
-      if (is('filtered') || (is('refused') && (await listensOn(to, address, port)))) ports.push(port)
+      if (is('filtered') || (is('refused') && (await isRejected(from, to, address, port)))) ports.push(port)
     }
     return ports.length ? [{ from, to, ports, next: await howToOpen(to, ports) }] : []
   })

@@ -28,6 +28,19 @@ const CASES: [string, Hosts, string[]][] = [
     { etcd1: gets('10.0.0.12/2380 refused'), etcd2: LISTENS },
     ['warn port-closed: etcd1 cannot connect to etcd2, port 2380'],
   ],
+  [
+    'a member crashes during the probe',
+    {
+      etcd1: gets('10.0.0.12/2380 refused'),
+      etcd2: { outputs: { 'ss -Hltnp ||': LISTENS.outputs['ss -Hltnp'] } },
+    },
+    [],
+  ],
+  [
+    'a member starts during the probe',
+    { etcd1: { outputs: { 'probe_ports 10.0.0.12/2379': '10.0.0.12/2380 refused' } }, etcd2: LISTENS },
+    [],
+  ],
   ['nothing listens', { etcd1: gets('10.0.0.12/2379 refused'), etcd2: LISTENS }, []],
   ['the machine is off', { etcd1: gets('10.0.0.12/2380 filtered'), etcd2: NO_SSH }, []],
 ]
