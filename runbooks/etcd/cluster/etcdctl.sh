@@ -19,8 +19,20 @@ find_etcdctl() { # sets $etcdctl; prefers the binary next to the unit's etcd
   etcdctl=$(sed -nE 's,^ExecStart=(/[^ ]*/)etcd( .*)?$,\1etcdctl,p' /etc/systemd/system/etcd.service 2>/dev/null) || :
   [ -x "$etcdctl" ] || etcdctl=$(systemctl show -p ExecStart etcd.service 2>/dev/null | sed -nE 's,^ExecStart=[{] path=(/[^ ]*/)etcd ;.*,\1etcdctl,p')
   [ -x "$etcdctl" ] || etcdctl=${INSTALL_BIN-}/etcdctl # with style flags, a new member has no unit yet
-  [ -x "$etcdctl" ] || etcdctl=$(unset -f etcdctl && command -v etcdctl)
+  [ -x "$etcdctl" ] || etcdctl=$(unset -f etcdctl && command -v etcdctl) || etcdctl=$(etcdctl_of_process)
 }
+
+# For a unit that starts a script. A process can choose its program, so only root may control the path.
+etcdctl_of_process() ( # prints the etcdctl next to the running etcd
+  exec 2>/dev/null
+  program=$(readlink "/proc/$(systemctl show -p MainPID --value etcd.service)/exe") || exit
+  path=${program%/*}/etcdctl
+  while [ "$path" ]; do
+    find "$path" -maxdepth 0 -user root -perm -u+x ! -perm -o+w \( -group root -o ! -perm -g+w \) | grep -q . || exit
+    path=${path%/*}
+  done
+  echo "${program%/*}/etcdctl"
+)
 
 # A short request is faster without garbage collection. A snapshot without it would need gigabytes of memory.
 etcdctl_with() { # OPTIONS AND WORDS...
