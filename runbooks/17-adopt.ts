@@ -19,14 +19,13 @@ import { settingsAndUnit } from './04-cluster.ts'
 import pki from './05-pki.ts'
 import { etcdctls } from './06-tls.ts'
 import { neverCompacts } from './etcd/cluster/compaction.ts'
-import { conflictingSettings } from './etcd/cluster/conflicting-settings.ts'
-import { dataParents, giveDataParentsToRoot, unsafeBackupDirectory } from './etcd/cluster/directories.ts'
+import { dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
 import { flagsIn, STYLES } from './etcd/config/styles.ts'
 import { recordBootstrap } from './etcd/health/recovery.ts'
-import { missingPackages, packagedEtcd } from './etcd/install/packages.ts'
+import { packagedEtcd } from './etcd/install/packages.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { read } from './etcd/inventory/load.ts'
 import {
@@ -34,6 +33,7 @@ import {
   ETCD_USER,
   operationMarker,
   packagedUnitDropIn,
+  walDirectory,
   walFilesDirectory,
 } from './etcd/inventory/paths.ts'
 import { ONLY_READS } from './etcd/launcher/exceptions.ts'
@@ -41,10 +41,12 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { etcdService } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
+import { asOneRefusal, blockers } from './tasks/17-adopt/blockers.ts'
 import {
   confirmAdoption,
   differsFromInventory,
   isAdopted,
+  keepsAccess,
   notAdoptable,
   nothingToAdopt,
   tlsUsage,
@@ -52,6 +54,7 @@ import {
 import {
   certificateFiles,
   clusterAt,
+  confirmAddresses,
   connectToPeers,
   hasOtherMembers,
   inventoryEntry,
@@ -60,6 +63,7 @@ import {
   nameMembers,
   takenPkiFolder,
   USE_OWN_FOLDER,
+  unreachablePeers,
   withEntry,
 } from './tasks/17-adopt/inventory.ts'
 import { adoptionWarnings } from './tasks/17-adopt/warnings.ts'
@@ -86,6 +90,7 @@ export default runbook(
         reason: 'It takes over the unmanaged etcd. Its own check refuses other members, with other advice.',
       },
     ],
+    listsRefusals: blockers,
     next: ({ own }) =>
       !own.has('from') && [zx('status'), 'see what else would change:', zx('all', '--dry-run')],
     clusters: ({ own, hosts }) => (own.has('from') ? [clusterAt(own.get('from')!, hosts)] : undefined),
@@ -101,13 +106,7 @@ export default runbook(
     if (options.own.has('from')) return writeInventory(run)
 
     const state = await inspect(cluster)
-    await check('Check that every member can be adopted', state.members.map(notAdoptable))
-    await check('Check that the cluster matches the inventory', differsFromInventory(state))
-    await check('Check for conflicting settings', conflictingSettings(state.members))
-    await check('Check that the database fits the quota', quotaTooSmall(state))
-    if (cluster.install.from === 'package')
-      await check('Check that the hosts have the packages of etcd', missingPackages(members))
-    await stopIf(members.map(unsafeBackupDirectory))
+    await check('Check that every member can be adopted', blockers(run))
     await report(adoptionWarnings(state.members), neverCompacts(cluster))
     const isResumed = state.members.some(member => member.hasUnverifiedChange)
 
@@ -167,12 +166,22 @@ async function adoptMembers(run: Run) {
     isRunning: async () => true,
     // confirmAdoption has asked.
     confirm: undefined,
+    restart: async host => sh`
+      ${keepsAccess(await inspectMember(host)) ? [] : giveDataToUnitUser(host)}
+      ${await etcd.restart(host)}`,
     untilStarted: async host => sh`
       ${await etcd.untilStarted!(host)}
       ${idChecks.get(host.name)!}
       remove_file ${operationMarker(cluster, host)}`,
   }
   await rolling('Adopt the members, one at a time', members, managedMember, service, { unskippable: true })
+}
+
+/** It also runs in a rollback, and then returns the data to the user of the old etcd. */
+function giveDataToUnitUser(host: Host) {
+  return sh`
+    systemctl stop etcd.service
+    give_data_to_unit_user ${dataDirectory(host.cluster, host)} ${walDirectory(host.cluster, host) ?? []}`
 }
 
 function requireSameIds(member: Member) {
@@ -189,7 +198,7 @@ async function managedMember(host: Host): Promise<Resource[]> {
   const phase = cluster.pki.from ? 'tls' : 'plain'
   // After a rollback, the old etcd may need a base directory as its data directory. So it keeps them until the end.
   const owners = await Promise.all(dataParents(member).map(member.file))
-  const bases = dataParents(member).filter((_, at) => owners[at]?.owner !== ETCD_USER)
+  const bases = dataParents(member).filter((_, at) => (owners[at]?.owner ?? 'root') === 'root')
   const resources = [
     etcdUser,
     // Packages are slow to install, so the old etcd still runs meanwhile.
@@ -247,18 +256,21 @@ async function writeInventory(run: Run) {
   const { cluster, check, changeLocally, table, report } = run
   const hosts = [...run.members, ...(await connectToPeers(run))]
   const inspected = await inspectMembers(reachable(hosts))
-  const members = nameMembers(inspected)
+  const members = await nameMembers(inspected)
 
   await check(
     'Check that the members belong to one cluster',
     inspected.map(member => hasOtherMembers(member, inspected[0]!)),
   )
   if (members.length) table(overview(members))
-  const nameOf = (member: Member) => members.find(({ host }) => host === member)?.name
-  await report(adoptionWarnings(inspected.filter(nameOf), member => nameOf(member)!))
-  await check('Check that every member can be adopted', inspected.map(notAdoptable))
-  const unreachable = hosts.find(host => host.unreachable)?.unreachable
-  await check('Check that every member was found', unreachable ?? missingMembers(inspected))
+  const named = (member: Member) => members.find(({ host }) => host === member)
+  await report(adoptionWarnings(inspected.filter(named), member => named(member)!))
+  await check('Check that every member can be adopted', asOneRefusal(inspected.map(notAdoptable)))
+  const unreachable = unreachablePeers(hosts)
+  await check(
+    'Check that every member was found',
+    unreachable.length ? unreachable : missingMembers(inspected),
+  )
   if (!members.length) return
 
   const { name, yaml, pkiFolder } = await inventoryEntry(members)
@@ -271,6 +283,7 @@ async function writeInventory(run: Run) {
   // The entry comes before the certificates. So after a kill, it shows that their folder belongs to this cluster.
   if (updated() !== textOf(file)) {
     await stopIf(takenPkiFolder(cluster, name))
+    await confirmAddresses(run, members)
     await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, add, { unskippable: true })
   }
   if (pkiFolder) await copyCertificates(run, members, pkiFolder)
@@ -309,11 +322,11 @@ function overview(members: NamedMember[]) {
   return {
     columns: ['member', 'address', 'etcd', 'role', 'db', 'data', 'settings', 'protocol'],
     optional: ['db', 'settings'],
-    rows: members.map(({ name, host, etcd, version, size, isLeader }) => {
+    rows: members.map(({ name, address, etcd, version, size, isLeader }) => {
       const protocol = { tls: 'TLS', partial: 'partly TLS', plain: 'plain http' }[tlsUsage(etcd)]
       return [
         name,
-        host.address,
+        address,
         version,
         isLeader ? 'leader' : 'follower',
         bytes(size),

@@ -10,6 +10,12 @@ load cluster/life-cycle.bash
 
 teardown() { lab_down; }
 
+# edit_unit SED_SCRIPT: also restarts the member
+edit_unit() {
+  on etcd1 sed -i "$1" /etc/systemd/system/etcd.service
+  on etcd1 sh -c 'systemctl daemon-reload && systemctl restart etcd'
+}
+
 # Runs the command that 16-move has printed for a container.
 update_peer_url() {
   eventually 30 on etcd1 sh -c "/image/$(printed 'etcdctl member update' | sed "s/ADDRESS/$FIRST/")"
@@ -145,8 +151,8 @@ update_peer_url() {
 # bats test_tags=thorough
 @test "the member of Kubernetes the Hard Way is adopted and operated" {
   found hard_way 1
-  read_cluster
-  [[ $output == *'only on loopback now'* ]]
+  refuses 'only on loopback'
+  edit_unit "s|--listen-client-urls |&http://$FIRST:2379,|"
   adopt
   operate
 }
@@ -191,6 +197,8 @@ update_peer_url() {
 # bats test_tags=thorough
 @test "a member with etcd's own unit is adopted and operated" {
   found contrib_unit 1
+  refuses 'only on loopback'
+  edit_unit "/^User=/a Environment=ETCD_LISTEN_CLIENT_URLS=http://$FIRST:2379,http://127.0.0.1:2379 ETCD_ADVERTISE_CLIENT_URLS=http://$FIRST:2379"
   adopt
   operate
 }

@@ -60,15 +60,22 @@ const conflictsOn = async (member: Member) => {
         next: 'remove that line. To also log to a file, see docs/inventory.md',
       }),
     )
-  if (unmanaged) return hiddenLog
+  const newOwners = lines
+    .filter(({ line }) => /^Exec\w+=.*\bchown\b/.test(line) && line.includes(cluster.etcd.dataBase))
+    .map(({ where }) =>
+      warning(`${name}: a chown in ${where} can take the marker files next to the data from root`, {
+        next: 'remove that line. The runbooks set the owner of the data',
+      }),
+    )
+  if (unmanaged) return [...hiddenLog, ...newOwners]
   const ignored = overrides.map(({ where, line }) =>
     warning(`${name}: etcd ignores “${line}” in ${where}, because it has a configuration file`, {
       next: 'move that setting to etcd.config in the inventory',
     }),
   )
-  return [...ignored, ...hiddenLog]
+  return [...ignored, ...hiddenLog, ...newOwners]
 }
 
-/** systemd passes settings to etcd that are not in the inventory. Ignored settings and a hidden log are only warnings. */
+/** systemd passes settings to etcd that are not in the inventory. Ignored settings, a hidden log and a chown are only warnings. */
 export const conflictingSettings = async (members: Member[]): Promise<Problem[]> =>
   (await onAll(reachable(members), conflictsOn)).flat()

@@ -1,11 +1,12 @@
 import { posix } from 'node:path'
-import { type Advice, refused, stopIf, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, firstFailure, type Problems, refused, stopIf, zx } from '../../../lib/errors/problem.ts'
 import { directory } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { File } from '../../../lib/ssh/batch.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
+import { linesOf } from '../../../lib/util/text.ts'
 import { backupDirectory, dataDirectory, ETCD_USER } from '../inventory/paths.ts'
 import { asWord } from './answers.ts'
 import { inspectMember } from './state.ts'
@@ -32,17 +33,30 @@ const isWritableByOthers = ({ type, group, mode }: File): boolean => {
   return writers !== 0 && !(bits & 0o1000)
 }
 
-/** The first part of a path that another user controls, or ''. It follows eight links. The `exempt` paths may belong to etcd. */
-const unsafePart = async (host: Host, path: string, exempt: string[], links = 8): Promise<string> => {
+/** 17-adopt takes the old data directory from the user of the old etcd. After a kill, the marker file names it. */
+const isBeingAdopted = async (host: Host, path: string, { owner }: File): Promise<boolean> => {
+  if (!host.cluster.adopting || owner === 'root') return false
+  const { unmanaged, operationMarker } = await inspectMember(host)
+  if (unmanaged) return unmanaged.data === path && unmanaged.user === owner
+  return linesOf(operationMarker).includes(`${path}/member`)
+}
+
+/** The parts of a path that another user controls. It follows eight links. The `exempt` paths may belong to etcd. */
+const unsafeParts = async (host: Host, path: string, exempt: string[], links = 8): Promise<string[]> => {
   const parts = [...path.matchAll(/\/[^/]+/g)].map(part => path.slice(0, part.index + part[0].length))
+  const unsafe: string[] = []
   for (const [at, found] of (await Promise.all(parts.map(host.file))).entries()) {
     const part = parts[at]!
-    if (!found || (exempt.includes(part) && found.owner === ETCD_USER)) continue
-    if (found.owner !== 'root' || isWritableByOthers(found) || !links) return asWord(part)
+    if (!found) continue
+    if (exempt.includes(part) && (found.owner === ETCD_USER || (await isBeingAdopted(host, part, found))))
+      continue
+    if (!links) return [asWord(part)]
+    if (found.owner !== 'root' || isWritableByOthers(found)) unsafe.push(asWord(part))
     const resolved = found.target && posix.resolve(part, '..', found.target) + path.slice(part.length)
-    if (resolved) return unsafePart(host, resolved, exempt, links - 1)
+    // Another user may have chosen the target, so no advice names it.
+    if (resolved) return unsafe.length ? unsafe : unsafeParts(host, resolved, exempt, links - 1)
   }
-  return ''
+  return unsafe
 }
 
 /** The commands that give a path to root. The right to pass through it comes first: without it, a running etcd exits. */
@@ -67,12 +81,8 @@ const repair = async (host: Host, path: string, part: string, found?: File): Pro
     : [`${choose} To see the links and the owners:`, onHost(host, `namei -l ${path}`)]
 }
 
-/** Another user controls one of these directories, or a directory above it. The `exempt` paths may belong to etcd. */
-export const unsafeDirectory = async (host: Host, paths: string[], exempt: string[] = []) => {
-  const parts = await Promise.all(paths.map(path => unsafePart(host, path, exempt)))
-  const part = parts.find(Boolean)
-  if (!part) return
-  const [path, found] = [paths[parts.indexOf(part)]!, await host.file(part)]
+const controlledByOther = async (host: Host, path: string, part: string) => {
+  const found = await host.file(part)
   const isOldBase = dataParents(host).includes(part) && found?.owner === ETCD_USER
   return refused(`A user other than root can change ${part} on ${host.name}`, {
     because: `root writes to ${path}, and that user could redirect the writes with a link`,
@@ -80,11 +90,27 @@ export const unsafeDirectory = async (host: Host, paths: string[], exempt: strin
   })
 }
 
-/** `unsafeDirectory` for the binaries and the data. By default the bases may still belong to etcd. */
-export const unsafeDirectories = (host: Host, exempt = dataParents(host)) => {
+const unsafeAmong = (host: Host, paths: string[], exempt: string[]): Problems =>
+  paths.map(async path =>
+    (await unsafeParts(host, path, exempt)).map(part => controlledByOther(host, path, part)),
+  )
+
+/** Another user controls one of these directories, or a directory above it. The `exempt` paths may belong to etcd. */
+export const unsafeDirectory = (host: Host, paths: string[], exempt: string[] = []) =>
+  firstFailure(unsafeAmong(host, paths, exempt))
+
+const binariesAndData = (host: Host) => {
   const { directory, bin } = host.cluster.install
-  return unsafeDirectory(host, [directory, bin, ...dataParents(host)], exempt)
+  return [directory, bin, ...dataParents(host)]
 }
+
+/** One refusal for each unsafe directory above the binaries, the data and the backups. */
+export const allUnsafeDirectories = (host: Host): Problems =>
+  unsafeAmong(host, [...binariesAndData(host), backupDirectory(host.cluster)], dataParents(host))
+
+/** `unsafeDirectory` for the binaries and the data. By default the bases may still belong to etcd. */
+export const unsafeDirectories = (host: Host, exempt = dataParents(host)) =>
+  unsafeDirectory(host, binariesAndData(host), exempt)
 
 /** Only the runbooks that write backups read this directory, because a hung mount must not block a repair. */
 export const unsafeBackupDirectory = (host: Host) =>

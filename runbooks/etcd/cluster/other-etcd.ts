@@ -269,8 +269,9 @@ export const otherProcesses = async (host: Host) => {
     const [pid = '', network, program, cgroup = ''] = line.split(' ')
     // If the host is a container, the cgroup of etcd.service has a longer path.
     if (pid === MainPID) return []
-    const what = [`pid ${pid}`, program, cgroup.split('/').at(-1)].filter(Boolean).join(', ')
-    return [{ pid: asWord(pid), what, isHere: network === hostNetwork }]
+    const unit = cgroup.split('/').at(-1)!
+    const what = [`pid ${pid}`, program, unit].filter(Boolean).join(', ')
+    return [{ pid: asWord(pid), what, unit: asWord(unit), isHere: network === hostNetwork }]
   })
 }
 

@@ -94,7 +94,7 @@ export const clientPairPaths = ({ settings }: UnmanagedProcess): [certificate: s
 }
 
 /** The client URL with the host's address, or else the first URL that the process listens on. */
-export const listenUrl = ({ address }: Host, { settings }: UnmanagedProcess): URL => {
+export const listenUrl = ({ address }: Pick<Host, 'address'>, { settings }: UnmanagedProcess): URL => {
   const overTcp = settings['listen-client-urls']?.match(/https?:[^,]+/g) ?? ['http://127.0.0.1:2379']
   const urls = overTcp.map(url => new URL(url))
   const own = urls.find(({ hostname }) => [bracket(address), '0.0.0.0', '[::]'].includes(hostname))

@@ -90,8 +90,9 @@ export const checkGuards = async (
   }
 
   const problems = await allProblems(guards.map(problemsOf))
-  const refusal = problems.find(({ level }) => level === 'fail')
-  return refusal ? [refusal] : problems
+  const refusals = problems.filter(({ level }) => level === 'fail')
+  if (!refusals[0]) return problems
+  return runbook.listsRefusals?.(run, refusals) ?? [refusals[0]]
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { Problems } from '../../../lib/errors/problem.ts'
+import type { Problem, Problems } from '../../../lib/errors/problem.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { plantedFiles, unsafeDirectories } from '../cluster/directories.ts'
@@ -23,6 +23,8 @@ export type Guarded = {
   changesSettings?: (run: Run) => RegExp | Promise<RegExp>
   /** Refuses a change that its own steps would make in passing, because they write whole files. */
   refusesSideEffects?: (run: Run) => Problems
+  /** Adds its own refusals to those of the guards, which it must keep. By default, only the first refusal is shown. */
+  listsRefusals?: (run: Run, ofGuards: Problem[]) => Promise<Problem[]>
 }
 
 type Guard = {

@@ -11,7 +11,10 @@ import type { Guarded } from './guards.ts'
 import { isSetUp } from './set-up.ts'
 
 /** What a runbook declares for the guards. `Own` has the names of its options. */
-type Safety<Own extends string = string> = Pick<Guarded, 'changesSettings' | 'refusesSideEffects'> & {
+type Safety<Own extends string = string> = Pick<
+  Guarded,
+  'changesSettings' | 'refusesSideEffects' | 'listsRefusals'
+> & {
   includes?: EtcdRunbook[]
   /** A runbook has every guard of guards.ts that is not named here. Its included runbooks do not repeat them. */
   exceptions?: Exception<Own>[]

@@ -21,6 +21,12 @@ package_owners() { # PATH...: prints `PATH PACKAGE VERSION` for each file that a
   done
 } 2>/dev/null
 
+is_easy_to_rename() { # UNIT: prints `yes` if its lines do not depend on its name, and no other service depends on it
+  [ ! -e /etc/systemd/system/etcd.service ] && [ ! -e /etc/systemd/system/etcd.service.d ] &&
+    systemctl cat "$1" | grep -q '^WantedBy=' && ! systemctl cat "$1" | grep -q '%[nNpPiIjJf]' &&
+    ! systemctl show -p RequiredBy,WantedBy,BoundBy,ConsistsOf "$1" | grep -q '[.]service' && echo yes
+}
+
 # Shown as: check that $3 can be renamed to $4, and write the marker file $1
 prepare_move() { # MARKER OWNER FROM TO [FROM TO]: the marker file records the paths for a resumed run
   marker=$1 owner=$2
@@ -54,6 +60,22 @@ move_data() { # after prepare_move
     flush_name "$from"
     chown -R "$owner:$owner" "$to"
   done <"$SESSION/pairs"
+}
+
+# Shown as: give the data to the user of etcd.service
+give_data_to_unit_user() { # DIRECTORY...: after a rollback, that is the user of the old etcd
+  user=$(systemctl show -p User --value etcd.service)
+  [ "${user:-root}" != root ] || return 0
+  for data; do
+    [ -d "$data" ] || continue
+    # A parent that root does not own is the old data directory.
+    if [ "$(stat -c %U "${data%/*}")" != root ]; then
+      chown -h "$user" "${data%/*}"
+    elif [ "$user" != etcd ]; then
+      chmod o+x "${data%/*}"
+    fi
+    chown -hR "$user" "$data"
+  done
 }
 
 # Shown as: check that $1 has space for a snapshot

@@ -1,4 +1,4 @@
-import { type Problem, type Problems, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, type Problems, refused, zx } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -14,11 +14,13 @@ import { clientPairPaths, listenUrl, type UnmanagedProcess } from '../../etcd/cl
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
 import { isMixed } from '../../etcd/cluster/versions.ts'
 import { hasTls } from '../../etcd/config/etcd-yaml.ts'
+import { unitLines } from '../../etcd/config/formats.ts'
 import { reportDiagnosis } from '../../etcd/health/members.ts'
 import { ETCD_USER, UNIT, unitFile } from '../../etcd/inventory/paths.ts'
 import { checkVersion } from '../../etcd/inventory/releases.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
 import { leaderLast } from '../../etcd/service/restart.ts'
+import { newNetwork } from './network.ts'
 import { isOn } from './settings.ts'
 
 /** The member is managed, and no interrupted adoption has left its marker file. */
@@ -33,6 +35,41 @@ export const tlsUsage = ({ settings }: UnmanagedProcess): 'plain' | 'partial' | 
   return clients && peers && hasTls(settings, '') && hasTls(settings, 'peer-') ? 'tls' : 'partial'
 }
 
+const MOVE = 'move the cluster to other machines with 16-move (docs/coming-from.md)'
+/** snapd writes the units of a snap. */
+const PLAIN_UNIT = /^(?!snap\.)\w[\w@.-]*\.service$/
+
+const howToRename = async (member: Member, unit: string): Promise<Advice> => {
+  const caution = 'That restarts etcd. Wait until it is healthy before you change the next member'
+  if (!(await member.output(sh`is_easy_to_rename ${unit}`)))
+    return `rename the unit to ${UNIT}, also in the units that depend on it. ${caution}.`
+  return [
+    `rename the unit. ${caution}:`,
+    onHost(
+      member,
+      `systemctl cat ${unit} >${unitFile} && systemctl disable --now ${unit} && systemctl enable --now ${UNIT}`,
+    ),
+  ]
+}
+
+/** The lines of the file that defines etcd.service, without its drop-ins. */
+export const oldUnitLines = async ({ service: { FragmentPath }, text }: Member) =>
+  unitLines((FragmentPath && (await text(FragmentPath))) || '')
+
+/** Whether the old etcd can still use its data once that belongs to the etcd user. False if it no longer runs. */
+export const keepsAccess = ({ unmanaged }: Member): boolean =>
+  ['root', ETCD_USER].includes(unmanaged?.user ?? '')
+
+/** A rollback returns the data to the user that the old unit names. */
+const userWouldLoseAccess = async (member: Member, { user }: UnmanagedProcess) => {
+  const lines = await oldUnitLines(member)
+  if (lines.includes(`User=${user}`) && !lines.some(line => line.startsWith('DynamicUser='))) return
+  return refused(`${member.name} runs etcd as ${asWord(user)}`, {
+    because: 'the unit file does not name that account, so a rollback could not return the data to it',
+    next: `run it as ${ETCD_USER} or root`,
+  })
+}
+
 /** Explains why etcd.service has no unmanaged process. */
 export const nothingToAdopt = async (member: Member): Promise<Problem> => {
   const { name } = member
@@ -42,10 +79,16 @@ export const nothingToAdopt = async (member: Member): Promise<Problem> => {
       next: 'use the inventory that it was set up with. If you copied that unit by hand, delete that line, and run the same command again',
     })
   const [other] = await otherProcesses(member)
-  let owner = other && `etcd runs as ${other.what}`
+  let tool: string | undefined
   for (const [path, distribution] of Object.entries(KUBERNETES_ETCD_PATHS))
-    if (await member.file(path)) owner = distribution
+    if (await member.file(path)) tool = distribution
   const message = `${UNIT} runs no etcd on ${name}`
+  if (!tool && other && PLAIN_UNIT.test(other.unit) && (await member.unit(other.unit)).MainPID === other.pid)
+    return refused(message, {
+      because: `etcd runs in ${other.unit}, and only ${UNIT} can be adopted`,
+      next: [await howToRename(member, other.unit), `Or ${MOVE}`],
+    })
+  const owner = tool ?? (other && `etcd runs as ${other.what}`)
   if (!owner)
     return refused(message, {
       because: 'the settings can only be read from a running process',
@@ -53,7 +96,7 @@ export const nothingToAdopt = async (member: Member): Promise<Problem> => {
     })
   return refused(message, {
     because: `${owner}; the tool that manages it would keep restarting and upgrading it`,
-    next: 'keep using that tool; or set up a cluster on other machines, restore a snapshot there (docs/restore.md), and move the clients',
+    next: `keep using that tool, or ${MOVE}. If that is not possible, restore a snapshot there (docs/restore.md)`,
   })
 }
 
@@ -61,7 +104,7 @@ export const nothingToAdopt = async (member: Member): Promise<Problem> => {
 export const notAdoptable = (member: Member): Problems => {
   const { name, status, unmanaged } = member
   if (!unmanaged) return member.operationMarker === undefined && !isAdopted(member) && nothingToAdopt(member)
-  const { settings, user, source } = unmanaged
+  const { settings, source } = unmanaged
   const unsupported = status && checkVersion(status.version).refuse
   return [
     cannotAsk(member),
@@ -77,11 +120,7 @@ export const notAdoptable = (member: Member): Problems => {
         because: 'clients and peers must both use TLS with a CA, or both use plain http',
         next: `change its settings (${source}), one member at a time`,
       }),
-    !['root', ETCD_USER].includes(user) &&
-      refused(`${name} runs etcd as ${user}`, {
-        because: `after a rollback, ${user} could not read the data`,
-        next: `run it as ${ETCD_USER} or root`,
-      }),
+    !keepsAccess(member) && userWouldLoseAccess(member, unmanaged),
     isOn(settings['force-new-cluster']) &&
       refused(`${name} runs with force-new-cluster`, {
         because: 'a restart with that setting removes all other members',
@@ -105,7 +144,7 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
     : ((await output(sh`${etcdctl} endpoint status 2>&1 >/dev/null || :`)) ?? '')
   if (errors.includes('no etcdctl'))
     return refused(`${name} has no etcdctl`, {
-      because: 'it is neither on PATH, nor next to the program in ExecStart=',
+      because: 'it is neither on PATH, nor next to the running etcd in a directory of root',
       next: [
         'if it is in another directory, link it into /usr/local/bin. Otherwise install it. On Debian:',
         onHost(member, 'apt-get install -y etcd-client'),
@@ -145,35 +184,37 @@ const usesV2 = async ({ name, etcdctl, output }: Member, { settings, source }: U
   return v2ApiInUse(name, await output(sh`v2_keys ${flags}`), `the settings (${source})`)
 }
 
-/** A difference that would cut off clients, or start etcd without its write-ahead log. */
-const mismatch = (member: Member): string | undefined => {
+/** The differences that would cut off clients, or start etcd without its write-ahead log. */
+const mismatches = (member: Member): string[] => {
   const { name, cluster, unmanaged } = member
-  if (!unmanaged) return
+  if (!unmanaged) return []
   const { port } = listenUrl(member, unmanaged)
-  if (tlsUsage(unmanaged) !== (cluster.pki.from ? 'tls' : 'plain'))
-    return `${name} uses ${cluster.pki.from ? 'plain http' : 'TLS'}, which does not match pki.from`
-  if (port !== String(cluster.etcd.clientPort))
-    return `${name} serves clients on port ${port}, which does not match etcd.clientPort`
-  if (!unmanaged.wal !== !cluster.etcd.walBase)
-    return `${name} has its write-ahead log in ${unmanaged.wal ?? unmanaged.data}, which does not match etcd.walBase`
+  return [
+    tlsUsage(unmanaged) !== (cluster.pki.from ? 'tls' : 'plain') &&
+      `${name} uses ${cluster.pki.from ? 'plain http' : 'TLS'}, which does not match pki.from`,
+    port !== String(cluster.etcd.clientPort) &&
+      `${name} serves clients on port ${port}, which does not match etcd.clientPort`,
+    !unmanaged.wal !== !cluster.etcd.walBase &&
+      `${name} has its write-ahead log in ${unmanaged.wal ?? unmanaged.data}, which does not match etcd.walBase`,
+  ].flatMap(message => message || [])
 }
 
 /** The members are not the one cluster that the inventory describes. */
 export const differsFromInventory = (state: ClusterState): Problems => {
-  const [unlisted] = unlistedMembers(state)
-  const difference =
-    state.members.map(mismatch).find(Boolean) ??
-    (unlisted && `The cluster has a member ${unlisted.name} that the inventory does not list`)
-  if (difference)
-    return refused(difference, {
-      next: [
-        'write a new inventory:',
-        zx('17-adopt', '--from', state.members[0]!.address, '--hosts', 'adopted/hosts.yaml'),
-      ],
-    })
-  return (
-    isMixed(state) && refused('The members run several minor versions', { next: 'finish that upgrade first' })
-  )
+  const differences = [
+    ...state.members.flatMap(mismatches),
+    ...unlistedMembers(state).map(
+      ({ name }) => `The cluster has a member ${name} that the inventory does not list`,
+    ),
+  ]
+  const readAgain = zx('17-adopt', '--from', state.members[0]!.address, '--hosts', 'adopted/hosts.yaml')
+  return [
+    differences.length > 0 &&
+      refused(differences.join('\n'), { next: ['write a new inventory:', readAgain] }),
+    state.members.map(newNetwork),
+    isMixed(state) &&
+      refused('The members run several minor versions', { next: 'finish that upgrade first' }),
+  ]
 }
 
 /** The question comes before 01-install, which can replace programs that the old unit starts. */

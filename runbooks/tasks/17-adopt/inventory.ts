@@ -1,13 +1,12 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { type Advice, Problem, refused, toProblem, usage } from '../../../lib/errors/problem.ts'
+import { type Advice, Problem, refused, toProblem, usage, warning } from '../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
-import { linesOf, names, wrap } from '../../../lib/util/text.ts'
-import { readMounts } from '../../etcd/cluster/disk-space.ts'
+import { linesOf, listed, names, wrap } from '../../../lib/util/text.ts'
 import { hostAt, hostIn } from '../../etcd/cluster/member-list.ts'
 import { inspectMember, type Member } from '../../etcd/cluster/state.ts'
 import { clientPairPaths, listenUrl } from '../../etcd/cluster/unmanaged-process.ts'
@@ -19,9 +18,11 @@ import { architectureOf } from '../../etcd/install/release.ts'
 import type { ClusterSpec, HostSpec } from '../../etcd/inventory/cluster.ts'
 import { nameRule } from '../../etcd/inventory/formats.ts'
 import { read } from '../../etcd/inventory/load.ts'
-import { ETCD_USER, etcdDirectory, isInDirectory, program } from '../../etcd/inventory/paths.ts'
+import { program } from '../../etcd/inventory/paths.ts'
 import { compareVersions, releaseOf } from '../../etcd/inventory/releases.ts'
 import { tlsUsage } from './checks.ts'
+import { commonDataBase } from './data.ts'
+import { freeMetricsPort, inventoryAddresses, isLocal, sshAlias } from './network.ts'
 import { importSettings } from './settings.ts'
 
 export const USE_OWN_FOLDER = 'give this cluster its own folder: --hosts adopted/hosts.yaml'
@@ -36,8 +37,6 @@ export const clusterAt = (from: string, file: string): ClusterSpec => {
   const etcd = { ...cluster.etcd, version: '' }
   return { ...cluster, name: `etcd on ${address}`, members, etcd, warnings: [] }
 }
-
-const isLocal = (address: string): boolean => /^(localhost|127\..*|::1?|0\.0\.0\.0)$/.test(address)
 
 /** The hosts of the other entries in a member's list. */
 const peersOf = (member: Member): HostSpec[] =>
@@ -74,19 +73,43 @@ export const hasOtherMembers = (peer: Member, first: Member) => {
 }
 
 /** The unmanaged members with their inventory names. Invalid or duplicate names become etcd1, etcd2 and so on. */
-export const nameMembers = (hosts: Member[]) => {
+export const nameMembers = async (hosts: Member[]) => {
   const entries = hosts[0]?.status?.list?.members ?? []
   const validNames = new Set(entries.map(({ name }) => name).filter(name => !nameRule(name)))
-  const members = entries.flatMap((entry, at) => {
+  const members = entries.map(async (entry, at) => {
     const host = hosts.find(({ status }) => status?.id === entry.id)
     if (!host?.unmanaged) return []
     const name = validNames.size === entries.length ? entry.name : `etcd${at + 1}`
-    const peerAddress = hostIn(entry.peerUrls[0]!)
-    return { ...host.status!, name, oldName: entry.name, host, etcd: host.unmanaged, peerAddress }
+    const addresses = await inventoryAddresses(host, entry)
+    return { ...host.status!, name, oldName: entry.name, host, etcd: host.unmanaged, ...addresses }
   })
-  return members.sort((a, b) => (a.name < b.name ? -1 : 1))
+  return (await Promise.all(members)).flat().sort((a, b) => (a.name < b.name ? -1 : 1))
 }
-export type NamedMember = ReturnType<typeof nameMembers>[number]
+export type NamedMember = Awaited<ReturnType<typeof nameMembers>>[number]
+
+/** Later runs log in at the addresses of the inventory. So the operator agrees to each address that a host has chosen. */
+export async function confirmAddresses({ agree, report }: Run, members: NamedMember[]) {
+  const changed = members.filter(({ address, host }) => address !== host.address)
+  if (!changed.length) return
+  await report(
+    changed.map(({ address, host }) =>
+      warning(`${host.address} serves clients at ${address}, so the inventory gets that address`, {
+        next: sshAlias(address, host.address),
+      }),
+    ),
+  )
+  await agree(`Later runs log in at ${listed(changed.map(({ address }) => address))}. Write the inventory?`)
+}
+
+/** The peers that ssh does not reach. Their advertised addresses are often in a private network. */
+export const unreachablePeers = (hosts: Host[]): Problem[] => {
+  const away = hosts.filter(host => host.unreachable)
+  const aliases = away.map(({ address }) => sshAlias(address, 'ADDRESS_FOR_SSH'))
+  return away.map(({ unreachable }) => {
+    const { exit, message, details } = unreachable!
+    return new Problem(exit, message, { ...details, next: [details.next, aliases] })
+  })
+}
 
 /** The packages that installed /usr/bin/etcd and its tools at the running version. Undefined unless each member runs that file. */
 const owningPackages = async (members: NamedMember[]): Promise<string[] | undefined> => {
@@ -107,22 +130,6 @@ const owningPackages = async (members: NamedMember[]): Promise<string[] | undefi
   return owners.every(names => names.length && isDeepStrictEqual(names, owners[0])) ? owners[0] : undefined
 }
 
-/**
- * The highest directory of etcd that contains `data`, or `data` itself. The adoption gives it to root, so no chown is needed.
- * It is on the same file system, because the data is only renamed.
- */
-const baseOf = async (host: Member, data: string): Promise<string> => {
-  const parent = dirname(data)
-  const [found, mounts] = await Promise.all([host.file(parent), readMounts(host, '/proc/mounts')])
-  const isOfEtcd = found?.owner === ETCD_USER || (/\/default$|\.etcd$/.test(data) && /etcd/.test(parent))
-  const { install, backup } = host.cluster
-  const isShared = [install.directory, backup.directory, etcdDirectory, host.unmanaged!.binary].some(path =>
-    isInDirectory(path, parent),
-  )
-  const isMountPoint = data === '/' || mounts.some(({ mountPoint }) => mountPoint === data)
-  return isOfEtcd && !isShared && !isMountPoint ? baseOf(host, parent) : data
-}
-
 /** The cluster's name, its YAML for the inventory and, with TLS, the relative folder for its certificates. */
 export const inventoryEntry = async (members: NamedMember[]) => {
   const { etcd, host } = members[0]!
@@ -132,18 +139,22 @@ export const inventoryEntry = async (members: NamedMember[]) => {
   const { config, comments } = importSettings(members, version)
   const packages = await owningPackages(members)
   const pkiFolder = tlsUsage(etcd) === 'tls' ? join('pki', name, 'adopted') : undefined
-  const addresses = members.map(({ name, host: { address }, peerAddress }) => [
+  const addresses = members.map(({ name, address, peerAddress }) => [
     name,
-    peerAddress === address || isLocal(peerAddress) ? address : { address, peerAddress },
+    peerAddress === address ? address : { address, peerAddress },
   ])
+  const hosts = members.map(member => member.host)
+  const clientPort = Number(listenUrl(members[0]!, etcd).port)
+  const peerPort = Number(/:(\d+)(,|$)/.exec(etcd.settings['listen-peer-urls'] ?? '')?.[1] ?? 2380)
   const cluster = {
     members: Object.fromEntries(addresses),
     ssh: host.ssh.user && { user: host.ssh.user },
     etcd: {
       version,
-      clientPort: Number(listenUrl(host, etcd).port),
-      peerPort: Number(/:(\d+)(,|$)/.exec(etcd.settings['listen-peer-urls'] ?? '')?.[1] ?? 2380),
-      dataBase: await baseOf(host, etcd.data),
+      clientPort,
+      peerPort,
+      metricsPort: await freeMetricsPort(hosts, [clientPort, peerPort]),
+      dataBase: await commonDataBase(hosts),
       walBase: etcd.wal && dirname(etcd.wal),
       config,
     },
@@ -154,11 +165,7 @@ export const inventoryEntry = async (members: NamedMember[]) => {
   const renamed = members.flatMap(({ name, oldName }) =>
     name === oldName ? [] : `${name} was named ${oldName}.`,
   )
-  const header = [
-    `Found by 17-adopt on ${names(members.map(member => member.host))}.`,
-    ...renamed,
-    ...comments,
-  ]
+  const header = [`Found by 17-adopt on ${names(hosts)}.`, ...renamed, ...comments]
     .flatMap(comment => wrap(comment.replace(/\s+/g, ' '), 75))
     .map(line => `# ${line}\n`)
     .join('')

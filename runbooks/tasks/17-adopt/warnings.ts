@@ -13,16 +13,20 @@ import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { unitLines } from '../../etcd/config/formats.ts'
 import { renderUnit } from '../../etcd/config/unit.ts'
 import { LOG_STREAMS, unitDropInDirectory } from '../../etcd/inventory/paths.ts'
-import { tlsUsage } from './checks.ts'
+import { oldUnitLines, tlsUsage } from './checks.ts'
+import { boundAddresses } from './network.ts'
 import { isOn } from './settings.ts'
 
 // What an adoption changes for clients and on the hosts.
+
+/** A member as the inventory has it. */
+type Identity = Pick<Member, 'name' | 'address'>
 
 const LOOPBACK = ['127.0.0.1', 'localhost', '::1']
 
 const urlsIn = (list = '') => list.split(',').filter(url => /^\s*http/.test(url))
 
-const changesForClients = ({ address }: Member, etcd: UnmanagedProcess) => {
+const changesForClients = ({ address }: Identity, etcd: UnmanagedProcess) => {
   const { settings } = etcd
   const listening = urlsIn(settings['listen-client-urls'])
   const elsewhere = (urls: string[]) => urls.filter(url => ![address, ...LOOPBACK].includes(hostIn(url)))
@@ -33,8 +37,8 @@ const changesForClients = ({ address }: Member, etcd: UnmanagedProcess) => {
   return [
     isOn(settings['enable-v2']) && 'the v2 API will be turned off',
     dropped.length > 0 && `etcd will listen on its inventory address instead of ${dropped.join(', ')}`,
-    listening.every(url => LOOPBACK.includes(hostIn(url))) &&
-      'etcd serves clients only on loopback now. It will also serve them on its inventory address',
+    !boundAddresses(etcd, 'peer').length &&
+      'the peer port will move from loopback to the address for clients',
     advertised.length > 0 && `etcd will advertise its inventory address instead of ${advertised.join(', ')}`,
     settings['listen-client-urls']?.includes('unix') && 'etcd will no longer listen on a Unix socket',
     httpPort && `etcd will serve HTTP requests on its client port instead of ${httpPort}`,
@@ -49,16 +53,19 @@ const changesForClients = ({ address }: Member, etcd: UnmanagedProcess) => {
 const STARTS_ETCD =
   /^(\[|(Description|Documentation|After|Wants|WantedBy|Alias|Type|NotifyAccess|User|Group|WorkingDirectory|PermissionsStartOnly|EnvironmentFile|ExecStart|Restart\w*|StartLimit\w*|Timeout\w*)=|Environment="?(ETCD_|DAEMON_ARGS))/
 
+/** In a drop-in, such a line could give root's marker files to the etcd user. */
+const SETS_PERMISSIONS = /^(Exec\w+=.*\b(chown|chgrp|chmod|setfacl)\b|StateDirectory)/
+
 /** The lines of the old unit that the managed unit lacks. A long value is left out, because it may be a secret. */
 const droppedDirectives = async (member: Member): Promise<string[]> => {
-  const { FragmentPath } = member.service
   const managed = unitLines(renderUnit(member.cluster, member))
-  return unitLines((FragmentPath && (await member.text(FragmentPath))) || '')
-    .filter(line => !STARTS_ETCD.test(line) && !managed.includes(line))
+  return (await oldUnitLines(member))
+    .filter(line => !STARTS_ETCD.test(line) && !SETS_PERMISSIONS.test(line) && !managed.includes(line))
     .map(line => (/^\w+=[\w.%-]{0,24}$/.test(line) ? line : `${asWord(line.split('=')[0])}=…`))
 }
 
-const warningsFor = async (member: Member, name: string): Promise<string[]> => {
+const warningsFor = async (member: Member, identity: Identity): Promise<string[]> => {
+  const { name } = identity
   const { unmanaged } = member
   if (!unmanaged) return []
   const {
@@ -77,10 +84,12 @@ const warningsFor = async (member: Member, name: string): Promise<string[]> => {
   })
   return [
     oldName !== name && `the member ${asWord(oldName)} will be renamed to ${name}`,
-    ...changesForClients(member, unmanaged),
+    ...changesForClients(identity, unmanaged),
     logFiles.length > 0 && `etcd will log to the journal instead of ${listed(logFiles.map(asWord))}`,
     directives.length > 0 &&
       `the new unit does not have ${listed([...new Set(directives)])}. To keep a line, put it into a drop-in in ${unitDropInDirectory}.`,
+    (await oldUnitLines(member)).some(line => SETS_PERMISSIONS.test(line)) &&
+      'the old unit sets owners or modes. Do not keep those lines: the runbooks set the permissions of the data.',
     caKey && `the CA key is on the host (${caKey}). Move it to a safe place.`,
     jobs &&
       `etcdctl is called in ${linesOf(jobs).join(', ')}. 08-backup and 14-maintenance can replace such jobs.`,
@@ -88,12 +97,12 @@ const warningsFor = async (member: Member, name: string): Promise<string[]> => {
   ].flatMap(message => message || [])
 }
 
-/** Members share equal warnings. `nameOf` is a member's name in the inventory, which --from has not written yet. */
+/** Members share equal warnings. `identityOf` is for --from, which has not written the inventory yet. */
 export const adoptionWarnings = async (
   members: Member[],
-  nameOf = (member: Member) => member.name,
+  identityOf = (member: Member): Identity => member,
 ): Promise<Problem[]> => {
-  const messages = await onAll(members, member => warningsFor(member, nameOf(member)))
+  const messages = await onAll(members, member => warningsFor(member, identityOf(member)))
   return [...new Set(messages.flat())].map(message =>
     warning(`${names(members.filter((_, at) => messages[at]!.includes(message)))}: ${message}`),
   )

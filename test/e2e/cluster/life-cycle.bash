@@ -1,8 +1,8 @@
 # The life of a foreign cluster with these runbooks. Load after lab.bash, checks.bash and unmanaged.bash.
 
-# found SHAPE MEMBERS: sets up the shape on a new lab, writes a client's keys, and changes to an empty directory
+# found SHAPE MEMBERS [LAB_FLAG…]: sets up the shape on a new lab, writes a client's keys, and changes to an empty directory
 found() {
-  lab_up "e2e-${1//_/-}" --members "$2" --lbs 0
+  lab_up "e2e-${1//_/-}" --members "$2" --lbs 0 "${@:3}"
   THEIRS=$BATS_TEST_TMPDIR/theirs THEIR_HOSTS=$(seq -f etcd%g -s ' ' "$2") HOST_COUNT=$2 LAB_INVENTORY=$INVENTORY
   # The member that the checks ask.
   ASKED=etcd1

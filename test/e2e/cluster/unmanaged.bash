@@ -25,6 +25,12 @@ joined() {
   done | paste -sd,
 }
 
+# private_address HOST: its address in the network of --second-nic
+private_address() { on "$1" ip -4 -o addr show eth1 | awk '{ sub("/.*", "", $4); print $4 }'; }
+
+# also_known_as HOST ADDRESS: the operator's ssh trusts the host's key at this address too
+also_known_as() { sed -i "s/^$(address "$1") /$2,&/" "$LAB_KEYS/known_hosts"; }
+
 # list SCHEME [PREFIX]: initial-cluster
 list() { joined "${2-etcd}NUMBER=$1://ADDRESS:2380"; }
 
@@ -101,8 +107,9 @@ container() {
 # use_lab_ssh: gives ssh the lab's user and keys, as the operator's own configuration would. --from has no inventory
 use_lab_ssh() {
   mkdir -p "$BATS_TEST_TMPDIR/bin"
-  printf '#!/bin/sh\nexec /usr/bin/ssh -F /dev/null -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
-    "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts" >"$BATS_TEST_TMPDIR/bin/ssh"
+  touch "$BATS_TEST_TMPDIR/ssh_config"
+  printf '#!/bin/sh\nexec /usr/bin/ssh -F %s -o User=root -o IdentityFile=%s -o UserKnownHostsFile=%s "$@"\n' \
+    "$BATS_TEST_TMPDIR/ssh_config" "$LAB_KEYS/id_ed25519" "$LAB_KEYS/known_hosts" >"$BATS_TEST_TMPDIR/bin/ssh"
   chmod +x "$BATS_TEST_TMPDIR/bin/ssh"
   PATH=$BATS_TEST_TMPDIR/bin:$ROOT/bin:$PATH
 }

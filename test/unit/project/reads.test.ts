@@ -22,7 +22,7 @@ const READERS = [
   /sed(?!.* (-\w*i|--in-place))/,
   /sort(?!.* (-\w*o|--output))/,
   /journalctl(?!.* --(vacuum|rotate|flush))/,
-  /systemctl (-q )?(show|is-active|is-enabled|get-default)|systemd-analyze calendar|systemd-sysctl --cat-config/,
+  /systemctl (-q )?(cat|show|is-active|is-enabled|get-default)|systemd-analyze calendar|systemd-sysctl --cat-config/,
   /ip -o (addr show|neigh show|route get)|firewall-cmd --state|nft list|ufw show/,
   /apt list|apt-cache|apt-get --simulate|apt-mark showhold|dpkg-query|rpm -[qV]|dnf -C( -\S+)* (check|check-update|list|needs-restarting)/,
   /restic version$/,

@@ -15,10 +15,17 @@ import { hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 
 /** Checks that the host is the machine in the inventory, that its ports are free, and that it reaches the members. */
 export const networkProblems = (host: Host): Problems => [
-  wrongAddress(host, 'address', host.interface),
-  isMember(host) && host.peerAddress !== host.address && wrongAddress(host, 'peerAddress'),
+  wrongAddresses(host),
   [otherHostname, portsInUse, otherFirewalls, duplicateMachine, dnsProblems].map(check => check(host)),
   isMember(host) && [missingRoutes(host), filteredPorts(host)],
+]
+
+/** The host lacks an address of the inventory, or another program has one of its ports. */
+export const cannotListen = (host: Host): Problems => [wrongAddresses(host), portsInUse(host)]
+
+const wrongAddresses = (host: Host): Problems => [
+  wrongAddress(host, 'address', host.interface),
+  isMember(host) && host.peerAddress !== host.address && wrongAddress(host, 'peerAddress'),
 ]
 
 const otherMembers = (host: Host) => host.cluster.members.filter(({ machine }) => machine !== host.machine)
@@ -89,7 +96,7 @@ const duplicateMachine = async (host: Host) => {
 }
 
 /** Long enough for the third name server: each gets 5 s (resolv.conf(5)). */
-const DNS_TIMEOUT = 12
+export const DNS_TIMEOUT = 12
 
 /** Leaves out the host's own name, which Debian resolves to 127.0.1.1. */
 const namesOfOthers = (host: Host) => {

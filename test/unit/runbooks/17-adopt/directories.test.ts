@@ -3,7 +3,8 @@ import { test } from 'node:test'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
-import { DEBIAN, discovery, unmanaged, withVariables } from './fixture.ts'
+import { planOf } from '../../simulation/plan.ts'
+import { DEBIAN, discovery, unmanaged, withUnit, withVariables } from './fixture.ts'
 
 /** Three members with this data directory. The `owned` directories belong to etcd, unless `attributes` differ. */
 const withData = (data: string, owned: string[], attributes = {}) => {
@@ -38,10 +39,14 @@ test('--from takes the highest directory of the etcd user for etcd.dataBase', as
     assert.equal(await dataBaseOf(withData(data, [data, ...owned])), expected)
 })
 
-test('--from keeps etcd.dataBase on the disk of the data', async () => {
+test('--from keeps etcd.dataBase on the disk of the data, on every member', async () => {
   for (const data of ['/var/lib/etcd/postgresql', '/var/lib/etcd/default']) {
     const w = withData(data, [data, '/var/lib/etcd'])
-    w.write('etcd1', '/proc/mounts', `/dev/sda / ext4 rw\n/dev/sdb ${data} ext4 rw\n`)
+    w.write(
+      data.endsWith('default') ? 'etcd1' : 'etcd3',
+      '/proc/mounts',
+      `/dev/sda / ext4 rw\n/dev/sdb ${data} ext4 rw\n`,
+    )
     assert.equal(await dataBaseOf(w), data)
   }
 })
@@ -54,4 +59,15 @@ test('no advice takes the directory away in which the running etcd writes', asyn
     assert.match(error.message, /can change \/var\/lib on/)
     assert.doesNotMatch(adviceText(error.details.next), /chown|chmod/)
   }
+})
+
+test('another user of etcd may own the old data directory, but no directory above it', async () => {
+  const ofK8s = (data: string) => {
+    const w = withUnit('User=k8s', n => ({ ...withVariables(DEBIAN, { DATA_DIR: data })(n), user: 'k8s' }))
+    for (const { files } of w.machines.values())
+      files.set('/var/lib/etcd', { ...FILE, type: 'directory', owner: 'k8s', mode: '0700' })
+    return planOf(w, () => w.run(adopt, ['--dry-run']))
+  }
+  assert.match((await ofK8s('/var/lib/etcd')).join('\n'), /give.*data.*user.*systemctl restart/s)
+  await assert.rejects(ofK8s('/var/lib/etcd/data'), /can change \/var\/lib\/etcd on/)
 })

@@ -99,6 +99,7 @@ export const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}, 
         if (words.includes('save'))
           m.files.set(words.at(-1)!, { ...m.files.get(CA)!, modified: Date.now() / 1000 })
       },
+      give_data_to_unit_user: () => {},
       mkdir: () => {},
       require_snapshot_space: () => {},
       require_ids: () => {},
@@ -117,6 +118,16 @@ export const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}, 
     w.machines.get(machine)!.runs = true
   }
   return { ...w, spec }
+}
+
+/** Members whose vendor's unit has these lines. */
+export const withUnit = (lines: string, setup = DEBIAN) => {
+  const FragmentPath = '/usr/lib/systemd/system/etcd.service'
+  const query = (_: unknown, question: string) =>
+    question === 'unit etcd.service' ? { ActiveState: 'active', FragmentPath } : undefined
+  const w = unmanaged(setup, {}, { query })
+  for (const { name } of w.spec.members) w.write(name, FragmentPath, `${OLD_UNIT}\n${lines}`)
+  return w
 }
 
 /** For runs with --from, whose folder does not exist yet. */

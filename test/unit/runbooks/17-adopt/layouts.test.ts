@@ -7,7 +7,7 @@ import adopt from '../../../../runbooks/17-adopt.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { planOf } from '../../simulation/plan.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
-import { DEBIAN, discovery, KUBESPRAY, OLD_UNIT, type Setup, unmanaged, withVariables } from './fixture.ts'
+import { DEBIAN, discovery, KUBESPRAY, type Setup, unmanaged, withUnit, withVariables } from './fixture.ts'
 
 const CONFIG = '/etc/etcd/etcd.conf.yml'
 
@@ -113,19 +113,24 @@ test('settings that hide the log from the runbooks are left out, with a comment'
 })
 
 test('a new name, and lines that the new unit lacks, get a warning', async () => {
-  const vendorUnit = '/usr/lib/systemd/system/etcd.service'
-  const query = (_: unknown, question: string) =>
-    question === 'unit etcd.service' ? { ActiveState: 'active', FragmentPath: vendorUnit } : undefined
-  const w = unmanaged(n => withVariables(DEBIAN, { NAME: `etcd-10.0.0.1${n}` })(n), {}, { query })
-  w.write(
-    'etcd1',
-    vendorUnit,
-    `${OLD_UNIT}\nLimitNOFILE=65536\nNice=-10\nExecStartPre=/bin/login --password a`,
+  const w = withUnit('LimitNOFILE=65536\nNice=-10\nExecStartPre=/bin/login --password a', n =>
+    withVariables(DEBIAN, { NAME: `etcd-10.0.0.1${n}` })(n),
   )
   const { comments, shown } = await inventoryOf(w)
   assert.match(comments, /etcd2 was named etcd-10.0.0.12/)
   assert.match(shown, /the member etcd-10.0.0.12 will be renamed to etcd2/)
   assert.match(shown, /the new unit does not have Nice=-10 and ExecStartPre=…\./)
+})
+
+test('no warning advises to keep a chown, and a drop-in with a chown is named', async () => {
+  const line = 'ExecStartPre=+chown -R etcd /var/lib/etcd'
+  const { shown } = await inventoryOf(withUnit(line))
+  assert.doesNotMatch(shown, /drop-in/)
+  assert.match(shown, /Do not keep those lines/)
+
+  const w = unmanaged(DEBIAN, { 'systemctl show -p Environment': `\n== /etc/own.conf\n${line}\n` })
+  await w.run(adopt, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /a chown in .etc.own.conf/)
 })
 
 test('an entry that no inventory accepts is refused with its own error, and not for its file', async () => {

@@ -1,0 +1,100 @@
+import { isIP } from 'node:net'
+import { type Advice, type Problems, paste, refused } from '../../../lib/errors/problem.ts'
+import { addressesOf, listeners } from '../../../lib/resources/network.ts'
+import { onAll } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { linesAfter, listed } from '../../../lib/util/text.ts'
+import { asWord, validUrls } from '../../etcd/cluster/answers.ts'
+import type { ListedMember } from '../../etcd/cluster/etcdctl-json.ts'
+import { hostIn } from '../../etcd/cluster/member-list.ts'
+import type { Member } from '../../etcd/cluster/state.ts'
+import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
+import { DNS_TIMEOUT } from '../../etcd/health/preflight/network.ts'
+
+// The addresses and ports of an adopted member. It never listens on a new network.
+
+const WILDCARDS = ['0.0.0.0', '::']
+const isLoopback = (address: string) => /^(localhost|127\..*|::1)$/.test(address)
+
+/** Other machines cannot connect to this address. */
+export const isLocal = (address: string): boolean => isLoopback(address) || WILDCARDS.includes(address)
+
+/** The addresses that the process binds to, without loopback. */
+export const boundAddresses = ({ settings }: UnmanagedProcess, side: 'client' | 'peer'): string[] =>
+  validUrls(settings[`listen-${side}-urls`]?.match(/https?:\/\/[^,\s/]+/g))
+    .map(hostIn)
+    .filter(address => !isLoopback(address))
+
+/** By inventory key. The inventory has no loopback addresses, so a peer port on loopback joins the client port. */
+const allowedAddresses = (etcd: UnmanagedProcess) => {
+  const [clients, peers] = [boundAddresses(etcd, 'client'), boundAddresses(etcd, 'peer')]
+  return { address: clients, peerAddress: peers.length ? peers : clients }
+}
+
+/** Only a wildcard covers a DNS name, because a member with a name listens on all interfaces. */
+const covers = (bound: string[], address: string) =>
+  bound.some(one => one === address || WILDCARDS.includes(one))
+
+/** A single member can advertise a name that only its own /etc/hosts has. The login address then reaches it more surely. */
+const isUsefulName = async ({ address, status, output }: Member, name: string) => {
+  const resolved = linesAfter((await output(sh`resolve_names ${DNS_TIMEOUT} ${name}`)) ?? '', `${name} `)
+  return resolved.some(isIP) && !(status?.list?.members.length === 1 && resolved.includes(address))
+}
+
+/** The addresses for the inventory: those that the member advertises, or else others on which it listens already. */
+export const inventoryAddresses = async (member: Member, { clientUrls, peerUrls }: ListedMember) => {
+  const allowed = allowedAddresses(member.unmanaged!)
+  const own = (await addressesOf(member)).map(({ address }) => address)
+  const isBehindNat = (address: string) => isIP(address) && own.length && !own.includes(address)
+  const choose = (bound: string[], preferred: string[]) =>
+    [...preferred, ...bound].find(one => !isLocal(one) && !isBehindNat(one) && covers(bound, one))
+
+  const advertised: string[] = []
+  for (const one of clientUrls.map(hostIn))
+    if (isIP(one) || (await isUsefulName(member, one))) advertised.push(one)
+  const ofPeers = peerUrls.map(hostIn)
+  const address = choose(allowed.address, [...advertised, member.address, ...ofPeers]) ?? member.address
+  return { address, peerAddress: choose(allowed.peerAddress, [...ofPeers, address]) ?? address }
+}
+
+/** The lines that make ssh use `login` for the inventory's `address`. */
+export const sshAlias = (address: string, login: string): Advice => [
+  `If ssh does not reach ${address}, add these lines to ~/.ssh/config:`,
+  paste(`Host ${address}`),
+  paste(`  HostName ${login}`),
+]
+
+/** With the addresses of the inventory, the member would listen on a new network. */
+export const newNetwork = (member: Member): Problems => {
+  const { name, unmanaged } = member
+  if (!unmanaged) return
+  const allowed = allowedAddresses(unmanaged)
+  if (!allowed.address.length)
+    return refused(`${name} serves clients only on loopback`, {
+      because: `a managed member also listens on ${member.address}, and an adoption never opens etcd to a new network`,
+      next: `if that network may reach etcd, add a URL with that address to listen-client-urls and advertise-client-urls (${asWord(unmanaged.source)}). Then restart the member`,
+    })
+  return (['address', 'peerAddress'] as const).map(key => {
+    const [bound, wanted] = [allowed[key], member[key]]
+    if (covers(bound, wanted)) return undefined
+    const where = isIP(wanted) ? wanted : 'all interfaces'
+    return refused(`${name} would listen for ${key === 'address' ? 'clients' : 'peers'} on ${where}`, {
+      because: `it listens on ${listed(bound)} now, and an adoption never opens etcd to a new network`,
+      next: [
+        `set “${key}: ${bound[0]}” for ${name} in the inventory.`,
+        key === 'address' && sshAlias(bound[0]!, wanted),
+      ],
+    })
+  })
+}
+
+/** The first port from the default on that is not `reserved`, and that no other process has on any member. */
+export const freeMetricsPort = async (members: Member[], reserved: number[]): Promise<number> => {
+  const ofOthers = await onAll(members, async member =>
+    (await listeners(member)).filter(({ pid }) => pid !== member.service.MainPID),
+  )
+  const taken = [...reserved, ...ofOthers.flat().map(({ port }) => port)]
+  let port = members[0]!.cluster.etcd.metricsPort
+  while (taken.includes(port)) port++
+  return port
+}

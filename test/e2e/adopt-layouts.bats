@@ -1,0 +1,91 @@
+#!/usr/bin/env bats
+# Layouts with awkward owners, modes and networks are adopted. The only steps by hand are those that 17-adopt prints.
+
+# bats file_tags=thorough
+bats_require_minimum_version 1.5.0
+load cluster/lab.bash
+load cluster/checks.bash
+load cluster/unmanaged.bash
+load cluster/life-cycle.bash
+
+teardown() { lab_down; }
+
+serves() { [ "$(on etcd1 "${CTL[@]}" get --prefix /client/)" = "$KEYS" ] && on etcd1 "${CTL[@]}" put /alive yes; }
+
+processes() { for host in $THEIR_HOSTS; do on "$host" systemctl show -p MainPID,ActiveState etcd; done; }
+
+# etcd notices a lost permission only when it purges old files, every 30 s. So this check needs a fixed time.
+keeps_serving() {
+  local before
+  eventually 30 serves
+  before=$(processes)
+  sleep 60
+  [ "$(processes)" = "$before" ]
+  serves
+  for host in $THEIR_HOSTS; do on "$host" timeout 60 systemctl restart etcd; done
+  eventually 30 serves
+}
+
+listens_only_in_private_network() {
+  for host in $THEIR_HOSTS; do
+    [ "$(on "$host" ss -Hltnp | awk '/"etcd"/ && !/ 127[.]/ { sub(":[0-9]+$", "", $4); print $4 }' | sort -u)" = "$(private_address "$host")" ]
+  done
+}
+
+@test "a member of the user k8s gets its data back in a rollback, and is adopted without a step by hand" {
+  found k8s_user 1
+  read_cluster
+  sed -i 's/^      config:$/&\n        cipher-suites: [TLS_OF_TOMORROW]/' hosts.yaml
+  run -1 runbook 17-adopt --yes --allow-downtime
+  [[ $output == *'is rolled back and healthy'* ]]
+  serves
+
+  sed -i /TLS_OF_TOMORROW/d hosts.yaml
+  adopt
+  [ -z "$(on etcd1 find /var/lib/etcd -user k8s)" ]
+  keeps_serving
+}
+
+@test "Vitastor's member is adopted after the printed rename, and stays in its private network" {
+  found vitastor 1 --second-nic
+  run -5 runbook 17-adopt --from "$FIRST"
+  [[ $output == *'rename the unit'*16-move* ]]
+  follow ssh
+  keeps_serving
+
+  read_cluster
+  printed 'Host(Name)? ' >>"$BATS_TEST_TMPDIR/ssh_config"
+  adopt
+  listens_only_in_private_network
+  keeps_serving
+}
+
+@test "Bitnami's member is adopted after the printed command has switched authentication off" {
+  found bitnami 1
+  run -5 runbook 17-adopt --from "$FIRST"
+  [[ $output == *'has authentication on'* ]]
+  script -qec "$(printed ssh)" /dev/null <<<Bitnami.Root
+  keeps_serving
+  adopt
+  keeps_serving
+}
+
+@test "DigitalOcean's cluster is adopted without a step by hand, and stays in its private network" {
+  found digitalocean 3 --second-nic
+  adopt
+  listens_only_in_private_network
+  keeps_serving
+}
+
+@test "TPA's cluster is adopted without a step by hand, and keeps its host names" {
+  found tpa 3
+  adopt
+  [ "$(on etcd1 "${CTL[@]}" member list | grep -c 'http://etcd.:12380, http://etcd.:12379')" = 3 ]
+  keeps_serving
+}
+
+@test "Debian's member with its data below the home of etcd is adopted without a step by hand" {
+  found debian_for_patroni 1
+  adopt
+  keeps_serving
+}

@@ -1,0 +1,59 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import adopt from '../../../../runbooks/17-adopt.ts'
+import { adviceText } from '../../simulation/advice.ts'
+import { FILE } from '../../simulation/fake-hosts.ts'
+import { DEBIAN, discovery, unmanaged, withVariables } from './fixture.ts'
+
+test('one dry run lists the blockers of all members and of the guards, each with its advice', async () => {
+  const w = unmanaged(n => withVariables(DEBIAN, { FORCE_NEW_CLUSTER: String(n === 2) })(n), {
+    'systemctl show -p Environment': '\n== /etc/a.conf\nExecStart=/usr/bin/etcd\n',
+    'ss -Hltnp': 'LISTEN 0 128 *:2381 *:* users:(("exporter",pid=99,fd=3))',
+  })
+  const paths = ['/opt', '/opt/etcd', '/var/backups']
+  for (const { files } of w.machines.values()) {
+    for (const path of paths) files.set(path, { ...FILE, type: 'directory', owner: 'deploy', mode: '0755' })
+    files.set('/var/lib/etcd/etcd1.etcd.restored', { ...FILE, owner: 'etcd' })
+  }
+  w.write('etcd3', '/proc/mounts', '/dev/sda / ext4 rw\n/dev/sdb /var/lib/etcd/default ext4 rw\n')
+
+  const { exit, details } = await w.run(adopt, ['--dry-run']).catch(error => error)
+  assert.equal(exit, 5)
+  const advice = adviceText(details.next)
+  for (const expected of [
+    'mv -bT /var/lib/etcd/etcd1.etcd.restored',
+    'etcd2 runs with force-new-cluster',
+    'set etcd.dataBase to a directory on the file system at /var/lib/etcd/default',
+    ...[1, 2, 3].flatMap(n => [
+      ...paths.map(path => `10.0.0.1${n} chown -h root ${path}\n`),
+      `10.0.0.1${n} systemctl edit`,
+      `etcd${n}: port 2381 is taken by exporter`,
+    ]),
+  ])
+    assert.equal(advice.split(expected).length, 2, `${expected} once in:\n${advice}`)
+})
+
+test('the dry run for one member names --allow-downtime', async () => {
+  const w = unmanaged(n => ({ ...DEBIAN(n), size: 1 }))
+  await w.run(adopt, ['--dry-run'])
+  assert.match(JSON.stringify(w.events), /add --allow-downtime/)
+})
+
+for (const [unit, is_easy_to_rename, expected] of [
+  ['vitastor-etcd.service', 'yes', /^rename the unit.*disable --now vitastor-etcd.service.*16-move/s],
+  ['etcd@main.service', '', /^rename the unit(?!.*systemctl).*16-move/s],
+  ['snap.etcd.etcd.service', 'yes', /^keep using that tool.*16-move/],
+  ['docker-0a1b.scope', 'yes', /^keep using that tool.*16-move/],
+] as const)
+  test(`an etcd in ${unit} gets the advice that fits`, async () => {
+    const processes = `net:1\n55 net:1 /usr/bin/etcd 0::/system.slice/${unit}`
+    const w = unmanaged(
+      DEBIAN,
+      { describe_process: '', member_status: '', '/proc/self/ns/net': processes, is_easy_to_rename },
+      { query: (_, question) => (question === `unit ${unit}` ? { MainPID: '55' } : undefined) },
+    )
+    const { details } = await discovery(w)
+      .run()
+      .catch(error => error)
+    assert.match(adviceText(details.next), expected)
+  })
