@@ -76,7 +76,8 @@ moves() { # HOST BASE: every write that etcd3 acknowledged meanwhile is on the m
 @test 'after a reboot in the middle, etcd waits for its data, and the move continues' {
   follow_steps etcd2 "$(new_disk etcd2)" /var/lib/etcd 2 3
   fault restart etcd2
-  eventually 30 on etcd2 sh -c 'journalctl -b | grep -q "Refusing to start etcd"'
+  eventually 30 on etcd2 sh -c 'systemctl show etcd -p NRestarts | grep -v =0'
+  on etcd2 test ! -e /var/lib/etcd/etcd2.etcd
   follow_steps etcd2 "$(new_disk etcd2)" /var/lib/etcd 2 4 5 6
   all_serve
 }
