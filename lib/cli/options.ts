@@ -174,13 +174,20 @@ const ANSIBLE = new Map<string, Common>([
   ['step', 'confirm'],
 ])
 
+/** The runbook's option with this name, also in another spelling or by its name in Ansible. */
+export const optionMeant = (name: string, runbook: OptionSpec): string | undefined => {
+  const bare = (text: string) => text.replace(/[-_]/g, '')
+  return optionsOf(runbook)
+    .map(([option]) => nameOf(option))
+    .find(option => bare(option) === bare(name) || option === ANSIBLE.get(name))
+}
+
 /** The error for a word that is neither an option nor a value, with what the operator may have meant. */
 const unknownWord = (word: string, runbook: OptionSpec) => {
   const valid = optionsOf(runbook).map(([option]) => nameOf(option))
   // A word processor turns two hyphens into a dash.
   const name = word.replace(/^[-–—]+|=.*/g, '')
-  const bare = (text: string) => text.replace(/[-_]/g, '')
-  const exact = valid.find(option => bare(option) === bare(name) || option === ANSIBLE.get(name))
+  const exact = optionMeant(name, runbook)
   if (!exact && !word.startsWith('-')) {
     const host = valid.includes('limit') ? ` For a host, use --limit ${word}.` : ''
     return usage(`${word} needs an option before it`, {
@@ -219,7 +226,8 @@ export const parseOptions = (words: string[], runbook: OptionSpec = {}) => {
       next: 'to choose a version of etcd, set etcd.version in the inventory',
     })
   requirePlainFlags(words, flags)
-  // `_` also has the words after `--`. A --dry-run there must not be ignored.
+  const late = words.includes('--') && words[words.indexOf('--') + 1]
+  if (late) throw usage(`${late} comes after --, which ends the options`, { next: 'leave out the --' })
   const [first] = [...unknown, ...parsed._.map(String)]
   if (first !== undefined) throw unknownWord(first, runbook)
   for (const [option, why] of Object.entries(unsupportedOptions(runbook)))

@@ -6,6 +6,7 @@ import type { Runbook } from '../../../lib/steps/run.ts'
 import { selectClusters } from '../inventory/cluster.ts'
 import { load } from '../inventory/load.ts'
 import { help, version } from './help.ts'
+import { refuseOptionsOfNpm } from './npm-options.ts'
 import { prepare, runOnCluster } from './run-cluster.ts'
 import { runOnClusters } from './run-clusters.ts'
 import { optionsBeforeScript, printEarly } from './usage-error.ts'
@@ -26,6 +27,7 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
   let options: Options<string> | undefined
   try {
     options = parseOptions(words, runbook)
+    refuseOptionsOfNpm(runbook, options)
     const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
     const run = { runbook, options, words, login: {}, records: 50 + clusters.length }
     const [cluster, another] = clusters

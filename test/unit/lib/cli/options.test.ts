@@ -85,7 +85,7 @@ const refused: [string[], string | RegExp][] = [
   [['--plain-text'], '--plain-text is not an option of this runbook; did you mean --plaintext?'],
   [['--frobnicate'], '--frobnicate is not an option of this runbook'],
   [['etcd1'], 'etcd1 needs an option before it'],
-  [['--', '--dry-run'], /--dry-run is not an option/],
+  [['--', '--dry-run'], /--dry-run comes after --/],
   [['--version', '3.6'], /^--version takes no value/],
   [['--version=3.6'], /^--version takes no value/],
   [['--limit'], '--limit needs a value'],
