@@ -1,6 +1,5 @@
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
 import { memoize } from '../../../lib/util/functions.ts'
-import type { ClusterSpec } from './cluster.ts'
 import { conflictProblem, logProblem, typeProblem } from './etcd-values.ts'
 import { compareVersions, minor, supports } from './releases.ts'
 
@@ -130,7 +129,7 @@ const RESERVED = {
 }
 
 /** These two settings decide which keys etcd reads. */
-type Etcd = Pick<ClusterSpec['etcd'], 'version' | 'style'>
+type Etcd = { version: string; style: 'file' | 'env' | 'flags' }
 
 const words = memoize(text => text.split(/\s+/))
 /** The headings under which a table lists a key. */
@@ -218,7 +217,7 @@ const valueProblem = (key: string, value: unknown, etcd: Etcd): string | undefin
 export const configProblems = ({
   config,
   ...etcd
-}: ClusterSpec['etcd']): { key: string; problem: string }[] =>
+}: Etcd & { config: Record<string, unknown> }): { key: string; problem: string }[] =>
   Object.entries(config).flatMap(([key, value]) => {
     const report = (problem: string | undefined, path = key) => (problem ? [{ key: path, problem }] : [])
     const error = keyProblem(key, etcd)

@@ -1,7 +1,18 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { isAlias, isMap, isNode, isScalar, isSeq, parseDocument, type ScalarTag, type Tags } from 'yaml'
+import {
+  type Document,
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  parseDocument,
+  type ScalarTag,
+  type Tags,
+  visit,
+} from 'yaml'
 import { nearest } from '../../../lib/errors/did-you-mean.ts'
 import { usage, warning } from '../../../lib/errors/problem.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -91,6 +102,23 @@ const indexNodes = (source: InventorySource, node: unknown, path: Path = []): vo
   }
 }
 
+/** YAML reads `etcd2:10.0.0.12` as one word, and its own error depends on the neighboring lines. */
+const rejectMissingSpaces = ({ text, errors }: InventorySource, document: Document) =>
+  visit(document, {
+    Pair: (_, { key, value }) => {
+      if (!['members', 'loadBalancers'].includes(String(key))) return
+      for (const node of isMap(value) ? value.items.map(item => item.key) : [value]) {
+        const [start, end] = rangeOf(node)
+        const [word] = /^[\w-]+:\S+/.exec(text.slice(start, end)) ?? []
+        if (word)
+          errors.push({
+            range: [start, start + word.length],
+            message: `${quoted(word)} needs a space after the colon`,
+          })
+      }
+    },
+  })
+
 /** Parses YAML 1.2. */
 const parse = (source: InventorySource): unknown => {
   const { text, errors } = source
@@ -105,6 +133,8 @@ const parse = (source: InventorySource): unknown => {
     prettyErrors: false,
     logLevel: 'error',
   })
+  rejectMissingSpaces(source, document)
+  throwIfInvalid(source)
   const [error] = document.errors
   // Later errors usually follow from the first error.
   if (error) {

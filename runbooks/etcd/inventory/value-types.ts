@@ -26,6 +26,8 @@ export type Key = {
   /** Shown as a comment in hosts.example.yaml, instead of a default. */
   example?: unknown
   required?: true
+  /** For a map without fixed keys: whether a misplaced key belongs in it. */
+  holds?: (name: string) => boolean
 }
 export type Keys = Record<string, Key>
 
@@ -157,8 +159,8 @@ export type Section<K extends Keys> = ValueType<Values<K>> & { keys: K }
 
 const unknownKey = (name: string, keys: Keys): string => {
   const parent = Object.keys(keys).find(key => {
-    const { type } = keys[key]!
-    return 'keys' in type && Object.hasOwn(type.keys as Keys, name)
+    const { type, holds } = keys[key]!
+    return 'keys' in type ? Object.hasOwn(type.keys as Keys, name) : holds?.(name)
   })
   return parent ? `; it belongs under \`${parent}\`` : didYouMean(name, Object.keys(keys), 'valid keys')
 }

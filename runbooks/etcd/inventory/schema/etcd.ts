@@ -1,3 +1,4 @@
+import { isFlag } from '../etcd-keys.ts'
 import { directory, domain, localPath, persistentDirectory, port, seconds, urlRule } from '../formats.ts'
 import { DEFAULT_VERSION } from '../releases.ts'
 import { anyMap, choice, list, section, shorthand, text, type Validator } from '../value-types.ts'
@@ -120,6 +121,7 @@ export const etcd = section({
     about:
       'Other etcd settings, such as `quota-backend-bytes: 8589934592`. Use the keys of etcd’s configuration file with every `style`. They must exist in your etcd version. A change is rolled out one member at a time.',
     type: anyMap,
+    holds: isFlag,
     default: {},
   },
 })
