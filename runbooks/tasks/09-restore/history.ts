@@ -102,26 +102,49 @@ export async function listHistory(run: RestoreRun) {
   table({ columns: ['REVISION BEFORE', 'CHANGE', 'KEYS', 'EXAMPLE'], rows })
   suggest([
     'A row can join unrelated changes, and shows only one key. A longer prefix separates them. Restore from a row:',
-    restoreCommand(run, ['--revision', 'REVISION']),
+    restoreCommand(run, ['--revision', rows.length === 1 ? rows[0]![0]! : 'REVISION']),
   ])
 }
 
-/** After a comparison with a backup or a `revision`: warns about deleted keys whose last value it lacks. */
+/** After a comparison with a backup or a `revision`: warns about deleted keys whose last value it lacks, and returns the advice. */
 export async function warnAboutHistory(run: RestoreRun, workspace: Workspace, revision?: number) {
   const source = revision ? `Revision ${revision}` : 'The backup'
-  const next = [
+  const caveat =
     !!revision &&
-      'If the later writes were a part of the accident, ignore this. Otherwise restore these keys from the row of their deletion.',
-    searchHistory(run),
-  ]
+    'If the later writes were a part of the accident, ignore this. Otherwise restore these keys from the row of their deletion.'
   // The keys can be restored without the history.
   const { error } = await readHistory(run, workspace, { nothrow: true, revision })
-  if (error !== undefined)
-    return run.report(warning(`${source} may lack keys that the history has`, { because: error, next }))
+  if (error !== undefined) {
+    await run.report(
+      warning(`${source} may lack keys that the history has`, {
+        because: error,
+        next: [caveat, searchHistory(run)],
+      }),
+    )
+    return
+  }
   const { total, keys } = await listKeys(workspace, 'only-in-history', 1)
   if (!total) return
+  const next = revision ? searchHistory(run) : await undoDeletion(run, workspace)
   const lacks = `${source} lacks the last value of ${count(total, 'deleted key')}, such as ${keys[0]}`
-  await run.report(warning(`${lacks}. The history has it, but the next compaction can remove it`, { next }))
+  await run.report(
+    warning(`${lacks}. The history has it, but the next compaction can remove it`, { next: [caveat, next] }),
+  )
+  return next
+}
+
+/** With several deletions, only the operator knows which one was the accident. */
+async function undoDeletion(run: RestoreRun, workspace: Workspace) {
+  const {
+    total,
+    keys: [line],
+  } = await listKeys(workspace, 'deletions', 1)
+  const before = Number(line?.split(' ')[1]) - 1
+  if (total !== 1 || !before) return searchHistory(run)
+  return [
+    'restore the keys from the revision before their deletion:',
+    restoreCommand(run, ['--revision', String(before)]),
+  ]
 }
 
 async function readHistory(

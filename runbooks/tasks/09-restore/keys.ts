@@ -105,8 +105,9 @@ async function fromBackup(run: RestoreRun) {
 
 async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Origin) {
   const difference = await compareKeys(run, scratch, origin)
-  await warnAboutHistory(run, scratch, origin.revision)
-  const { name, next } = origin
+  const fromHistory = await warnAboutHistory(run, scratch, origin.revision)
+  const { name } = origin
+  const next = fromHistory ?? origin.next
   const { deleted, changed, leased, patroni, unchanged, empty } = difference
   const prefixes = prefixesOf(run.options)
   const unused = prefixes.filter((_, at) => empty.keys.includes(String(at)))
@@ -114,7 +115,9 @@ async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Or
     `Check that ${name} has the keys`,
     [deleted, changed, leased, patroni, unchanged].every(({ total }) => !total)
       ? failed(`There are no keys${under(prefixes)} in ${name}`, {
-          because: 'the prefix is wrong, or the keys did not exist at that time',
+          because: fromHistory
+            ? 'the keys were written later, and the history still has them'
+            : 'the prefix is wrong, or the keys did not exist at that time',
           state: NO_CHANGE,
           next,
         })

@@ -35,7 +35,7 @@ const COMMANDS = [
 ]
 
 /** A cluster with backups of revisions 3, 4 (empty), 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
-const comparing = (found: Record<string, number>, functions: More['functions'] = {}) => {
+const comparing = (found: Record<string, number | string>, functions: More['functions'] = {}) => {
   const w = restorable(3, undefined, {
     functions: { ...Object.fromEntries(COMMANDS.map(name => [name, () => {}])), ...functions },
     query: (_, query) => {
@@ -317,3 +317,21 @@ for (const [source, words] of [
       assert.match(w.log.at(-1)!, /systemctl stop etcd-scratch-cleanup$/)
     }
   })
+
+test('keys that only the history has lead to their revision, or to the list of several deletions', async () => {
+  for (const [deletions, revision] of [
+    ['1\n2 7 "/a/x"', '6'],
+    ['2\n2 7 "/a/x"', 'list'],
+  ] as const) {
+    const w = comparing({ 'only-in-history': 2, deletions })
+    const { details }: Problem = await w.restore(KEYS).catch(error => error)
+    assert.match(adviceText(details.next), new RegExp(`--keys /a/ --revision ${revision}$`))
+    assert.doesNotMatch(details.because!, /prefix/)
+  }
+})
+
+test('--revision list prints the revision of its only row in the command', async () => {
+  const w = comparing({ deletions: '1\n2 7 "/a/x"' })
+  await w.restore([...KEYS, '--revision', 'list'])
+  assert.match(adviceText(w.next()), /--revision 6$/)
+})
