@@ -1,6 +1,6 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { LOGIN_REFUSED } from '../../../lib/ssh/login-errors.ts'
+import { isSudoError, LOGIN_REFUSED } from '../../../lib/ssh/login-errors.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Finding } from './status/table.ts'
 
@@ -30,9 +30,8 @@ export const refusesLogin = ({ unreachable }: Host): boolean => unreachable?.kin
 export function* unreachableHost(host: Host): Findings {
   if (!host.unreachable) return
   const { because, next = onHost(host, 'uptime') } = host.unreachable.details
-  yield fail(
-    'host-unreachable',
-    `${host.name} can't be reached over ssh${because ? `: ${because}` : ''}`,
-    next,
-  )
+  const what = isSudoError(host.unreachable)
+    ? host.unreachable.message
+    : `${host.name} can't be reached over ssh`
+  yield fail('host-unreachable', `${what}${because ? `: ${because}` : ''}`, next)
 }

@@ -79,8 +79,8 @@ const differentList = (state: ClusterState, list: MemberList): Problem | undefin
   if (elsewhere.length)
     return refuse(
       'new-address',
-      `${names(elsewhere)} runs at another address than the inventory has`,
-      'Otherwise move it to the address in the inventory:',
+      `The member list has another address for ${names(elsewhere)} than the inventory`,
+      'Otherwise move or replace the member:',
     )
 }
 

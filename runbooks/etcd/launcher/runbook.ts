@@ -50,7 +50,7 @@ export const runbook = <Declared extends string = never, Variables = never>(
 
   /** The `next` of 00 to 07 is the next runbook of the setup. A finished cluster does not need it. */
   const skipFinishedSetup = async (run: Run<string>) => {
-    if (/^0[0-7]-/.test(name) && (await isSetUp(run.cluster))) run.suggest(zx('status'))
+    if (/^0[0-7]-/.test(name) && (await isSetUp(run.cluster, name))) run.suggest(zx('status'))
   }
 
   const guarded: Runbook<Variables>['script'] = async (run, variables) => {

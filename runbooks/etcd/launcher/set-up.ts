@@ -1,17 +1,24 @@
-import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
+import { gather } from '../../../lib/steps/facts.ts'
+import { type Cluster, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { backupTimer, wrapperFile } from '../inventory/paths.ts'
 
 const isActive = async (host: Host, unit: string) => (await host.unit(unit)).ActiveState === 'active'
 
-/** Whether the reachable hosts have the results of 04-cluster, 06-tls, 07-haproxy and 08-backup. */
-export const isSetUp = async (cluster: Cluster): Promise<boolean> => {
-  const results = await Promise.all([
-    ...reachable(cluster.members).flatMap(member => [
-      isActive(member, 'etcd.service'),
-      member.file(wrapperFile(cluster)),
-      isActive(member, backupTimer),
-    ]),
-    ...reachable(cluster.loadBalancers).map(host => isActive(host, 'haproxy.service')),
-  ])
-  return results.every(Boolean)
+/**
+ * Whether the setup has no work left after this runbook. One member with the results of 06-tls and 08-backup is
+ * enough, because a new machine needs 11-members. Before 04-cluster, the setup still leads to the start of a stopped member.
+ */
+export const isSetUp = async (cluster: Cluster, runbook: string): Promise<boolean> => {
+  const members = reachable(cluster.members)
+  const { running, withWrapper, withBackups, withoutHaproxy } = await gather({
+    running: hostsWhere(members, member => isActive(member, 'etcd.service')),
+    withWrapper: hostsWhere(members, member => member.file(wrapperFile(cluster))),
+    withBackups: hostsWhere(members, member => isActive(member, backupTimer)),
+    withoutHaproxy: hostsWhere(
+      reachable(cluster.loadBalancers),
+      async host => !(await isActive(host, 'haproxy.service')),
+    ),
+  })
+  if (runbook < '04' && running.length < members.length) return false
+  return withWrapper.length > 0 && withBackups.length > 0 && !withoutHaproxy.length
 }

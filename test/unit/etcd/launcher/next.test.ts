@@ -26,4 +26,6 @@ test('a setup runbook leads to the next one only until the cluster is set up', a
 
   w.machines.get(demo.members[1]!.machine)!.runs = false
   assert.equal(await nextAfter(unit), '03-datadir')
+  assert.equal(await nextAfter(pki), 'status')
+  assert.equal(await nextAfter(startCluster), 'status')
 })

@@ -123,7 +123,12 @@ test('an ssh failure exits with 3, the reason and advice', async t => {
 })
 
 for (const [how, words, because, next] of [
-  ['wants a password', 'sudo: a password is required', /sudo asks nobody for a password/, /NOPASSWD/],
+  [
+    'wants a password',
+    'sudo: a password is required',
+    /sudo asks nobody for a password/,
+    /NOPASSWD.*--sudo-password-fd/,
+  ],
   ['ends without a word', '', /sudo asks nobody for a password/, /NOPASSWD/],
   ['wants a terminal', 'sudo: sorry, you must have a tty to run sudo', /requires a terminal/, /!requiretty/],
 ] as const)

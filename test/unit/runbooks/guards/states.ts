@@ -212,7 +212,7 @@ export const STATES: Record<GuardName, State[]> = {
     ],
     [
       'a member that has got another machine',
-      /etcd3 runs at another address/,
+      /another address for etcd3/,
       w => {
         const old = { ...w.demo.members[2]!, address: '10.0.0.3', peerAddress: '10.0.0.3' }
         w.answers['etcd3 output member_status'] = ''

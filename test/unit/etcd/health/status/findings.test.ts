@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { test } from 'node:test'
+import { noRoot } from '../../../../../lib/ssh/login-errors.ts'
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { manifestAt } from '../../backup/fixture.ts'
@@ -42,6 +43,11 @@ const service = (ActiveState: string, Result = 'success', NRestarts = '0', log =
 const PANIC = 'failed to open database: permission denied'
 const crashing = (log: string, restarts = '1') => service('activating', 'exit-code', restarts, log)
 
+onMember(
+  'no sudo',
+  noRoot('etcd2', { host: '10.0.0.12' }, 'no password', ''),
+  /etcd2: Cannot become root on etcd2: no password/,
+)
 onMember(
   'no ssh',
   NO_SSH,
