@@ -37,7 +37,7 @@ import { drain } from './etcd/network/drain.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
-import { etcdService, transferLeadership } from './etcd/service/restart.ts'
+import { etcdService, leaderLast, transferLeadership } from './etcd/service/restart.ts'
 import { hostsBeforeJoins } from './tasks/11-members/certificates.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import { abandonedJoins } from './tasks/11-members/former-machines.ts'
@@ -73,7 +73,13 @@ import {
   REPLACE_EXCEPTIONS,
   replacedHosts,
 } from './tasks/11-members/replace-checks.ts'
-import { isEnabled, retireHosts, retireMachines, revokeCertificates } from './tasks/11-members/retire.ts'
+import {
+  confirmRevocation,
+  isEnabled,
+  retireHosts,
+  retireMachines,
+  revokeCertificates,
+} from './tasks/11-members/retire.ts'
 import { allowedSettings, hostsToUpdate } from './tasks/11-members/settings.ts'
 
 // For 16-move.
@@ -133,7 +139,7 @@ export default runbook(
     const { leaving, withClients } = await connectToLeaving(run, outside, isMove)
     state = await inspect(cluster)
     const stillMembers = leaving.filter(host => !isRemoved(state, host))
-    await showRetirement(run, leaving)
+    const retired = await showRetirement(run, leaving)
     const losesMachine =
       leaving.length > 0 || state.members.some(member => !member.hasData && listEntry(member))
     await checkClients(run, withClients)
@@ -144,6 +150,7 @@ export default runbook(
         `${whoLeft(returning)}, so your inventory may be old. This adds ${names(returning)} again.`,
       )
     const joining = await confirmJoins(run)
+    await confirmRevocation(run, retired)
 
     // Prepare the new machines. With new certificates, the old data of a former member would look current.
     const withOldData = (await inspectMembers(returning)).filter(member => member.hasData && !member.leftAt)
@@ -176,13 +183,14 @@ export default runbook(
     await run.ensure('Remove the IDs of the old members', moved, () => [noFile(moveMarker)])
     if (moved.length) cluster.reminders.set('move', AFTER_MOVE)
     await retireHosts(run, leaving)
-    await revokeCertificates(run)
+    await revokeCertificates(run, retired)
 
     // This also restarts members at their new addresses. Until then, they need their old certificates.
+    await keepLoadBalancersServing(run)
     await include(settings, undefined, await hostsToUpdate(run))
     if (!options.dryRun) {
       await include(pki)
-      await revokeCertificates(run)
+      await revokeCertificates(run, retired)
     }
     await include(tls, { skipsMigration: true })
     await include(haproxy)
@@ -253,6 +261,15 @@ async function startVoters({ members, include }: Run) {
     member => !member.hasProcess || newAddress(member),
   )
   if (joining.length && down.length) await include(settings, undefined, down)
+}
+
+/** If all members move, HAProxy gets the new addresses before the last old address closes. */
+async function keepLoadBalancersServing({ cluster, members, loadBalancers, options, include }: Run) {
+  if (!loadBalancers.length || members.length < 3 || options.dryRun) return
+  const moving = await hostsWhere(await inspectMembers(members), newAddress)
+  if (moving.length < cluster.members.length) return
+  await include(settings, undefined, leaderLast(moving).slice(0, -1))
+  await include(haproxy)
 }
 
 async function removeMembers(

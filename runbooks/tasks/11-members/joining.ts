@@ -36,6 +36,7 @@ export const reasonToJoin = async (member: Member): Promise<string | undefined> 
   if (member.cluster.oldClusterUrl && !member.hasData) return 'joins'
   if (member.unreachable || !servingPeers(member).length || !member.cluster.lists.length) return
   const entry = listEntry(member)
+  if (!member.hasData && entry?.name && hasNewPeerAddress(member)) return 'is replaced by a new machine'
   if (!member.hasData) return entry?.name ? 'is replaced: its data directory is empty' : 'joins'
   if (!entry) return 'joins empty: it is not a member, so its data directory is renamed'
   if (await isRevoked(member.cluster, member))

@@ -44,9 +44,13 @@ export const showPlan = async ({ cluster, members, table }: Run, leaving: HostSp
     table({ columns: ['member', 'now', 'wanted', 'what happens'], rows })
 }
 
-/** Shows what happens to the machines that leave, and to their certificates. */
-export const showRetirement = async ({ cluster, report }: Run, leaving: Host[]): Promise<void> =>
-  report(leaving.map(cannotRetire), revocationNotes(await inspect(cluster), leaving))
+/** Shows what happens to the machines that leave, and to their certificates. Returns the names to revoke. */
+export const showRetirement = async ({ cluster, report }: Run, leaving: Host[]): Promise<string[]> => {
+  const state = await inspect(cluster)
+  const { going, known } = await certificateOwners(state, leaving)
+  await report(leaving.map(cannotRetire), revocationNotes(state, going, known))
+  return going.filter(name => known.includes(name))
+}
 
 const addressOf = ({ peerUrls: [url = ''] }: ListedMember) => url.replace(/^https?:\/\/|:\d+$/g, '')
 
@@ -80,8 +84,8 @@ const replaceCas = (state: ClusterState) => {
 const usesTls = ({ peerUrls, clientUrls }: ListedMember) =>
   [...peerUrls, ...clientUrls].some(url => url.startsWith('https:'))
 
-/** Announces the revocation, and warns about certificates that it cannot cover. */
-const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
+/** The members whose machines are `going`, and the members whose serial numbers are `known`. */
+const certificateOwners = async (state: ClusterState, leaving: Host[]) => {
   const stillMembers = leaving.filter(host => !isRemoved(state, host))
   const known = (await readSerialRecord(state, stillMembers)).flatMap(({ kind, name, isUnconfirmed }) =>
     kind === 'member' && !isUnconfirmed ? name : [],
@@ -93,6 +97,11 @@ const revocationNotes = async (state: ClusterState, leaving: Host[]) => {
   const going = [...unlistedMembers(state), ...replaced.map(member => listEntry(member)!)]
     .filter(entry => known.includes(entry.name) || usesTls(entry))
     .flatMap(({ name }) => name || [])
+  return { going, known }
+}
+
+/** Announces the revocation, and warns about certificates that it cannot cover. */
+const revocationNotes = (state: ClusterState, going: string[], known: string[]) => {
   if (!going.length || !known.length) return
   return [
     going.map(name =>

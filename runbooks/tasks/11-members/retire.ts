@@ -56,18 +56,26 @@ export async function retireMachines(
   await change('Stop etcd and rename the data of removed members', removed, retire, { unskippable })
 }
 
-/** Revokes the certificates of removed and replaced machines, with a rolling change. */
-export async function revokeCertificates(run: Run) {
+/** Asks before the old machines of these members lose their certificates. */
+export async function confirmRevocation({ agree }: Run, owners: string[]) {
+  if (owners.length)
+    await agree(
+      `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed(owners)}?`,
+    )
+}
+
+/** Revokes the certificates of removed and replaced machines. It asks only for names that are not `agreed` yet. */
+export async function revokeCertificates(run: Run, agreed: string[]) {
   const state = await inspect(run.cluster)
   // A dry run has removed and replaced no member.
   const gone = run.options.dryRun ? [...unlistedMembers(state), ...(await joiningMembers(run.members))] : []
   const former = await formerCertificates(state, gone)
   if (!former.length) return
   const owners = [...new Set(former.filter(({ isRevoked }) => !isRevoked).map(({ name }) => name))]
-  if (owners.length)
-    await run.agree(
-      `All clients reconnect once, and copies of these certificates stop working. Revoke the certificates of the old ${listed(owners)}?`,
-    )
+  await confirmRevocation(
+    run,
+    owners.filter(name => !agreed.includes(name)),
+  )
   const revoked = () => revokeSerials(former.map(({ serial }) => serial))
   await run.rolling('Revoke the certificates of former machines', run.members, revoked, etcdService(run))
 }

@@ -70,6 +70,14 @@ test('every certificate that a lost machine ever had is revoked when it is repla
   assert.equal(await w.join(), 0)
 })
 
+test('the question about the revocation comes before the first change', async () => {
+  const { w } = await site(temporaryFolder())
+  w.log.length = 0
+  w.onAsked(() => assert.deepEqual(w.log, []))
+  await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 2) })
+  assert.match(w.asked.join(), /Revoke the certificates of the old etcd3/)
+})
+
 test('the certificates of a member that leaves are revoked, and reissued when it returns', async () => {
   const { w, issue, serials, revoked } = await site(temporaryFolder())
   const old = serials('etcd3')
