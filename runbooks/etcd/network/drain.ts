@@ -1,10 +1,11 @@
-import { failed, zx } from '../../../lib/errors/problem.ts'
+import { failed, refused, zx } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { DrainedWork } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
+import { names } from '../../../lib/util/text.ts'
 import { haproxySocket } from '../inventory/paths.ts'
 import { backends, hasHaproxy } from './haproxy.ts'
 
@@ -34,6 +35,27 @@ const needsDrain = async (host: Host, member: string) => {
   const { canDrain, states } = await readDrains(host)
   const hasOther = [...states].some(([other, state]) => other !== member && state === 'UP')
   return canDrain && hasOther && states.get(member) === 'UP'
+}
+
+/** A load balancer can use only this member, so its clients would get no answer during a restart. */
+export const lastBackend = async ({ cluster, name }: Host) => {
+  const affected = await hostsWhere(reachable(cluster.loadBalancers), async host => {
+    const up = [...(await readDrains(host)).states].filter(([, state]) => state === 'UP')
+    return up.length === 1 && up[0]![0] === name
+  })
+  if (!affected.length) return
+  return refused(
+    `Not restarting ${name}: it is the last member that HAProxy on ${names(affected)} can use.`,
+    {
+      because: 'the other members are drained, fail its health checks, or are missing in its settings',
+      state: `${name} is unchanged, and still serves`,
+      next: [
+        'update and test HAProxy:',
+        zx('07-haproxy'),
+        'Then run the same command again. To accept an outage instead, add --allow-downtime',
+      ],
+    },
+  )
 }
 
 /**

@@ -32,6 +32,7 @@ import { serviceProblems } from '../../etcd/health/preflight/services.ts'
 import { readPackages } from '../../etcd/install/packages.ts'
 import { hostsOf } from '../../etcd/inventory/cluster.ts'
 import { firewallUnit, haproxyUnit, keepalivedUnit, UNIT } from '../../etcd/inventory/paths.ts'
+import { lastBackend } from '../../etcd/network/drain.ts'
 import { backendsDown } from '../../etcd/network/haproxy.ts'
 import { cannotRestart, quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
 import { bootProblems, brokenBootFile } from './boot.ts'
@@ -52,7 +53,11 @@ export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<
     hostsOn(machine).map(wouldNotStart),
     asRefusals(machine, bootProblems(machine)),
     member && [cannotRestart(member, allowDowntime), own.has('upgrade') && etcdNotHeld(member)],
-    !allowDowntime && [hasPatroniPrimary(run, machine), loadBalancer && cutsOffClients(loadBalancer)],
+    !allowDowntime && [
+      hasPatroniPrimary(run, machine),
+      member && lastBackend(member),
+      loadBalancer && cutsOffClients(loadBalancer),
+    ],
   )
 }
 

@@ -76,9 +76,17 @@ test('a member that stays down in HAProxy is a warning, and the last member is n
   const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })
   let now = Date.now()
   t.mock.method(Date, 'now', () => (now += 60_000))
-  await w.roll()
+  await w.run(cluster, ['--allow-downtime'], CHANGED)
   assert.match(JSON.stringify(w.events), /"warning","message":"HAProxy on lb1 sends no clients to etcd2/)
   assert.deepEqual(w.actions()?.slice(6), ['move-leader', 'systemctl restart'])
+})
+
+test('the last member that HAProxy can use does not restart', async t => {
+  const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })
+  let now = Date.now()
+  t.mock.method(Date, 'now', () => (now += 60_000))
+  await assert.rejects(w.roll(), { exit: 5, message: /^Not restarting etcd1: .* HAProxy on lb1/ })
+  assert.deepEqual(w.actions()?.slice(6), [])
 })
 
 test('a drain ends after a rollback', async () => {
