@@ -55,13 +55,16 @@ export default runbook(
     summary: 'Start etcd, or apply changed settings',
     takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     options: {
+      restart: 'restart running members one at a time, even without a change',
       plaintext: 'start a new cluster without TLS',
       'new-cluster': 'bootstrap an empty cluster after all data was lost',
     },
+    excludes: { restart: ['plaintext', 'new-cluster'] },
     changesOnly: 'members',
     examples: [
       'zx runbooks/04-cluster.ts --dry-run    # show diffs and the order of restarts',
       'zx runbooks/04-cluster.ts              # apply them, one member at a time',
+      'zx runbooks/04-cluster.ts --restart    # rolling restart without a change',
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS',
     ],
     next: zx('05-pki'),
@@ -94,11 +97,13 @@ export default runbook(
     // 4. Running members restart one at a time, if their settings differ. etcdService keeps quorum, drains each
     // member in HAProxy, and restarts the leader last.
     const running = await hostsWhere(members, async host => wasRunning.includes(host) || isRunning(host))
+    const mustRestart = options.own.has('restart') ? wasRunning : []
     await checkVersions(run)
-    await guardRunningMembers(run, running, settings)
+    await guardRunningMembers(run, running, settings, mustRestart)
     // A member that has crashed during this run counts as running, so that it also restarts with the new settings.
     const etcd = { ...etcdService(run, quotaTooSmall), isRunning: async () => true }
-    await rolling('Update the settings of running members', running, settings, etcd)
+    const title = mustRestart.length ? 'Restart running members' : 'Update the settings of running members'
+    await rolling(title, running, settings, etcd, { mustRestart })
 
     // 5. Write, read and delete a key, each on another member.
     await smokeTest(run)

@@ -30,6 +30,10 @@ export const withNewFiles = (changes: ChangeNote[]): ChangeNote[] =>
     }
   })
 
+/** Keeps only the changed lines of each diff. The lines around them often differ between hosts with the same change. */
+export const withoutContext = (changes: ChangeNote[]): ChangeNote[] =>
+  changes.map(change => ({ ...change, diff: change.diff?.replace(/^[ @].*\n?/gm, '') }))
+
 /** Groups identical changes on several hosts. */
 export const grouped = (changes: ChangeNote[]): (ChangeNote & { hosts: string[] })[] => {
   const groups = new Map<string, ChangeNote & { hosts: string[] }>()

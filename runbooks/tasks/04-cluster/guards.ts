@@ -32,24 +32,30 @@ export const GUARD_EXCEPTIONS: Exception<'new-cluster'>[] = [
 ]
 
 /** Runs the guards that the start of a member left out, if a running member is about to change. @throws Problem exit 5 */
-export async function guardRunningMembers(run: Run, running: Host[], settings: ResourcesOf) {
+export async function guardRunningMembers(
+  run: Run,
+  running: Host[],
+  settings: ResourcesOf,
+  mustRestart: Host[],
+) {
   if (run.isIncluded) return
   const changing = await hostsWhere(
     await inspectMembers(running),
     async member =>
       (member.status && member.hasUnverifiedChange) || (await compare(member, await settings(member))).length,
   )
-  if (changing.length) await requireGuards(run, STARTS_MEMBER.guards, [REPAIRS_SETTINGS])
+  if (changing.length || mustRestart.length)
+    await requireGuards(run, STARTS_MEMBER.guards, [REPAIRS_SETTINGS])
 }
 
 /** What 04-cluster must not do as a part of `parent`, a runbook with another purpose. */
 export const unrelatedChanges = async (run: Run, parent: Guarded) => [
-  wouldBootstrap(run),
+  wouldBootstrap(run, run.name),
   wouldChangeSettings(run, await parent.changesSettings?.(run)),
 ]
 
 /** Only 04-cluster and all.ts start a new cluster. The refusal for lost data comes first, because it names the restore. */
-async function wouldBootstrap({ name, cluster }: Run) {
+export async function wouldBootstrap({ cluster }: Run, name: string) {
   if (!(await needsBootstrap(cluster)) || cluster.members.some(member => member.unreachable)) return
   return (
     (await lostData(await inspect(cluster))) ??

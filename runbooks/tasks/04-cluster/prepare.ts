@@ -1,4 +1,4 @@
-import { notice } from '../../../lib/errors/problem.ts'
+import { notice, stopIf } from '../../../lib/errors/problem.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import preflight, { lacksNamesOrFirewall } from '../../00-preflight.ts'
@@ -8,11 +8,13 @@ import { discoveryCertificates } from '../../etcd/service/discovery.ts'
 import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { needsBootstrap } from './bootstrap.ts'
 import { checkMembers, checkSettings } from './checks.ts'
+import { wouldBootstrap } from './guards.ts'
 
 /** Checks the members and their settings. A new cluster also gets what it needs before its first start. */
-export async function checkAndPrepare(run: Run<'plaintext' | 'new-cluster'>) {
+export async function checkAndPrepare(run: Run<'plaintext' | 'new-cluster' | 'restart'>) {
   const { cluster, members, options, ensure, report } = run
   await checkMembers(run)
+  if (options.own.has('restart')) await stopIf(wouldBootstrap(run, '--restart'))
   if (await needsBootstrap(cluster)) await ensureCertificatesAndFirewall(run)
   else if (options.own.has('new-cluster'))
     await report(notice('The cluster already exists, so --new-cluster has no effect'))

@@ -32,3 +32,12 @@ test('--quiet prints the table of several clusters only if a cluster needs atten
     assert.match(printed, exit ? /2 clusters/ : /^$/)
   }
 })
+
+test('--quiet prints a routine warning only together with another problem', () => {
+  const names: string[] = []
+  const emit = emitter([quietly(({ event }) => names.push(event), ['old version'])])
+  emit({ event: 'warning', message: 'old version: upgrade', brief: 'old version' })
+  assert.equal(names.length, 0)
+  emit({ ...end, exit: 1 })
+  assert.deepEqual(names, ['warning', 'end'])
+})

@@ -45,6 +45,8 @@ const EVENTS: Record<Event['event'], Event[]> = {
     { event: 'command', host, step: LONG, command: WHOLE },
     { event: 'command', host, step: 'Restart etcd1', command: LONG, isSummary: true, exit: 1 },
   ]),
+  plan: [{ event: 'plan', changes: hosts.map(host => ({ host, what: LONG, how: LONG, diff: `+${WHOLE}` })) }],
+  question: [{ event: 'question', question: '' }],
   'step-end': [
     {
       ...stepEnd,
@@ -75,7 +77,7 @@ const EVENTS: Record<Event['event'], Event[]> = {
   timing: hosts.map(host => ({ event: 'timing', host, connectMs: 1, roundTrips: 1, remoteMs: 1 })),
   end: [],
   // These print no line, or only a live line, which is cut to the window.
-  ...{ mutation: [], script: [], progress: [], question: [], answer: [], 'runbook-end': [], clusters: [] },
+  ...{ mutation: [], script: [], progress: [], answer: [], 'runbook-end': [], clusters: [] },
 }
 
 test('only commands and diffs are wider than the window, and they stay whole', () => {

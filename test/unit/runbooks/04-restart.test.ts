@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { emitter } from '../../../lib/output/events.ts'
+import { terminal } from '../../../lib/output/terminal.ts'
+import cluster from '../../../runbooks/04-cluster.ts'
+import { CHAIN, started, withConfig } from '../simulation/started.ts'
+import { edited, emptyHosts, restarted } from './promises/fixture.ts'
+
+const demo = withConfig()
+
+test('--restart asks, restarts each member once with the leader last, and changes no file', async () => {
+  const w = await started()
+  const files = () =>
+    JSON.stringify(
+      [...w.machines.values()].map(m => [...m.files].filter(([path]) => path.startsWith('/etc'))),
+    )
+  const before = files()
+  assert.ok(await w.run(cluster, ['--restart', '--dry-run']))
+  assert.deepEqual(restarted(w), [])
+  await w.run(cluster, ['--restart'])
+  assert.deepEqual([restarted(w), w.counts.leastUp, files()], [['etcd2', 'etcd3', 'etcd1'], 2, before])
+  assert.match(w.asked.join(), /Restart etcd2, etcd3, etcd1/)
+  assert.equal(await w.run(cluster), 0)
+})
+
+test('--restart keeps quorum, and does not restart a member that it has started', async () => {
+  const w = await started()
+  w.crash('etcd3')
+  await assert.rejects(w.run(cluster, ['--restart', '--limit', 'etcd2']), { exit: 5 })
+  await w.run(cluster, ['--restart', '--limit', 'etcd2,etcd3'])
+  assert.deepEqual(restarted(w), ['etcd2'])
+})
+
+test('--restart runs the guards that the start of a member leaves out', async () => {
+  const w = await started()
+  w.crash('etcd3')
+  w.write('etcd2', '/etc/fstab', '/dev/sdb /opt ext4 defaults 0 2')
+  await assert.rejects(w.run(cluster, ['--restart']), { exit: 5, message: /Nothing is mounted on \/opt/ })
+  assert.deepEqual(restarted(w), [])
+})
+
+test('--restart starts no new cluster', async () => {
+  const w = emptyHosts()
+  await w.run(CHAIN.slice(0, -1))
+  await assert.rejects(w.run(cluster, ['--restart']), { exit: 5, message: /--restart does not start a new/ })
+})
+
+test('the changed lines are above the question, once for equal members, and without secrets', async () => {
+  const w = await started()
+  const path = '/etc/etcd/etcd.yaml'
+  // This line is next to the name, which differs on each member.
+  for (const { name, machine } of demo.members) {
+    const { text } = w.machines.get(machine)!.files.get(path)!
+    w.write(name, path, text!.replace(/^name:/m, 'discovery-password: hunter2\n$&'))
+  }
+  let screen = ''
+  w.events.length = 0
+  w.onAsked(() => {
+    const emit = emitter([terminal({ stream: { write: text => (screen += text) } })])
+    w.events.forEach(emit)
+    emit({ event: 'question', question: w.asked.at(-1)! })
+  })
+  await w.run(cluster, [], edited(demo))
+  assert.equal(screen.match(/\+snapshot-count: 5000/g)?.length, 1, screen)
+  assert.match(screen, /-discovery-password: <hidden.*etcd3, etcd1 {2}the same change/s)
+  assert.doesNotMatch(screen, /hunter2/)
+})
