@@ -89,3 +89,17 @@ listens_only_in_private_network() {
   adopt
   keeps_serving
 }
+
+@test "the commands of one dry run remove several blockers, and a killed adoption of the user k8s resumes" {
+  found k8s_user 1
+  on etcd1 sh -c 'chown k8s /opt && chmod 700 /opt && install -d -m 777 /var/backups'
+  refuses 'can change /opt'
+  follow ssh
+  keeps_serving
+
+  begin 17-adopt --yes --allow-downtime
+  eventually 120 on etcd1 test -L /var/lib/etcd/member
+  kill_run
+  run -0 runbook 17-adopt --yes --allow-downtime --wait 2m
+  serves
+}
