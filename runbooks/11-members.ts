@@ -37,7 +37,7 @@ import { drain } from './etcd/network/drain.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
-import { etcdService, leaderLast, transferLeadership } from './etcd/service/restart.ts'
+import { etcdService, transferLeadership } from './etcd/service/restart.ts'
 import { hostsBeforeJoins } from './tasks/11-members/certificates.ts'
 import { checkCapacity, checkClients } from './tasks/11-members/checks.ts'
 import { abandonedJoins } from './tasks/11-members/former-machines.ts'
@@ -58,6 +58,7 @@ import {
   noQuorumAfterRemoval,
   votes,
 } from './tasks/11-members/leaving.ts'
+import { keepLoadBalancersServing } from './tasks/11-members/load-balancers.ts'
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
 import {
   effectsOf,
@@ -261,15 +262,6 @@ async function startVoters({ members, include }: Run) {
     member => !member.hasProcess || newAddress(member),
   )
   if (joining.length && down.length) await include(settings, undefined, down)
-}
-
-/** If all members move, HAProxy gets the new addresses before the last old address closes. */
-async function keepLoadBalancersServing({ cluster, members, loadBalancers, options, include }: Run) {
-  if (!loadBalancers.length || members.length < 3 || options.dryRun) return
-  const moving = await hostsWhere(await inspectMembers(members), newAddress)
-  if (moving.length < cluster.members.length) return
-  await include(settings, undefined, leaderLast(moving).slice(0, -1))
-  await include(haproxy)
 }
 
 async function removeMembers(
