@@ -22,14 +22,16 @@ clusters:
         address: 10.0.0.13
         # Address for traffic between members. Default: `address`.
         #peerAddress: 10.1.0.13
-        # Network interface that must have the address. It is checked before any change.
+        # Network interface that must have the address. It is only checked, and has no effect on a
+        # running cluster.
         #interface: eth1
         # Additional IP addresses and DNS names for the host’s certificates. List a source address
         # here if the member connects to its peers from it.
         #addresses: [ 192.0.2.13, etcd3.example.com ]
         # Host name that 00-preflight sets and the certificates include. Default: unchanged.
         #hostname: etcd3
-        # Overrides of the cluster’s `ssh` options for this host.
+        # Overrides of the cluster’s `ssh` options for this host. A change has no effect on a
+        # running cluster.
         #ssh: { user: admin, port: 2222 }
 
     # Optional hosts that run HAProxy, in the same form as `members`. A member’s machine can also be
@@ -43,7 +45,8 @@ clusters:
     # byte of the address. Default: none.
     #virtualAddress: { address: 10.0.0.20, prefix: 24, interface: eth0, routerId: 20 }
 
-    # ssh options for all hosts. Your ~/.ssh/config also applies.
+    # ssh options for all hosts. Your ~/.ssh/config also applies. A change has no effect on a
+    # running cluster.
     ssh:
       # Login user. A user other than root needs sudo. Default: from your ssh configuration.
       #user: root
@@ -64,7 +67,8 @@ clusters:
       # version, use 10-upgrade.
       version: 3.6.17
       # sha256 of the release archive: one sum, or one for each of amd64, arm64, ppc64le and s390x.
-      # Needed only for your own archives, and for releases without a pinned sum.
+      # Needed only for your own archives, and for releases without a pinned sum. A change has no
+      # effect on a running cluster.
       #sha256: { amd64: 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef }
       # Location of etcd’s settings. file: /etc/etcd/etcd.yaml. env: /etc/default/etcd. flags: the
       # unit. A change is rolled out one member at a time.
@@ -80,14 +84,16 @@ clusters:
       #discoverySrvName: blue
       # For token, up to etcd 3.6: URL of a discovery service. It can also be a directory in an etcd
       # 3.4 or 3.5 with enable-v2: https://registry.example.com:2379/v2/keys/discovery. Members
-      # verify https with their system’s CAs.
+      # verify https with their system’s CAs. A change has no effect on a running cluster.
       #discoveryUrl: https://discovery.example.com
-      # For token, from etcd 3.6: endpoints of the discovery etcd. Replaces `discoveryUrl`.
+      # For token, from etcd 3.6: endpoints of the discovery etcd. Replaces `discoveryUrl`. A change
+      # has no effect on a running cluster.
       #discoveryEndpoints: [ https://registry.example.com:2379 ]
-      # For https `discoveryEndpoints`: local PEM files that 04-cluster copies to the members.
-      # Default: the system’s CAs, and no client certificate.
+      # For https `discoveryEndpoints`: local PEM files that 04-cluster copies to the members. Only
+      # a bootstrap uses them, and only 19-remove deletes them. Default: the system’s CAs, and no
+      # client certificate.
       #discoveryTls: { ca: registry-ca.crt, certificate: registry.crt, key: registry.key }
-      # Port for clients.
+      # Port for clients. A change needs all.ts --allow-downtime.
       clientPort: 2379
       # Port for the other members.
       peerPort: 2380
@@ -111,16 +117,20 @@ clusters:
     install:
       # Source of etcd. release: each host downloads the official archive. mirror: each host
       # downloads from `url`. push: this machine uploads the archive. The sha256 of an archive is
-      # always checked. package: apt or dnf installs `etcd.version` and holds it.
+      # always checked. package: apt or dnf installs `etcd.version` and holds it. A change between
+      # the first three has no effect on a running cluster.
       from: release
       # Base URL of v<version>/etcd-v<version>-linux-<arch>.tar.gz. Required for mirror. Default:
-      # https://github.com/etcd-io/etcd/releases/download.
+      # https://github.com/etcd-io/etcd/releases/download. A change has no effect on a running
+      # cluster.
       #url: https://mirror.example.com/etcd
-      # Base URL to try if `url` fails. Default for release: https://storage.googleapis.com/etcd.
+      # Base URL to try if `url` fails. Default for release: https://storage.googleapis.com/etcd. A
+      # change has no effect on a running cluster.
       #fallbackUrl: https://mirror2.example.com/etcd
-      # For push: local directory of the archives.
+      # For push: local directory of the archives. A change has no effect on a running cluster.
       archives: archives
       # Directory with a subdirectory for each release, for fast rollbacks. Packages use /usr/bin.
+      # After a change, the old directory stays unused.
       directory: /opt/etcd
       # Directory for links to etcd, etcdctl and etcdutl. It is added to the PATH of login shells,
       # so use `sudo -i etcdctl`.
@@ -138,9 +148,10 @@ clusters:
       directory: pki
       # Key algorithm. Use RSA only for clients that do not support ECDSA.
       algorithm: ecdsa-p256
-      # Lifetime of the CAs.
+      # Lifetime of new CAs. A change has no effect on a running cluster.
       caDays: 3650
-      # Lifetime of server, peer and client certificates. They are renewed when a third is left.
+      # Lifetime of server, peer and client certificates. They are renewed when a third is left. A
+      # change has no effect on a running cluster until then, or until 12-rotate-certificates.
       leafDays: 365
       # Local directory with certificates from another tool or CA. The runbooks then do not issue or
       # renew certificates. It has ca.pem, <member>.pem, admin.pem and haproxy-check.pem, with keys
@@ -153,7 +164,7 @@ clusters:
       # 05-pki creates a CA.
       #peerCa: { certificate: my-peer-ca.crt, key: my-peer-ca.key }
       # File of mode 600 with the passphrases of private keys, one on each line. Default: a prompt,
-      # or --pki-passphrase-fd.
+      # or --pki-passphrase-fd. A change has no effect on a running cluster.
       #passphraseFile: passphrases
       # Whether the client CA is in the system trust store of the hosts, for tools such as curl.
       trustStore: false
@@ -177,6 +188,7 @@ clusters:
     # Snapshots that a timer takes on every member.
     backup:
       # Directory for snapshots on each member, in <directory>/<cluster>. Only root can read it.
+      # After a change, move or delete the old snapshots yourself.
       directory: /var/backups/etcd
       # Schedule in systemd’s OnCalendar format: hourly, daily, *-*-* 02:30 (man systemd.time).
       schedule: hourly
@@ -187,12 +199,14 @@ clusters:
       keepDaily: 7
       # restic repository that gets an encrypted copy of each snapshot. Credentials are in local
       # files: `passwordFile`, `environmentFile` for S3 and others, `identityFile` and
-      # `knownHostsFile` for SFTP. `pki` also copies the CAs. See docs/restic.md. Default: none.
+      # `knownHostsFile` for SFTP. `pki` also copies the CAs. Its credentials stay on this machine,
+      # and have no effect on a running cluster. See docs/restic.md. Default: none.
       #elsewhere: { repository: s3:s3.example.com/etcd, passwordFile: secrets/restic }
       # Command that copies each verified snapshot off the member. The variables SNAPSHOT and
       # MANIFEST have the paths. Default: none.
       #copy: rclone copy "$SNAPSHOT" offsite:etcd/
-      # Local directory for snapshots that 08-backup --now downloads, in <fetchTo>/<cluster>.
+      # Local directory for snapshots that 08-backup --now downloads, in <fetchTo>/<cluster>. A
+      # change has no effect on a running cluster.
       fetchTo: backups
 
     # Firewall of the hosts: `firewall: nftables`, or a map. To confirm a change, type the cluster’s

@@ -30,6 +30,7 @@ import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.t
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { GUARD_EXCEPTIONS } from './tasks/01-install/guards.ts'
+import { leaveOldBin, MANAGED_BINARY } from './tasks/01-install/old-links.ts'
 import { installPackages } from './tasks/01-install/packages.ts'
 
 export default runbook(
@@ -60,9 +61,10 @@ export default runbook(
       ])
 
     // 2. Put them on PATH.
-    await ensure('Add the etcd binaries to PATH', members, () => [
+    await ensure('Add the etcd binaries to PATH', members, async member => [
       directory(install.bin),
       ...binariesOf(etcd.version).map(binaryLink),
+      ...(await leaveOldBin(member)),
       file('/etc/profile.d/etcd.sh', template('profile.d/etcd.sh', profileValues(cluster))),
     ])
   },
@@ -88,9 +90,6 @@ export async function unpackedRelease(host: Host) {
     move_verified_binaries ${staging} ${target} ${etcd.version}`
   return { resource: `release ${target}`, how: `install ${etcd.version}`, script, timeout: 600 }
 }
-
-/** The path of a binary of a release, or of a package. */
-const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
 
 /** The unit of an unmanaged etcd may start this path, so its program cannot be moved away. 17-adopt keeps it as .before. */
 const binaryLink = (name: ReturnType<typeof binariesOf>[number]) => async (host: Host) => {

@@ -34,7 +34,6 @@ import { updateClientCredentials } from './etcd/clients/update-folders.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
 import { inspectMember, inspectMembers, type Member, tlsPhaseFor } from './etcd/cluster/state.ts'
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
-import { keepsVersion } from './etcd/health/minor-version.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -44,7 +43,12 @@ import { settingsFiles } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
 import { beginBootstrap, finishBootstrap, needsBootstrap } from './tasks/04-cluster/bootstrap.ts'
 import { checkLocalFiles, checkVersions } from './tasks/04-cluster/checks.ts'
-import { GUARD_EXCEPTIONS, guardRunningMembers, unrelatedChanges } from './tasks/04-cluster/guards.ts'
+import {
+  GUARD_EXCEPTIONS,
+  guardRunningMembers,
+  keepsSettings,
+  unrelatedChanges,
+} from './tasks/04-cluster/guards.ts'
 import { checkAndPrepare } from './tasks/04-cluster/prepare.ts'
 import { beforeStart, ifStartFails, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
 
@@ -75,7 +79,7 @@ export default runbook(
   async run => {
     const { cluster, members, options, ensure, rolling, report } = run
     const settings = async (member: Host) => {
-      const kept = await keepsVersion(await inspectMember(member))
+      const kept = await keepsSettings(run, await inspectMember(member))
       await report(kept)
       return kept ? [] : memberSettings(member, { plaintext: options.own.has('plaintext') })
     }

@@ -29,6 +29,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
 import { hasHaproxy } from './etcd/network/haproxy.ts'
 import { requireDistinctPeerCertificates } from './etcd/pki/allowed-peer-names.ts'
+import { wouldBreakPrograms } from './etcd/service/pending-endpoints.ts'
 import { etcdService, untilHealthy, updatePeerUrl } from './etcd/service/restart.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
@@ -48,7 +49,7 @@ export default runbook(
     ],
     next: zx('07-haproxy'),
     prepare: requireDistinctPeerCertificates,
-    refusesSideEffects: unrelatedChanges,
+    refusesSideEffects: run => [unrelatedChanges(run), wouldBreakPrograms(run)],
   },
   async (run, { skipsMigration = false }: { skipsMigration?: boolean } = {}) => {
     // 1. Migrate the members that still serve http. A new cluster has none.

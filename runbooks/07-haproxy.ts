@@ -32,8 +32,10 @@ import { dropInValues, haproxyValues } from './etcd/network/haproxy-config.ts'
 import { confirmChangedEndpoint, wouldMoveEndpoint } from './etcd/network/old-endpoints.ts'
 import { standbyFirst } from './etcd/network/virtual-ip.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
+import { wouldBreakHaproxy } from './etcd/service/pending-endpoints.ts'
 import {
   checkLoadBalancers,
+  portWithoutFirewall,
   retryDuringStartup,
   testLoadBalancers,
   wouldInstallHaproxy,
@@ -55,6 +57,7 @@ export default runbook(
     ],
     next: zx('08-backup'),
     refusesWhenIncluded: run => [wouldMoveEndpoint(run), wouldInstallHaproxy(run)],
+    refusesSideEffects: run => [wouldBreakHaproxy(run), portWithoutFirewall(run)],
     changesPki: async run => (await formerLoadBalancers(run)).length > 0,
     // Health checks verify the names in provided certificates.
     prepare: cluster => readProvidedCertificates(cluster),

@@ -28,13 +28,19 @@ import { hasBackup } from './etcd/backup/manifest.ts'
 import { backUpPki } from './etcd/backup/restic/pki.ts'
 import { credentialFiles } from './etcd/backup/restic/service.ts'
 import { backUpAndFetch, takeBackup } from './etcd/backup/save.ts'
-import { backupProgramValues, backupServiceValues, backupTimerValues } from './etcd/backup/service.ts'
+import {
+  backupProgramValues,
+  backupServiceValues,
+  backupTimerValues,
+  noOldMetrics,
+} from './etcd/backup/service.ts'
 import { requiredFreeSpace } from './etcd/backup/space.ts'
 import { template } from './etcd/config/template.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
+import { wouldBreakPrograms } from './etcd/service/pending-endpoints.ts'
 import { checkBackups } from './tasks/08-backup/checks.ts'
 import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
 import { GUARD_EXCEPTIONS } from './tasks/08-backup/guards.ts'
@@ -55,6 +61,7 @@ export default runbook(
     ],
     next: ({ own }) => [zx('status'), !own.has('now') && zx('08-backup', '--now')],
     exceptions: GUARD_EXCEPTIONS,
+    refusesSideEffects: wouldBreakPrograms,
     prepare: cluster => {
       // Provided certificates decide which address the backup program connects to.
       readProvidedCertificates(cluster)
@@ -76,6 +83,7 @@ export default runbook(
         directory(paths.backupDirectory(cluster), { mode: '0700' }),
         directory(cluster.install.directory),
         directory(dirname(paths.backupScript(cluster))),
+        ...(await noOldMetrics(member)),
         // Only root may read the program, because backup.copy can hold a password.
         // The diff stays visible: redact.ts hides the line with that setting.
         file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(text) : text, {

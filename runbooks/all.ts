@@ -21,6 +21,7 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
 import { advertisedAddresses } from './etcd/pki/host-names.ts'
 import { accessNotApplied, managesClients } from './tasks/all/access.ts'
+import { confirmNewClientPort, keepsOldRules } from './tasks/all/ports.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
 export default runbook(
@@ -71,8 +72,10 @@ export default runbook(
     const formed = (await inspect(cluster)).members.filter(isInFormedCluster)
     const isNew = !formed.length
     const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
+    await confirmNewClientPort(run)
 
     await include(preflight, { membersWillStart: true })
+    const hasOldRules = await keepsOldRules(run)
     await include(install)
     await include(unit)
     // With --new-cluster, 04-cluster asks about lost data.
@@ -91,6 +94,8 @@ export default runbook(
       await run.prepare(clientAccess)
       await include(clientAccess)
     }
+    // The firewall needed its rules for the old ports and addresses until now.
+    if (hasOldRules) await include(preflight)
 
     await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
     await report(isNew && !options.dryRun && firstSteps(cluster), !hadTls && missingAuth(cluster))

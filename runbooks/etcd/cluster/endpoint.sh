@@ -5,6 +5,8 @@ query_endpoint() { # URL
   scheme=none reply='' tls_error='' first_error=''
   order='http https'
   if uses_tls; then order='https http'; fi
+  # The inventory may have a port that the member does not have yet.
+  etcd_listens "${1##*:}" || set -- "${1%:*}:$(own_port)"
   if etcd_listens "${1##*:}"; then
     for candidate in $order; do
       [ "$candidate" = http ] || [ -s /etc/etcd/ssl/client-ca.crt ] || continue

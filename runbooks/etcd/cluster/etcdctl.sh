@@ -122,6 +122,10 @@ peer_scheme() { # prints http or https, as the member's settings have it
   fi
 }
 
+advertises_peer() { # ADDRESS:PORT: whether the member's settings have this peer URL
+  grep -hsiE '^[^#]*advertise[-_]peer[-_]urls' /etc/etcd/etcd.yaml /etc/default/etcd /etc/systemd/system/etcd.service | grep -qwF "//$1"
+}
+
 # etcd refuses a change of its members for some seconds after another change, or while a member connects.
 retry_unless() { # ERROR COMMAND...: repeats the command until it succeeds, or this error shows that nothing is left to do
   harmless=$1

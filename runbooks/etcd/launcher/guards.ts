@@ -105,7 +105,7 @@ export const GUARDS = {
   },
   'unrelated-change': {
     refuses:
-      'The run would also bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint.',
+      'The run would also bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint. Or it would use a port, an address or a binary that the members do not have yet.',
     check: (run, runbook) => [
       runbook.includes?.map(part => part.refusesWhenIncluded?.(run, runbook)),
       runbook.refusesSideEffects?.(run),

@@ -7,6 +7,7 @@ import type { Service } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
+import { newAddress } from '../cluster/identity.ts'
 import { inspect, inspectMembers, serving } from '../cluster/state.ts'
 import { template } from '../config/template.ts'
 import { hostsOf } from '../inventory/cluster.ts'
@@ -83,7 +84,11 @@ async function blockedPorts(host: Host) {
     reachable(purpose === 'peers' ? cluster.members : hostsOf(cluster)).filter(
       other => other.machine !== machine,
     )
+  // etcd opens a new address only with its restart.
+  const member = (await inspect(cluster)).members.find(member => member.machine === machine)
+  const isMoving = member && (await newAddress(member))
   return openPorts(cluster, machine)
+    .filter(({ purpose }) => !isMoving || purpose === 'HAProxy')
     .filter(({ purpose, port }) => purpose !== 'metrics' && listening.some(socket => socket.port === port))
     .flatMap(port => sources(port).map(source => cannotConnect(source, host, port)))
 }

@@ -2,15 +2,12 @@ import { refused, zx } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
+import { portIn } from '../cluster/pending-ports.ts'
 import { inspect, type Member, serving, tlsPhaseFor } from '../cluster/state.ts'
 import { BOOTSTRAP_ONLY, type Flags, wantedSettings } from '../config/etcd-yaml.ts'
 import { flagsOf } from '../config/formats.ts'
 
 // Settings of the inventory that a runbook with another purpose must not apply.
-
-/** The port of the `client`, `peer` or `metrics` listener. */
-export const portIn = (flags: Flags, use: string): string | undefined =>
-  /:(\d+)(,|$)/.exec(flags[`listen-${use}-urls`] ?? '')?.[1]
 
 /** A member can get another address without getting another port, or opening its metrics to other machines. */
 function withListeners(flags: Flags): Flags {

@@ -1,8 +1,10 @@
-import { NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { NO_CHANGE, notice, refused, stopIf, zx } from '../../../lib/errors/problem.ts'
 import { compare, type ResourcesOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { inspect, inspectMembers, isStopped, membersOf } from '../../etcd/cluster/state.ts'
+import { newPorts, pendingPort } from '../../etcd/cluster/pending-ports.ts'
+import { inspect, inspectMembers, isStopped, type Member, membersOf } from '../../etcd/cluster/state.ts'
+import { keepsVersion } from '../../etcd/health/minor-version.ts'
 import { lostData } from '../../etcd/health/recovery.ts'
 import { type Exception, repairsEtcdctl, requireGuards } from '../../etcd/launcher/exceptions.ts'
 import type { Guarded } from '../../etcd/launcher/guards.ts'
@@ -31,6 +33,12 @@ export const GUARD_EXCEPTIONS: Exception<'new-cluster'>[] = [
   },
 ]
 
+/** Why a member gets no new settings in this run. It can still start with its old settings. */
+export async function keepsSettings({ isIncluded }: Run, member: Member) {
+  if (isIncluded || !member.settings || !newPorts(member.cluster.members).length) return keepsVersion(member)
+  return notice(`${member.name} keeps its settings, because only all.ts changes a port`)
+}
+
 /** Runs the guards that the start of a member left out, if a running member is about to change. @throws Problem exit 5 */
 export async function guardRunningMembers(
   run: Run,
@@ -39,6 +47,8 @@ export async function guardRunningMembers(
   mustRestart: Host[],
 ) {
   if (run.isIncluded) return
+  const { members } = await inspect(run.cluster)
+  await stopIf(pendingPort(members, newPorts(members)))
   const changing = await hostsWhere(
     await inspectMembers(running),
     async member =>

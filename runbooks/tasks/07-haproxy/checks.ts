@@ -21,7 +21,8 @@ import { isEmpty } from '../../etcd/health/recovery.ts'
 import { url } from '../../etcd/inventory/formats.ts'
 import { backupService, pair } from '../../etcd/inventory/paths.ts'
 import { closedPorts } from '../../etcd/network/closed-ports.ts'
-import { hasHaproxy } from '../../etcd/network/haproxy.ts'
+import { installedRules } from '../../etcd/network/firewall/in-use.ts'
+import { configuredPort, hasHaproxy } from '../../etcd/network/haproxy.ts'
 import { checkCertificateHash, checksUseTls } from '../../etcd/network/haproxy-config.ts'
 import { virtualIpInUse, virtualIpNotOnOneHost } from '../../etcd/network/virtual-ip.ts'
 import { inspectCertificate } from '../../etcd/pki/certificate.ts'
@@ -42,6 +43,19 @@ export async function wouldInstallHaproxy({ name, cluster, loadBalancers }: Run)
       `remove ${names(added)} from loadBalancers, and run the same command again. Afterwards, undo that edit and run:`,
       zx('all'),
     ],
+  })
+}
+
+/** ufw would block a new haproxy.port, and nftables would not filter it. */
+export function portWithoutFirewall({ cluster: { haproxy }, loadBalancers }: Run) {
+  return reachable(loadBalancers).map(async host => {
+    if (((await configuredPort(host)) ?? haproxy.port) === haproxy.port) return
+    const rules = await installedRules(host)
+    if (!rules || new RegExp(` ${haproxy.port}[ /].*HAProxy`).test(rules)) return
+    return refused(`The firewall of ${host.name} has no rule for haproxy.port ${haproxy.port} yet`, {
+      state: NO_CHANGE,
+      next: zx('all'),
+    })
   })
 }
 

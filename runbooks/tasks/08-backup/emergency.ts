@@ -9,13 +9,14 @@ import { inspectMembers } from '../../etcd/cluster/state.ts'
 import { reportDiagnosis } from '../../etcd/health/members.ts'
 import { backupService } from '../../etcd/inventory/paths.ts'
 import { checkGuards } from '../../etcd/launcher/exceptions.ts'
+import { wouldBreakPrograms } from '../../etcd/service/pending-endpoints.ts'
 
 /**
  * --now where a guard would refuse. It uses the installed backup service, because an old inventory could break that service.
  * Returns false if the usual steps must run: no guard would refuse, or the service must first be installed.
  */
 export async function backUpDespiteGuards(run: Run): Promise<boolean> {
-  const refusal = await firstFailure(checkGuards(run))
+  const refusal = await firstFailure(checkGuards(run, { refusesSideEffects: wouldBreakPrograms }))
   if (!refusal) return false
   const members = (await inspectMembers(run.members)).filter(member => member.hasData || member.status)
   // These machines have no data of the inventory's cluster, and the refusal explains why.

@@ -15,6 +15,7 @@ import { checkPki } from '../../etcd/backup/restic/pki.ts'
 import { giveDataParentsToRoot, plantedPaths } from '../../etcd/cluster/directories.ts'
 import { type Marker, markerOf, writeMarker } from '../../etcd/cluster/marker.ts'
 import { isConnected, listEntry } from '../../etcd/cluster/member-list.ts'
+import { portIn } from '../../etcd/cluster/pending-ports.ts'
 import {
   inspect,
   inspectMember,
@@ -33,7 +34,6 @@ import { hostCertificates, isIntact } from '../../etcd/pki/host-certificates.ts'
 import { outdatedPki } from '../../etcd/pki/old-directory.ts'
 import { revocationList } from '../../etcd/pki/revocation.ts'
 import { readCaFiles, signingCaNotLoaded } from '../../etcd/pki/trusted-cas.ts'
-import { portIn } from '../../etcd/service/pending-settings.ts'
 import { oldDataPath } from '../../etcd/service/replace-data.ts'
 import { unusableCertificate } from '../../etcd/service/restart-checks.ts'
 import { formerCertificates } from './former-machines.ts'

@@ -7,6 +7,7 @@ import { etcdUser } from '../../02-unit.ts'
 import { missingCopyProgram } from '../../etcd/backup/copy.ts'
 import { backupsOn } from '../../etcd/backup/manifest.ts'
 import { copyServiceResources, lastCopyOf, noCopyService } from '../../etcd/backup/restic/service.ts'
+import { noOldMetrics } from '../../etcd/backup/service.ts'
 import { missingAuth } from '../../etcd/clients/users.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { inspect, leader } from '../../etcd/cluster/state.ts'
@@ -33,6 +34,7 @@ export const prefetch = async (cluster: Cluster): Promise<void> => {
     ...loadBalancers.flatMap(host => [osPackage('haproxy')(host), readDrains(host), dropInValues(host)]),
     ...hostsOf(cluster).map(host => noAutomaticRestart(host.role === 'member' ? 'etcd' : 'haproxy')(host)),
     ...members.map(readCopyService),
+    ...members.map(noOldMetrics),
     missingCopyProgram(members),
     missingAuth(cluster),
     inspect(cluster).then(state =>
@@ -75,11 +77,12 @@ const onMember = (cluster: Cluster) => {
       ...paths.startupFiles,
       paths.certificateRecord.member,
       paths.removedClusterDropIn,
+      paths.profileFile,
       `${paths.releaseDirectory(cluster)}/.manifest`,
       ...pairs.flatMap(({ certificate, directory }) => [certificate, `${directory}/.sums`]),
     ],
     files: [
-      ...[cluster.install.directory, paths.profileFile, paths.wrapperFile(cluster)],
+      ...[cluster.install.directory, paths.wrapperFile(cluster)],
       ...binaries.flatMap(name => [paths.binary(cluster, name), `${cluster.install.bin}/${name}`]),
       ...[paths.startedLink, paths.revokedFile, ...pairs.map(({ key }) => key)],
       ...[paths.backupDirectory(cluster), paths.backupScript(cluster)],

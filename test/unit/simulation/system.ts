@@ -1,4 +1,4 @@
-import { UNIT } from '../../../runbooks/etcd/inventory/paths.ts'
+import { startupFiles, UNIT } from '../../../runbooks/etcd/inventory/paths.ts'
 import { holds, type Machine, put, type ShellFunctions } from './machine.ts'
 
 // The units, users and packages of a simulated machine. etcd.ts starts etcd.service.
@@ -67,6 +67,8 @@ export const WITHOUT_EFFECT: ShellFunctions = {
   has_data: (m, [data, wal]) => holds(m.files.has(`${data}/member`) && m.files.has(wal!)),
   is_retrying: m => holds(!m.runs && m.whileDown?.['SubState'] === 'auto-restart'),
   was_restarted: m => holds(m.runs && m.restartedWith?.every(([path, file]) => m.files.get(path) === file)),
+  advertises_peer: (m, [endpoint]) =>
+    holds(startupFiles.some(path => m.files.get(path)?.text?.includes(`//${endpoint}`))),
   peer_scheme: () => ({ stdout: 'http' }),
   'systemctl is-enabled': (m, words) => holds(m.files.has(`enabled ${unitsIn(words)}`)),
 }

@@ -2,6 +2,7 @@ import { type Advice, type Problem, zx } from '../../../../lib/errors/problem.ts
 import { listed, names } from '../../../../lib/util/text.ts'
 import { renamedCluster } from '../../cluster/identity.ts'
 import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
+import { pendingPort } from '../../cluster/pending-ports.ts'
 import { quorum, serving } from '../../cluster/state.ts'
 import { unfinishedUpgrade } from '../../cluster/versions.ts'
 import { setDataAside } from '../data.ts'
@@ -43,6 +44,7 @@ export function* wrongInventory(cluster: ClusterReading): Findings {
   if (!state.lists.length && !formerMembers) yield* found(fail, 'move', move)
   yield* found(fail, 'unmanaged-etcd', otherEtcd)
   yield* found(fail, 'other-cluster', renamedCluster(state))
+  yield* found(warn, 'new-port', pendingPort(serving(state)))
   // In a split cluster, each member list lacks members.
   if (countClusters(members) < 2) {
     const isUrgent = otherMembers?.level === 'fail' || !serving(state).length

@@ -35,7 +35,7 @@ export const etcd = section({
   },
   sha256: {
     about:
-      'sha256 of the release archive: one sum, or one for each of amd64, arm64, ppc64le and s390x. Needed only for your own archives, and for releases without a pinned sum.',
+      'sha256 of the release archive: one sum, or one for each of amd64, arm64, ppc64le and s390x. Needed only for your own archives, and for releases without a pinned sum. A change has no effect on a running cluster.',
     type: sha256,
     default: {},
     example: { amd64: '0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef' },
@@ -69,19 +69,20 @@ export const etcd = section({
   },
   discoveryUrl: {
     about:
-      'For token, up to etcd 3.6: URL of a discovery service. It can also be a directory in an etcd 3.4 or 3.5 with enable-v2: https://registry.example.com:2379/v2/keys/discovery. Members verify https with their system’s CAs.',
+      'For token, up to etcd 3.6: URL of a discovery service. It can also be a directory in an etcd 3.4 or 3.5 with enable-v2: https://registry.example.com:2379/v2/keys/discovery. Members verify https with their system’s CAs. A change has no effect on a running cluster.',
     type: text('a URL such as https://discovery.example.com', discoveryUrlRule),
     example: 'https://discovery.example.com',
   },
   discoveryEndpoints: {
-    about: 'For token, from etcd 3.6: endpoints of the discovery etcd. Replaces `discoveryUrl`.',
+    about:
+      'For token, from etcd 3.6: endpoints of the discovery etcd. Replaces `discoveryUrl`. A change has no effect on a running cluster.',
     type: list(text('a URL such as https://registry.example.com:2379', endpointRule)),
     default: [],
     example: ['https://registry.example.com:2379'],
   },
   discoveryTls: {
     about:
-      'For https `discoveryEndpoints`: local PEM files that 04-cluster copies to the members. Default: the system’s CAs, and no client certificate.',
+      'For https `discoveryEndpoints`: local PEM files that 04-cluster copies to the members. Only a bootstrap uses them, and only 19-remove deletes them. Default: the system’s CAs, and no client certificate.',
     type: section({
       ca: { about: 'CA of the endpoints.', type: localPath },
       certificate: { about: 'Client certificate.', type: localPath },
@@ -89,7 +90,11 @@ export const etcd = section({
     }),
     example: { ca: 'registry-ca.crt', certificate: 'registry.crt', key: 'registry.key' },
   },
-  clientPort: { about: 'Port for clients.', type: port, default: 2379 },
+  clientPort: {
+    about: 'Port for clients. A change needs all.ts --allow-downtime.',
+    type: port,
+    default: 2379,
+  },
   peerPort: { about: 'Port for the other members.', type: port, default: 2380 },
   metricsPort: {
     about: 'HTTP port for /metrics and /health. It is on loopback only, unless `monitoring.from` is set.',
@@ -129,24 +134,30 @@ export const etcd = section({
 export const install = section({
   from: {
     about:
-      'Source of etcd. release: each host downloads the official archive. mirror: each host downloads from `url`. push: this machine uploads the archive. The sha256 of an archive is always checked. package: apt or dnf installs `etcd.version` and holds it.',
+      'Source of etcd. release: each host downloads the official archive. mirror: each host downloads from `url`. push: this machine uploads the archive. The sha256 of an archive is always checked. package: apt or dnf installs `etcd.version` and holds it. A change between the first three has no effect on a running cluster.',
     type: choice('release', 'mirror', 'push', 'package'),
     default: 'release',
   },
   url: {
     about:
-      'Base URL of v<version>/etcd-v<version>-linux-<arch>.tar.gz. Required for mirror. Default: https://github.com/etcd-io/etcd/releases/download.',
+      'Base URL of v<version>/etcd-v<version>-linux-<arch>.tar.gz. Required for mirror. Default: https://github.com/etcd-io/etcd/releases/download. A change has no effect on a running cluster.',
     type: url,
     example: 'https://mirror.example.com/etcd',
   },
   fallbackUrl: {
-    about: 'Base URL to try if `url` fails. Default for release: https://storage.googleapis.com/etcd.',
+    about:
+      'Base URL to try if `url` fails. Default for release: https://storage.googleapis.com/etcd. A change has no effect on a running cluster.',
     type: url,
     example: 'https://mirror2.example.com/etcd',
   },
-  archives: { about: 'For push: local directory of the archives.', type: localPath, default: 'archives' },
+  archives: {
+    about: 'For push: local directory of the archives. A change has no effect on a running cluster.',
+    type: localPath,
+    default: 'archives',
+  },
   directory: {
-    about: 'Directory with a subdirectory for each release, for fast rollbacks. Packages use /usr/bin.',
+    about:
+      'Directory with a subdirectory for each release, for fast rollbacks. Packages use /usr/bin. After a change, the old directory stays unused.',
     type: directory,
     default: '/opt/etcd',
   },

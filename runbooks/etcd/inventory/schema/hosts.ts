@@ -65,7 +65,8 @@ export const host = section({
     example: '10.1.0.13',
   },
   interface: {
-    about: 'Network interface that must have the address. It is checked before any change.',
+    about:
+      'Network interface that must have the address. It is only checked, and has no effect on a running cluster.',
     type: networkInterface,
     example: 'eth1',
   },
@@ -82,7 +83,8 @@ export const host = section({
     example: 'etcd3',
   },
   ssh: {
-    about: 'Overrides of the cluster’s `ssh` options for this host.',
+    about:
+      'Overrides of the cluster’s `ssh` options for this host. A change has no effect on a running cluster.',
     type: ssh,
     example: { user: 'admin', port: 2222 },
   },

@@ -18,6 +18,7 @@ import { host, hosts, ssh, virtualAddress } from './hosts.ts'
 import { pki } from './pki.ts'
 
 // This folder defines every key of hosts.yaml. After a change, run: npm run docs
+// A new key also needs a row in test/unit/runbooks/edits/rows.ts.
 
 const haproxy = section({
   port: {
@@ -45,7 +46,8 @@ const haproxy = section({
 const snapshots = integer('a number of snapshots to keep', 1, 10_000)
 const backup = section({
   directory: {
-    about: 'Directory for snapshots on each member, in <directory>/<cluster>. Only root can read it.',
+    about:
+      'Directory for snapshots on each member, in <directory>/<cluster>. Only root can read it. After a change, move or delete the old snapshots yourself.',
     type: persistentDirectory,
     default: '/var/backups/etcd',
   },
@@ -63,7 +65,7 @@ const backup = section({
   keepDaily: { about: 'Number of daily snapshots to keep in addition.', type: snapshots, default: 7 },
   elsewhere: {
     about:
-      'restic repository that gets an encrypted copy of each snapshot. Credentials are in local files: `passwordFile`, `environmentFile` for S3 and others, `identityFile` and `knownHostsFile` for SFTP. `pki` also copies the CAs. See docs/restic.md. Default: none.',
+      'restic repository that gets an encrypted copy of each snapshot. Credentials are in local files: `passwordFile`, `environmentFile` for S3 and others, `identityFile` and `knownHostsFile` for SFTP. `pki` also copies the CAs. Its credentials stay on this machine, and have no effect on a running cluster. See docs/restic.md. Default: none.',
     type: elsewhere,
     example: { repository: 's3:s3.example.com/etcd', passwordFile: 'secrets/restic' },
   },
@@ -74,7 +76,8 @@ const backup = section({
     example: 'rclone copy "$SNAPSHOT" offsite:etcd/',
   },
   fetchTo: {
-    about: 'Local directory for snapshots that 08-backup --now downloads, in <fetchTo>/<cluster>.',
+    about:
+      'Local directory for snapshots that 08-backup --now downloads, in <fetchTo>/<cluster>. A change has no effect on a running cluster.',
     type: localPath,
     default: 'backups',
   },
@@ -165,7 +168,12 @@ const cluster = section({
     type: shorthand('address', virtualAddress),
     example: { address: '10.0.0.20', prefix: 24, interface: 'eth0', routerId: 20 },
   },
-  ssh: { about: 'ssh options for all hosts. Your ~/.ssh/config also applies.', type: ssh, default: {} },
+  ssh: {
+    about:
+      'ssh options for all hosts. Your ~/.ssh/config also applies. A change has no effect on a running cluster.',
+    type: ssh,
+    default: {},
+  },
   etcd: { about: 'Version and settings of etcd.', type: etcd, default: {} },
   install: { about: 'Source and location of the etcd binaries.', type: install, default: {} },
   pki: { about: 'Certificates.', type: pki, default: {} },

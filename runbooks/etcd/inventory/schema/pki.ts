@@ -24,9 +24,14 @@ export const pki = section({
     type: choice('ecdsa-p256', 'ecdsa-p384', 'rsa-2048', 'rsa-3072', 'rsa-4096'),
     default: 'ecdsa-p256',
   },
-  caDays: { about: 'Lifetime of the CAs.', type: days(36_500), default: 3650 },
+  caDays: {
+    about: 'Lifetime of new CAs. A change has no effect on a running cluster.',
+    type: days(36_500),
+    default: 3650,
+  },
   leafDays: {
-    about: 'Lifetime of server, peer and client certificates. They are renewed when a third is left.',
+    about:
+      'Lifetime of server, peer and client certificates. They are renewed when a third is left. A change has no effect on a running cluster until then, or until 12-rotate-certificates.',
     type: days(3650),
     default: 365,
   },
@@ -40,7 +45,7 @@ export const pki = section({
   peerCa: ownCa('peer'),
   passphraseFile: {
     about:
-      'File of mode 600 with the passphrases of private keys, one on each line. Default: a prompt, or --pki-passphrase-fd.',
+      'File of mode 600 with the passphrases of private keys, one on each line. Default: a prompt, or --pki-passphrase-fd. A change has no effect on a running cluster.',
     type: localPath,
     example: 'passphrases',
   },

@@ -6,7 +6,8 @@ import { sh } from '../../../../lib/steps/script.ts'
 import { names } from '../../../../lib/util/text.ts'
 import { template } from '../../config/template.ts'
 import { firewallProgram, firewallRules } from '../../inventory/paths.ts'
-import { openPorts, PRINT_SSH, sshPorts } from './open-ports.ts'
+import { portsInUse } from './in-use.ts'
+import { PRINT_SSH, sshPorts } from './open-ports.ts'
 import { ruleValues } from './rules.ts'
 
 const loadedRules: Resource = async host => {
@@ -19,7 +20,7 @@ const loadedRules: Resource = async host => {
 /** The loaded rules of this tool, and no rules of the other tool. */
 export const firewallSettings = async (host: Host, tool: 'nftables' | 'ufw'): Promise<Resource[]> => {
   const ssh = sshPorts(host.cluster, await host.output(PRINT_SSH), host.ssh.port)
-  const values = ruleValues(ssh, openPorts(host.cluster, host.machine))
+  const values = ruleValues(ssh, await portsInUse(host))
   return [
     file(firewallRules[tool], template(tool === 'ufw' ? 'firewall.ufw' : 'firewall.nft', values), {
       restartsIfChanged: wholeText,

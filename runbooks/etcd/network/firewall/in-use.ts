@@ -1,0 +1,55 @@
+import { isIP } from 'node:net'
+import { type Host, hostsWhere } from '../../../../lib/steps/host.ts'
+import { newAddress } from '../../cluster/identity.ts'
+import { oldPort } from '../../cluster/pending-ports.ts'
+import { inspect } from '../../cluster/state.ts'
+import { firewallRules } from '../../inventory/paths.ts'
+import { configuredPort } from '../haproxy.ts'
+import { type OpenPort, openPorts } from './open-ports.ts'
+
+// The firewall changes before etcd and HAProxy. So an old port or address keeps its rule until they have left it.
+
+/** The managed rules of either tool. Empty without a managed firewall. */
+export const installedRules = async (host: Host): Promise<string> =>
+  (await Promise.all(Object.values(firewallRules).map(host.text))).join('')
+
+/** While a member moves, each member may still connect from its old network. */
+async function oldPeers(host: Host) {
+  const { members } = await inspect(host.cluster)
+  if (!(await hostsWhere(members, newAddress)).length) return []
+  return [...(await installedRules(host)).matchAll(/(?:saddr|from) (\S{1,45}) .{1,80}peers: ([\w.-]+)/g)]
+    .map(([, address = '', label = '']) => ({ address, label }))
+    .filter(({ address, label }) => isIP(address) && members.some(one => one.name === label && one.hasData))
+}
+
+/** `openPorts`, with the old ports and peer addresses that are still in use. */
+export async function portsInUse(host: Host): Promise<OpenPort[]> {
+  const { cluster, machine } = host
+  const balancer = cluster.loadBalancers.find(one => one.machine === machine)
+  const [{ members }, haproxyPort, peers] = await Promise.all([
+    inspect(cluster),
+    balancer && configuredPort(balancer),
+    oldPeers(host),
+  ])
+  const member = members.find(member => member.machine === machine)
+  const current: Partial<Record<OpenPort['purpose'], number>> = {
+    HAProxy: haproxyPort,
+    ...(member && {
+      clients: oldPort(member, 'client'),
+      peers: oldPort(member, 'peer'),
+      metrics: oldPort(member, 'metrics'),
+    }),
+  }
+  return openPorts(cluster, machine).flatMap(wanted => {
+    if (!wanted.port) return wanted
+    const from =
+      wanted.purpose === 'peers'
+        ? [...new Map([...peers, ...wanted.from!].map(source => [source.address, source])).values()]
+        : wanted.from
+    return [...new Set([wanted.port, current[wanted.purpose] ?? wanted.port])].map(port => ({
+      ...wanted,
+      port,
+      from,
+    }))
+  })
+}

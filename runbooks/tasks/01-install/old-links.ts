@@ -1,0 +1,35 @@
+import { file, MANAGED, noFile } from '../../../lib/resources/files.ts'
+import type { Resource } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
+import { sh } from '../../../lib/steps/script.ts'
+import { BINARIES } from '../../etcd/install/manifest.ts'
+import { profileFile, wrapperFile } from '../../etcd/inventory/paths.ts'
+
+/** The path of a binary of a release, or of a package. */
+export const MANAGED_BINARY = /(\/3\.\d+\.\d+|^\/usr\/bin)\/etcd\w*$/
+
+const noLink =
+  (path: string): Resource =>
+  async host => {
+    if (!(await host.file(path))?.target?.match(MANAGED_BINARY)) return
+    return { resource: `link ${path}`, how: 'remove', script: sh`remove_file ${path}` }
+  }
+
+/**
+ * After a change of install.bin: moves etcdctls, and removes the old links. No later run would update them.
+ * Only the profile names the old directory, so write the profile afterwards.
+ */
+export async function leaveOldBin(host: Host): Promise<Resource[]> {
+  const { cluster } = host
+  const profile = await host.text(profileFile)
+  const old = profile?.includes(MANAGED) && /PATH=\$PATH:(\/[\w./-]+);/.exec(profile)?.[1]
+  if (!old || old === cluster.install.bin) return []
+  // Two paths can name one directory, such as /bin and /usr/bin.
+  if (await host.output(sh`[ ${old} -ef ${cluster.install.bin} ] && echo same`)) return []
+  const wrapper = await host.text(`${old}/etcdctls`)
+  return [
+    ...(wrapper?.includes(MANAGED) ? [file(wrapperFile(cluster), wrapper, { mode: '0755' })] : []),
+    noFile(`${old}/etcdctls`),
+    ...BINARIES.map(name => noLink(`${old}/${name}`)),
+  ]
+}
