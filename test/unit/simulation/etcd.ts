@@ -91,7 +91,7 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       members: cluster.members.map(host => ({
         ID: idOf(host),
         name: host.name,
-        peerURLs: [`http://${host.peerAddress}:2380`],
+        peerURLs: [of(host).peerUrl ?? `http://${host.peerAddress}:2380`],
         clientURLs: [`http://${host.address}:2379`],
       })),
     })
@@ -100,7 +100,8 @@ export const simulateEtcd = (cluster: ClusterSpec, of: (host: HostSpec) => Machi
       const leader = serves ? idOf({ name: database.leader }) : '0'
       const sizes = { dbSize: m.size, dbSizeInUse: database.used }
       const status = { header, leader, version: m.version ?? firstVersion, errors: alarms(), ...sizes }
-      const scheme = m.loaded?.includes('client-transport-security') ? 'https' : 'http'
+      const settings = m.loaded ?? m.files.get(paths.environmentFile)?.text ?? ''
+      const scheme = /client-transport-security|ETCD_CERT_FILE/.test(settings) ? 'https' : 'http'
       return [scheme, JSON.stringify([{ Status: status }]), serves ? list : ''].join('\n')
     }
     if (!serves) return

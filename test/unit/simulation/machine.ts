@@ -19,6 +19,8 @@ export type Machine = {
   loaded?: string
   /** The version of the binary that etcd was started with. */
   version?: string
+  /** Its URL in the member list. The default comes from the first inventory. */
+  peerUrl?: string
   /** The size of the database in bytes. */
   size: number
   /** Free bytes on its only disk. The default is 1 TB. */
