@@ -18,7 +18,7 @@ import { ROWS } from './rows.ts'
 // All rows need KILL_AT=all. Otherwise the keys that several runbooks share and a random sample run.
 
 const SHARED = /^(etcd\.\w+Port|haproxy.port|install\.(bin|directory)|members.etcd3.address)$/
-const sample = moments(ROWS.length, 60)
+const sample = moments(ROWS.length, 120)
 
 for (const row of ROWS.filter(({ key }, at) => SHARED.test(key) || sample.includes(at)))
   test(`no single runbook breaks the cluster with ${titleOf(row)}`, async () => {
