@@ -80,6 +80,8 @@ lose_data() { on "$1" sh -c "systemctl stop etcd && mv /var/lib/etcd/$1.etcd /sr
 }
 
 @test 'two members do not start for an unknown reason, and the survivor restores the cluster' {
+  # The first test can leave a database file of the size of its quota.
+  sed -i 's/quota-backend-bytes: 20000000/quota-backend-bytes: 100000000/' "$INVENTORY"
   head -c 500000 /dev/zero | tr '\0' x | ctl etcd1 put /large
   for host in etcd2 etcd3; do
     on "$host" sh -c "systemctl stop etcd && truncate -s 16384 /var/lib/etcd/$host.etcd/member/snap/db &&
@@ -99,7 +101,7 @@ lose_data() { on "$1" sh -c "systemctl stop etcd && mv /var/lib/etcd/$1.etcd /sr
 @test 'quorum is lost during a join, and the survivor restores the cluster' {
   lab up --name "$LAB" --members 4 --lbs 0
   spare=$(address etcd4)
-  setting 'config: { quota-backend-bytes: 20000000 }'
+  setting 'config: { quota-backend-bytes: 100000000 }'
   lose_data etcd3
   begin 11-members --yes
   eventually 180 happened '"phase":"end".*"step":"Add etcd3'
