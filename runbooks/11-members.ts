@@ -61,8 +61,8 @@ import {
 import { keepLoadBalancersServing } from './tasks/11-members/load-balancers.ts'
 import { AFTER_MOVE, showPlan, showRetirement } from './tasks/11-members/plan.ts'
 import {
+  canResumeJoin,
   effectsOf,
-  isJoining,
   needsCertificates,
   resetMachine,
   restoreTools,
@@ -219,7 +219,7 @@ async function replaceMembers(run: Run, hosts: Host[]) {
   // 2. Stop etcd and rename the data. The stop of a leader can cause an election, so the check waits.
   const hasMajority = () => stopIf(waitFor(cluster, () => cannotReplace(hosts), 10))
   for (const host of hosts) {
-    if (await isJoining(await inspectMember(host))) continue
+    if (await canResumeJoin(await inspectMember(host))) continue
     const marker: Marker = {
       format: 1,
       again: REPLACING,

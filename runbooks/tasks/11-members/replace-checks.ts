@@ -26,7 +26,7 @@ import { GUARDS } from '../../etcd/launcher/guards.ts'
 import { checkCapacity } from './checks.ts'
 import { servingPeers } from './joining.ts'
 import { nameOrId, votes } from './leaving.ts'
-import { isJoining } from './replace.ts'
+import { canResumeJoin } from './replace.ts'
 
 // What --replace needs. The condition of the replaced member itself is not a reason to refuse.
 
@@ -87,7 +87,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
       conflictingSettings(members),
     ),
   )
-  await checkCapacity(run, await hostsWhere(members, async member => !(await isJoining(member))))
+  await checkCapacity(run, await hostsWhere(members, async member => !(await canResumeJoin(member))))
   if (members.some(({ status }) => status?.isLearner === false))
     await check('Check that clients tolerate a removal', demotionRisk(state, options.allowDowntime))
 }

@@ -45,7 +45,7 @@ const peersOf = async (hosts: Host[]) =>
   serving(await inspect(hosts[0]!.cluster)).filter(peer => !hosts.some(({ name }) => name === peer.name))
 
 /** The join of an interrupted replacement can resume. If its new data does not work either, the replacement starts again. */
-export async function isJoining(member: Member): Promise<boolean> {
+export async function canResumeJoin(member: Member): Promise<boolean> {
   const { again, stage } = markerOf(member) ?? {}
   if (again !== REPLACING || stage !== 'exchanged' || (await plantedPaths(member)).length) return false
   if (member.hasUnverifiedChange || !member.hasManagedUnit) return false
@@ -88,7 +88,7 @@ export async function effectsOf(hosts: Host[]): Promise<string> {
   const { version } = hosts[0]!.cluster.etcd
   const effects = await onAll(await inspectMembers(hosts), async member => {
     const { name } = member
-    if (await isJoining(member)) return `The join of ${name} resumes.`
+    if (await canResumeJoin(member)) return `The join of ${name} resumes.`
     const isOlder =
       compareVersions(`${minor((await installedEtcd(member)).version)}.0`, `${minor(version)}.0`) < 0
     return [
