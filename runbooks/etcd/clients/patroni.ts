@@ -5,6 +5,7 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { linesOf, listed, listedFew } from '../../../lib/util/text.ts'
 import { hostIn } from '../cluster/member-list.ts'
+import { electionTimeout } from '../cluster/quorum.ts'
 import { type ClusterState, inspectMember, type Member, serving } from '../cluster/state.ts'
 import { isStalled } from '../cluster/writes.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
@@ -170,7 +171,7 @@ const whyOutdatedFails = async (member: Member, clusters: Patroni[]) => {
   if (version && (await isAuthEnabled(member)))
     return `etcd ${version} needs a valid token to renew a lease. The next member may reject the token, and this Patroni does not log in again`
   // etcd closes one listen address at a time, each within its ReqTimeout. Its gateway may depend on the first address.
-  const seconds = 5 + (2 * Number((member.unmanaged ?? member).settings?.['election-timeout'] ?? 1000)) / 1000
+  const seconds = 5 + 2 * electionTimeout(member)
   if (clusters.some(({ retryTimeout }) => retryTimeout <= seconds))
     return `a stopping member can fail requests for ${seconds} s, which uses up Patroni's retry_timeout. This Patroni does not try another member`
 }

@@ -22,6 +22,10 @@ export type Quorum = {
   cutLinks: CutLink[]
 }
 
+/** The election timeout in seconds that a member runs with. The inventory may already have another. */
+export const electionTimeout = (member: Member): number =>
+  (Number((member.unmanaged ?? member).settings?.['election-timeout']) || 1000) / 1000
+
 /** `10.0.0.11/2380`. Peers use the member list, which can differ from the inventory. */
 const target = (member: Member): string => {
   const url = listEntry(member)?.peerUrls[0] ?? `http://${peerEndpoint(member)}`

@@ -2,7 +2,7 @@ import { refused } from '../../../lib/errors/problem.ts'
 import { type Cluster, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { linksWithoutLeader } from '../cluster/member-status.ts'
-import { readQuorum } from '../cluster/quorum.ts'
+import { electionTimeout, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, inspect, type Member, quorum, serving } from '../cluster/state.ts'
 import { isJoining } from '../cluster/unfinished-operation.ts'
 import { failsToStart, lastDataFault } from './data.ts'
@@ -37,8 +37,8 @@ export const lacksVotes = async (state: ClusterState): Promise<boolean> => {
 
 /** An election looks like `lacksVotes`, so this waits for up to ten election timeouts. */
 export const keepsLackingVotes = async (cluster: Cluster): Promise<boolean> => {
-  const timeoutMs = Number(cluster.etcd.config['election-timeout'] ?? 1000)
+  const timeout = Math.max(...(await inspect(cluster)).members.map(electionTimeout))
   const noLeader = async () =>
     (await lacksVotes(await inspect(cluster))) && refused('The members have not elected a leader')
-  return (await waitFor(cluster, noLeader, Math.ceil((10 * timeoutMs) / 1000))).length > 0
+  return (await waitFor(cluster, noLeader, Math.ceil(10 * timeout))).length > 0
 }

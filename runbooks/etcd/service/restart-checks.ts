@@ -5,7 +5,7 @@ import { waitFor } from '../../../lib/steps/wait.ts'
 import { names } from '../../../lib/util/text.ts'
 import { UPDATE_INVENTORY, unlistedMembers } from '../cluster/member-list.ts'
 import { reportsNoLeader } from '../cluster/member-status.ts'
-import { formQuorum, readQuorum } from '../cluster/quorum.ts'
+import { electionTimeout, formQuorum, readQuorum } from '../cluster/quorum.ts'
 import { type ClusterState, inspectMember, type Member, quorum, serving } from '../cluster/state.ts'
 import { commits, corruptAlarm, hasLeader, isStalled } from '../cluster/writes.ts'
 import { mustBeReplaced } from '../health/data.ts'
@@ -33,8 +33,7 @@ export const cannotRestart = (member: Member, allowDowntime = false): Promise<Pr
 }
 
 /** Seconds. An election starts within two election timeouts, and a split vote repeats it (Raft paper, section 5.2). */
-const electionTime = ({ settings }: Member) =>
-  Math.ceil((5 * (Number(settings?.['election-timeout']) || 1000)) / 1000)
+const electionTime = (member: Member) => Math.ceil(5 * electionTimeout(member))
 
 /** Whether an active member without a status may still vote. */
 const mayVote = async (member: Member) =>
