@@ -1,4 +1,5 @@
 import { notice, refused, warning, zx } from '../lib/errors/problem.ts'
+import { showDrift } from '../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -105,8 +106,11 @@ export default runbook(
     const service = guardedService(run, verb)
     if (changesVersion) {
       await reportDiagnosis(run)
-      const planned = names(membersToChange(run, state))
-      await run.agree(`Members restart one at a time. ${verb} ${planned} to etcd ${cluster.etcd.version}?`)
+      const planned = membersToChange(run, state)
+      await showDrift(run, planned, memberSettings)
+      await run.agree(
+        `Members restart one at a time. ${verb} ${names(planned)} to etcd ${cluster.etcd.version}?`,
+      )
       // That question covers the restarts below.
       service.confirm = undefined
     }

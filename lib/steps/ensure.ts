@@ -1,5 +1,6 @@
+import type { Options } from '../cli/options.ts'
 import { failed, type Problem } from '../errors/problem.ts'
-import type { ChangeNote } from '../output/events.ts'
+import type { ChangeNote, Emit } from '../output/events.ts'
 import { COMMAND_TIMEOUT, type Host, onAll } from './host.ts'
 import { type Script, sh } from './script.ts'
 import type { Apply, Steps } from './steps.ts'
@@ -81,6 +82,20 @@ export const describe = (drift: Drift[], minimumTimeout = COMMAND_TIMEOUT) => ({
   notes: drift.flatMap(({ host, changes }) => changes.map(change => noteOf(host, change))),
   timeout: Math.max(minimumTimeout, ...drift.flatMap(({ changes }) => changes.map(one => one.timeout ?? 0))),
 })
+
+/** Shows how hosts differ from their resources, above a question that covers a later step. */
+export const showDrift = async (
+  { options, emit }: { options: Options; emit: Emit },
+  hosts: Host[],
+  resourcesOf: ResourcesOf,
+): Promise<void> => {
+  if (options.yes || options.dryRun) return
+  const drift = await onAll(hosts, async host => ({
+    host,
+    changes: await compare(host, await resourcesOf(host)),
+  }))
+  emit({ event: 'plan', changes: describe(drift).notes })
+}
 
 /** Changes all these hosts at the same time. Returns whether anything was written. */
 export const writeAll = async (

@@ -187,6 +187,14 @@ test('a canary is upgraded alone, and can be rolled back', async () => {
   assert.deepEqual([w.versions(), w.ran('downgrade')], ['3.5.33 3.5.33 3.5.33', ''])
 })
 
+test('the first question shows the settings that change together with the version', async () => {
+  const w = await started()
+  w.closeTerminal()
+  const edited = cluster({ version: '3.6.17', config: { 'max-txn-ops': 64 } })
+  await assert.rejects(w.run(runbook, [], edited), { exit: 2 })
+  assert.match(JSON.stringify(w.events.filter(({ event }) => event === 'plan')), /\+max-txn-ops: 64/)
+})
+
 test('a canary that is down is rolled back too', async () => {
   const w = await started()
   await w.run(runbook, ['--canary'], NEXT)
