@@ -22,7 +22,7 @@ import { includedHosts } from './etcd/inventory/without.ts'
 import { ONLY_READS, requireGuards } from './etcd/launcher/exceptions.ts'
 import { GUARD_NAMES } from './etcd/launcher/guards.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { endDrains, whileDrained } from './etcd/network/drain.ts'
+import { endDrains, lastBackend, whileDrained } from './etcd/network/drain.ts'
 import { leaderLast, transferLeadership, untilHealthy } from './etcd/service/restart.ts'
 import { cannotRestart, notConnected, quorumWouldBeLost } from './etcd/service/restart-checks.ts'
 import { showUsage } from './tasks/14-maintenance/usage.ts'
@@ -94,7 +94,7 @@ export default runbook(
 
     const fragmented = leaderLast(mustCompact ? members : await hostsWhere(members, isWorthDefragmenting))
     await check('Check the disk space for a copy of each database', fragmented.map(noSpaceForCopy))
-    const outage = fragmented[0] && keepsQuorum && neededForQuorum(run, fragmented[0])
+    const outage = fragmented[0] && keepsQuorum && neededByClients(run, fragmented[0])
     if (options.dryRun) await report(outage)
     else await check('Check that quorum holds while a member pauses', outage)
     // A full cluster already refuses writes, and restarts would delay its recovery.
@@ -208,7 +208,7 @@ async function compareData(run: Run) {
   const hash = async (host: Host) => {
     await stopIf(
       waitFor(cluster, async () =>
-        quorumWouldBeLost(await inspectMember(host), options.allowDowntime, `Not hashing ${host.name}`),
+        neededByClients(run, await inspectMember(host), `Not hashing ${host.name}`),
       ),
     )
     await whileDrained(run, host, { disconnect: true }, async () => {
@@ -280,13 +280,17 @@ function cannotPause(run: Run, member: Member, { isOffline, keepsQuorum, members
     corruptAlarm(member.cluster, `Not defragmenting ${member.name}`),
     membersOf(member.cluster, members).map(notServing),
     noSpaceForCopy(member),
-    keepsQuorum && neededForQuorum(run, member),
+    keepsQuorum && neededByClients(run, member),
     isOffline && cannotRestart(member),
   ]
 }
 
-function neededForQuorum({ options }: Run, member: Member) {
-  return quorumWouldBeLost(member, options.allowDowntime, `Not defragmenting ${member.name}`)
+/** A full cluster already refuses writes, so HAProxy must not delay its recovery. */
+async function neededByClients({ options }: Run, member: Member, doing = `Not defragmenting ${member.name}`) {
+  return firstFailure(
+    quorumWouldBeLost(member, options.allowDowntime, doing),
+    !options.allowDowntime && !(await isFull(member.cluster)) && lastBackend(member, doing),
+  )
 }
 
 /** etcd writes the new database next to the old database. */

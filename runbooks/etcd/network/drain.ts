@@ -1,13 +1,13 @@
-import { failed, refused, zx } from '../../../lib/errors/problem.ts'
+import { failed, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { DrainedWork } from '../../../lib/steps/rolling-restart.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
-import { names } from '../../../lib/util/text.ts'
+import type { Member } from '../cluster/state.ts'
 import { haproxySocket } from '../inventory/paths.ts'
-import { backends, hasHaproxy } from './haproxy.ts'
+import { backends, hasHaproxy, runsHaproxy } from './haproxy.ts'
 
 /** Seconds. HAProxy needs two health checks, one second apart. */
 const RISE_TIMEOUT = 5
@@ -16,12 +16,17 @@ type Named = { name: string }
 
 /** `states` is empty for an unmanaged HAProxy. A drain needs a client for HAProxy's socket. */
 export const readDrains = async (host: Host) => {
-  const { isManaged, client, states } = await gather({
+  const { isManaged, isActive, client, states } = await gather({
     isManaged: hasHaproxy(host),
+    isActive: runsHaproxy(host),
     client: host.output('socket_client'),
     states: backends(host),
   })
-  return { canDrain: Boolean(client), states: isManaged ? states : new Map<string, string>() }
+  return {
+    canDrain: Boolean(client),
+    isUnread: isManaged && isActive && !states.size,
+    states: isManaged ? states : new Map<string, string>(),
+  }
 }
 
 /** Reads the load balancers while `reading` reads the members, so that the next drain or its end needs no round trip. */
@@ -37,25 +42,34 @@ const needsDrain = async (host: Host, member: string) => {
   return canDrain && hasOther && states.get(member) === 'UP'
 }
 
-/** A load balancer can use only this member, so its clients would get no answer during a restart. */
-export const lastBackend = async ({ cluster, name }: Host) => {
-  const affected = await hostsWhere(reachable(cluster.loadBalancers), async host => {
-    const up = [...(await readDrains(host)).states].filter(([, state]) => state === 'UP')
-    return up.length === 1 && up[0]![0] === name
-  })
-  if (!affected.length) return
-  return refused(
-    `Not restarting ${name}: it is the last member that HAProxy on ${names(affected)} can use.`,
-    {
-      because: 'the other members are drained, fail its health checks, or are missing in its settings',
-      state: `${name} is unchanged, and still serves`,
-      next: [
-        'update and test HAProxy:',
-        zx('07-haproxy'),
-        'Then run the same command again. To accept an outage instead, add --allow-downtime',
-      ],
-    },
-  )
+/** A load balancer may have no other member, so its clients would get no answer. `doing` starts the message. */
+export const lastBackend = async (
+  { cluster, name, status }: Member,
+  doing = `Not restarting ${name}`,
+): Promise<Problem | undefined> => {
+  const state = `${name} is unchanged, and still serves`
+  const next = [
+    'update and test HAProxy:',
+    zx('07-haproxy'),
+    'Then run the same command again. To accept an outage instead, add --allow-downtime',
+  ]
+  const problemOn = async (host: Host) => {
+    const { canDrain, isUnread, states } = await readDrains(host)
+    const up = [...states.keys()].filter(member => states.get(member) === 'UP')
+    if (up.length === 1 && up[0] === name)
+      return refused(`${doing}: it is the last member that HAProxy on ${host.name} can use.`, {
+        because: 'the other members are drained, fail its health checks, or are missing in its settings',
+        state,
+        next,
+      })
+    if (isUnread && status)
+      return refused(`${doing}: the statistics of HAProxy on ${host.name} cannot be read.`, {
+        because: `${name} may be the last member that HAProxy can use`,
+        state,
+        next: [!canDrain && `install socat on ${host.name}, for HAProxy's admin socket`, next],
+      })
+  }
+  return firstFailure(reachable(cluster.loadBalancers).map(problemOn))
 }
 
 /**

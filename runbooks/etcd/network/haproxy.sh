@@ -25,8 +25,8 @@ down_but_listening() { # NAME/ADDRESS...: uses $states and $client_port
   return 1
 }
 
-haproxy_statistics() { # STATS_PORT SOCKET: prints CSV; with port 0 it uses the socket
-  if [ "$1" = 0 ]; then haproxy_command "$2" 'show stat'; else http_get 5 127.0.0.1 "$1" '/;csv' cat; fi
+haproxy_statistics() { # STATS_PORT SOCKET: prints CSV; uses the socket if the port is 0, or not applied yet
+  { [ "$1" != 0 ] && http_get 5 127.0.0.1 "$1" '/;csv' cat | grep '^etcd,'; } || haproxy_command "$2" 'show stat'
 }
 
 socket_client() { # fails if haproxy_command cannot work. RHEL's curl-minimal has no gopher

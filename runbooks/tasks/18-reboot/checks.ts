@@ -55,7 +55,7 @@ export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<
     member && [cannotRestart(member, allowDowntime), own.has('upgrade') && etcdNotHeld(member)],
     !allowDowntime && [
       hasPatroniPrimary(run, machine),
-      member && lastBackend(member),
+      member && lastBackend(member, `Not rebooting ${machine.name}`),
       loadBalancer && cutsOffClients(loadBalancer),
     ],
   )

@@ -155,6 +155,8 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     const [, table, account] = /^getent (passwd|group) -- (\S+)/.exec(about) ?? []
     if (table) return m.files.has(`${table === 'group' ? 'group' : 'user'} ${account}`) ? account : undefined
     if (about.startsWith('command -v apt-get')) return '/usr/bin/apt-get'
+    if (about.startsWith('haproxy_backends') && unitOn(m, 'haproxy.service').ActiveState === 'active')
+      return [...about.matchAll(/ '?([\w.-]+)\//g)].map(([, name]) => `${name} UP`).join('\n')
     if (about.startsWith('ip -o route'))
       return `${about.split(' ').at(-1)} dev eth0 src ${machine.split(':')[0]} uid 0`
     return etcd.output(m, about, self)

@@ -47,6 +47,8 @@ const balanced = async ({ readsDown = 0, hashOf = (_name: string): string => '"h
       if (name !== 'lb1') return
       if (query === `text ${haproxyConfig}`) return HEADER
       if (query === 'output socket_client') return 'socat'
+      if (query === 'unit haproxy.service') return { ActiveState: failing.has('unit') ? 'failed' : 'active' }
+      if (query.includes('haproxy_backends') && failing.has('statistics')) return ''
       if (query.includes('haproxy_backends')) return ['etcd1', 'etcd2', 'etcd3'].map(stateOf).join('\n')
     },
   })
@@ -87,6 +89,23 @@ test('the last member that HAProxy can use does not restart', async t => {
   t.mock.method(Date, 'now', () => (now += 60_000))
   await assert.rejects(w.roll(), { exit: 5, message: /^Not restarting etcd1: .* HAProxy on lb1/ })
   assert.deepEqual(w.actions()?.slice(6), [])
+})
+
+test('no member restarts while the statistics of a running HAProxy cannot be read', async () => {
+  const w = await balanced()
+  w.failing.add('statistics')
+  await assert.rejects(w.roll(), { exit: 5, message: /statistics of HAProxy on lb1 cannot be read/ })
+  assert.equal(w.actions(), null)
+  w.failing.add('unit')
+  await w.roll()
+})
+
+test('the last member that HAProxy can use does not pause for a hash', async t => {
+  const w = await balanced()
+  for (const name of ['etcd1', 'etcd3']) w.down.set(name, Number.POSITIVE_INFINITY)
+  let now = Date.now()
+  t.mock.method(Date, 'now', () => (now += 60_000))
+  await assert.rejects(w.run(maintenance, ['--compare']), { exit: 5, message: /^Not hashing etcd2: .* lb1/ })
 })
 
 test('a drain ends after a rollback', async () => {

@@ -45,6 +45,11 @@ test('haproxy_backends waits for a DOWN member that accepts connections', async 
   assert.equal(asked, 3)
 })
 
+test('haproxy_backends uses the socket while HAProxy does not have the new statistics port', async () => {
+  const socket = `haproxy_command() { echo '${row('etcd1', 'UP')}'; };`
+  assert.equal((await call(socket, 'haproxy_backends', '1', '/none', '1')).stdout, 'etcd1 UP\n')
+})
+
 const isAlive = async (statsPort: number, port = 2) =>
   (await run('bash', template('etcd-balancer.sh', { statsPort, port }))).ok
 

@@ -174,6 +174,11 @@ for (const [message, answers, words = []] of [
     /etcd3 did not pass the health check, and without etcd2 only 1 of 3/,
     { 'etcd3 output member_status': '' },
   ],
+  [
+    /Not rebooting etcd2: it is the last member that HAProxy on lb1 can use/,
+    { 'lb1 output haproxy_backends': 'etcd1 DOWN\netcd2 UP\netcd3 DOWN' },
+    ['--limit=etcd2'],
+  ],
   [/lb2 is not healthy/, { 'lb2 unit keepalived': STOPPED }],
   [/no other load balancer serves/, { 'lb2 unit haproxy': STOPPED }, ['--limit=lb1']],
   [/etcd1: this command runs on it/, { [`etcd1 text ${BOOT_ID}`]: readFileSync(BOOT_ID, 'utf8') }],
