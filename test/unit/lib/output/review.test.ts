@@ -112,3 +112,18 @@ test('a report has the diffs above the runbooks without a change, and lists no t
   assert.equal(overview.replace(/\s+/g, ' '), ' ~ Update the settings ')
   assert.match(rest, /\+quota: 8.*Read a test key.*Check members.*Check disks.*Write the unit/s)
 })
+
+test('a check that fails after the summary of an unchanged run is printed above its error', () => {
+  let text = ''
+  const sink = terminal({ stream: { write: (part: string) => (text += part) }, color: false })
+  const events = [
+    start,
+    { event: 'table', columns: ['member'], rows: [['etcd1']] },
+    runbook('', 'All'),
+    ...step('Check clients', 'failed'),
+    { event: 'error', exit: 5, message: 'No clients', details: {} },
+    end(5),
+  ]
+  for (const event of events) sink(event as Stamped)
+  assert.match(text, /MEMBER\n {2}etcd1\nAll\n {2}✗ Check clients\n {6}No clients\n/)
+})
