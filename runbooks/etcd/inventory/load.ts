@@ -106,9 +106,11 @@ const indexNodes = (source: InventorySource, node: unknown, path: Path = []): vo
 const rejectMissingSpaces = ({ text, errors }: InventorySource, document: Document) =>
   visit(document, {
     Pair: (_, { key, value }) => {
-      if (!['members', 'loadBalancers'].includes(String(key))) return
-      for (const node of isMap(value) ? value.items.map(item => item.key) : [value]) {
-        const [start, end] = rangeOf(node)
+      const isOnlyHost = ['members', 'loadBalancers'].includes(String(key)) && isScalar(value)
+      // A valid pair can have a colon in its key, but neither a line break nor a missing value.
+      const isBroken = !value || text.slice(...rangeOf(key)).includes('\n')
+      if (isOnlyHost || isBroken) {
+        const [start, end] = rangeOf(isOnlyHost ? value : key)
         const [word] = /^[\w-]+:\S+/.exec(text.slice(start, end)) ?? []
         if (word)
           errors.push({

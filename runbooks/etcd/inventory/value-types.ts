@@ -157,11 +157,23 @@ type Read<K extends Keys> = { [P in keyof K]: ReturnType<K[P]['type']['read']> }
 type Values<K extends Keys> = Read<Pick<K, AlwaysSet<K>>> & Partial<Read<Omit<K, AlwaysSet<K>>>>
 export type Section<K extends Keys> = ValueType<Values<K>> & { keys: K }
 
+/** The path of a section below `keys` that has this key. A direct child comes first. */
+const parentOf = (name: string, keys: Keys): string | undefined => {
+  const sections = Object.entries(keys).map(([key, { type, holds }]) => ({
+    key,
+    holds,
+    inner: 'keys' in type ? (type.keys as Keys) : {},
+  }))
+  const direct = sections.find(({ holds, inner }) => Object.hasOwn(inner, name) || holds?.(name))
+  if (direct) return direct.key
+  for (const { key, inner } of sections) {
+    const path = parentOf(name, inner)
+    if (path) return `${key}.${path}`
+  }
+}
+
 const unknownKey = (name: string, keys: Keys): string => {
-  const parent = Object.keys(keys).find(key => {
-    const { type, holds } = keys[key]!
-    return 'keys' in type ? Object.hasOwn(type.keys as Keys, name) : holds?.(name)
-  })
+  const parent = parentOf(name, keys)
   return parent ? `; it belongs under \`${parent}\`` : didYouMean(name, Object.keys(keys), 'valid keys')
 }
 
