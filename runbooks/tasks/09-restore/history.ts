@@ -106,45 +106,44 @@ export async function listHistory(run: RestoreRun) {
   ])
 }
 
-/** After a comparison with a backup or a `revision`: warns about deleted keys whose last value it lacks, and returns the advice. */
-export async function warnAboutHistory(run: RestoreRun, workspace: Workspace, revision?: number) {
+/**
+ * After a comparison with a backup or a `revision`: the `problem` if that source lacks the last value of deleted keys.
+ * `next` leads to these values. `before` is the revision before the deletion, if the history has only one.
+ */
+export async function onlyInHistory(run: RestoreRun, workspace: Workspace, revision?: number) {
   const source = revision ? `Revision ${revision}` : 'The backup'
   const caveat =
     !!revision &&
     'If the later writes were a part of the accident, ignore this. Otherwise restore these keys from the row of their deletion.'
   // The keys can be restored without the history.
   const { error } = await readHistory(run, workspace, { nothrow: true, revision })
-  if (error !== undefined) {
-    await run.report(
-      warning(`${source} may lack keys that the history has`, {
+  if (error !== undefined)
+    return {
+      problem: warning(`${source} may lack keys that the history has`, {
         because: error,
         next: [caveat, searchHistory(run)],
       }),
-    )
-    return
-  }
+    }
   const { total, keys } = await listKeys(workspace, 'only-in-history', 1)
-  if (!total) return
-  const next = revision ? searchHistory(run) : await undoDeletion(run, workspace)
+  if (!total) return {}
+  const before = revision ? undefined : await beforeOnlyDeletion(workspace)
+  const next = before
+    ? [
+        'restore the keys from the revision before their deletion:',
+        restoreCommand(run, ['--revision', String(before)]),
+      ]
+    : searchHistory(run)
   const lacks = `${source} lacks the last value of ${count(total, 'deleted key')}, such as ${keys[0]}`
-  await run.report(
-    warning(`${lacks}. The history has it, but the next compaction can remove it`, { next: [caveat, next] }),
-  )
-  return next
+  const problem = warning(`${lacks}. The history has it, but the next compaction can remove it`, {
+    next: [caveat, next],
+  })
+  return { problem, next, before }
 }
 
 /** With several deletions, only the operator knows which one was the accident. */
-async function undoDeletion(run: RestoreRun, workspace: Workspace) {
-  const {
-    total,
-    keys: [line],
-  } = await listKeys(workspace, 'deletions', 1)
-  const before = Number(line?.split(' ')[1]) - 1
-  if (total !== 1 || !before) return searchHistory(run)
-  return [
-    'restore the keys from the revision before their deletion:',
-    restoreCommand(run, ['--revision', String(before)]),
-  ]
+async function beforeOnlyDeletion(workspace: Workspace) {
+  const { total, keys: lines } = await listKeys(workspace, 'deletions', 1)
+  return total === 1 ? Number(lines[0]?.split(' ')[1]) - 1 : undefined
 }
 
 async function readHistory(

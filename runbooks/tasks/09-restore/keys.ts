@@ -29,8 +29,8 @@ import {
   missingRevision,
   noMemberServes,
   onlyFull,
+  onlyInHistory,
   searchHistory,
-  warnAboutHistory,
 } from './history.ts'
 import { prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
 import { slow } from './staging.ts'
@@ -99,25 +99,37 @@ async function fromBackup(run: RestoreRun) {
   )
   const origin = { name: 'the backup', size: snapshot.size, again, next: await earlierBackup(run, snapshot) }
   const scratch = await startScratchEtcd(run, snapshot)
-  await restoreDifference(run, scratch, origin)
+  const revision = await restoreDifference(run, scratch, origin)
   await removeScratchEtcd(run, scratch)
+  if (!revision) return
+  await run.report(
+    notice(`the backup has none of the keys. Revision ${revision} is the last before their deletion`),
+  )
+  await fromRevision(run, await inspect(run.cluster), revision)
 }
 
+/** Returns the revision to use instead, if only the history has the keys and the operator has named no source. */
 async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Origin) {
   const difference = await compareKeys(run, scratch, origin)
-  const fromHistory = await warnAboutHistory(run, scratch, origin.revision)
+  const history = await onlyInHistory(run, scratch, origin.revision)
   const { name } = origin
-  const next = fromHistory ?? origin.next
+  const next = history.next ?? origin.next
   const { deleted, changed, leased, patroni, unchanged, empty } = difference
+  const hasNoKeys = [deleted, changed, leased, patroni, unchanged].every(({ total }) => !total)
+  if (hasNoKeys && history.before && !run.options.own.has('snapshot')) return history.before
+
+  await run.report(history.problem)
   const prefixes = prefixesOf(run.options)
   const unused = prefixes.filter((_, at) => empty.keys.includes(String(at)))
   await run.check(
     `Check that ${name} has the keys`,
-    [deleted, changed, leased, patroni, unchanged].every(({ total }) => !total)
+    hasNoKeys
       ? failed(`There are no keys${under(prefixes)} in ${name}`, {
-          because: fromHistory
+          because: history.next
             ? 'the keys were written later, and the history still has them'
-            : 'the prefix is wrong, or the keys did not exist at that time',
+            : difference.new.total
+              ? `the keys were written later. The cluster has ${count(difference.new.total, 'key')} there now`
+              : 'the prefix is wrong, or the keys did not exist at that time',
           state: NO_CHANGE,
           next,
         })

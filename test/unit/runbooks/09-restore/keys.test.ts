@@ -319,14 +319,28 @@ for (const [source, words] of [
   })
 
 test('keys that only the history has lead to their revision, or to the list of several deletions', async () => {
-  for (const [deletions, revision] of [
-    ['1\n2 7 "/a/x"', '6'],
+  for (const [deletions, revision, ...words] of [
+    ['1\n2 7 "/a/x"', '6', '--snapshot', 'latest'],
     ['2\n2 7 "/a/x"', 'list'],
   ] as const) {
     const w = comparing({ 'only-in-history': 2, deletions })
-    const { details }: Problem = await w.restore(KEYS).catch(error => error)
+    const { details }: Problem = await w.restore([...KEYS, ...words]).catch(error => error)
     assert.match(adviceText(details.next), new RegExp(`--keys /a/ --revision ${revision}$`))
     assert.doesNotMatch(details.because!, /prefix/)
+  }
+})
+
+test('the only deletion is undone in the same run, unless the backup has some of the keys', async () => {
+  for (const unchanged of [0, 1]) {
+    const found = { 'only-in-history': 2, deletions: '1\n2 2 "/a/x"', deleted: 0, unchanged }
+    const w = comparing(found, {
+      compare_keys: (_, [, , source]) => {
+        found.deleted = source === '1' ? 2 : 0
+      },
+    })
+    await w.restore(KEYS)
+    assert.deepEqual(w.asked, unchanged ? [] : ['No key is overwritten. Restore 2 keys under /a/?'])
+    assert.equal(ran(w, 'for_each_batch'), !unchanged)
   }
 })
 
@@ -334,4 +348,11 @@ test('--revision list prints the revision of its only row in the command', async
   const w = comparing({ deletions: '1\n2 7 "/a/x"' })
   await w.restore([...KEYS, '--revision', 'list'])
   assert.match(adviceText(w.next()), /--revision 6$/)
+})
+
+test('a prefix that has keys in the cluster is not called wrong', async () => {
+  const { details }: Problem = await comparing({ new: 2 })
+    .restore(KEYS)
+    .catch(error => error)
+  assert.equal(details.because, 'the keys were written later. The cluster has 2 keys there now')
 })
