@@ -1,5 +1,5 @@
 import { type Advice, type Problem, zx } from '../../../../lib/errors/problem.ts'
-import { listed, names } from '../../../../lib/util/text.ts'
+import { listed, listedFew, names } from '../../../../lib/util/text.ts'
 import { renamedCluster } from '../../cluster/identity.ts'
 import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
 import { pendingPort } from '../../cluster/pending-ports.ts'
@@ -119,12 +119,13 @@ export function* authentication({ missingAuth, hasAuth }: ClusterReading): Findi
   if (missingAuth) yield level(missingAuth.kind!, missingAuth.message, missingAuth.details.next)
 }
 
-/** Removing a client from the inventory does not revoke it. An old PKI directory may lack the revocation. */
+/** Removing a client from the inventory does not revoke it. Next to an old PKI directory, the inventory is probably old too. */
 export function* unrevokedClients({ removedClients, outdatedPki }: ClusterReading): Findings {
-  if (removedClients?.length && !outdatedPki)
-    yield fail(
+  const level = outdatedPki ? warn : fail
+  if (removedClients.length)
+    yield level(
       'removed-client',
-      `${listed(removedClients)} can still connect, although the inventory lists no such client`,
+      `${listedFew(removedClients)} can still connect, although the inventory lists no such client`,
       ['if your inventory is current, revoke the certificates:', zx('13-client-access')],
     )
 }

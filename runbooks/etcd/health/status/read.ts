@@ -139,8 +139,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     isPkiCopyOutdated: attempt(() => isPkiCopyOutdated(cluster)),
     hasAuth: clusterHasAuth(cluster),
     missingAuth: missingAuth(cluster),
-    // A user who only monitors may be unable to read pki/.
-    removedClients: removedWithAccess(cluster).catch(() => undefined),
+    removedClients: removedWithAccess(cluster),
     backupPeriod: schedulePeriod(state.members),
     closedPorts: portFindings(state),
     virtualIpProblem: state.virtualAddress && virtualIpNotOnOneHost(state),
