@@ -278,7 +278,10 @@ async function showClients({ cluster, table, report }: Run, member: Host) {
       ]
     }),
   })
-  await report(notice('The README.md in each folder shows how to connect the client.'))
+  const pki = relative(cluster.inventory.directory, cluster.pki.directory)
+  await report(
+    notice(`The README.md in each folder of ${join(pki, 'access')} shows how to connect the client.`),
+  )
   if (!cluster.authentication)
     return report(
       isEnabled
@@ -290,7 +293,6 @@ async function showClients({ cluster, table, report }: Run, member: Host) {
 
   const withoutUser = isEnabled ? [] : await certificatesWithoutUser(member)
   if (!withoutUser[0]) return
-  const pki = relative(cluster.inventory.directory, cluster.pki.directory)
   table({
     columns: ['client without a user', 'certificate'],
     rows: withoutUser.map(({ commonName = '', path }) => [commonName, join(pki, path)]),

@@ -12,14 +12,14 @@ export const managesClients = async (cluster: Cluster): Promise<boolean> =>
 export const accessNotApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
   const clients = clientNames(cluster)
   if (!clients.length) return
-  const state = 'all.ts does not switch authentication on or off, and every client keeps its access'
-  const missing = await missingAuth(cluster)
-  if (missing) return refused(missing.message, { state, next: missing.details.next })
+  const state = 'all.ts applies the rest of the inventory, but never switches authentication on or off'
   if (!recordedClients(cluster).length)
     return refused(`Client access is not set up for ${listed(clients)}`, {
       state,
       next: ['set it up once. After that, all.ts applies each change:', zx('13-client-access')],
     })
+  const missing = await missingAuth(cluster)
+  if (missing) return refused(missing.message, { state, next: missing.details.next })
   if (!cluster.authentication && (await clusterHasAuth(cluster)))
     return refused('Authentication is on, but the inventory has authentication: false', {
       state,

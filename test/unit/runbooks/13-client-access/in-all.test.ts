@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { rmSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
 import access from '../../../../runbooks/13-client-access.ts'
@@ -14,7 +15,7 @@ const listing = async () => {
   const { etcd, hooks } = simulatedUsers(() => '')
   const w = emptyHosts([], hooks)
   w.demo.access = TEAMS
-  await w.run(all)
+  await assert.rejects(w.run(all), { exit: 5, message: /^Client access is not set up/ })
   w.log.length = 0
   return { w, etcd }
 }
@@ -63,6 +64,20 @@ test('a revocation that has not reached every member is reported, and all.ts fin
   assert.match(await removedInStatus(w), /reports and team-a/)
   await w.run(all)
   assert.deepEqual([await removedInStatus(w), await w.run(access)], ['', 0])
+})
+
+test('status names a removed client without a readable pki/, but not a revoked client', async () => {
+  const { w } = await listing()
+  await w.run(access)
+  w.demo.access = { reports: TEAMS.reports }
+  await w.run(access)
+  w.demo.access = {}
+  const { directory } = w.demo.pki
+  rmSync(directory, { recursive: true })
+  assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
+  // File modes do not stop root.
+  writeFileSync(directory, '')
+  assert.match(await removedInStatus(w), /^fail (?!.*team-a).*reports can still connect/s)
 })
 
 test('all.ts neither sets up the first clients nor switches authentication, and names the next step', async () => {
