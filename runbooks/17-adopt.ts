@@ -1,17 +1,12 @@
-import { existsSync, mkdirSync, statSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
-import { refused, stopIf, zx } from '../lib/errors/problem.ts'
+import { dirname } from 'node:path'
+import { zx } from '../lib/errors/problem.ts'
 import { unifiedDiff } from '../lib/output/diff.ts'
-import { replaceFile, textOf, writeOnce } from '../lib/resources/local-files.ts'
-import { secretWouldBeLogged } from '../lib/ssh/sudo.ts'
 import type { Resource } from '../lib/steps/ensure.ts'
-import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
+import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
-import { command } from '../lib/util/quote.ts'
-import { bytes, linesOf } from '../lib/util/text.ts'
-import { makeUntracked } from '../lib/util/untracked.ts'
+import { linesOf } from '../lib/util/text.ts'
 import install from './01-install.ts'
 import { etcdUser } from './02-unit.ts'
 import { dataDirectories } from './03-datadir.ts'
@@ -22,12 +17,11 @@ import { neverCompacts } from './etcd/cluster/compaction.ts'
 import { dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.ts'
 import { listEntry } from './etcd/cluster/member-list.ts'
 import { quotaTooSmall } from './etcd/cluster/quota.ts'
-import { inspect, inspectMember, inspectMembers, type Member } from './etcd/cluster/state.ts'
+import { inspect, inspectMember, type Member } from './etcd/cluster/state.ts'
 import { flagsIn, STYLES } from './etcd/config/styles.ts'
 import { recordBootstrap } from './etcd/health/recovery.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
 import { commandTimeoutFlag, dataTimeout } from './etcd/inventory/data-timeout.ts'
-import { read } from './etcd/inventory/load.ts'
 import {
   dataDirectory,
   ETCD_USER,
@@ -41,31 +35,16 @@ import { runbook } from './etcd/launcher/runbook.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { etcdService } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
-import { asOneRefusal, blockers } from './tasks/17-adopt/blockers.ts'
+import { blockers } from './tasks/17-adopt/blockers.ts'
 import {
   confirmAdoption,
   differsFromInventory,
   isAdopted,
   keepsAccess,
-  notAdoptable,
   nothingToAdopt,
-  tlsUsage,
 } from './tasks/17-adopt/checks.ts'
-import {
-  certificateFiles,
-  clusterAt,
-  confirmAddresses,
-  connectToPeers,
-  hasOtherMembers,
-  inventoryEntry,
-  missingChecksums,
-  type NamedMember,
-  nameMembers,
-  takenPkiFolder,
-  USE_OWN_FOLDER,
-  unreachablePeers,
-  withEntry,
-} from './tasks/17-adopt/inventory.ts'
+import { writeInventory } from './tasks/17-adopt/from.ts'
+import { clusterAt } from './tasks/17-adopt/inventory.ts'
 import { adoptionWarnings } from './tasks/17-adopt/warnings.ts'
 
 export default runbook(
@@ -249,105 +228,4 @@ async function moveData(member: Member) {
       move_data`,
     restarts: true,
   }
-}
-
-/** The run with --from. */
-async function writeInventory(run: Run) {
-  const { cluster, check, changeLocally, table, report } = run
-  const hosts = [...run.members, ...(await connectToPeers(run))]
-  const inspected = await inspectMembers(reachable(hosts))
-  const members = await nameMembers(inspected)
-
-  await check(
-    'Check that the members belong to one cluster',
-    inspected.map(member => hasOtherMembers(member, inspected[0]!)),
-  )
-  if (members.length) table(overview(members))
-  const named = (member: Member) => members.find(({ host }) => host === member)
-  await report(adoptionWarnings(inspected.filter(named), member => named(member)!))
-  await check('Check that every member can be adopted', asOneRefusal(inspected.map(notAdoptable)))
-  const unreachable = unreachablePeers(hosts)
-  await check(
-    'Check that every member was found',
-    unreachable.length ? unreachable : missingMembers(inspected),
-  )
-  if (!members.length) return
-
-  const { name, yaml, pkiFolder } = await inventoryEntry(members)
-  const { file } = cluster.inventory
-  const updated = () => withEntry(file, name, yaml, textOf(file))
-  const add = () => {
-    mkdirSync(dirname(file), { recursive: true })
-    replaceFile(file, updated(), existsSync(file) ? statSync(file).mode & 0o777 : 0o644)
-  }
-  // The entry comes before the certificates. So after a kill, it shows that their folder belongs to this cluster.
-  if (updated() !== textOf(file)) {
-    await stopIf(takenPkiFolder(cluster, name))
-    await confirmAddresses(run, members)
-    await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, add, { unskippable: true })
-  }
-  if (pkiFolder) await copyCertificates(run, members, pkiFolder)
-
-  const adopted = read(updated(), file).find(one => one.name === name)!
-  const review = command`less ${run.options.hosts}`
-  run.suggest([
-    await missingChecksums(adopted, inspected),
-    review,
-    zx('17-adopt', '--cluster', name, '--dry-run'),
-  ])
-}
-
-async function copyCertificates({ cluster, changeLocally }: Run, members: NamedMember[], pkiFolder: string) {
-  const folder = join(cluster.inventory.directory, pkiFolder)
-  const files = certificateFiles(members)
-  const ca = files[0]!
-  const copiedCa = textOf(join(folder, ca.name))?.trim()
-  if (copiedCa !== undefined && copiedCa !== (await ca.host.text(ca.path))?.trim())
-    throw refused(`${pkiFolder} has certificates of another CA`, { next: USE_OWN_FOLDER })
-
-  const missing = files.filter(({ name }) => !existsSync(join(folder, name)))
-  if (!missing.length) return
-  const logged = missing.find(({ host }) => host.sudoLogs?.output)
-  if (logged) throw secretWouldBeLogged(logged.host)
-  await changeLocally(`Copy certificates and keys to ${pkiFolder}`, async () => {
-    makeUntracked(folder)
-    for (const { host, path, name } of missing) {
-      const { stdout } = await host.$`cat ${path}`
-      writeOnce(join(folder, name), `${stdout.trimEnd()}\n`, 0o600)
-    }
-  })
-}
-
-function overview(members: NamedMember[]) {
-  return {
-    columns: ['member', 'address', 'etcd', 'role', 'db', 'data', 'settings', 'protocol'],
-    optional: ['db', 'settings'],
-    rows: members.map(({ name, address, etcd, version, size, isLeader }) => {
-      const protocol = { tls: 'TLS', partial: 'partly TLS', plain: 'plain http' }[tlsUsage(etcd)]
-      return [
-        name,
-        address,
-        version,
-        isLeader ? 'leader' : 'follower',
-        bytes(size),
-        etcd.data,
-        etcd.source,
-        protocol,
-      ]
-    }),
-  }
-}
-
-function missingMembers(found: Member[]) {
-  const missing = found[0]?.status?.list?.members.filter(
-    ({ id }) => !found.some(({ status }) => status?.id === id),
-  )
-  if (!missing?.length) return
-  return refused(`Not every member was found: ${missing.map(({ name, id }) => name || id).join(', ')}`, {
-    output: missing
-      .map(({ id, peerUrls, clientUrls }) => [id, ...peerUrls, ...clientUrls].join(' '))
-      .join('\n'),
-    because: 'the member is not at its advertised address, or it has never started',
-    next: 'start it, or correct its advertise-client-urls, then run the same command again',
-  })
 }
