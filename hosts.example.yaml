@@ -20,7 +20,8 @@ clusters:
       etcd3:
         # IP address or DNS name for ssh and etcd clients. Write IPv6 without brackets.
         address: 10.0.0.13
-        # Address for traffic between members. Default: `address`.
+        # Address for traffic between members. Default: `address`. A single member can use
+        # 127.0.0.1.
         #peerAddress: 10.1.0.13
         # Network interface that must have the address. It is only checked, and has no effect on a
         # running cluster.

@@ -10,6 +10,7 @@ import { hostIn } from '../../etcd/cluster/member-list.ts'
 import type { Member } from '../../etcd/cluster/state.ts'
 import type { UnmanagedProcess } from '../../etcd/cluster/unmanaged-process.ts'
 import { DNS_TIMEOUT } from '../../etcd/health/preflight/network.ts'
+import { LOOPBACK_PEER } from '../../etcd/inventory/formats.ts'
 
 // The addresses and ports of an adopted member. It never listens on a new network.
 
@@ -20,15 +21,15 @@ const isLoopback = (address: string) => /^(localhost|127\..*|::1)$/.test(address
 export const isLocal = (address: string): boolean => isLoopback(address) || WILDCARDS.includes(address)
 
 /** The addresses that the process binds to, without loopback. */
-export const boundAddresses = ({ settings }: UnmanagedProcess, side: 'client' | 'peer'): string[] =>
+const boundAddresses = ({ settings }: UnmanagedProcess, side: 'client' | 'peer' | 'metrics'): string[] =>
   validUrls(settings[`listen-${side}-urls`]?.match(/https?:\/\/[^,\s/]+/g))
     .map(hostIn)
     .filter(address => !isLoopback(address))
 
-/** By inventory key. The inventory has no loopback addresses, so a peer port on loopback joins the client port. */
+/** By inventory key. A peer port on loopback, which is etcd's default, stays there. */
 const allowedAddresses = (etcd: UnmanagedProcess) => {
   const [clients, peers] = [boundAddresses(etcd, 'client'), boundAddresses(etcd, 'peer')]
-  return { address: clients, peerAddress: peers.length ? peers : clients }
+  return { address: clients, peerAddress: peers.length ? peers : [LOOPBACK_PEER] }
 }
 
 /** Only a wildcard covers a DNS name, because a member with a name listens on all interfaces. */
@@ -54,7 +55,8 @@ export const inventoryAddresses = async (member: Member, { clientUrls, peerUrls 
     if (isIP(one) || (await isUsefulName(member, one))) advertised.push(one)
   const ofPeers = peerUrls.map(hostIn)
   const address = choose(allowed.address, [...advertised, member.address, ...ofPeers]) ?? member.address
-  return { address, peerAddress: choose(allowed.peerAddress, [...ofPeers, address]) ?? address }
+  const fallback = allowed.peerAddress.includes(LOOPBACK_PEER) ? LOOPBACK_PEER : address
+  return { address, peerAddress: choose(allowed.peerAddress, [...ofPeers, address]) ?? fallback }
 }
 
 /** The lines that make ssh use `login` for the inventory's `address`. */
@@ -64,28 +66,40 @@ export const sshAlias = (address: string, login: string): Advice => [
   paste(`  HostName ${login}`),
 ]
 
-/** With the addresses of the inventory, the member would listen on a new network. */
+const NO_NEW_NETWORK = 'an adoption never opens etcd to a new network'
+
+/** With this inventory, the member would listen for clients, peers or metrics on a new network. */
 export const newNetwork = (member: Member): Problems => {
-  const { name, unmanaged } = member
+  const { name, cluster, unmanaged } = member
   if (!unmanaged) return
   const allowed = allowedAddresses(unmanaged)
-  if (!allowed.address.length)
-    return refused(`${name} serves clients only on loopback`, {
-      because: `a managed member also listens on ${member.address}, and an adoption never opens etcd to a new network`,
-      next: `if that network may reach etcd, add a URL with that address to listen-client-urls and advertise-client-urls (${asWord(unmanaged.source)}). Then restart the member`,
+  const opens = (purpose: string, bound: string[], wanted: string, next: Advice) =>
+    !covers(bound, wanted) &&
+    refused(`${name} would listen for ${purpose} on ${isIP(wanted) ? wanted : 'all interfaces'}`, {
+      because: `${bound.length ? `it listens on ${listed(bound)}` : 'that port is closed'} now, and ${NO_NEW_NETWORK}`,
+      next,
     })
-  return (['address', 'peerAddress'] as const).map(key => {
-    const [bound, wanted] = [allowed[key], member[key]]
-    if (covers(bound, wanted)) return undefined
-    const where = isIP(wanted) ? wanted : 'all interfaces'
-    return refused(`${name} would listen for ${key === 'address' ? 'clients' : 'peers'} on ${where}`, {
-      because: `it listens on ${listed(bound)} now, and an adoption never opens etcd to a new network`,
-      next: [
-        `set “${key}: ${bound[0]}” for ${name} in the inventory.`,
-        key === 'address' && sshAlias(bound[0]!, wanted),
-      ],
-    })
-  })
+  const correct = (key: keyof typeof allowed) =>
+    `set “${key}: ${allowed[key][0]}” for ${name} in the inventory.`
+  return [
+    allowed.address[0]
+      ? opens('clients', allowed.address, member.address, [
+          correct('address'),
+          sshAlias(allowed.address[0], member.address),
+        ])
+      : refused(`${name} serves clients only on loopback`, {
+          because: `a managed member also listens on ${member.address}, and ${NO_NEW_NETWORK}`,
+          next: `if that network may reach etcd, add a URL with that address to listen-client-urls and advertise-client-urls (${asWord(unmanaged.source)}). Then restart the member`,
+        }),
+    opens('peers', allowed.peerAddress, member.peerAddress, correct('peerAddress')),
+    cluster.monitoring.from.length > 0 &&
+      opens(
+        'metrics',
+        boundAddresses(unmanaged, 'metrics'),
+        member.address,
+        'remove monitoring.from from the inventory. Add it again after the adoption',
+      ),
+  ]
 }
 
 /** The first port from the default on that is not `reserved`, and that no other process has on any member. */

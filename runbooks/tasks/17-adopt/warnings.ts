@@ -14,7 +14,6 @@ import { unitLines } from '../../etcd/config/formats.ts'
 import { renderUnit } from '../../etcd/config/unit.ts'
 import { LOG_STREAMS, unitDropInDirectory } from '../../etcd/inventory/paths.ts'
 import { oldUnitLines, tlsUsage } from './checks.ts'
-import { boundAddresses } from './network.ts'
 import { isOn } from './settings.ts'
 
 // What an adoption changes for clients and on the hosts.
@@ -26,7 +25,11 @@ const LOOPBACK = ['127.0.0.1', 'localhost', '::1']
 
 const urlsIn = (list = '') => list.split(',').filter(url => /^\s*http/.test(url))
 
-const changesForClients = ({ address }: Identity, etcd: UnmanagedProcess) => {
+const changesForClients = (
+  { address }: Identity,
+  etcd: UnmanagedProcess,
+  { monitoring }: Member['cluster'],
+) => {
   const { settings } = etcd
   const listening = urlsIn(settings['listen-client-urls'])
   const elsewhere = (urls: string[]) => urls.filter(url => ![address, ...LOOPBACK].includes(hostIn(url)))
@@ -37,15 +40,14 @@ const changesForClients = ({ address }: Identity, etcd: UnmanagedProcess) => {
   return [
     isOn(settings['enable-v2']) && 'the v2 API will be turned off',
     dropped.length > 0 && `etcd will listen on its inventory address instead of ${dropped.join(', ')}`,
-    !boundAddresses(etcd, 'peer').length &&
-      'the peer port will move from loopback to the address for clients',
     advertised.length > 0 && `etcd will advertise its inventory address instead of ${advertised.join(', ')}`,
     settings['listen-client-urls']?.includes('unix') && 'etcd will no longer listen on a Unix socket',
     httpPort && `etcd will serve HTTP requests on its client port instead of ${httpPort}`,
     tlsUsage(etcd) === 'tls' &&
       listening.some(url => url.includes('http:')) &&
       'clients can use plain http now, but will need TLS',
-    /:\/\/(?!127\.|localhost)/.test(metrics) && `metrics will move from ${metrics} to loopback`,
+    /:\/\/(?!127\.|localhost)/.test(metrics) &&
+      `metrics will move from ${metrics} to ${monitoring.from.length ? 'etcd.metricsPort' : 'loopback'}`,
   ]
 }
 
@@ -84,7 +86,7 @@ const warningsFor = async (member: Member, identity: Identity): Promise<string[]
   })
   return [
     oldName !== name && `the member ${asWord(oldName)} will be renamed to ${name}`,
-    ...changesForClients(identity, unmanaged),
+    ...changesForClients(identity, unmanaged, member.cluster),
     logFiles.length > 0 && `etcd will log to the journal instead of ${listed(logFiles.map(asWord))}`,
     directives.length > 0 &&
       `the new unit does not have ${listed([...new Set(directives)])}. To keep a line, put it into a drop-in in ${unitDropInDirectory}.`,

@@ -71,7 +71,14 @@ list_new_member() {
   fi
 }
 
+# The steps of "Addresses" in docs/coming-from.md.
+open_peer_port() {
+  sed -i '/peerAddress: 127.0.0.1/d' "$INVENTORY"
+  run -0 runbook 04-cluster --yes --allow-downtime
+}
+
 add_member() {
+  ! grep -q 'peerAddress: 127.0.0.1' "$INVENTORY" || open_peer_port
   list_new_member
   run -0 runbook 11-members --yes --allow-downtime
   ASKED=etcd$HOST_COUNT keys_survive

@@ -2,7 +2,7 @@ import { isIP, isIPv6 } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { listed } from '../../../../lib/util/text.ts'
 import { type HostSpec, hostsOf, ipAddressesOf, type Port, portsOf } from '../cluster.ts'
-import { isInNetwork } from '../formats.ts'
+import { isInNetwork, LOOPBACK_PEER } from '../formats.ts'
 import type { Check } from './reporter.ts'
 
 // etcd FAQ, "What is failure tolerance?" and "What is maximum cluster size?"
@@ -50,7 +50,12 @@ const addresses: Check = (cluster, { error, keyError }, all) => {
         `${host.name} is already a member. Give the load balancer another name, even on the same machine`,
         key,
       )
-    if (same)
+    if (host.peerAddress === LOOPBACK_PEER && cluster.members.length > 1)
+      error(
+        `other members cannot reach ${host.name} at ${LOOPBACK_PEER}. Remove its peerAddress, and run 04-cluster before you add members`,
+        `${key}.peerAddress`,
+      )
+    else if (same)
       error(
         `${host.name} has the ${part === 'address' ? '' : 'peer '}address of ${same.name}, ${host[part]}. Addresses must be unique`,
         `${key}.${part}`,

@@ -7,6 +7,7 @@ import {
   LOGIN,
   localPath,
   nameRule,
+  peerAddress,
   port,
   seconds,
 } from '../formats.ts'
@@ -60,8 +61,8 @@ export const host = section({
     example: '10.0.0.13',
   },
   peerAddress: {
-    about: 'Address for traffic between members. Default: `address`.',
-    type: address,
+    about: 'Address for traffic between members. Default: `address`. A single member can use 127.0.0.1.',
+    type: peerAddress,
     example: '10.1.0.13',
   },
   interface: {

@@ -195,11 +195,12 @@ test('a package that the hosts lack is refused before any change', async () => {
   assert.deepEqual(w.log, [])
 })
 
-test('a member with a new name and the default peer URL is adopted, and gets its address', async () => {
+test('a member with a new name and the default peer URL is adopted, and its peer port stays on loopback', async () => {
   const setup = withVariables(DEBIAN, { NAME: 'db.example.org', LISTEN_PEER_URLS: 'http://localhost:2380' })
   const w = unmanaged(n => ({ ...setup(n), size: 1 }))
-  const plan = await planOf(w, () => w.run(adopt, ['--dry-run', '--allow-downtime']))
-  assert.match(plan.join('\n'), /member update 1 --peer-urls=.*10.0.0.11:2380/)
+  const inventory = { ...w.spec, members: [{ ...w.spec.members[0]!, peerAddress: '127.0.0.1' }] }
+  const plan = await planOf(w, () => w.run(adopt, ['--dry-run', '--allow-downtime'], inventory))
+  assert.match(plan.join('\n'), /member update 1 --peer-urls=.*127.0.0.1:2380/)
 })
 
 test('an adoption warns if compaction stays off', async () => {

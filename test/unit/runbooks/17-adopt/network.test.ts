@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import adopt from '../../../../runbooks/17-adopt.ts'
 import { DEBIAN, discovery, unmanaged, withVariables } from './fixture.ts'
@@ -56,6 +56,7 @@ test('--from chooses a metrics port that neither etcd nor another program needs'
 for (const [clients, peers, address, message] of [
   [PRIVATE, LOGIN, LOGIN, /would listen for clients on 10.0.0.11/],
   [LOGIN, PRIVATE, LOGIN, /would listen for peers on 10.0.0.11/],
+  ['0.0.0.0', 'localhost', LOGIN, /^etcd1 would listen for peers/],
   [LOGIN, LOGIN, 'db1', /would listen for clients on all interfaces/],
   ['127.0.0.1', 'localhost', LOGIN, /serves clients only on loopback/],
 ] as const)
@@ -65,3 +66,24 @@ for (const [clients, peers, address, message] of [
     await assert.rejects(w.run(adopt, ['--yes', '--allow-downtime'], inventory), { exit: 5, message })
     assert.deepEqual(w.log, [])
   })
+
+test('--from keeps a peer port on loopback, and the inventory then refuses a second member', async () => {
+  const { run, clusters, file, text } = discovery(oneMember('0.0.0.0', LOGIN, 'localhost'))
+  await run()
+  assert.equal(clusters()[0]!.members[0]!.peerAddress, '127.0.0.1')
+  writeFileSync(file, text().replace('members:\n', '$&      second: 10.0.0.12\n'))
+  assert.throws(clusters, /other members cannot reach node1/)
+})
+
+test('with monitoring.from, an adoption needs members that already serve metrics to the network', async () => {
+  const dryRun = (variables: Record<string, string>) => {
+    const w = unmanaged(withVariables(DEBIAN, variables))
+    return w.run(adopt, ['--dry-run'], {
+      ...w.spec,
+      monitoring: { ...w.spec.monitoring, from: ['10.0.0.99'] },
+    })
+  }
+  await assert.rejects(dryRun({}), /would listen for metrics on 10.0.0.11/)
+  await assert.rejects(dryRun({ LISTEN_METRICS_URLS: 'http://127.0.0.1:2381' }), /would listen for metrics/)
+  await dryRun({ LISTEN_METRICS_URLS: 'http://0.0.0.0:2381' })
+})
