@@ -54,21 +54,26 @@ export default runbook(
 
     // 1. Install the programs, from a release archive or from the distribution's packages.
     if (install.from === 'package') await installPackages(run)
-    else
-      await ensure(`Install etcd ${etcd.version} and check its sha256`, members, () => [
-        directory(install.directory),
-        unpackedRelease,
-      ])
+    else await ensure(`Install etcd ${etcd.version} and check its sha256`, members, release)
 
     // 2. Put them on PATH.
-    await ensure('Add the etcd binaries to PATH', members, async member => [
-      directory(install.bin),
-      ...binariesOf(etcd.version).map(binaryLink),
-      ...(await leaveOldBin(member)),
-      file('/etc/profile.d/etcd.sh', template('profile.d/etcd.sh', profileValues(cluster))),
-    ])
+    await ensure('Add the etcd binaries to PATH', members, binariesOnPath)
   },
 )
+
+export function release({ cluster }: Host) {
+  return [directory(cluster.install.directory), unpackedRelease]
+}
+
+export async function binariesOnPath(member: Host) {
+  const { cluster } = member
+  return [
+    directory(cluster.install.bin),
+    ...binariesOf(cluster.etcd.version).map(binaryLink),
+    ...(await leaveOldBin(member)),
+    file('/etc/profile.d/etcd.sh', template('profile.d/etcd.sh', profileValues(cluster))),
+  ]
+}
 
 /** Each version has its own directory. It gets its binaries only after they are verified. */
 export async function unpackedRelease(host: Host) {

@@ -136,3 +136,8 @@ async function createCas({ name, cluster, options, changeLocally, report }: Run)
   // all.ts prints this at its end.
   if (name !== 'all' && !options.dryRun) await report(reminderToBackUpPki(cluster))
 }
+
+/** The checks of step 1, for a runbook that needs their result before it includes this runbook. */
+export function pkiProblems(run: Run) {
+  return [trustProblems(run), unknownAdminUser(run.cluster)]
+}

@@ -1,8 +1,8 @@
 import { dirname } from 'node:path'
-import { zx } from '../lib/errors/problem.ts'
+import { stopIf, zx } from '../lib/errors/problem.ts'
 import { unifiedDiff } from '../lib/output/diff.ts'
 import type { Resource } from '../lib/steps/ensure.ts'
-import { type Host, hostsWhere } from '../lib/steps/host.ts'
+import type { Host } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
@@ -45,6 +45,7 @@ import {
 } from './tasks/17-adopt/checks.ts'
 import { writeInventory } from './tasks/17-adopt/from.ts'
 import { clusterAt } from './tasks/17-adopt/inventory.ts'
+import { memberForSnapshot, noSpaceForSnapshot, snapshotPath } from './tasks/17-adopt/snapshot.ts'
 import { adoptionWarnings } from './tasks/17-adopt/warnings.ts'
 
 export default runbook(
@@ -89,7 +90,7 @@ export default runbook(
     await report(adoptionWarnings(state.members), neverCompacts(cluster))
     const isResumed = state.members.some(member => member.hasUnverifiedChange)
 
-    await confirmAdoption(run)
+    await confirmAdoption(run, managedMember)
 
     // A package replaces the running binary, so it is installed with the restart of each member.
     if (cluster.install.from !== 'package') await include(install)
@@ -107,24 +108,18 @@ export default runbook(
   },
 )
 
-/** Saves one snapshot before the first member changes, unless there is one from the last 24 hours. */
 async function saveSnapshot({ cluster, change }: Run) {
-  const { members } = await inspect(cluster)
-  const { directory } = cluster.backup
-  const path = `${directory}/${cluster.name}-before-17-adopt.db`
-  const saved = await hostsWhere(
-    members,
-    async member => Math.abs(Date.now() / 1000 - ((await member.file(path))?.modified ?? 0)) < 86_400,
-  )
-  if (saved.length || members.some(isAdopted)) return
+  const follower = await memberForSnapshot(cluster)
+  if (!follower) return
+  // The installation has used some space since the first check.
+  await stopIf(noSpaceForSnapshot(follower))
 
-  const follower = members.find(({ status }) => status?.isLeader === false) ?? members[0]!
+  const path = snapshotPath(cluster)
   const save = async (member: Member) => {
     if (!cluster.isPlan()) recordBootstrap(cluster)
     const growth = { total: member.status?.size, files: { save: `${path}.part` } }
     await member.change({ ...dataTimeout(cluster), growth })`
-      mkdir -p ${directory}
-      require_snapshot_space ${directory} ${member.status?.size ?? 0}
+      mkdir -p ${cluster.backup.directory}
       ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`
   }
   const notes = [{ host: follower.name, what: `file ${path}`, how: 'create' }]

@@ -1,4 +1,4 @@
-import { refused, zx } from '../../../lib/errors/problem.ts'
+import { failed, refused, zx } from '../../../lib/errors/problem.ts'
 import { directory, file } from '../../../lib/resources/files.ts'
 import { aptInstall } from '../../../lib/resources/packages.ts'
 import { whileHeld } from '../../../lib/resources/systemd.ts'
@@ -157,3 +157,13 @@ export const packagedEtcd = ({ cluster }: Host): Resource[] => [
   ...blockedPackageUnit(),
   etcdPackages,
 ]
+
+export async function noPackageManager(member: Host) {
+  return (
+    !(await readPackages(member)).manager &&
+    failed(`${member.name} has no apt-get or dnf`, {
+      state: 'nothing was installed',
+      next: 'set install.from to release, mirror or push in the inventory',
+    })
+  )
+}

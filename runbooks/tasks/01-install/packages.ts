@@ -1,4 +1,4 @@
-import { failed, notice } from '../../../lib/errors/problem.ts'
+import { notice } from '../../../lib/errors/problem.ts'
 import { APT_UPDATE, packageManager } from '../../../lib/resources/packages.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
@@ -8,7 +8,7 @@ import { linesOf } from '../../../lib/util/text.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { inspectMembers, type Member } from '../../etcd/cluster/state.ts'
 import { keepsVersion } from '../../etcd/health/minor-version.ts'
-import { missingPackages, packagedEtcd, readPackages } from '../../etcd/install/packages.ts'
+import { missingPackages, noPackageManager, packagedEtcd, readPackages } from '../../etcd/install/packages.ts'
 import { program, unitFile } from '../../etcd/inventory/paths.ts'
 
 // install.from: package. etcd/install/packages.ts has the commands of apt-get and dnf.
@@ -65,15 +65,5 @@ async function postponedPackages(member: Member) {
   return (
     (await keepsVersion(member)) ??
     notice(`${member.name}: etcd is running. 04-cluster changes its packages, one member at a time.`)
-  )
-}
-
-async function noPackageManager(member: Host) {
-  return (
-    !(await readPackages(member)).manager &&
-    failed(`${member.name} has no apt-get or dnf`, {
-      state: 'nothing was installed',
-      next: 'set install.from to release, mirror or push in the inventory',
-    })
   )
 }

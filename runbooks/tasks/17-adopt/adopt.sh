@@ -78,12 +78,6 @@ give_data_to_unit_user() { # DIRECTORY...: after a rollback, that is the user of
   done
 }
 
-# Shown as: check that $1 has space for a snapshot
-require_snapshot_space() { # DIRECTORY DATABASE_BYTES: a full disk would also stop etcd
-  [ "$(df --output=avail -B1 "$1" | tail -n 1)" -gt $((2 * $2 + 134217728)) ] ||
-    die "$1 needs space for twice the database ($2 bytes) plus 128 MiB. Free some space, or change backup.directory."
-}
-
 # Shown as: check that etcd still has the cluster ID $1 and the member ID $2
 require_ids() { # CLUSTER_ID MEMBER_ID ETCDCTL...: both IDs are decimal
   ids="\"cluster_id\":$1,\"member_id\":$2,"

@@ -1,14 +1,27 @@
-import { allProblems, type Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import { EXIT } from '../../../lib/errors/exit-codes.ts'
+import { allProblems, Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
+import { directory } from '../../../lib/resources/files.ts'
+import type { ResourcesOf } from '../../../lib/steps/ensure.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { binariesOnPath, release } from '../../01-install.ts'
+import { dataDirectories } from '../../03-datadir.ts'
+import { pkiProblems } from '../../05-pki.ts'
+import { etcdctls } from '../../06-tls.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
 import { conflictingSettings } from '../../etcd/cluster/conflicting-settings.ts'
 import { allUnsafeDirectories } from '../../etcd/cluster/directories.ts'
+import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
 import { cannotListen } from '../../etcd/health/preflight/network.ts'
-import { missingPackages } from '../../etcd/install/packages.ts'
+import { missingPackages, noPackageManager } from '../../etcd/install/packages.ts'
+import { etcdDirectory } from '../../etcd/inventory/paths.ts'
+import { hostCertificates } from '../../etcd/pki/host-certificates.ts'
+import { trustedCas } from '../../etcd/pki/trusted-cas.ts'
 import { differsFromInventory, notAdoptable } from './checks.ts'
 import { otherFileSystem } from './data.ts'
+import { memberForSnapshot, noSpaceForSnapshot } from './snapshot.ts'
 
 /** Joins the failures into one refusal that has the advice for each. A step would show only the first advice. */
 export const asOneRefusal = async (...checks: Problems[]): Promise<Problem[]> => {
@@ -42,8 +55,44 @@ const downtimeWarnings = async (state: ClusterState) => {
   ]
 }
 
+/** Returns the problem that a check throws, so that it does not hide the other problems. */
+const caught = async (check: () => Problems): Promise<Problem[]> => {
+  try {
+    return await allProblems(check())
+  } catch (error) {
+    if (error instanceof Problem && error.exit !== EXIT.unreachable) return [error]
+    throw error
+  }
+}
+
+/** What the later steps would refuse, including those of 01-install and 05-pki. */
+const laterRefusals = (run: Run): Problems => {
+  const { cluster, hosts, members, options } = run
+  const refusals = (resourcesOf: ResourcesOf) => (host: Host) =>
+    caught(async () =>
+      (await resourcesOf(host)).map(resource =>
+        caught(() => resource(host).then(change => !options.adopt && change?.unmanaged)),
+      ),
+    )
+  return [
+    cluster.install.from === 'package'
+      ? [members.map(refusals(() => [directory(cluster.install.directory)])), members.map(otherEtcdProcess)]
+      : members.map(refusals(release)),
+    members.map(refusals(binariesOnPath)),
+    cluster.pki.from !== undefined && [
+      caught(() => pkiProblems(run)),
+      hosts.map(refusals(host => trustedCas(host, { keepOld: true }))),
+      hosts.map(refusals(hostCertificates)),
+    ],
+    memberForSnapshot(cluster).then(member => member && noSpaceForSnapshot(member)),
+    members.map(refusals(host => [directory(etcdDirectory), ...dataDirectories(host)])),
+    members.map(refusals(etcdctls)),
+  ]
+}
+
 /** Everything on any member that prevents the adoption, after the refusals of the guards. */
-export const blockers = async ({ cluster, options }: Run, ofGuards: Problem[] = []): Promise<Problem[]> => {
+export const blockers = async (run: Run, ofGuards: Problem[] = []): Promise<Problem[]> => {
+  const { cluster, options } = run
   const state = await inspect(cluster)
   const { members } = state
   const hasUnmanaged = members.some(({ unmanaged }) => unmanaged)
@@ -56,7 +105,8 @@ export const blockers = async ({ cluster, options }: Run, ofGuards: Problem[] = 
     [socketProblems, allUnsafeDirectories, otherFileSystem].map(check => members.map(check)),
     conflictingSettings(members),
     quotaTooSmall(state),
-    cluster.install.from === 'package' && missingPackages(members),
+    cluster.install.from === 'package' && [members.map(noPackageManager), missingPackages(members)],
+    hasUnmanaged && laterRefusals(run),
     hasUnmanaged && options.dryRun && !options.allowDowntime && downtimeWarnings(state),
   )
 }

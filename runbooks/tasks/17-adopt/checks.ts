@@ -1,6 +1,8 @@
 import { type Advice, type Problem, type Problems, refused, zx } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
+import { compare, describe, type ResourcesOf } from '../../../lib/steps/ensure.ts'
+import { onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
@@ -218,8 +220,8 @@ export const differsFromInventory = (state: ClusterState): Problems => {
 }
 
 /** The question comes before 01-install, which can replace programs that the old unit starts. */
-export async function confirmAdoption(run: Run) {
-  const { cluster, options, check, agree } = run
+export async function confirmAdoption(run: Run, resourcesOf: ResourcesOf) {
+  const { cluster, options, check, emit, agree } = run
   const state = await inspect(cluster)
   const remaining = leaderLast(
     state.members.filter(member => !isAdopted(member) || member.hasUnverifiedChange),
@@ -227,5 +229,12 @@ export async function confirmAdoption(run: Run) {
   if (!remaining.length || options.dryRun) return
   await reportDiagnosis(run)
   await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
+  if (!options.yes) {
+    const drift = await onAll(remaining, async host => ({
+      host,
+      changes: await compare(host, await resourcesOf(host)),
+    }))
+    emit({ event: 'plan', changes: describe(drift).notes })
+  }
   await agree(`Each member restarts once. Adopt ${names(remaining)}, one at a time?`)
 }

@@ -166,6 +166,13 @@ test('an adoption needs --yes, and records that the cluster exists', async () =>
   assert.ok(existsSync(`${w.fetchTo}/bootstrapped`))
 })
 
+test('the old and new settings are shown before the question', async () => {
+  const w = unmanaged()
+  w.closeTerminal()
+  await assert.rejects(w.run(adopt), { exit: 2 })
+  assert.match(JSON.stringify(w.events.filter(({ event }) => event === 'plan')), /-enable-v2=true/)
+})
+
 test('a member that stops during the question keeps its unit and data', async () => {
   const w = unmanaged()
   w.onAsked(() => w.crash('etcd3'))

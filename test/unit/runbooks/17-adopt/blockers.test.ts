@@ -33,6 +33,26 @@ test('one dry run lists the blockers of all members and of the guards, each with
     assert.equal(advice.split(expected).length, 2, `${expected} once in:\n${advice}`)
 })
 
+test('the list has the refusals of the later steps, before anything changes', async () => {
+  const w = unmanaged(DEBIAN, { 'unprotected_secrets /etc/etcd': '/etc/etcd/old.key' })
+  for (const machine of w.machines.values()) {
+    machine.free = 100_000_000
+    machine.files.set('/etc/etcd', { ...FILE, type: 'directory', owner: 'root', group: 'etcd', mode: '0750' })
+  }
+  for (const name of ['etcd1', 'etcd3']) w.write(name, '/etc/profile.d/etcd.sh', 'export ETCDCTL_API=3')
+
+  const { exit, details } = await w.run(adopt, ['--yes']).catch(error => error)
+  assert.deepEqual([exit, w.log], [5, []])
+  for (const expected of [
+    /etcd2 has 100 MB free .* the snapshot needs/,
+    /etcd.sh was not written.*etcd1/,
+    /etcd.sh was not written.*etcd3/,
+    /10.0.0.13 .*chown -h root:etcd .etc.etcd.old.key && chmod g\+r,o= /,
+  ])
+    assert.match(adviceText(details.next), expected)
+  assert.doesNotMatch((await w.run(adopt, ['--adopt']).catch(error => error)).message, /etcd.sh/)
+})
+
 test('the dry run for one member names --allow-downtime', async () => {
   const w = unmanaged(n => ({ ...DEBIAN(n), size: 1 }))
   await w.run(adopt, ['--dry-run'])

@@ -101,7 +101,6 @@ export const unmanaged = (setup = DEBIAN, outputs: Record<string, string> = {}, 
       },
       give_data_to_unit_user: () => {},
       mkdir: () => {},
-      require_snapshot_space: () => {},
       require_ids: () => {},
     },
     output: (m, script, { name }) => {
