@@ -32,6 +32,20 @@ listens_only_in_private_network() {
   done
 }
 
+peer_port_is_on_loopback() { [ "$(on etcd1 ss -Hltn sport 2380 | awk '{ print $4 }')" = 127.0.0.1:2380 ]; }
+
+@test "secrets that only their directories protect stay private, and a peer port stays on loopback" {
+  found closed_directories 1
+  refuses 'profile.d/etcd.sh was not written'
+  follow ssh
+  on etcd1 mv /etc/profile.d/etcd.sh /root
+  keeps_serving
+
+  adopt
+  peer_port_is_on_loopback
+  for secret in env ssl/etcd-key.pem; do run -1 on etcd1 runuser -u nobody -- test -r "/etc/etcd/$secret"; done
+}
+
 @test "a member of the user k8s gets its data back in a rollback, and is adopted without a step by hand" {
   found k8s_user 1
   read_cluster
@@ -87,6 +101,7 @@ listens_only_in_private_network() {
 @test "Debian's member with its data below the home of etcd is adopted without a step by hand" {
   found debian_for_patroni 1
   adopt
+  peer_port_is_on_loopback
   keeps_serving
 }
 

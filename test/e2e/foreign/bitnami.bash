@@ -17,14 +17,14 @@ ETCD_ROOT_PASSWORD=Bitnami.Root
 END
   printf '#!/bin/sh\nexec %s\n' $base/bin/etcd | write etcd1 /opt/bitnami/scripts/etcd/run.sh
   on etcd1 sh -c "useradd -r etcd && chmod +x /opt/bitnami/scripts/etcd/run.sh && chmod g+rwX /opt/bitnami &&
-    install -d -m 775 -o etcd /bitnami/etcd"
+    install -d -m 775 /bitnami/etcd/data $base/certs"
   service etcd1 <<END
 [Service]
 Type=notify
 User=etcd
 EnvironmentFile=$base/conf/defaults.env
 EnvironmentFile=-$base/conf/site.env
-ExecStartPre=+/bin/mkdir -p -m 700 /bitnami/etcd/data
+ExecStartPre=+/bin/mkdir -p /bitnami/etcd/data
 ExecStartPre=+/bin/chown -R etcd /bitnami/etcd
 ExecStart=/opt/bitnami/scripts/etcd/run.sh
 

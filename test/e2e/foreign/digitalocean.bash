@@ -29,7 +29,7 @@ $tls
 peer-transport-security:
 $tls
 END
-    on "$1" sh -c "chmod -R 700 /opt/etcd && chmod 600 /etc/etcd/etcd.conf.yaml && install -d -m 755 /var/lib/etcd/$1.etcd"
+    on "$1" sh -c "chmod 700 /opt/etcd /opt/etcd/bin && chmod 600 /etc/etcd/etcd.conf.yaml && install -d -m 755 /var/lib/etcd/$1.etcd"
     service "$1" <<'END'
 [Service]
 Type=notify

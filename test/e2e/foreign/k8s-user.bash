@@ -7,7 +7,7 @@ k8s_user() {
   programs etcd1 /opt/k8s/bin
   give etcd1 /etc/kubernetes/cert ca.pem
   give etcd1 /etc/etcd/cert etcd.pem etcd-key.pem
-  on etcd1 sh -c 'useradd -m k8s && mkdir -m 700 /var/lib/etcd && chown -R k8s /opt/k8s /etc/kubernetes /etc/etcd/cert /var/lib/etcd'
+  on etcd1 sh -c 'useradd -m k8s && mkdir /var/lib/etcd && chown -R k8s /opt/k8s /etc/kubernetes /etc/etcd/cert /var/lib/etcd'
   service etcd1 <<END
 [Service]
 User=k8s

@@ -1,10 +1,10 @@
 # Trusted Postgres Architect (EnterpriseDB/tpa, roles/etcd): host names, and the data below the home of etcd, with mode 700.
 # Here it has other ports. Each host resolves its own name to 127.0.1.1, and the operator's ssh knows the names.
 tpa() {
-  CTL=(/usr/local/bin/etcdctl --endpoints http://127.0.0.1:12379)
+  CTL=(etcdctl --endpoints http://127.0.0.1:12379)
   joined 'Host etcdNUMBER,  HostName ADDRESS' | tr , '\n' >>"$BATS_TEST_TMPDIR/ssh_config"
   tpa_member() {
-    programs "$1" /usr/local/bin
+    programs "$1" /usr/bin
     joined 'ADDRESS etcdNUMBER' | tr , '\n' | sed "s/^$2 /127.0.1.1 /" | on "$1" sh -c 'cat >>/etc/hosts'
     write "$1" /etc/etcd/etcd.conf <<END
 ETCD_NAME="$1"
@@ -21,9 +21,12 @@ END
 [Service]
 Type=notify
 User=etcd
+Group=etcd
+Environment=ETCD_DATA_DIR=/var/lib/etcd
+Environment=ETCD_NAME=%m
 EnvironmentFile=/etc/etcd/etcd.conf
-ExecStart=/usr/local/bin/etcd
-Restart=on-failure
+ExecStart=/usr/bin/etcd
+Restart=always
 
 [Install]
 WantedBy=multi-user.target

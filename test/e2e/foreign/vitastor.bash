@@ -19,6 +19,8 @@ END
   write etcd1 /etc/systemd/system/vitastor-etcd.service <<END
 [Service]
 User=etcd
+WorkingDirectory=$data
+Environment=GOGC=50
 EnvironmentFile=/etc/vitastor/etcd.conf
 ExecStartPre=+chown -R etcd $data
 ExecStart=etcd --data-dir $data
