@@ -12,6 +12,7 @@ import backup from './08-backup.ts'
 import clientAccess from './13-client-access.ts'
 import { clientNames } from './etcd/clients/access.ts'
 import { endpointsOf } from './etcd/clients/configuration.ts'
+import { missingAuth } from './etcd/clients/users.ts'
 import { inspect, isInFormedCluster } from './etcd/cluster/state.ts'
 import { refusesWrites } from './etcd/cluster/writes.ts'
 import { etcdctlFaults } from './etcd/health/etcdctl-faults.ts'
@@ -68,7 +69,9 @@ export default runbook(
   async run => {
     const { cluster, options, include, check, report, summary } = run
 
-    const isNew = !(await inspect(cluster)).members.some(isInFormedCluster)
+    const formed = (await inspect(cluster)).members.filter(isInFormedCluster)
+    const isNew = !formed.length
+    const hadTls = !isNew && formed.every(({ tlsPhase }) => tlsPhase === 'tls')
     await confirmNewClientPort(run)
 
     await include(preflight, { membersWillStart: true })
@@ -95,10 +98,10 @@ export default runbook(
     if (hasOldRules) await include(preflight)
 
     await check('Check that the cluster accepts writes', refusesWrites(await inspect(cluster)))
-    await report(isNew && !options.dryRun && firstSteps(cluster))
+    await report(isNew && !options.dryRun && firstSteps(cluster), !hadTls && missingAuth(cluster))
     await summary(() => memberTable(cluster))
-    // This check comes last, so it does not block the copy of pki/.
-    if (clientNames(cluster).length)
+    // 13-client-access cannot run before TLS is on. This check comes last, so it does not block the copy of pki/.
+    if (hadTls && clientNames(cluster).length)
       run.atEnd(() => check('Check that client access matches the inventory', accessNotApplied(cluster)))
     run.atEnd(() => run.hasChanged() || run.suggest([]))
   },
@@ -113,7 +116,7 @@ function firstSteps(cluster: Cluster) {
   return [
     reminderToBackUpPki(cluster),
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
-      next: !clientNames(cluster).length && [
+      next: [
         'Each client needs a certificate. List the clients under access in the inventory, then run:',
         zx('13-client-access'),
       ],

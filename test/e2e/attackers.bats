@@ -10,7 +10,7 @@ load cluster/cluster.bash
 setup_file() {
   lab_up e2e-attackers --members 1 --lbs 1
   sed -i '/^    members:$/i\    access: { team: /team/ }' "$INVENTORY"
-  run -5 runbook all --yes
+  runbook all --yes
   runbook 13-client-access --yes
   etcdctls etcd1 put /secret/key precious
   on etcd1 systemctl start etcd-backup

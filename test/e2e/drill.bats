@@ -52,7 +52,7 @@ step() {
 
 @test 'a drill that follows the page restores the data, and changes neither production nor its repositories' {
   folder production etcd1
-  run -5 runbook all --yes
+  runbook all --yes
   runbook 13-client-access --yes
   save_orders 1
   before=$(repositories && on etcd1 systemctl show etcd -p MainPID)
@@ -93,7 +93,7 @@ step() {
   as_m1() { folder "$@" && sed -i "s/^\( *\)$2:/\1m1:/" "$INVENTORY"; }
   new_lab
   as_m1 original etcd1
-  run -5 runbook all --yes
+  runbook all --yes
   runbook 13-client-access --yes
   save_orders 5
   as_m1 staging etcd2

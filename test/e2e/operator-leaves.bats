@@ -16,7 +16,7 @@ setup_file() {
   export STORE SECRETS=$BATS_FILE_TMPDIR/secrets
   on lb1 sh -c 'useradd -m -p "*" store && mkdir ~store/.ssh'
   new_repositories first
-  run -5 runbook all --yes
+  runbook all --yes
   runbook 13-client-access --yes
 }
 

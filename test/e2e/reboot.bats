@@ -17,8 +17,7 @@ setup_file() {
     /^    loadBalancers:/i\\    virtualAddress: $VIRTUAL\n    haproxy: { port: 2479 }
     /^    members:/i\\    access: { pg: { patroni: /service/ } }\n    authentication: false
     /^      lb1:/a\\      lb2: $(address etcd3)"
-  run -5 runbook all --yes
-  [[ $output == *'Client access is not set up'* ]]
+  runbook all --yes
 }
 
 teardown_file() {

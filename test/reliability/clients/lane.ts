@@ -2,7 +2,7 @@ import { labPaths } from '../../lab/paths.ts'
 import type { Case, Lane, Outcome, Suite } from '../case.ts'
 import { withLab } from '../lab.ts'
 import { keyOf } from '../results.ts'
-import { mustRun, outputOf, runToEnd } from '../run.ts'
+import { mustRun } from '../run.ts'
 import { type Testbed, testbedOf, withSettings } from '../testbed.ts'
 import type { Program } from './client.ts'
 import { MIGRATION, MOVE, setUpByHand } from './migration.ts'
@@ -34,9 +34,7 @@ const SERIES: Series[] = [
     lab: 'rel-clients',
     flags: ['--members', '4', '--etcd', '3.4.23'],
     setUp: async ({ lab }): Promise<undefined> => {
-      // The first clients need 13-client-access.
-      const ended = await runToEnd('all', lab.inventory, ['--yes'])
-      if (ended.exit !== 5) throw new Error(`all exited with code ${ended.exit}: ${outputOf(ended)}`)
+      await mustRun(lab, 'all')
       await mustRun(lab, '13-client-access')
     },
     operations: OPERATIONS,

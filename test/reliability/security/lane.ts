@@ -14,8 +14,7 @@ import { tlsCases } from './tls.ts'
 const runs = async (fixture: Fixture): Promise<void> => {
   const { run } = fixture
   expectExit(await run('all', ['--dry-run', '--verbose']), 10)
-  // The first clients need 13-client-access.
-  expectExit(await run('all', ['--yes']), 5)
+  expectExit(await run('all', ['--yes']), 0)
   expectNothing(await run('06-tls', ['--yes']))
   expectExit(await run('08-backup', ['--now']), 0)
   expectExit(await run('13-client-access', ['--verbose']), 0)

@@ -15,7 +15,7 @@ const listing = async () => {
   const { etcd, hooks } = simulatedUsers(() => '')
   const w = emptyHosts([], hooks)
   w.demo.access = TEAMS
-  await assert.rejects(w.run(all), { exit: 5, message: /^Client access is not set up/ })
+  await w.run(all)
   w.log.length = 0
   return { w, etcd }
 }
