@@ -65,3 +65,13 @@ test('the changed lines are above the question, once for equal members, and with
   assert.match(screen, /-discovery-password: <hidden.*etcd3, etcd1 {2}the same change/s)
   assert.doesNotMatch(screen, /hunter2/)
 })
+
+test('without a terminal, the changed lines are shown with the advice to use --yes', async () => {
+  const w = await started()
+  w.closeTerminal()
+  w.events.length = 0
+  await assert.rejects(w.run(cluster, [], edited(demo)), { exit: 2 })
+  let screen = ''
+  w.events.forEach(emitter([terminal({ stream: { write: text => (screen += text) } })]))
+  assert.match(screen, /\+snapshot-count: 5000/)
+})
