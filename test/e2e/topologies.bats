@@ -13,6 +13,9 @@ teardown() {
 
 @test "E1: a single member without a load balancer works, and its restart needs permission" {
   fresh one --members 1 --lbs 0
+  # The warning about one member is the same in every run.
+  run -0 runbook 04-cluster --quiet
+  [ -z "$output" ]
   etcdctls etcd1 put /one yes
   setting 'config: { snapshot-count: 20000 }'
   run -5 runbook 04-cluster --yes
