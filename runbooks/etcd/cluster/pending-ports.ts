@@ -6,18 +6,23 @@ import type { Member } from './state.ts'
 
 // The firewall, HAProxy, etcdctls and the backups also have etcd's ports. So only all.ts can change a port.
 
-const USES = ['client', 'peer', 'metrics'] as const
+/** The listeners of a member. */
+export const USES = ['client', 'peer', 'metrics'] as const
 export type PortUse = (typeof USES)[number]
 
 /** The port of the `client`, `peer` or `metrics` listener. */
 export const portIn = (flags: Flags, use: string): string | undefined =>
   /:(\d+)(,|$)/.exec(flags[`listen-${use}-urls`] ?? '')?.[1]
 
-/** The port in the settings of a member with data, if the inventory has another port. */
-export function oldPort(member: Member, use: PortUse): number | undefined {
-  const port = member.hasData && !member.isBootstrapping && Number(portIn(member.settings ?? {}, use))
+/** The port in the settings of a member, if the inventory has another port. */
+export function otherPort(member: Member, use: PortUse): number | undefined {
+  const port = Number(portIn(member.settings ?? {}, use))
   return port && port !== member.cluster.etcd[`${use}Port`] ? port : undefined
 }
+
+/** `otherPort`, but only for a member with data. */
+export const oldPort = (member: Member, use: PortUse): number | undefined =>
+  member.hasData && !member.isBootstrapping ? otherPort(member, use) : undefined
 
 /** The ports of the inventory that no member has yet. Another port on only some members is a change to finish or to repair. */
 export function newPorts(members: Member[]): PortUse[] {

@@ -1,11 +1,12 @@
 import { failed, firstFailure, NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
-import { names } from '../../../lib/util/text.ts'
+import { listed, names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
 import { dataIsMountPoint } from '../../etcd/cluster/disk-space.ts'
 import { uncoveredAddress } from '../../etcd/cluster/identity.ts'
 import type { NewCluster } from '../../etcd/cluster/marker.ts'
+import { otherPort, USES } from '../../etcd/cluster/pending-ports.ts'
 import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { hasUnfinishedRestore, resumeCommand } from '../../etcd/cluster/unfinished-operation.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
@@ -30,6 +31,7 @@ export const cannotRestore = async (run: RestoreRun) => {
   const members = await inspectMembers(includedMembers(run))
   return firstFailure(
     members.map(member => replacedDuringRestore(run, member)),
+    wouldChangePort(members),
     members.map(cannotStart),
     members.map(dataIsMountPoint),
     missingCertificates(members),
@@ -37,6 +39,18 @@ export const cannotRestore = async (run: RestoreRun) => {
       uncoveredAddress(member, ['reissue it, then run the same command again:', zx('05-pki')]),
     ),
   )
+}
+
+/** The advice is not all.ts, because that needs quorum. */
+const wouldChangePort = (members: Member[]) => {
+  const known = members.filter(member => member.settings)
+  const uses = USES.filter(use => known.length && known.every(member => otherPort(member, use)))
+  if (!uses.length) return
+  const settings = uses.map(use => `etcd.${use}Port: ${otherPort(known[0]!, use)}`)
+  return refused(`The inventory has other ports than ${names(known)}`, {
+    because: 'a restore does not update the firewall, HAProxy or the backups',
+    next: `set ${listed(settings)} in the inventory, then run the same command again`,
+  })
 }
 
 /** 01 to 05 refuse to run alone until the restore is finished. */

@@ -5,6 +5,7 @@ import { dataDirectories } from '../../03-datadir.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
 import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import { newAddress } from '../../etcd/cluster/identity.ts'
+import { otherPort } from '../../etcd/cluster/pending-ports.ts'
 import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
 import { etcdDirectory } from '../../etcd/inventory/paths.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
@@ -59,9 +60,16 @@ export async function createDirectories({ ensure }: RestoreRun, members: Host[])
   })
 }
 
-/** Also for a new address. It must follow the question, because later runs keep the scheme of these settings. */
+/**
+ * Also for a new address, and for a port that only other members have.
+ * It must follow the question, because later runs keep the scheme of these settings.
+ */
 export async function writeMissingSettings({ ensure }: RestoreRun, members: Host[]): Promise<void> {
-  const hasSettings = async (member: Member) => member.tlsPhase && !(await newAddress(member))
+  const hasSettings = async (member: Member) =>
+    member.tlsPhase &&
+    !otherPort(member, 'peer') &&
+    !otherPort(member, 'metrics') &&
+    !(await newAddress(member))
   const missingSettings = async (host: Host) => {
     const member = await inspectMember(host)
     if (await hasSettings(member)) return []
