@@ -33,6 +33,7 @@ import { keptVersion } from './etcd/health/minor-version.ts'
 import { minor, minorNumber } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { metricsPortWithoutFirewall } from './etcd/network/firewall/firewall.ts'
+import { wouldMoveMembers } from './etcd/service/pending-endpoints.ts'
 import { wouldChangeSettings } from './etcd/service/pending-settings.ts'
 import { etcdService, leaderLast } from './etcd/service/restart.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
@@ -67,8 +68,11 @@ export default runbook(
     wholeCluster: true,
     prepare: validateRehearsal,
     includes: [install, backup, haproxy],
-    // A new version can need other settings, but never another port or style.
-    refusesSideEffects: run => wouldChangeSettings(run, /^(?!etcd\.(style|\w+Port)$)/),
+    // A new version can need other settings, but never another address, port or style.
+    refusesSideEffects: run => [
+      wouldChangeSettings(run, /^(?!etcd\.(style|\w+Port)$)/),
+      wouldMoveMembers(run),
+    ],
     exceptions: [
       { guards: ['pending-upgrade'], reason: 'It is the upgrade.' },
       {

@@ -34,6 +34,7 @@ import { nothingToJoin } from './etcd/health/recovery.ts'
 import { leftMarker, moveMarker, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { drain } from './etcd/network/drain.ts'
+import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { updatePeerUrls } from './etcd/service/peer-urls.ts'
 import { stopMember } from './etcd/service/replace-data.ts'
@@ -164,6 +165,7 @@ export default runbook(
     const unverified = (await inspectMembers(joining)).filter(member => member.hasUnverifiedChange)
     await run.change('Discard unverified changes', unverified, host => host.change`forget_old ${UNIT}`)
     await include(preflight)
+    const hasOldRules = await keepsOldRules(run)
     await include(install)
     await include(unit)
     await include(datadir, { membersWillJoin: true })
@@ -196,6 +198,8 @@ export default runbook(
     await include(tls, { skipsMigration: true })
     await include(haproxy)
     await include(backup)
+    // The firewall needed its rules for the old address of a moved member until now.
+    if (hasOldRules) await include(preflight)
     await run.report(abandonedJoins(cluster))
     if (cluster.backup.elsewhere && losesMachine)
       await run.report(

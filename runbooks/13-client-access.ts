@@ -26,7 +26,7 @@ import {
   usesGateway,
 } from './etcd/clients/access.ts'
 import { connectedClients } from './etcd/clients/endpoints.ts'
-import { ensureClientFolder, prepareClients } from './etcd/clients/folder.ts'
+import { ensureClientFolder, folderChange, prepareClients } from './etcd/clients/folder.ts'
 import { isPasswordRejected, passwordWouldBeLogged } from './etcd/clients/passwords.ts'
 import { outdatedPatroni } from './etcd/clients/patroni.ts'
 import { certificatesWithoutUser, isAuthEnabled, readUsersAndRoles, wantsAuth } from './etcd/clients/users.ts'
@@ -37,6 +37,7 @@ import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { revokedFile } from './etcd/inventory/paths.ts'
 import { compareVersions } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { pendingClientEndpoint } from './etcd/network/old-endpoints.ts'
 import { day, inspectCertificate } from './etcd/pki/certificate.ts'
 import { asRetired, REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
 import { revokedButInUse, revokeSerials } from './etcd/pki/revocation.ts'
@@ -107,6 +108,7 @@ export default runbook(
       'Check that the hosts trust the client CA',
       firstFailure(hosts.map(host => casNotLoaded(host, zx('all')))),
     )
+    await requireEndpoints(run)
     for (const folder of clientFolders(cluster)) await ensureClientFolder(run, folder)
     const unwritten = clientFolders(cluster).filter(
       ({ certificate }) => run.options.dryRun && !textOf(certificate),
@@ -146,6 +148,17 @@ export default runbook(
     }
   },
 )
+
+/** A folder gets its endpoints from the inventory. all.ts applies them first. */
+async function requireEndpoints({ cluster, isIncluded }: Run) {
+  if (isIncluded || !clientFolders(cluster).some(folder => folderChange(cluster, folder))) return
+  const pending = await pendingClientEndpoint(cluster)
+  if (pending)
+    throw refused(pending.message, {
+      ...pending.details,
+      state: 'revoked certificates stay revoked. No folder was written, and no permission was changed',
+    })
+}
 
 async function enableAuth(run: Run<'clients-updated'>, member: Host) {
   const { cluster, options, check, agree, change, report } = run

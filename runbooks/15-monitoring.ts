@@ -13,6 +13,7 @@ import { template } from './etcd/config/template.ts'
 import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { bracket } from './etcd/inventory/formats.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
 import { dashboard } from './tasks/15-monitoring/grafana.ts'
 import { ensureLocalFiles } from './tasks/15-monitoring/local-files.ts'
 
@@ -36,8 +37,11 @@ export default runbook(
     const { cluster, members, include, report, summary } = run
 
     await include(preflight)
+    const hasOldRules = await keepsOldRules(run)
     await include(startCluster)
     await include(backup)
+    // The firewall needed its rules for the old metrics port until now.
+    if (hasOldRules) await include(preflight)
 
     const folder = `monitoring/${cluster.name}`
     await ensureLocalFiles(run, `Write ${folder}`, join(cluster.inventory.directory, folder), {

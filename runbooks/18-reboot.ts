@@ -15,6 +15,7 @@ import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { rebootMarker } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { endDrains, undrain } from './etcd/network/drain.ts'
+import { pendingClientEndpoint } from './etcd/network/old-endpoints.ts'
 import { holdsVirtualIp, virtualIpNotOnOneHost } from './etcd/network/virtual-ip.ts'
 import { etcdService, untilHealthy } from './etcd/service/restart.ts'
 import { notConnected } from './etcd/service/restart-checks.ts'
@@ -71,6 +72,8 @@ export default runbook(
       'zx runbooks/18-reboot.ts --limit etcd2          # reboot one machine',
     ],
     next: zx('status'),
+    // A reboot drains and checks each host at its endpoint in the inventory.
+    refusesSideEffects: ({ cluster }) => pendingClientEndpoint(cluster),
     prepare: (_, options) => bootTimeout(options),
   },
   async run => {

@@ -18,10 +18,11 @@ import { refusesWrites } from './etcd/cluster/writes.ts'
 import { etcdctlFaults } from './etcd/health/etcdctl-faults.ts'
 import { memberTable } from './etcd/health/status/rows.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
+import { keepsOldRules } from './etcd/network/firewall/in-use.ts'
+import { advertisedAddresses } from './etcd/pki/advertised.ts'
 import { reminderToBackUpPki } from './etcd/pki/ca-lifecycle.ts'
-import { advertisedAddresses } from './etcd/pki/host-names.ts'
 import { accessNotApplied, managesClients } from './tasks/all/access.ts'
-import { confirmNewClientPort, keepsOldRules } from './tasks/all/ports.ts'
+import { confirmNewClientPort } from './tasks/all/ports.ts'
 import { prefetch } from './tasks/all/prefetch.ts'
 
 export default runbook(

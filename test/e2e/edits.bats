@@ -42,7 +42,7 @@ taken_back() {
 
 @test "new ports are refused by single runbooks, and applied by the command that they name" {
   setting 'clientPort: 2479\n      peerPort: 2480\n      metricsPort: 2481'
-  for name in 04-cluster 06-tls 07-haproxy 08-backup all; do
+  for name in 04-cluster 06-tls 07-haproxy 08-backup 18-reboot all; do
     run -5 runbook "$name" --yes
     printed '.*all.ts .*--allow-downtime'
   done
@@ -91,10 +91,33 @@ taken_back() {
   alter "s/: $old\$/: { address: $new, addresses: [$old] }/
     s/: $other\$/: { address: $other, peerAddress: ${other/10.213./10.212.} }/
     s/etcd1: 10.213.\(.*\)/etcd1: { address: 10.213.\1, addresses: [10.212.\1] }/"
-  for name in 06-tls 07-haproxy; do run -5 runbook "$name" --yes; done
+  for name in 06-tls 07-haproxy 10-upgrade; do run -5 runbook "$name" --yes; done
 
   applied
   on lb1 grep "server etcd3 $new:" /etc/haproxy/haproxy.cfg
   on etcd3 sh -c "! ss -Hltn | grep $old:23"
+
+  alter
+  runbook 11-members --yes --confirm-cluster "$LAB"
+  each sh -c "! nft list ruleset | grep -wF $new"
   taken_back
+}
+
+@test "a restore refuses a pending port, and works with the setting that it names" {
+  runbook 08-backup --now
+  setting 'peerPort: 2480'
+  run -5 runbook 09-restore --snapshot latest --confirm-cluster "$LAB"
+  [[ $output == *'set etcd.peerPort: 2380'* ]]
+  setting 'peerPort: 2380'
+  runbook 09-restore --snapshot latest --confirm-cluster "$LAB"
+  works
+}
+
+@test "a removed load balancer stops with the printed command" {
+  alter '/loadBalancers:/,+1d'
+  run -0 apply
+  on lb1 sh -c "$(printed 'systemctl .* haproxy')"
+  on lb1 sh -c '! ss -Hltn | grep :2379'
+  runbook status
+  unchanged all
 }

@@ -11,7 +11,7 @@ import {
   warning,
 } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
-import { type Cluster, type Host, reachable } from '../../../lib/steps/host.ts'
+import type { Cluster } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
@@ -19,8 +19,7 @@ import { backUpPki } from '../backup/restic/pki.ts'
 import { unlistedMembers } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
-import { configuredPort } from '../network/haproxy.ts'
-import { configuredVirtualIp } from '../network/virtual-ip.ts'
+import { pendingClientEndpoint } from '../network/old-endpoints.ts'
 import { outdatedPki } from '../pki/old-directory.ts'
 import { recordCertificateSerials } from '../pki/serial-record.ts'
 import { casNotLoaded } from '../pki/trusted-cas.ts'
@@ -104,16 +103,8 @@ const notApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
       refused('the members differ from the inventory', { next: zx('11-members') }),
     outdatedPki(cluster),
     hostsOf(cluster).map(host => casNotLoaded(host, ALL)),
-    reachable(cluster.loadBalancers).map(hasOtherEndpoint),
+    pendingClientEndpoint(cluster),
   )
-}
-
-const hasOtherEndpoint = async (host: Host) => {
-  const { haproxy, virtualAddress } = host.cluster
-  const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
-  // A new load balancer must not delay a restore or a TLS migration.
-  if (!port || (port === haproxy.port && virtualIp === virtualAddress?.address)) return
-  return refused(`${host.name} does not listen at the address and port in the inventory`, { next: ALL })
 }
 
 /** What differs from the client's version of the folder. */

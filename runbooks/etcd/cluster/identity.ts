@@ -7,9 +7,9 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { names } from '../../../lib/util/text.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
 import * as paths from '../inventory/paths.ts'
+import { advertisedAddresses } from '../pki/advertised.ts'
 import { hasProvidedCertificates } from '../pki/ca.ts'
 import { covers, readableCertificates, san } from '../pki/certificate.ts'
-import { advertisedAddresses } from '../pki/host-names.ts'
 import { readCaFiles } from '../pki/trusted-cas.ts'
 import { asWord } from './answers.ts'
 import { isDiscoveryToken, withoutTimestamp } from './bootstrap-token.ts'
@@ -20,7 +20,7 @@ import { type ClusterState, hasManagedSettings, type Member, quorum } from './st
 // Checks that the cluster on the hosts is the cluster in the inventory.
 
 /** A member was set up under another cluster name. Certificates and backups depend on that name. */
-export const renamedCluster = ({ members, name, etcd }: ClusterState): Problem | undefined => {
+export const renamedCluster = ({ members, etcd }: ClusterState): Problem | undefined => {
   for (const member of members) {
     const isManaged = hasManagedSettings(member)
     const token = asWord(withoutTimestamp(member.settings?.['initial-cluster-token'] ?? etcd.token))
@@ -28,7 +28,10 @@ export const renamedCluster = ({ members, name, etcd }: ClusterState): Problem |
     return refused(`${member.name} was set up as a member of ${token}, not of ${etcd.token}`, {
       host: `${member.name} (${member.address})`,
       because: 'its initial-cluster-token differs. The token is the cluster name, unless etcd.token is set',
-      next: `correct the cluster name or the addresses in the inventory. To rename the cluster to ${name}, set etcd.token: ${token} and rename its folder in pki/`,
+      next: [
+        `correct the cluster name or the addresses in the inventory, or set etcd.token: ${token}.`,
+        'See “Change the name or the token” in docs/inventory.md',
+      ],
     })
   }
 }

@@ -1,7 +1,10 @@
-import { NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
-import { onAll, reachable } from '../../../lib/steps/host.ts'
+import { firstFailure, NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
+import { pendingAddress } from '../cluster/pending-addresses.ts'
+import { pendingPort } from '../cluster/pending-ports.ts'
+import { inspect, serving } from '../cluster/state.ts'
 import { bracket } from '../inventory/formats.ts'
 import { configuredPort } from './haproxy.ts'
 import { configuredVirtualIp } from './virtual-ip.ts'
@@ -35,4 +38,22 @@ export async function wouldMoveEndpoint(run: Run) {
     state: NO_CHANGE,
     next: ['undo that edit, and run the same command again. Afterwards, repeat the edit and run:', zx('all')],
   })
+}
+
+const hasOtherEndpoint = async (host: Host) => {
+  const { haproxy, virtualAddress } = host.cluster
+  const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
+  // A new load balancer must not delay a restore or a TLS migration.
+  if (!port || (port === haproxy.port && virtualIp === virtualAddress?.address)) return
+  return refused(`${host.name} does not listen at the address and port in the inventory`, { next: zx('all') })
+}
+
+/** The inventory has an endpoint for clients at which a serving member or a load balancer does not listen yet. */
+export async function pendingClientEndpoint(cluster: Cluster) {
+  const members = serving(await inspect(cluster))
+  return firstFailure(
+    pendingPort(members, ['client']),
+    pendingAddress(members),
+    reachable(cluster.loadBalancers).map(hasOtherEndpoint),
+  )
 }

@@ -1,12 +1,12 @@
 import { isIP } from 'node:net'
 import { type Problem, refused } from '../../../lib/errors/problem.ts'
-import { MANAGED } from '../../../lib/resources/files.ts'
 import { sourceTowards } from '../../../lib/resources/network.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { hostsOf } from '../inventory/cluster.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
-import { configFile, environmentFile, pair, unitFile } from '../inventory/paths.ts'
+import { pair } from '../inventory/paths.ts'
+import { advertisedAddresses } from './advertised.ts'
 import { hasProvidedCertificates } from './ca.ts'
 import {
   certificatesIn,
@@ -30,18 +30,6 @@ const sourceAddresses = async (host: Host): Promise<string[]> => {
   const sources = await Promise.all(peers.map(({ peerAddress }) => sourceTowards(host, peerAddress)))
   return [...new Set(sources.flatMap((source = '') => (isIP(source) ? normalizeAddress(source) : [])))].sort()
 }
-
-/** The addresses in a member's current settings. A member that moves still uses them until it restarts. */
-export const advertisedAddresses = async (host: Host): Promise<string[]> =>
-  (await Promise.all([configFile, environmentFile, unitFile].map(host.text)))
-    .flatMap(
-      text =>
-        (text?.includes(MANAGED) &&
-          text.match(/^(?![ \t]*#).*advertise[-_](?:client|peer)[-_]urls\b.*/gim)) ||
-        [],
-    )
-    .flatMap(line => [...line.matchAll(/\/\/(?:\[([^\]]+)\]|([^:/\s]+)):\d/g)])
-    .map(([, ip6, other]) => normalizeAddress((ip6 ?? other)!))
 
 /** Certificates are public, so a host can show any. Only a certificate for this member counts, without the names of other hosts. */
 const grantedNames = async (host: Host): Promise<string[]> => {

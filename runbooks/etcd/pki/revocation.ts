@@ -6,6 +6,7 @@ import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/ho
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { balancerSsl, pair, revokedFile, startedLink, UNIT } from '../inventory/paths.ts'
+import { advertisedEndpoints } from './advertised.ts'
 import { inspectCertificate } from './certificate.ts'
 import { CRL_DATE, decodeCrl, encodeCrl } from './crl.ts'
 import { clientCertificates, REVOKED, revokedLocally } from './local-record.ts'
@@ -84,7 +85,8 @@ const noOlderConnections =
     if (service.MainPID === '0' && !willChange) return
     const resource = 'client connections'
     if (willChange || written >= Math.max(started, closed)) {
-      const script = sh`close_connections ${CLOSED_MARKER} ${host.cluster.etcd.clientPort}`
+      const [endpoint] = await advertisedEndpoints(host, ['client'])
+      const script = sh`close_connections ${CLOSED_MARKER} ${endpoint?.port ?? host.cluster.etcd.clientPort}`
       return { resource, how: 'close all; clients that are not revoked reconnect', script }
     }
     if (written >= started && marker?.trim() === 'restart')

@@ -2,23 +2,14 @@ import { NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
-import { newAddress } from '../cluster/identity.ts'
 import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
+import { pendingAddress } from '../cluster/pending-addresses.ts'
 import { pendingPort } from '../cluster/pending-ports.ts'
 import { inspect, type Member, serving } from '../cluster/state.ts'
 import { bracket } from '../inventory/formats.ts'
 import { binary, haproxyConfig, unitFile } from '../inventory/paths.ts'
 
 // etcdctls, HAProxy and the backup program are written from the inventory. They must not get ahead of the members.
-
-async function pendingAddress(members: Member[]) {
-  const behind = await hostsWhere(members, async member => (await newAddress(member)) === member.address)
-  if (!behind.length) return
-  return refused(`The inventory has a new address for ${names(behind)}, and etcd does not serve there yet`, {
-    state: NO_CHANGE,
-    next: [UPDATE_INVENTORY, 'Otherwise undo the edit, or apply it:', zx('11-members')],
-  })
-}
 
 const pendingEndpoint = async (members: Member[]) => pendingPort(members) ?? pendingAddress(members)
 
@@ -51,4 +42,20 @@ export async function wouldBreakHaproxy({ cluster, loadBalancers }: Run) {
     return ready.some(({ address }) => !config?.includes(` ${bracket(address)}:${cluster.etcd.clientPort}`))
   })
   return !gaining.length && refusal
+}
+
+/** An upgrade would move a member, before its certificates and the firewall allow that. */
+export async function wouldMoveMembers({ cluster }: Run) {
+  const members = serving(await inspect(cluster))
+  const pending = (await pendingAddress(members)) ?? (await pendingAddress(members, 'peer'))
+  if (!pending) return
+  // 11-members refuses to run until the upgrade is finished.
+  return refused(pending.message, {
+    state: NO_CHANGE,
+    next: [
+      UPDATE_INVENTORY,
+      'Otherwise undo that edit, and run the same command again. Afterwards, repeat the edit and run:',
+      zx('11-members'),
+    ],
+  })
 }

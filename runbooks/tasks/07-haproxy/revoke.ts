@@ -1,5 +1,6 @@
 import { warning } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
+import { command } from '../../../lib/util/quote.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { asRetired, retire } from '../../etcd/pki/local-record.ts'
 import { revokeSerials } from '../../etcd/pki/revocation.ts'
@@ -19,6 +20,17 @@ export async function formerLoadBalancers(run: Run) {
   const mayReturn = cluster.loadBalancers.filter(host => host.unreachable).map(({ name }) => name)
   return mayRevoke(run) ? unusedCertificates(cluster, 'load-balancer', mayReturn) : []
 }
+
+/** The inventory no longer has the address of the machine, so no runbook can log in there. */
+const stillRunning = (owners: string) =>
+  warning(`This run does not stop HAProxy on the old ${owners}`, {
+    next: [
+      'if the machine still exists and is no longer a load balancer, run there as root:',
+      command('systemctl disable --now haproxy'),
+      'With a virtual IP, also run:',
+      command('systemctl disable --now keepalived'),
+    ],
+  })
 
 /** Without authentication, the certificate for health checks has full access. */
 export async function revokeLoadBalancers(run: Run) {
@@ -47,6 +59,7 @@ export async function revokeLoadBalancers(run: Run) {
     await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due), {
       unskippable: true,
     })
+    await report(stillRunning(owners))
   }
   const revoked = () => revokeSerials(former.map(({ serial }) => serial))
   await rolling('Revoke the certificates of former load balancers', members, revoked, etcdService(run))

@@ -1,11 +1,7 @@
-import { isDeepStrictEqual } from 'node:util'
 import { stopIf } from '../../../lib/errors/problem.ts'
-import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { newPorts, oldPort, pendingPort } from '../../etcd/cluster/pending-ports.ts'
 import { inspect, serving } from '../../etcd/cluster/state.ts'
-import { portsInUse } from '../../etcd/network/firewall/in-use.ts'
-import { openPorts } from '../../etcd/network/firewall/open-ports.ts'
 
 /** A new etcd.clientPort cuts off clients. @throws Problem exit 5 without --allow-downtime */
 export async function confirmNewClientPort({ cluster, options, agree }: Run) {
@@ -16,14 +12,4 @@ export async function confirmNewClientPort({ cluster, options, agree }: Run) {
   await agree(
     `Clients that use port ${oldPort(members[0]!, 'client')} of a member must change to ${cluster.etcd.clientPort}.${outage} Change etcd.clientPort?`,
   )
-}
-
-/** Whether the firewall has rules for ports or addresses that this run ends. */
-export async function keepsOldRules({ cluster, hosts }: Run) {
-  if (cluster.firewall.tool === 'off') return false
-  const differing = await hostsWhere(
-    reachable(hosts),
-    async host => !isDeepStrictEqual(await portsInUse(host), openPorts(cluster, host.machine)),
-  )
-  return differing.length > 0
 }

@@ -1,5 +1,7 @@
 import { isIP } from 'node:net'
-import { type Host, hostsWhere } from '../../../../lib/steps/host.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
+import type { Run } from '../../../../lib/steps/run.ts'
 import { newAddress } from '../../cluster/identity.ts'
 import { oldPort } from '../../cluster/pending-ports.ts'
 import { inspect } from '../../cluster/state.ts'
@@ -52,4 +54,14 @@ export async function portsInUse(host: Host): Promise<OpenPort[]> {
       from,
     }))
   })
+}
+
+/** Whether the firewall has rules for ports or addresses that this run ends. */
+export async function keepsOldRules({ cluster, hosts }: Run) {
+  if (cluster.firewall.tool === 'off') return false
+  const differing = await hostsWhere(
+    reachable(hosts),
+    async host => !isDeepStrictEqual(await portsInUse(host), openPorts(cluster, host.machine)),
+  )
+  return differing.length > 0
 }

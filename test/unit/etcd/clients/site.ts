@@ -48,7 +48,9 @@ export const simulatedUsers = (passwordOf: (client: string) => string) => {
         if (option === '--interactive=false') passwords.set(name!, `${password}\n`)
       },
       close_connections: () => {},
-      etcdctl: (_, [kind, verb, name, ...more]) => void commands[`${kind} ${verb}`]!(name!, ...more),
+      etcdctl: (_, [kind, verb, name, ...more]) => {
+        if (kind !== 'move-leader') commands[`${kind} ${verb}`]!(name!, ...more)
+      },
     },
     output: (_, script) => {
       const [, login] = /^login_error (\S+)/.exec(script) ?? []

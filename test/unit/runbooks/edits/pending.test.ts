@@ -5,11 +5,16 @@ import startCluster from '../../../../runbooks/04-cluster.ts'
 import pki from '../../../../runbooks/05-pki.ts'
 import haproxy from '../../../../runbooks/07-haproxy.ts'
 import backup from '../../../../runbooks/08-backup.ts'
+import upgrade from '../../../../runbooks/10-upgrade.ts'
+import members from '../../../../runbooks/11-members.ts'
 import rotate from '../../../../runbooks/12-rotate-certificates.ts'
+import monitoring from '../../../../runbooks/15-monitoring.ts'
+import reboot from '../../../../runbooks/18-reboot.ts'
 import all from '../../../../runbooks/all.ts'
+import { remarkText } from '../../simulation/advice.ts'
 import { moments } from '../../simulation/kill.ts'
 import { findingsOf } from '../guards/fixture.ts'
-import { secured, withEtcd } from '../promises/fixture.ts'
+import { restarted, secured, withEtcd } from '../promises/fixture.ts'
 import { clusterWith, editOf, titleOf } from './fixture.ts'
 import { assertWorks } from './hosts.ts'
 import { ROWS } from './rows.ts'
@@ -86,4 +91,53 @@ test('the firewall allows the old address of a member until it has moved', async
   assert.deepEqual(allowed(), ['10.0.0.13', '10.1.0.13'])
   await run(all, moved)
   assert.deepEqual(allowed(), ['10.1.0.13'])
+})
+
+for (const [runbook, edit, old] of [
+  [members, { 'members.etcd3.address': '10.1.0.13' }, /firewall.nft: .*10\.0\.0\.13/],
+  [monitoring, { 'etcd.metricsPort': 2481 }, /firewall.nft: .*2381/],
+] as const)
+  test(`${runbook.name} removes the old firewall rule for ${Object.keys(edit)}`, async () => {
+    const { run, look, before } = await clusterWith({ 'firewall.tool': 'nftables' })
+    assert.match(before.join('\n'), old)
+    await run(runbook, edit)
+    assert.deepEqual(
+      look().filter(line => old.test(line)),
+      [],
+    )
+  })
+
+const NEW_ADDRESS = { 'members.etcd3.address': '10.1.0.13' }
+const NEW_PEER_ADDRESS = { 'members.etcd3.peerAddress': '10.2.0.13' }
+const NAMES_MEMBERS = /new address for etcd3.*11-members/s
+
+for (const [runbook, edit, advice] of [
+  [haproxy, { ...NEW_ADDRESS, ...NEW_PEER_ADDRESS }, NAMES_MEMBERS],
+  [upgrade, NEW_ADDRESS, NAMES_MEMBERS],
+  [upgrade, NEW_PEER_ADDRESS, NAMES_MEMBERS],
+  [reboot, NEW_PORT, NAMES_ALL],
+  [reboot, { virtualAddress: '10.0.0.20' }, /lb1 does not listen at .*all.ts/s],
+] as const)
+  test(`${runbook.name} refuses a pending ${Object.keys(edit).join(' and ')}`, async () => {
+    const { refusal } = await clusterWith()
+    assert.match(await refusal(runbook, edit, '--dry-run'), advice)
+  })
+
+test('all.ts names the services that a removed load balancer still runs', async () => {
+  const { w, run } = await clusterWith()
+  w.events.length = 0
+  await run(all, { loadBalancers: undefined })
+  assert.match(
+    w.events.flatMap(event => (event.event === 'warning' ? remarkText(event) : [])).join(),
+    /old lb1.*disable --now haproxy.*disable --now keepalived/s,
+  )
+})
+
+test('all.ts takes back new ports that only one member has', async () => {
+  const { w, run, look, before } = await clusterWith({ 'firewall.tool': 'nftables' })
+  w.onRequest(() => assert.ok(!restarted(w).length, 'interrupted'))
+  await assert.rejects(run(all, { ...NEW_PORT, 'etcd.peerPort': 2480 }, '--allow-downtime'), /interrupted/)
+  w.onRequest(() => {})
+  await run(all)
+  assert.deepEqual(look().sort(), before.toSorted())
 })

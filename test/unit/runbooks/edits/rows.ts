@@ -159,9 +159,15 @@ export const ROWS: Row[] = [
     adds: /process: listen-metrics-urls: .*:2481/,
     removes: /2381/,
   }),
+  row('etcd.peerPort', 2580, {
+    given: NFTABLES,
+    also: { 'etcd.style': 'env', 'members.etcd3.address': '10.1.0.13', 'install.bin': '/usr/local/bin' },
+    removes: /2380|10\.0\.0\.13|opt.etcd.bin/,
+  }),
+  row('etcd.walBase', undefined, { given: { 'etcd.walBase': '/srv/wal' }, ...DISK }),
   row('etcd.dataBase', '/srv/data', DISK),
   row('etcd.walBase', '/srv/wal', DISK),
-  row('etcd.token', 'other', { names: /set etcd.token: demo/ }),
+  row('etcd.token', 'other', { names: /set etcd.token: demo.*docs\/inventory\.md/s }),
   row('etcd.dataTimeoutSeconds', 900, { adds: /STEP_TIMEOUT=900/, removes: /=1800/ }),
   row('etcd.config', { 'snapshot-count': 5000 }, { adds: /process: snapshot-count: 5000/ }),
 

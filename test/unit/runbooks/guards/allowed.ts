@@ -76,7 +76,7 @@ export const PASS_IN_STATE: Record<string, string[]> = {
       '06-tls',
       '07-haproxy',
     ],
-    ...['08-backup', '09-restore', '13-client-access', '14-maintenance', '16-move', '17-adopt', '18-reboot'],
+    ...['08-backup', '09-restore', '13-client-access', '14-maintenance', '16-move', '17-adopt'],
     ...['19-remove', 'own'],
   ],
   'an empty admin certificate': ['05-pki', '12-rotate-certificates', 'all'],

@@ -264,7 +264,7 @@ export const STATES: Record<GuardName, State[]> = {
   'unrelated-change': [
     [
       'a new setting and a new load balancer port',
-      /would also (restart the members for snapshot-count|cut off the clients at 10.0.0.21:2379)/,
+      /would also (restart the members for snapshot-count|cut off the clients at 10.0.0.21:2379)|lb1 does not listen at/,
       ({ demo }) => ({ ...edited(demo), haproxy: { ...demo.haproxy, port: 2479 } }),
     ],
   ],
