@@ -1,8 +1,7 @@
 import { type Advice, type Problem, type Problems, refused, zx } from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
-import { compare, describe, type ResourcesOf } from '../../../lib/steps/ensure.ts'
-import { onAll } from '../../../lib/steps/host.ts'
+import { type ResourcesOf, showDrift } from '../../../lib/steps/ensure.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { commandLine } from '../../../lib/util/quote.ts'
@@ -221,7 +220,7 @@ export const differsFromInventory = (state: ClusterState): Problems => {
 
 /** The question comes before 01-install, which can replace programs that the old unit starts. */
 export async function confirmAdoption(run: Run, resourcesOf: ResourcesOf) {
-  const { cluster, options, check, emit, agree } = run
+  const { cluster, options, check, agree } = run
   const state = await inspect(cluster)
   const remaining = leaderLast(
     state.members.filter(member => !isAdopted(member) || member.hasUnverifiedChange),
@@ -229,12 +228,6 @@ export async function confirmAdoption(run: Run, resourcesOf: ResourcesOf) {
   if (!remaining.length || options.dryRun) return
   await reportDiagnosis(run)
   await check('Check that clients tolerate a restart', demotionRisk(state, options.allowDowntime))
-  if (!options.yes) {
-    const drift = await onAll(remaining, async host => ({
-      host,
-      changes: await compare(host, await resourcesOf(host)),
-    }))
-    emit({ event: 'plan', changes: describe(drift).notes })
-  }
+  await showDrift(run, remaining, resourcesOf)
   await agree(`Each member restarts once. Adopt ${names(remaining)}, one at a time?`)
 }
