@@ -48,8 +48,8 @@ const NOT_SIMULATED = ['00', '05', '06', '07', '08']
 /** Without `old`, the operator has the current inventory. Included runbooks with the `skipped` numbers do nothing. */
 export const siteOf = (hosts: Hosts, old?: ClusterSpec, skipped = NOT_SIMULATED): Site => {
   const { simulation, nodes, members, spec } = hosts
-  const current = { ...spec, members: spec.members.slice(0, members.length) }
-  let inventory = old ?? current
+  const current = () => ({ ...spec, members: spec.members.slice(0, members.length) })
+  let outdated = old
   const clustersAtStart = new Set(nodes.flatMap(node => hosts.clusterOf(node) ?? [])).size || 1
   const run: Site['run'] = async (name, words) => {
     hosts.settle()
@@ -66,7 +66,7 @@ export const siteOf = (hosts: Hosts, old?: ClusterSpec, skipped = NOT_SIMULATED)
         },
       })
     try {
-      await simulation.run({ ...runbook, script }, words, inventory)
+      await simulation.run({ ...runbook, script }, words, outdated ?? current())
     } catch (error) {
       if (!(error instanceof Problem)) throw error
       return { message: error.message, next: error.details.next }
@@ -86,11 +86,11 @@ export const siteOf = (hosts: Hosts, old?: ClusterSpec, skipped = NOT_SIMULATED)
         former,
         blocks.size,
       ])
-      return JSON.stringify([inventory === current, faults]) + simulation.state()
+      return JSON.stringify([!outdated, faults]) + simulation.state()
     },
     update: () => {
-      if (inventory === current) return
-      inventory = current
+      if (!outdated) return
+      outdated = undefined
       return 'git pull'
     },
     status: async () => {

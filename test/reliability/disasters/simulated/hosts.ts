@@ -124,6 +124,10 @@ export const withRaft = (
   const commands: Record<string, (node: Node, words: string[]) => unknown> = {
     'systemctl start etcd.service': start,
     'systemctl restart etcd.service': start,
+    'systemctl start etcd-backup.timer': ({ disk }) => {
+      disk.files.delete('paused')
+      put(disk, 'active etcd-backup.timer', [])
+    },
     'systemctl kill': () => {},
     'systemctl stop etcd.service': node => {
       if (node.isHung) return 'etcd does not stop'

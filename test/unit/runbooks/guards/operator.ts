@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { adviceLines } from '../../../../lib/errors/advice.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
-import { LOCAL_RECORD } from '../../../../runbooks/etcd/pki/local-record.ts'
+import { LOCAL_RECORD, localRecord } from '../../../../runbooks/etcd/pki/local-record.ts'
 import type { Fault, Site } from '../../../reliability/disasters/follow-next.ts'
 import { siteOf } from '../../../reliability/disasters/simulated/disaster.ts'
 import { withRaft } from '../../../reliability/disasters/simulated/hosts.ts'
@@ -89,8 +89,10 @@ export const operatorOf = (w: World, inventory?: ClusterSpec): Site => {
         join(w.demo.pki.directory, LOCAL_RECORD),
         disk.files.get(paths.certificateRecord.member)?.text ?? '',
       )
+    if (localRecord(w.demo).some(({ name }) => name === 'crm'))
+      Object.assign(w.demo, { access: { crm: { write: ['/crm/'] } }, authentication: false })
     hasPulled = true
-    return 'update pki/'
+    return 'update the inventory and pki/'
   }
 
   return {
