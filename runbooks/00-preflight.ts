@@ -1,4 +1,4 @@
-import { allProblems, stopIf, zx } from '../lib/errors/problem.ts'
+import { allProblems, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { file } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
 import { running } from '../lib/resources/systemd.ts'
@@ -51,7 +51,7 @@ export default runbook(
       'zx runbooks/00-preflight.ts --dry-run  # change nothing; skip the fsync test',
       'zx runbooks/00-preflight.ts --confirm-cluster demo  # change the firewall without a question',
     ],
-    next: [zx('01-install'), 'or run all runbooks in order:', zx('all')],
+    next: [runbookCommand('01-install'), 'or run all runbooks in order:', runbookCommand('all')],
     prefetch,
   },
   async (run, { membersWillStart }: Variables = {}) => {

@@ -19,7 +19,7 @@
 //   /opt/etcd/bin/              a link to each of them
 //   /etc/profile.d/etcd.sh      from templates/profile.d/etcd.sh
 
-import { zx } from '../lib/errors/problem.ts'
+import { runbookCommand } from '../lib/errors/problem.ts'
 import { directory, file, link } from '../lib/resources/files.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
@@ -44,7 +44,7 @@ export default runbook(
       'zx runbooks/01-install.ts                # install; nothing restarts',
       'zx runbooks/01-install.ts --limit etcd2  # install on one member',
     ],
-    next: zx('02-unit'),
+    next: runbookCommand('02-unit'),
     prepare: requireArchive,
     exceptions: GUARD_EXCEPTIONS,
   },

@@ -10,7 +10,7 @@
 //   /etc/etcd/                                         for the settings and the certificates (0755 root:root)
 //   /etc/needrestart/conf.d/etcd-runbooks-etcd.conf    optional: keeps an update of packages from restarting all members
 
-import { notice, zx } from '../lib/errors/problem.ts'
+import { notice, runbookCommand } from '../lib/errors/problem.ts'
 import { directory, MANAGED, noFile } from '../lib/resources/files.ts'
 import { type KernelFeatures, serviceFile } from '../lib/resources/namespaces.ts'
 import { unit } from '../lib/resources/systemd.ts'
@@ -40,7 +40,7 @@ export default runbook(
       'zx runbooks/02-unit.ts            # write the unit; nothing restarts',
       'systemd-analyze security etcd.service  # on a member: about 1.1',
     ],
-    next: zx('03-datadir'),
+    next: runbookCommand('03-datadir'),
     exceptions: [ALLOWED_BEFORE_RESTORE],
   },
   async run => {

@@ -7,7 +7,7 @@
 //
 // Root owns the parent, because root keeps marker files and restored data next to the data directory.
 
-import { firstFailure, warning, zx } from '../lib/errors/problem.ts'
+import { firstFailure, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { directory } from '../lib/resources/files.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { etcdUser } from './02-unit.ts'
@@ -30,7 +30,7 @@ export default runbook(
       'zx runbooks/03-datadir.ts                # create them on all members',
       'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
     ],
-    next: zx('04-cluster'),
+    next: runbookCommand('04-cluster'),
     exceptions: [ALLOWED_BEFORE_RESTORE],
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {

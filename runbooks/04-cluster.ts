@@ -22,7 +22,7 @@
 //        curl --cacert client-ca.crt --cert client/tls.crt --key client/tls.key \
 //          https://10.0.0.11:2379/v3/kv/range -d '{"key": "L2hlbGxv"}'
 
-import { zx } from '../lib/errors/problem.ts'
+import { runbookCommand } from '../lib/errors/problem.ts'
 import { directory, noFile } from '../lib/resources/files.ts'
 import type { Resource } from '../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
@@ -71,7 +71,7 @@ export default runbook(
       'zx runbooks/04-cluster.ts --restart    # rolling restart without a change',
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS',
     ],
-    next: zx('05-pki'),
+    next: runbookCommand('05-pki'),
     exceptions: GUARD_EXCEPTIONS,
     refusesWhenIncluded: unrelatedChanges,
     prepare: checkLocalFiles,

@@ -36,7 +36,7 @@
 // By hand, plain directories work too. docs/certificates.md explains how to use openssl, cfssl or mkcert instead.
 
 import { relative } from 'node:path'
-import { refused, zx } from '../lib/errors/problem.ts'
+import { refused, runbookCommand } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { listed, names } from '../lib/util/text.ts'
@@ -73,7 +73,7 @@ export default runbook(
       'zx runbooks/05-pki.ts            # issue missing and expiring certificates',
       'openssl x509 -in /etc/etcd/ssl/server/tls.crt -noout -text  # on a member',
     ],
-    next: zx('06-tls'),
+    next: runbookCommand('06-tls'),
     prepare: (cluster, options, prompts) => {
       requireCopyToFetch(cluster, options)
       return unlockKeys(cluster, options, prompts)

@@ -11,7 +11,7 @@
 //   b. Switch each peer URL to https, in etcd.yaml and with `etcdctl member update`.
 //   c. Switch HAProxy's health checks and all clients to https. Then remove http from the client URLs.
 
-import { zx } from '../lib/errors/problem.ts'
+import { runbookCommand } from '../lib/errors/problem.ts'
 import { file } from '../lib/resources/files.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
@@ -47,7 +47,7 @@ export default runbook(
       'zx runbooks/06-tls.ts --dry-run  # show what would change',
       'zx runbooks/06-tls.ts            # migrate; clients must switch to https',
     ],
-    next: zx('07-haproxy'),
+    next: runbookCommand('07-haproxy'),
     prepare: requireDistinctPeerCertificates,
     refusesSideEffects: run => [unrelatedChanges(run), wouldBreakPrograms(run)],
   },

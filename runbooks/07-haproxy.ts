@@ -13,7 +13,7 @@
 //   /etc/needrestart/conf.d/etcd-runbooks-haproxy.conf          optional: keeps an update of packages from restarting it
 //   /etc/keepalived/keepalived.conf                             from templates/keepalived.conf
 
-import { notice, zx } from '../lib/errors/problem.ts'
+import { notice, runbookCommand } from '../lib/errors/problem.ts'
 import { file, wholeText } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
 import { running } from '../lib/resources/systemd.ts'
@@ -55,7 +55,7 @@ export default runbook(
       "curl -s 'http://127.0.0.1:8404/;csv'  # on a load balancer: member states",
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
-    next: zx('08-backup'),
+    next: runbookCommand('08-backup'),
     refusesWhenIncluded: run => [wouldMoveEndpoint(run), wouldInstallHaproxy(run)],
     refusesSideEffects: run => [wouldBreakHaproxy(run), portWithoutFirewall(run)],
     changesPki: async run => (await formerLoadBalancers(run)).length > 0,

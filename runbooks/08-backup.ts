@@ -17,7 +17,7 @@
 //   /etc/systemd/system/etcd-backup.timer      from templates/etcd-backup.timer
 
 import { dirname } from 'node:path'
-import { zx } from '../lib/errors/problem.ts'
+import { runbookCommand } from '../lib/errors/problem.ts'
 import { directory, file } from '../lib/resources/files.ts'
 import { serviceFile } from '../lib/resources/namespaces.ts'
 import { running } from '../lib/resources/systemd.ts'
@@ -59,7 +59,7 @@ export default runbook(
       'journalctl -u etcd-backup       # on a member: the log of recent backups',
       'systemctl list-timers etcd-backup.timer',
     ],
-    next: ({ own }) => [zx('status'), !own.has('now') && zx('08-backup', '--now')],
+    next: ({ own }) => [runbookCommand('status'), !own.has('now') && runbookCommand('08-backup', '--now')],
     exceptions: GUARD_EXCEPTIONS,
     refusesSideEffects: wouldBreakPrograms,
     prepare: cluster => {

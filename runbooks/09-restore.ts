@@ -10,7 +10,7 @@
 // A marker file next to each data directory records the progress, so an interrupted restore resumes.
 // To bring back only deleted keys, use --keys: no member stops. That and the other options are in tasks/09-restore.
 
-import { failed, type Problems, stopIf, zx } from '../lib/errors/problem.ts'
+import { failed, type Problems, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { clearFailedStart } from '../lib/resources/systemd.ts'
 import { showLog } from '../lib/ssh/arguments.ts'
 import type { Host } from '../lib/steps/host.ts'
@@ -114,7 +114,8 @@ export default runbook(
     takes: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: checkLocalFiles,
     needs: neededHosts,
-    next: options => !usesScratchEtcd(options) && [zx('status'), zx('08-backup', '--now')],
+    next: options =>
+      !usesScratchEtcd(options) && [runbookCommand('status'), runbookCommand('08-backup', '--now')],
   },
   async run => {
     const { cluster, options } = run
@@ -319,6 +320,6 @@ async function endAfterLoss(run: RestoreRun, remaining: Host[]) {
   if (run.options.dryRun) return
   throw failed('A member has lost its data since the restored cluster started', {
     state: 'the interrupted restore has ended. The other members keep the restored keys and later writes',
-    next: zx('status'),
+    next: runbookCommand('status'),
   })
 }

@@ -1,4 +1,4 @@
-import { notice, refused, warning, zx } from '../lib/errors/problem.ts'
+import { notice, refused, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { showDrift } from '../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
@@ -81,7 +81,7 @@ export default runbook(
         reason: 'It converts the data, or refuses if etcd cannot.',
       },
     ],
-    next: zx('status'),
+    next: runbookCommand('status'),
   },
   async run => {
     const { cluster, members, options, check, ensure, include, report } = run
@@ -223,7 +223,9 @@ async function convertStorage({ cluster, members, options, change, check }: Run)
     (await member.output(sh`etcdctl endpoint status -w json`))?.includes(json)
   const notConverted = async (member: Host) =>
     !(await reports(member, `"storageVersion":"${target}.0"`)) &&
-    refused(`${member.name} has not converted its data to the ${target} format`, { next: zx('status') })
+    refused(`${member.name} has not converted its data to the ${target} format`, {
+      next: runbookCommand('status'),
+    })
 
   const enabled = await hostsWhere(members, member => reports(member, '"enabled":true'))
   if (!enabled.length && (await notConverted(members[0]!)))
@@ -326,7 +328,7 @@ async function raisedAlarm(state: ClusterState) {
   const [alarm] = await raisedAlarms(state)
   if (!alarm) return
   return refused(`The cluster has raised an alarm: ${alarm}`, {
-    next: zx(alarm.includes('NOSPACE') ? '14-maintenance' : 'status'),
+    next: runbookCommand(alarm.includes('NOSPACE') ? '14-maintenance' : 'status'),
   })
 }
 
@@ -338,13 +340,16 @@ function remainingWork(state: ClusterState) {
     !onOtherVersion(state).length &&
       otherPatch.length > 0 &&
       warning(`etcd ${state.etcd.version} does not run on ${names(otherPatch)} yet`, {
-        next: ['This runbook changes only the minor version. To apply a patch release:', zx('all')],
+        next: [
+          'This runbook changes only the minor version. To apply a patch release:',
+          runbookCommand('all'),
+        ],
       }),
     mixed && notice(`${mixed.what}. The cluster can run like this for days.`, { next: mixed.next }),
     mixed && passwordsAtRisk(state),
     down.length > 0 &&
       warning(`Skipped members that are down: ${names(down)}`, {
-        next: ['start them, then run the same command again:', zx('04-cluster')],
+        next: ['start them, then run the same command again:', runbookCommand('04-cluster')],
       }),
   ]
 }

@@ -7,7 +7,7 @@
 //   4. on etcd2: set initial-cluster-state: existing, and systemctl start etcd
 //   5. etcdctl member promote NEW_ID
 
-import { notice, stopIf, zx } from '../lib/errors/problem.ts'
+import { notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { noFile } from '../lib/resources/files.ts'
 import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -121,7 +121,7 @@ export default runbook(
       },
       ...REPLACE_EXCEPTIONS,
     ],
-    next: zx('status'),
+    next: runbookCommand('status'),
   },
   async run => {
     const { cluster, options, check, include } = run

@@ -6,8 +6,8 @@ import {
   notice,
   paste,
   refused,
+  runbookCommand,
   warning,
-  zx,
 } from '../lib/errors/problem.ts'
 import { textOf } from '../lib/resources/local-files.ts'
 import { compare } from '../lib/steps/ensure.ts'
@@ -106,7 +106,7 @@ export default runbook(
     const [member] = serving(await inspect(cluster))
     await check(
       'Check that the hosts trust the client CA',
-      firstFailure(hosts.map(host => casNotLoaded(host, zx('all')))),
+      firstFailure(hosts.map(host => casNotLoaded(host, runbookCommand('all')))),
     )
     await requireEndpoints(run)
     for (const folder of clientFolders(cluster)) await ensureClientFolder(run, folder)
@@ -118,7 +118,7 @@ export default runbook(
     if (!member)
       throw refused(`No member of ${cluster.name} serves requests, so users and roles cannot be updated`, {
         state: 'revoked certificates stay revoked, and no permission was changed',
-        next: ['find the cause, then run the same command again:', zx('status')],
+        next: ['find the cause, then run the same command again:', runbookCommand('status')],
       })
     const withPassword = clientFolders(cluster).filter(({ access }) => usesGateway(access))
     if (withPassword.length) await check('Check that sudo logs no password', passwordWouldBeLogged(member))
@@ -205,7 +205,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
 function authUnknown({ name }: Host) {
   return failed(`${name} does not confirm that authentication is on`, {
     state: 'the users exist, but every certificate may still have full access',
-    next: ['find the cause, then run the same command again:', zx('status')],
+    next: ['find the cause, then run the same command again:', runbookCommand('status')],
   })
 }
 
@@ -224,7 +224,7 @@ async function hasAnotherPassword(member: Host, folder: ClientFolder) {
     state: 'no user was changed, and the folder does not work yet',
     next: [
       `write the current password into ${folder.path}/password, and run this again. Or replace the password:`,
-      zx('13-client-access', '--clients-updated'),
+      runbookCommand('13-client-access', '--clients-updated'),
     ],
   })
 }
@@ -258,7 +258,7 @@ function cannotVerifyClients({ name, tlsPhase, settings, hasUnverifiedChange }: 
     (tlsPhase !== 'tls' || settings?.['client-crl-file'] !== revokedFile || hasUnverifiedChange) &&
     refused(`${name} does not verify client certificates yet`, {
       because: 'the member must use only TLS, and read the certificate revocation list',
-      next: zx('all'),
+      next: runbookCommand('all'),
     })
   )
 }

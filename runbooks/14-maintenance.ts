@@ -1,4 +1,4 @@
-import { failed, firstFailure, refused, stopIf, warning, zx } from '../lib/errors/problem.ts'
+import { failed, firstFailure, refused, runbookCommand, stopIf, warning } from '../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh, withCleanup } from '../lib/steps/script.ts'
@@ -69,7 +69,7 @@ export default runbook(
       'zx runbooks/14-maintenance.ts            # defragment, one member at a time',
       'zx runbooks/14-maintenance.ts --usage    # show what fills the database',
     ],
-    next: zx('status'),
+    next: runbookCommand('status'),
   },
   async run => {
     const { cluster, options, check, change, agree, report } = run
@@ -137,7 +137,7 @@ export default runbook(
           warning(`The database on ${names(leftOut)} is still full, and can raise the alarm again`, {
             next: [
               `as soon as it ${absent.length ? 'serves again' : 'is in the inventory'}, run:`,
-              zx('14-maintenance'),
+              runbookCommand('14-maintenance'),
             ],
           }),
         )
@@ -170,7 +170,7 @@ async function defragment(run: Run, host: Host, pause: Pause) {
 
     const state = `${member.name} may still ${isOffline ? 'be starting' : 'defragment'}. It answers no requests until it has finished`
     const startedAt = Date.now()
-    await member.change({ ...dataTimeout(cluster), growth, state, next: zx('status') })`
+    await member.change({ ...dataTimeout(cluster), growth, state, next: runbookCommand('status') })`
       ${command}
       ${untilHealthy(member)}`
     const busyMs = Date.now() - startedAt
@@ -302,7 +302,7 @@ function noSpaceForCopy(member: Member) {
 function needlessWithout({ options }: Run<'without'>) {
   if (options.own.has('without'))
     return refused('--without applies only during a NOSPACE alarm', {
-      next: ['make every host reachable, then:', zx('14-maintenance')],
+      next: ['make every host reachable, then:', runbookCommand('14-maintenance')],
     })
 }
 
@@ -321,9 +321,9 @@ async function stillFull(members: Host[], absent: Host[]) {
       state: 'clients can read and delete keys, but cannot write',
       next: [
         'see what fills it:',
-        zx('14-maintenance', '--usage'),
+        runbookCommand('14-maintenance', '--usage'),
         `Delete keys, then run the same command again. Or first ${raiseQuota(full.size)}, and apply it:`,
-        zx('04-cluster'),
+        runbookCommand('04-cluster'),
         absent[0] && `That restarts members, so first repair or replace ${names(absent)}.`,
       ],
     })

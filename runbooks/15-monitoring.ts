@@ -1,6 +1,6 @@
 import { basename, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { notice, warning, zx } from '../lib/errors/problem.ts'
+import { notice, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { hostsWhere } from '../lib/steps/host.ts'
 import { quote } from '../lib/util/quote.ts'
 import { names } from '../lib/util/text.ts'
@@ -29,7 +29,7 @@ export default runbook(
       'zx runbooks/15-monitoring.ts --dry-run  # show what would change',
       'zx runbooks/15-monitoring.ts            # write monitoring/<cluster>',
     ],
-    next: zx('status'),
+    next: runbookCommand('status'),
     includes: [preflight, startCluster, backup],
     changesSettings: () => /^(listen-metrics-urls|etcd\.metricsPort|monitoring\.from)$/,
   },

@@ -1,5 +1,5 @@
 import { type Advice, paste } from '../lib/errors/advice.ts'
-import { notice, refused, zx } from '../lib/errors/problem.ts'
+import { notice, refused, runbookCommand } from '../lib/errors/problem.ts'
 import { file, MANAGED, noFile } from '../lib/resources/files.ts'
 import { type Cluster, type Host, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -121,12 +121,12 @@ async function moveBack(run: Run<'clients-updated'>) {
     await check(
       'Check that the new members can leave',
       !(await oldMembers(state)).length &&
-        refused('16-move did not add these members', { next: zx('status') }),
+        refused('16-move did not add these members', { next: runbookCommand('status') }),
       clients.length > 0 &&
         refused(`Clients on ${listed(clients)} use the new members`, {
           next: [
             'point them to the old members, and run this again. If they already have those addresses:',
-            zx('16-move', '--from', cluster.oldClusterUrl, '--back', '--clients-updated'),
+            runbookCommand('16-move', '--from', cluster.oldClusterUrl, '--back', '--clients-updated'),
           ],
         }),
     )
@@ -182,8 +182,8 @@ function nextSteps({ members, etcd, oldClusterUrl }: Cluster): Advice {
       paste(`- --etcd-servers=${urls.join()}`),
     ],
     'When all clients use the new members, remove the old members:',
-    zx('11-members'),
+    runbookCommand('11-members'),
     'Until then, this undoes the move:',
-    zx('16-move', '--from', oldClusterUrl, '--back'),
+    runbookCommand('16-move', '--from', oldClusterUrl, '--back'),
   ]
 }

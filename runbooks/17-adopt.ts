@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { stopIf, zx } from '../lib/errors/problem.ts'
+import { runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { unifiedDiff } from '../lib/output/diff.ts'
 import type { Resource } from '../lib/steps/ensure.ts'
 import type { Host } from '../lib/steps/host.ts'
@@ -72,7 +72,11 @@ export default runbook(
     ],
     listsRefusals: blockers,
     next: ({ own }) =>
-      !own.has('from') && [zx('status'), 'see what else would change:', zx('all', '--dry-run')],
+      !own.has('from') && [
+        runbookCommand('status'),
+        'see what else would change:',
+        runbookCommand('all', '--dry-run'),
+      ],
     clusters: ({ own, hosts }) => (own.has('from') ? [clusterAt(own.get('from')!, hosts)] : undefined),
     prepare: async (cluster, options, prompts) => {
       cluster.adopting = true

@@ -1,6 +1,6 @@
 import { type Options, seconds } from '../lib/cli/options.ts'
 import { EXIT } from '../lib/errors/exit-codes.ts'
-import { allProblems, failed, firstFailure, notice, stopIf, zx } from '../lib/errors/problem.ts'
+import { allProblems, failed, firstFailure, notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { APT_UNATTENDED, packageManager, pendingUpgrades } from '../lib/resources/packages.ts'
 import { showLog } from '../lib/ssh/arguments.ts'
 import { BOOT_ID } from '../lib/steps/boot.ts'
@@ -71,7 +71,7 @@ export default runbook(
       'zx runbooks/18-reboot.ts --upgrade --if-needed  # install updates',
       'zx runbooks/18-reboot.ts --limit etcd2          # reboot one machine',
     ],
-    next: zx('status'),
+    next: runbookCommand('status'),
     // A reboot drains and checks each host at its endpoint in the inventory.
     refusesSideEffects: ({ cluster }) => pendingClientEndpoint(cluster),
     prepare: (_, options) => bootTimeout(options),
@@ -248,7 +248,10 @@ async function returnToService(run: Run, machine: Host, endDrain?: () => Promise
   const { member, loadBalancer } = rolesOf(machine)
   const advice = {
     state: 'no later machine was upgraded or rebooted',
-    next: [`repair ${machine.name}, then run the same command again. To find the cause:`, zx('status')],
+    next: [
+      `repair ${machine.name}, then run the same command again. To find the cause:`,
+      runbookCommand('status'),
+    ],
   }
 
   if (member) {

@@ -1,5 +1,5 @@
 import { basename, dirname, relative } from 'node:path'
-import { firstFailure, listOption, notice, refused, warning, zx } from '../lib/errors/problem.ts'
+import { firstFailure, listOption, notice, refused, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { MANAGED } from '../lib/resources/files.ts'
 import { onHost } from '../lib/ssh/arguments.ts'
 import { compare } from '../lib/steps/ensure.ts'
@@ -174,18 +174,22 @@ async function cannotBackUp({ cluster, options }: RemoveRun) {
   const member = await newestMember(cluster)
   const orSkip = [
     'Or keep only the renamed data and the older backups:',
-    zx('19-remove', '--skip-backup', listOption('--without', options.own.list('without'))),
+    runbookCommand('19-remove', '--skip-backup', listOption('--without', options.own.list('without'))),
   ]
   if (!member)
     return refused('No member can save a last backup', {
       because: 'etcd is stopped, or still waits for quorum',
-      next: ['start the cluster first. This command shows how:', zx('status'), orSkip],
+      next: ['start the cluster first. This command shows how:', runbookCommand('status'), orSkip],
     })
   const unmounted = await unmountedBackups([member])
   if (unmounted) return refused(unmounted.message, { next: [unmounted.details.next, orSkip] })
   if (!(await member.file(paths.backupScript(cluster))))
     return refused(`${member.name} has no backup service`, {
-      next: ['install it first:', zx('08-backup', listOption('--limit', reachable(cluster.members))), orSkip],
+      next: [
+        'install it first:',
+        runbookCommand('08-backup', listOption('--limit', reachable(cluster.members))),
+        orSkip,
+      ],
     })
   if (!serving(member.cluster).length)
     return warning(
@@ -317,7 +321,7 @@ async function showWhatStays({ cluster, hosts, members, options, table, report }
   await report(
     gone.length > 0 &&
       warning(`Nothing was removed from ${names(gone)}`, {
-        next: ['if a machine comes back, run:', zx('19-remove', '--skip-backup')],
+        next: ['if a machine comes back, run:', runbookCommand('19-remove', '--skip-backup')],
       }),
     packaged.length > 0 &&
       warning(`Do not purge the package etcd-server on ${names(packaged)}. A purge deletes /var/lib/etcd.`),
@@ -328,8 +332,8 @@ ${paths.removedClusterDropIn}`),
       notice(`The last backup is from ${utcMinute(backup.at)}: ${describeContent(backup)}.`, {
         next: [
           `To bring the cluster back, keep the inventory and the CAs.${gone.length ? ` Give ${names(gone)} a new machine.` : ''} Then run:`,
-          zx('09-restore', '--snapshot', backup.file, '--set-up', adopt),
-          zx('all', adopt),
+          runbookCommand('09-restore', '--snapshot', backup.file, '--set-up', adopt),
+          runbookCommand('all', adopt),
         ],
       }),
     backup &&

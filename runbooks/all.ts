@@ -1,4 +1,4 @@
-import { notice, zx } from '../lib/errors/problem.ts'
+import { notice, runbookCommand } from '../lib/errors/problem.ts'
 import { type Cluster, onAll } from '../lib/steps/host.ts'
 import preflight from './00-preflight.ts'
 import install from './01-install.ts'
@@ -65,7 +65,7 @@ export default runbook(
         reason: 'It starts again without the old keys.',
       },
     ],
-    next: zx('status'),
+    next: runbookCommand('status'),
   },
   async run => {
     const { cluster, options, include, check, report, summary } = run
@@ -119,7 +119,7 @@ function firstSteps(cluster: Cluster) {
     notice(`Clients connect to ${loadBalancers.length ? loadBalancers : members}`, {
       next: [
         'Each client needs a certificate. List the clients under access in the inventory, then run:',
-        zx('13-client-access'),
+        runbookCommand('13-client-access'),
       ],
     }),
   ]

@@ -21,8 +21,11 @@ export const distinct = <One extends Advice>(all: One[]): One[] => [
   ...new Map(all.map(advice => [JSON.stringify(adviceLines(advice)), advice])).values(),
 ]
 
-/** A runbook with its arguments: `zx('05-pki', '--limit', name)`. The run adds its --hosts and --cluster. */
-export const zx = (runbook: string, ...words: Words[]): RunbookCommand => ({ runbook, args: flat(words) })
+/** A runbook with its arguments: `runbookCommand('05-pki', '--limit', name)`. The run adds its --hosts and --cluster. */
+export const runbookCommand = (runbook: string, ...words: Words[]): RunbookCommand => ({
+  runbook,
+  args: flat(words),
+})
 
 /** `--limit etcd1,etcd2`, or nothing for an empty list. */
 export const listOption = (option: string, list: (string | { name: string })[]): Words =>

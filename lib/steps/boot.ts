@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../errors/exit-codes.ts'
-import { failed, Problem, unreachable, zx } from '../errors/problem.ts'
+import { failed, Problem, runbookCommand, unreachable } from '../errors/problem.ts'
 import { onHost } from '../ssh/arguments.ts'
 import type { Connection } from '../ssh/connection.ts'
 import type { Host } from './host.ts'
@@ -46,7 +46,7 @@ const notBack = ({ name }: Host, seconds: number, login: Problem) =>
     state: `${name} may still be booting. No later machine was rebooted`,
     next: [
       `check the console of ${name}. When ssh works, run the same command again to resume. To check the cluster:`,
-      zx('status'),
+      runbookCommand('status'),
     ],
   })
 

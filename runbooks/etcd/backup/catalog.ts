@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Advice, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -14,7 +14,7 @@ import type { Snapshot } from './snapshot.ts'
 
 // Finds the backups of a cluster, picks the latest, and compares backups with the running cluster.
 
-export const LIST_BACKUPS = zx('09-restore', '--snapshot', 'list')
+export const LIST_BACKUPS = runbookCommand('09-restore', '--snapshot', 'list')
 export const CHOOSE_BACKUP = ['choose another backup:', LIST_BACKUPS]
 /** After a failure that need not be the fault of the backup, such as too little memory. */
 export const RETRY_OR_CHOOSE_BACKUP = [

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
-import { type Advice, type Problem, usage, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { memoize } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
@@ -17,7 +17,10 @@ const TRAILER = 32
 /** The first bytes of compressed files (RFC 1952 section 2.3.1, RFC 8878 section 3.1.1, the .xz format 2.1.1.1). */
 const COMPRESSORS = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a585a00' }
 
-const CHOOSE = ['name a local snapshot file, or choose a backup:', zx('09-restore', '--snapshot', 'list')]
+const CHOOSE = [
+  'name a local snapshot file, or choose a backup:',
+  runbookCommand('09-restore', '--snapshot', 'list'),
+]
 
 const invalid = (path: string, because: string, next: Advice = CHOOSE): Problem =>
   usage(`${path} is not a valid snapshot`, { because, state: 'no host was contacted', next })
@@ -26,7 +29,7 @@ const addChecksum = (path: string): Advice => [
   CHOOSE,
   'If only this file is left, add a checksum and restore it. It may lack recent writes, or have undetected damage:',
   command`openssl dgst -sha256 -binary ${path} | cat ${path} - > ${`${path}.snapshot`}`,
-  zx('09-restore', '--snapshot', `${path}.snapshot`, '--foreign'),
+  runbookCommand('09-restore', '--snapshot', `${path}.snapshot`, '--foreign'),
 ]
 
 const open = (path: string): number => {

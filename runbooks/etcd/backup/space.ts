@@ -1,4 +1,4 @@
-import { type Advice, type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { bytes, count } from '../../../lib/util/text.ts'
@@ -16,7 +16,7 @@ const OWN_DISK: BackupRoom = { databases: 2, spare: WAL_FILES }
 export const SHARED_DISK: BackupRoom = { databases: 4, spare: 2 * WAL_FILES }
 
 const OTHER_DISK = 'set backup.directory to a directory on a larger disk.'
-const RUN_08 = ['Then run:', zx('08-backup')]
+const RUN_08 = ['Then run:', runbookCommand('08-backup')]
 
 /** The room that backups leave on this member. It depends on whether etcd writes to the same disk. */
 export const requiredFreeSpace = async (host: Host): Promise<BackupRoom> => {

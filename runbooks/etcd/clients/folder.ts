@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
-import { failed, usage, zx } from '../../../lib/errors/problem.ts'
+import { failed, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { backupPath, isPrivate, sync, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -61,7 +61,7 @@ export const prepareClients = async (
       because: 'a client needs a certificate from the CA that the members trust',
       next: [
         'copy this directory from the machine that set up the cluster. If the cluster has no CA yet:',
-        zx('05-pki'),
+        runbookCommand('05-pki'),
       ],
     })
   const pairs = clientFolders(cluster).flatMap(folder => providedClientPair(cluster, folder) ?? [])

@@ -1,7 +1,13 @@
 import { existsSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { type Advice, type AdviceLine, adviceLines, distinct, zx } from '../../../lib/errors/advice.ts'
+import {
+  type Advice,
+  type AdviceLine,
+  adviceLines,
+  distinct,
+  runbookCommand,
+} from '../../../lib/errors/advice.ts'
 import {
   firstFailure,
   type Problem,
@@ -33,7 +39,7 @@ import {
   unreportedVersions,
 } from './folder.ts'
 
-const ALL = zx('all')
+const ALL = runbookCommand('all')
 
 const existingFolders = (cluster: ClusterSpec) =>
   clientFolders(cluster).filter(folder => existsSync(folder.path) || unreportedVersions(folder).length)
@@ -98,9 +104,9 @@ const NO_PROMPT = {
 const notApplied = async (cluster: Cluster): Promise<Problem | undefined> => {
   const state = await inspect(cluster)
   return firstFailure(
-    !serving(state).length && refused('no member is serving', { next: zx('status') }),
+    !serving(state).length && refused('no member is serving', { next: runbookCommand('status') }),
     unlistedMembers(state).length > 0 &&
-      refused('the members differ from the inventory', { next: zx('11-members') }),
+      refused('the members differ from the inventory', { next: runbookCommand('11-members') }),
     outdatedPki(cluster),
     hostsOf(cluster).map(host => casNotLoaded(host, ALL)),
     pendingClientEndpoint(cluster),

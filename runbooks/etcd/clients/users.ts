@@ -1,4 +1,4 @@
-import { failed, type Problem, warning, zx } from '../../../lib/errors/problem.ts'
+import { failed, type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { lastLinesOf } from '../../../lib/ssh/last-lines.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -36,7 +36,7 @@ export const readUsersAndRoles = async (member: Host, also: string[] = []) => {
   if (lines.at(-1) !== 'complete')
     throw failed(`Cannot list the users and roles on ${member.name}`, {
       output: lastLinesOf(lines.join('\n'), 3),
-      next: zx('status'),
+      next: runbookCommand('status'),
     })
   const users = new Map<string, string[]>()
   const roles = new Map<string, Permission[]>()
@@ -84,14 +84,14 @@ export const missingAuth = async (cluster: Cluster): Promise<Problem | undefined
         kind: 'authentication-unknown',
         next: [
           'a member did not answer in time, or rejects a certificate. Fix any other finding, then run:',
-          zx('status'),
+          runbookCommand('status'),
         ],
       })
     : warning(
         'Authentication is off, although the inventory lists clients. Every certificate has full access',
         {
           kind: 'authentication-off',
-          next: ['switch it on:', zx('13-client-access')],
+          next: ['switch it on:', runbookCommand('13-client-access')],
         },
       )
 }

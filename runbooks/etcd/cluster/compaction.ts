@@ -1,4 +1,4 @@
-import { type Advice, type Problem, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import type { Settings } from '../config/etcd-yaml.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 
@@ -12,7 +12,7 @@ export const turnOnCompaction = ({ etcd }: Pick<ClusterSpec, 'etcd'>): Advice =>
   KEY in etcd.config &&
   !compacts(etcd.config) && [
     `compaction is off. Unless a client compacts, as kube-apiserver does, remove ${KEY} from etcd.config. The first compaction comes one hour after this command:`,
-    zx('04-cluster'),
+    runbookCommand('04-cluster'),
   ]
 
 /** For 17-adopt, which keeps this setting. */

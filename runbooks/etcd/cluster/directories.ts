@@ -1,5 +1,12 @@
 import { posix } from 'node:path'
-import { type Advice, firstFailure, type Problems, refused, stopIf, zx } from '../../../lib/errors/problem.ts'
+import {
+  type Advice,
+  firstFailure,
+  type Problems,
+  refused,
+  runbookCommand,
+  stopIf,
+} from '../../../lib/errors/problem.ts'
 import { directory } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { File } from '../../../lib/ssh/batch.ts'
@@ -86,7 +93,7 @@ const controlledByOther = async (host: Host, path: string, part: string) => {
   const isOldBase = dataParents(host).includes(part) && found?.owner === ETCD_USER
   return refused(`A user other than root can change ${part} on ${host.name}`, {
     because: `root writes to ${path}, and that user could redirect the writes with a link`,
-    next: isOldBase ? zx('03-datadir') : await repair(host, path, part, found),
+    next: isOldBase ? runbookCommand('03-datadir') : await repair(host, path, part, found),
   })
 }
 

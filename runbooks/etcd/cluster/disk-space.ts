@@ -1,4 +1,4 @@
-import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -86,7 +86,7 @@ export const tooLittleSpace = async (
           onHost(host, `du -xh -t 100M ${quote(mountPoint)}`),
           `If it lists ${host.cluster.backup.directory}, move that directory to another disk on each member.`,
           'Set directory: NEW_PATH under backup, and run the same command again. Then update the backup timer:',
-          zx('08-backup'),
+          runbookCommand('08-backup'),
           MOVE_DATA,
         ],
       },

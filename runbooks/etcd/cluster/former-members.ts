@@ -1,4 +1,4 @@
-import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { HEADER, sha256 } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
@@ -63,7 +63,8 @@ const waysOut = async (state: ClusterState, left: Member[]): Promise<Advice> => 
       resumeCommand({ again: '16-move.ts --back' }),
     ]
   const remove = [UPDATE_INVENTORY, `Otherwise remove ${names(left)} from the inventory.`]
-  if (serving(state).length) return [remove, `Only to add ${names(left)} again:`, zx('11-members')]
+  if (serving(state).length)
+    return [remove, `Only to add ${names(left)} again:`, runbookCommand('11-members')]
   if (state.members.some(member => !member.leftAt && (member.hasData || left.includes(member)))) return remove
   return [
     UPDATE_INVENTORY,
@@ -82,7 +83,7 @@ export const revokedLoadBalancers = async (state: ClusterState): Promise<Problem
       UPDATE_INVENTORY,
       `Otherwise remove ${names(left)} from the inventory. Only to add ${names(left)} again:`,
       left.map(host => onHost(host, `rm ${balancerSsl.pairDirectory}/tls.crt`)),
-      zx('all'),
+      runbookCommand('all'),
     ],
   })
 }

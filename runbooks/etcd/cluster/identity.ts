@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { interfaceWith } from '../../../lib/resources/network.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
@@ -96,7 +96,7 @@ export const lostPeerAddresses = async ({ members }: ClusterState): Promise<Prob
       'add each old address again, on an interface that the other members reach:',
       commands,
       'then move the members, and remove these addresses and routes afterwards:',
-      zx('11-members'),
+      runbookCommand('11-members'),
     ],
   })
 }

@@ -1,4 +1,4 @@
-import { type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { quote } from '../../../lib/util/quote.ts'
@@ -50,7 +50,7 @@ export const unmountedData = async (members: Member[]): Promise<Problem | undefi
       'mount the data disk:',
       await onAll(affected, async member => (await missing(member)).map(path => mountCommand(member, path))),
       'If a disk is lost, replace it or remove its line from /etc/fstab. Then run:',
-      zx('status'),
+      runbookCommand('status'),
     ],
   })
 }

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { type Advice, zx } from '../../../lib/errors/advice.ts'
+import { type Advice, runbookCommand } from '../../../lib/errors/advice.ts'
 import { type Details, firstFailure, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
@@ -68,9 +68,9 @@ const adviceIfInUse = async (members: Member[]): Promise<Advice> => {
 /** For a member whose etcd.service another tool has set up. */
 export const adoptionAdvice = ({ address }: Member): Advice => [
   'adopt it with its members, data and certificates:',
-  zx('17-adopt', '--from', address, '--hosts', 'adopted/hosts.yaml'),
+  runbookCommand('17-adopt', '--from', address, '--hosts', 'adopted/hosts.yaml'),
   'or, if 17-adopt already wrote this inventory:',
-  zx('17-adopt'),
+  runbookCommand('17-adopt'),
 ]
 
 /** Advice that keeps the keys of the other etcd. The safest choice is first. */
@@ -108,8 +108,8 @@ const migrationAdvice = async (members: Member[], { directories, clientUrls, etc
   return [
     ...advice,
     'Bootstrap the new cluster, and restore the snapshot:',
-    zx('all', '--adopt'),
-    zx('09-restore', '--snapshot', 'old-etcd.db', '--foreign'),
+    runbookCommand('all', '--adopt'),
+    runbookCommand('09-restore', '--snapshot', 'old-etcd.db', '--foreign'),
   ]
 }
 
@@ -192,7 +192,7 @@ const etcdOutsideUnit = async (member: Member): Promise<Problem | undefined> => 
         onHost(member, `kill ${pid}`),
         'It may have created files as root. Correct their owner, and start the member:',
         onHost(member, commandLine(['chown', '-R', 'etcd:etcd', ...directories])),
-        zx('04-cluster', '--limit', name),
+        runbookCommand('04-cluster', '--limit', name),
       ],
     })
   }

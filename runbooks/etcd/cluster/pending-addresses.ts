@@ -1,4 +1,4 @@
-import { NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { NO_CHANGE, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
@@ -16,6 +16,6 @@ export async function pendingAddress(members: Member[], use: 'client' | 'peer' =
   if (!behind.length) return
   return refused(`The inventory has a new address for ${names(behind)}, and etcd does not serve there yet`, {
     state: NO_CHANGE,
-    next: [UPDATE_INVENTORY, 'Otherwise undo the edit, or apply it:', zx('11-members')],
+    next: [UPDATE_INVENTORY, 'Otherwise undo the edit, or apply it:', runbookCommand('11-members')],
   })
 }

@@ -1,4 +1,4 @@
-import { NO_CHANGE, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { NO_CHANGE, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Flags } from '../config/etcd-yaml.ts'
 import { UPDATE_INVENTORY } from './member-list.ts'
@@ -43,7 +43,7 @@ export function pendingPort(members: Member[], uses: readonly PortUse[] = USES):
       next: [
         UPDATE_INVENTORY,
         `Otherwise undo the edit, or apply it${cutsOffClients ? ' with an outage for the clients' : ''}:`,
-        zx('all', cutsOffClients && '--allow-downtime'),
+        runbookCommand('all', cutsOffClients && '--allow-downtime'),
       ],
     })
   }

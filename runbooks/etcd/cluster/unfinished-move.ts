@@ -1,4 +1,4 @@
-import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { linesOf, names } from '../../../lib/util/text.ts'
@@ -36,7 +36,10 @@ const beforeRemoval = ({ members, firewall }: ClusterState): Advice => {
   const missing = members.filter(member => listEntry(member)?.isLearner !== false)
   if (missing.length) return [`add ${names(missing)}. URL is the client URL of an old member:`, join]
   return (
-    firewall.tool !== 'off' && ['set firewall: off until the old members have left. Then:', zx('11-members')]
+    firewall.tool !== 'off' && [
+      'set firewall: off until the old members have left. Then:',
+      runbookCommand('11-members'),
+    ]
   )
 }
 
@@ -74,7 +77,7 @@ export const unfinishedMove = async (state: ClusterState, running?: string): Pro
     because: 'the old members count towards quorum, but the runbooks cannot change them',
     next: first || [
       `point every client to ${names(state.members)}, as “Finish the move” in docs/coming-from.md shows. Then remove the old members:`,
-      zx('11-members'),
+      runbookCommand('11-members'),
     ],
   })
 }

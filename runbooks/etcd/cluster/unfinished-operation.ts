@@ -1,4 +1,4 @@
-import { type Problem, type RunbookCommand, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, type RunbookCommand, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { names } from '../../../lib/util/text.ts'
 import { markerOf } from './marker.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
@@ -8,17 +8,18 @@ export const REPLACING = '11-members.ts --replace'
 
 /** The command that continues the work of a marker file. The file comes from a host, so it cannot name any other command, or a URL. */
 export const resumeCommand = ({ again = '' }, option?: '--give-up' | false): RunbookCommand => {
-  if (/^16-move\.ts( --back)?$/.test(again)) return zx('16-move', '--from', 'URL', again.split(' ')[1])
+  if (/^16-move\.ts( --back)?$/.test(again))
+    return runbookCommand('16-move', '--from', 'URL', again.split(' ')[1])
   const [, runbook = '09-restore', without] =
     /^(09-restore|11-members|17-adopt|19-remove)\.ts(?: --without ([a-z0-9][a-z0-9,-]*))?$/.exec(again) ?? []
-  return zx(runbook, without && ['--without', without], option)
+  return runbookCommand(runbook, without && ['--without', without], option)
 }
 
 /** A damaged marker file also counts. */
 const recordedRunbook = ({ name, operationMarker }: Member): RunbookCommand | undefined => {
   if (operationMarker === undefined) return
   const again = /"again":"([^"]+)"/.exec(operationMarker)?.[1]
-  if (again === REPLACING) return zx('11-members', '--replace', name)
+  if (again === REPLACING) return runbookCommand('11-members', '--replace', name)
   return resumeCommand({ again }, operationMarker.includes('"stage":"giving-up"') && '--give-up')
 }
 

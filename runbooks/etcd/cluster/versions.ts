@@ -1,4 +1,4 @@
-import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { compareVersions, minor } from '../inventory/releases.ts'
 import { type ClusterState, type Member, serving } from './state.ts'
@@ -26,9 +26,9 @@ export const unfinishedUpgrade = (state: ClusterState): { what: string; next: Ad
     what: `${membersOn(newer)}, ${membersOn(older)}`,
     next: [
       `To finish, set etcd.version to ${newer} and run:`,
-      zx('10-upgrade'),
+      runbookCommand('10-upgrade'),
       `To roll back, set etcd.version to ${older} and run:`,
-      zx('10-upgrade', '--back'),
+      runbookCommand('10-upgrade', '--back'),
     ],
   }
 }

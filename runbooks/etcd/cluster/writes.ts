@@ -1,4 +1,11 @@
-import { type Advice, failed, listOption, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import {
+  type Advice,
+  failed,
+  listOption,
+  type Problem,
+  refused,
+  runbookCommand,
+} from '../../../lib/errors/problem.ts'
 import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
@@ -9,7 +16,7 @@ import { type ClusterState, type Member, serving } from './state.ts'
 
 // Whether members commit writes. Metrics do not show it: a member with a hung disk still reports a leader.
 
-const STATUS = zx('status')
+const STATUS = runbookCommand('status')
 /** Raft entries. etcd refuses requests at the same gap (`maxGapBetweenApplyAndCommitIndex`). */
 const MAX_LAG = 5000
 
@@ -52,7 +59,7 @@ export const notServing = async (member: Member): Promise<Problem | undefined> =
   const { name, status, cluster } = member
   const refuse = (what: string, next: Advice) => refused(`${name} ${what}; this needs every member`, { next })
   if (!status) return refuse('does not serve', STATUS)
-  if (status.isLearner) return refuse('is a learner', ['promote it:', zx('11-members')])
+  if (status.isLearner) return refuse('is a learner', ['promote it:', runbookCommand('11-members')])
   if (await isStalled(member)) return refuse('cannot commit writes', STATUS)
   if (!(await commits(member))) return refuse('does not answer etcdctl', STATUS)
   const lag = Math.max(...cluster.members.map(other => other.status?.applied ?? 0)) - status.applied
@@ -75,7 +82,7 @@ export const isFull = async (state: ClusterState): Promise<boolean> =>
 /** The command that ends a NOSPACE alarm, also while hosts are off. */
 export const freeSpace = (state: ClusterState): Advice => {
   const off = hostsOf(state).filter(host => host.unreachable)
-  return zx('14-maintenance', listOption('--without', off))
+  return runbookCommand('14-maintenance', listOption('--without', off))
 }
 
 /** Only a member that commits reports alarms, so also check that with `commits` or `notServing`. */

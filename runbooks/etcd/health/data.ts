@@ -1,4 +1,4 @@
-import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -108,18 +108,18 @@ const majoritySetBack = (member: Member): Problem => {
     kind: 'member-down',
     next: [
       `keep the data of ${name}, and discard the writes since the other members were set back:`,
-      zx('09-restore', '--from-survivor'),
+      runbookCommand('09-restore', '--from-survivor'),
       `or keep the data of the leader, and discard the writes that only ${name} has:`,
-      zx('11-members', '--replace', name),
+      runbookCommand('11-members', '--replace', name),
     ],
   })
 }
 
 const saveAndRestore = ({ name }: Member): Advice => [
   'save the keys now, because etcd will soon exit:',
-  zx('08-backup', '--now', '--limit', name),
+  runbookCommand('08-backup', '--now', '--limit', name),
   'then restore that backup. This discards later writes:',
-  zx('09-restore', '--snapshot', 'latest'),
+  runbookCommand('09-restore', '--snapshot', 'latest'),
 ]
 
 /** The advice if the quorum needs a member that serves without its data directory. 11-members would refuse to stop it. */
@@ -131,7 +131,7 @@ export const ifQuorumLacksData = (state: ClusterState): Advice => {
   return [
     `the quorum needs ${names(withoutData)}, where etcd will soon exit. Stop it now. status then prints the recovery with the data of ${names(intact)}:`,
     withoutData.map(member => onHost(member, `systemctl stop ${UNIT}`)),
-    zx('status'),
+    runbookCommand('status'),
   ]
 }
 
@@ -143,7 +143,10 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
   const details = {
     kind: 'member-down',
     next: canJoin
-      ? [`replace ${name}. It gets all keys from the other members:`, zx('11-members', '--replace', name)]
+      ? [
+          `replace ${name}. It gets all keys from the other members:`,
+          runbookCommand('11-members', '--replace', name),
+        ]
       : (ifQuorumLacksData(cluster) ?? saveAndRestore(member)),
   }
   if (runsWithoutData(member))
@@ -154,7 +157,7 @@ export const mustBeReplaced = async (member: Member): Promise<Problem | undefine
       kind: 'member-down',
       next: [
         'if that member exists, start it. If it was added by mistake and has never started, this keeps all keys:',
-        zx('09-restore', '--from-survivor'),
+        runbookCommand('09-restore', '--from-survivor'),
       ],
     })
   const fault = canJoin && (await dataFault(member))

@@ -1,4 +1,4 @@
-import { type Advice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { adminUsers } from '../clients/users.ts'
@@ -50,7 +50,7 @@ const missingRole = async (member: Member): Promise<EtcdctlFault> => {
     ...fault,
     next: [
       `put an admin certificate with the common name root into ${member.cluster.pki.from}, then install it:`,
-      zx('05-pki'),
+      runbookCommand('05-pki'),
     ],
   }
 }
@@ -67,12 +67,12 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
   const { name, cluster } = member
   const fault = (cause: EtcdctlCause, why: string, next: Advice) => ({ member, cause, why, next })
   if (error.includes('no etcdctl'))
-    return fault('binary', 'there is no etcdctl on its host', zx('01-install'))
+    return fault('binary', 'there is no etcdctl on its host', runbookCommand('01-install'))
   if (/permission denied|user name is empty|user (name )?not found/.test(error)) return missingRole(member)
   if (error.includes('connection refused'))
     return fault('settings', `its client port ${cluster.etcd.clientPort} is closed`, [
       'check etcd.clientPort. If clients should use that port, apply the inventory:',
-      zx('all'),
+      runbookCommand('all'),
     ])
   const shortage = await fileShortage(member)
   if (shortage?.isAtLimit) return fault('other', shortage.why, shortage.next)
@@ -84,7 +84,7 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
     return fault(
       'certificate',
       `rejects the admin certificate: ${alert}. It was started before ${clientCaFile} was replaced`,
-      [`restart ${name} with the new CAs:`, zx('05-pki')],
+      [`restart ${name} with the new CAs:`, runbookCommand('05-pki')],
     )
   if (alert) return certificateFault(member, `rejects the admin certificate: ${alert}`)
 
@@ -96,10 +96,14 @@ export const explainEtcdctl = async (member: Member, error: string): Promise<Etc
   const why = `cannot be queried: ${error.split('\n').at(-1)}`
   if (member.tlsPhase === 'plain') return fault('other', why, showLog(member, 'etcd'))
   const lacking = await missingFile(member)
-  if (lacking) return fault('certificate', `its host has no ${lacking}`, ['install it again:', zx('05-pki')])
+  if (lacking)
+    return fault('certificate', `its host has no ${lacking}`, ['install it again:', runbookCommand('05-pki')])
   // etcd also closes the connection of a revoked certificate without a reason.
   const unknown = await certificateFault(member, why)
-  return { ...unknown, next: [showLog(member, 'etcd'), 'If that log names a certificate:', zx('05-pki')] }
+  return {
+    ...unknown,
+    next: [showLog(member, 'etcd'), 'If that log names a certificate:', runbookCommand('05-pki')],
+  }
 }
 
 const readError = (host: Host) => host.output('etcdctl_error')

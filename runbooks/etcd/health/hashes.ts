@@ -1,4 +1,4 @@
-import { type Problem, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { type ClusterState, type Member, serving } from '../cluster/state.ts'
@@ -65,7 +65,7 @@ export const notCompared = async (state: ClusterState, hasAlarm = false): Promis
     because: 'not every member has reported a hash of the same revisions',
     next: serving(state).length === state.members.length && [
       'to compare the data:',
-      zx('14-maintenance', '--compare'),
+      runbookCommand('14-maintenance', '--compare'),
     ],
   })
 }

@@ -1,4 +1,4 @@
-import { type Advice, listOption, zx } from '../../../lib/errors/advice.ts'
+import { type Advice, listOption, runbookCommand } from '../../../lib/errors/advice.ts'
 import { names } from '../../../lib/util/text.ts'
 import { type Member, quorum, serving } from '../cluster/state.ts'
 
@@ -15,6 +15,6 @@ export const lastResort = (member: Member): Advice => {
   const down = member.cluster.members.filter(one => one.name === member.name || (one.hasData && !one.status))
   return [
     `If nothing else helps, replace ${names(down)}. This renames the data, and copies all keys from the other members:`,
-    zx('11-members', listOption('--replace', down)),
+    runbookCommand('11-members', listOption('--replace', down)),
   ]
 }

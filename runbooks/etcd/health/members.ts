@@ -1,4 +1,4 @@
-import { type Advice, adviceLines, listOption, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, adviceLines, listOption, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../lib/ssh/arguments.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { count, listed, names } from '../../../lib/util/text.ts'
@@ -14,7 +14,7 @@ import { lastResort } from './last-resort.ts'
 import { isKnownMember } from './other-members.ts'
 import type { Finding } from './status/table.ts'
 
-const STATUS = zx('status')
+const STATUS = runbookCommand('status')
 
 /** The journal gives all of etcd's lines the priority info, so `journalctl -p` would hide its errors. */
 const FAILURE_LINES = 'level.:.error|fatal|panic|verify flags|Refusing|etcd.service:'
@@ -90,10 +90,10 @@ const ifGone = ({ name }: Member, away: Member[], { state, members, survivors }:
     return reachesMajority
       ? [
           `If ${names(away)} can never come back, finish the restore with the other members:`,
-          zx('09-restore', without),
+          runbookCommand('09-restore', without),
         ]
       : [newMachine, STATUS]
-  if (members.some(isServing)) return [newMachine, zx('11-members')]
+  if (members.some(isServing)) return [newMachine, runbookCommand('11-members')]
   // A member with a hung disk still reports a leader, and its database cannot be copied.
   if (
     reachesMajority ||
@@ -104,7 +104,7 @@ const ifGone = ({ name }: Member, away: Member[], { state, members, survivors }:
     return [newMachine, STATUS]
   return [
     `Only if ${names(away)} can never come back (the last writes may be lost):`,
-    zx('09-restore', '--from-survivor', without),
+    runbookCommand('09-restore', '--from-survivor', without),
   ]
 }
 
@@ -121,7 +121,10 @@ function* uncoveredSource(member: MemberDiagnosis, { state, quorum }: Diagnosis)
   yield (isConnected ? warn : fail)(
     'source-address',
     `${name} connects to its peers from ${sources}, which is not in its peer certificate. They refuse its new connections`,
-    [`correct the route. Or, if that address belongs to ${name}, ${add}. Then run:`, zx('05-pki')],
+    [
+      `correct the route. Or, if that address belongs to ${name}, ${add}. Then run:`,
+      runbookCommand('05-pki'),
+    ],
   )
 }
 
@@ -174,14 +177,21 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
     return yield fail(
       'member-down',
       `${name} does not serve yet: etcd is ${member.task}`,
-      recovery ?? ['a restart would repeat that work. This command waits for it:', zx('04-cluster')],
+      recovery ?? [
+        'a restart would repeat that work. This command waits for it:',
+        runbookCommand('04-cluster'),
+      ],
     )
   // An unfinished runbook has stopped the member on purpose, and has its own finding.
   if (unfinishedRunbook(host) && host.service.ActiveState === 'inactive') return
   // etcdctl asks the new address, so the other findings would be wrong.
   if (member.newAddress) {
     const message = `${name} has the new address ${member.newAddress} in the inventory, and has not moved there yet`
-    return yield (isServing(member) ? warn : fail)('new-address', message, recovery ?? zx('11-members'))
+    return yield (isServing(member) ? warn : fail)(
+      'new-address',
+      message,
+      recovery ?? runbookCommand('11-members'),
+    )
   }
   if (member.fileShortage) {
     const { isAtLimit, why, next } = member.fileShortage
@@ -206,7 +216,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
       ],
     )
   else if (role === 'learner')
-    yield warn('learner', `${name} is a learner (non-voting member)`, zx('11-members'))
+    yield warn('learner', `${name} is a learner (non-voting member)`, runbookCommand('11-members'))
   else if (member.isStalled)
     yield fail(
       'stalled',
@@ -214,7 +224,7 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
       [
         showLog(host, 'etcd'),
         `If the disk has failed, give ${name} an empty disk, and run:`,
-        members.some(isServing) ? zx('11-members') : STATUS,
+        members.some(isServing) ? runbookCommand('11-members') : STATUS,
       ],
     )
   else if (member.etcdctlFault) yield whyUnknown(member, recovery)
@@ -239,11 +249,11 @@ const isWaitingForQuorum = ({ role, host }: MemberDiagnosis): boolean =>
   role === 'unknown' && !host.status && host.service.ActiveState === 'activating'
 
 const whyDown = ({ host, name, error, loggedError }: MemberDiagnosis, recovery?: Advice): Finding => {
-  const repair = [showLog(host, 'etcd'), 'Fix the cause, then start it:', zx('04-cluster')]
+  const repair = [showLog(host, 'etcd'), 'Fix the cause, then start it:', runbookCommand('04-cluster')]
   const down = (why: string, next: Advice = repair) =>
     fail('member-down', `${name} does not answer: ${why}`, recovery ?? next)
   const { ActiveState = 'inactive', Result, NRestarts } = host.service
-  if (ActiveState === 'inactive') return down('etcd.service is not running', zx('04-cluster'))
+  if (ActiveState === 'inactive') return down('etcd.service is not running', runbookCommand('04-cluster'))
   if (ActiveState === 'failed')
     return down(loggedError ? `etcd crashed: ${loggedError}` : `etcd.service failed (${Result})`)
   if (ActiveState === 'activating') {

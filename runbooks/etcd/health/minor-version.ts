@@ -1,4 +1,4 @@
-import { notice, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { notice, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onAll } from '../../../lib/steps/host.ts'
 import { type ClusterState, isInFormedCluster, type Member, serving } from '../cluster/state.ts'
 import { installedEtcd } from '../install/release.ts'
@@ -64,7 +64,7 @@ export const newerData = async (state: ClusterState): Promise<Problem | undefine
     next: [
       `your inventory may be old. Update it, or set etcd.version to ${found.version}.`,
       serving(state).length
-        ? ['Only for a downgrade on purpose:', zx('10-upgrade', '--back')]
+        ? ['Only for a downgrade on purpose:', runbookCommand('10-upgrade', '--back')]
         : [
             'Only to restore a backup with the older version, first rename the data:',
             state.members.filter(isInFormedCluster).map(member => setDataAside(member, 'newer')),
@@ -82,7 +82,7 @@ export const pendingUpgrade = async (state: ClusterState): Promise<Problem | und
     because: 'a minor upgrade needs its own checks',
     next:
       serving(state).length === state.members.length
-        ? [zx('10-upgrade'), `or ${undo}`]
+        ? [runbookCommand('10-upgrade'), `or ${undo}`]
         : `${undo}, and run the same command again. Upgrade when all members serve`,
   })
 }

@@ -1,4 +1,4 @@
-import { type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf, listed, names } from '../../../lib/util/text.ts'
@@ -55,7 +55,7 @@ const differentList = (state: ClusterState, list: MemberList): Problem | undefin
     .map(({ name, id, peerUrls }) => `${id} ${name || '(not started)'} ${peerUrls.join()}`)
     .join('\n')
   const refuse = (kind: string, message: string, otherwise: string) =>
-    refused(message, { kind, output, next: [UPDATE_INVENTORY, otherwise, zx('11-members')] })
+    refused(message, { kind, output, next: [UPDATE_INVENTORY, otherwise, runbookCommand('11-members')] })
 
   const unlisted = missingEntries(state)
   if (unlisted.length)
@@ -155,7 +155,7 @@ const differentSettings = async (state: ClusterState): Promise<Problem | undefin
       next: [
         UPDATE_INVENTORY,
         `Otherwise add ${describe(absent)} to the inventory, even if they are lost. Then run:`,
-        zx('status'),
+        runbookCommand('status'),
       ],
     })
   return warning(

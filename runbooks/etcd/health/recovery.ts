@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Advice, listOption, type RunbookCommand, zx } from '../../../lib/errors/advice.ts'
+import { type Advice, listOption, type RunbookCommand, runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed, type Problem, refused } from '../../../lib/errors/problem.ts'
 import { replaceFile } from '../../../lib/resources/local-files.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -98,7 +98,9 @@ const preparation = async (state: ClusterState): Promise<RunbookCommand[]> => {
     ),
   })
   const limit = empty.length < state.members.length && listOption('--limit', empty)
-  return Object.entries(neededOn).flatMap(([name, hosts]) => (hosts.length ? zx(name, limit) : []))
+  return Object.entries(neededOn).flatMap(([name, hosts]) =>
+    hosts.length ? runbookCommand(name, limit) : [],
+  )
 }
 
 /** Calls `restore` with the value for --snapshot. `latest` does not find the backups on this machine. */
@@ -130,8 +132,8 @@ const recovery = async (state: ClusterState, done?: string): Promise<Advice> => 
   if (unmounted) return unmounted.details.next
   const intact = await intactMembers(state)
   const stopped = intact.filter(member => !member.hasProcess)
-  const start = zx('04-cluster', listOption('--limit', intact))
-  const replace = zx('11-members')
+  const start = runbookCommand('04-cluster', listOption('--limit', intact))
+  const replace = runbookCommand('11-members')
   // etcd adds no member while a voting member is down.
   if (serving(state).length)
     return stopped.some(member => listEntry(member))
@@ -172,13 +174,14 @@ const rebuild = async (state: ClusterState, done?: string): Promise<Advice> => {
   const { members } = state
   const away = members.filter(member => member.unreachable)
   const lockedOut = away.filter(refusesLogin)
-  if (lockedOut.length) return [`first repair the login to ${names(lockedOut)}, and run:`, zx('status')]
+  if (lockedOut.length)
+    return [`first repair the login to ${names(lockedOut)}, and run:`, runbookCommand('status')]
   const hasSurvivor = (await survivorsOf(state)).length > 0
   // A single runbook, such as 03 for a new disk, may work without the CA keys.
   const before = await preparation(state)
   const setsUp = before.length > 1
   const from = (...source: string[]) =>
-    zx('09-restore', source, listOption('--without', away), setsUp && '--set-up')
+    runbookCommand('09-restore', source, listOption('--without', away), setsUp && '--set-up')
   const restore = [
     !setsUp && before.filter(({ runbook }) => runbook !== done),
     hasSurvivor ? from('--from-survivor') : await withBestBackup(state, name => from('--snapshot', name)),
@@ -186,7 +189,7 @@ const rebuild = async (state: ClusterState, done?: string): Promise<Advice> => {
   if (!away.length) return restore
   return [
     `first bring back ${names(away)}, which may have the newest data, and run:`,
-    zx('status'),
+    runbookCommand('status'),
     ...(hasSurvivor || 2 * away.length < members.length
       ? [`only if ${names(away)} can never come back:`, restore]
       : ['if a machine can never come back, put a new machine under its name in the inventory']),
@@ -215,11 +218,11 @@ const dataOfRemovedCluster = async (state: ClusterState, done?: string): Promise
   const restore = [
     'To restore the old keys, run these commands. If the removal took no backup, first see “Bring it back” in docs/hosts.md.',
     await recovery(state, done),
-    zx('all'),
+    runbookCommand('all'),
   ]
   const start = [
     `To start ${state.name} as an empty cluster, and leave that data where it is:`,
-    zx('all', '--new-cluster'),
+    runbookCommand('all', '--new-cluster'),
   ]
   // The removed data is one of the traces. Any other trace is of this cluster.
   const traces = await tracesOf(state)
@@ -241,7 +244,7 @@ export const removedCluster = async (state: ClusterState): Promise<Problem | und
   const message = `The cluster ${state.name} was removed from ${names(members)}`
   if (left.length)
     return refused(`${message}, but not from ${names(left)}`, {
-      next: ['finish the removal. It renames the data:', zx('19-remove', '--skip-backup')],
+      next: ['finish the removal. It renames the data:', runbookCommand('19-remove', '--skip-backup')],
     })
   const unnamed = await dataOfRemovedCluster(state)
   if (unnamed) return unnamed
@@ -250,9 +253,9 @@ export const removedCluster = async (state: ClusterState): Promise<Problem | und
       'remove it from the inventory too. Or bring it back from the last backup.',
       'If the removal took no backup, first see “Bring it back” in docs/hosts.md.',
       await recovery(state),
-      zx('all'),
+      runbookCommand('all'),
       'Or start again without the old keys:',
-      zx('all', '--new-cluster'),
+      runbookCommand('all', '--new-cluster'),
     ],
   })
 }
@@ -274,7 +277,7 @@ export const lostData = async (
   if (serving(state).length && state.lists.length && !empty.some(member => listEntry(member)))
     return refused(`${names(empty)} must first join the running cluster ${state.name}`, {
       state: 'no empty member was started',
-      next: zx('11-members'),
+      next: runbookCommand('11-members'),
     })
   const what = empty.every(member => member.hasData) ? 'write-ahead log' : 'data'
   const areAllNew = state.members.every(member => isEmpty(member) && !member.hasData && !member.settings)

@@ -1,4 +1,4 @@
-import { failed, refused, zx } from '../../../lib/errors/problem.ts'
+import { failed, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { directory, file } from '../../../lib/resources/files.ts'
 import { aptInstall } from '../../../lib/resources/packages.ts'
 import { whileHeld } from '../../../lib/resources/systemd.ts'
@@ -126,7 +126,7 @@ export const etcdPackages: Resource = async host => {
   if (missing)
     throw refused(`The package lists on ${host.name} have no ${missing.name} for etcd ${version}`, {
       state: 'nothing was installed',
-      next: zx('01-install'),
+      next: runbookCommand('01-install'),
     })
 
   // The manifest is written last, so the next run repeats a killed installation.

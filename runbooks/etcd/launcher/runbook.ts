@@ -2,7 +2,7 @@ import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isMain, wordsAfter } from '../../../lib/cli/argv.ts'
 import type { Name } from '../../../lib/cli/options.ts'
-import { type Problems, zx } from '../../../lib/errors/problem.ts'
+import { type Problems, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
 import { backUpPki, checkPki } from '../backup/restic/pki.ts'
 import { updateClientCredentials } from '../clients/update-folders.ts'
@@ -50,7 +50,7 @@ export const runbook = <Declared extends string = never, Variables = never>(
 
   /** The `next` of 00 to 07 is the next runbook of the setup. A finished cluster does not need it. */
   const skipFinishedSetup = async (run: Run<string>) => {
-    if (/^0[0-7]-/.test(name) && (await isSetUp(run.cluster, name))) run.suggest(zx('status'))
+    if (/^0[0-7]-/.test(name) && (await isSetUp(run.cluster, name))) run.suggest(runbookCommand('status'))
   }
 
   const guarded: Runbook<Variables>['script'] = async (run, variables) => {

@@ -1,4 +1,4 @@
-import { failed, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { failed, firstFailure, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { DrainedWork } from '../../../lib/steps/rolling-restart.ts'
@@ -50,7 +50,7 @@ export const lastBackend = async (
   const state = `${name} is unchanged, and still serves`
   const next = [
     'update and test HAProxy:',
-    zx('07-haproxy'),
+    runbookCommand('07-haproxy'),
     'Then run the same command again. To accept an outage instead, add --allow-downtime',
   ]
   const problemOn = async (host: Host) => {
@@ -99,7 +99,7 @@ export const undrain = ({ cluster, report }: Run, { name }: Named) =>
 
 const stillDown = async (host: Host, member: string) =>
   (await backends(host)).get(member) === 'DOWN' &&
-  failed(`HAProxy on ${host.name} sends no clients to ${member} yet`, { next: zx('status') })
+  failed(`HAProxy on ${host.name} sends no clients to ${member} yet`, { next: runbookCommand('status') })
 
 /** Drains the member while `work` runs, or until it calls `endDrain`. The drain also ends after a failure. */
 export const whileDrained = async (

@@ -1,4 +1,4 @@
-import { failed, warning, zx } from '../../../lib/errors/problem.ts'
+import { failed, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { isManaged, MANAGED } from '../../../lib/resources/files.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -50,7 +50,7 @@ export const backendsDown = async (host: Host) => {
     failed(`HAProxy on ${host.name} does not serve the cluster`, {
       output,
       state: 'HAProxy continues to check the members',
-      next: [zx('status'), showLog(host, 'haproxy')],
+      next: [runbookCommand('status'), showLog(host, 'haproxy')],
     })
   if (ActiveState !== 'active') {
     const errors = linesOf(await host.output(sh`last_errors ${haproxyUnit}`))

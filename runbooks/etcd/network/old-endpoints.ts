@@ -1,4 +1,4 @@
-import { firstFailure, NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { firstFailure, NO_CHANGE, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
@@ -36,7 +36,10 @@ export async function wouldMoveEndpoint(run: Run) {
   return refused(`${run.name} would also cut off the clients at ${old}`, {
     because: 'haproxy.port or virtualAddress was changed in the inventory',
     state: NO_CHANGE,
-    next: ['undo that edit, and run the same command again. Afterwards, repeat the edit and run:', zx('all')],
+    next: [
+      'undo that edit, and run the same command again. Afterwards, repeat the edit and run:',
+      runbookCommand('all'),
+    ],
   })
 }
 
@@ -45,7 +48,9 @@ const hasOtherEndpoint = async (host: Host) => {
   const [port, virtualIp] = await Promise.all([configuredPort(host), configuredVirtualIp(host)])
   // A new load balancer must not delay a restore or a TLS migration.
   if (!port || (port === haproxy.port && virtualIp === virtualAddress?.address)) return
-  return refused(`${host.name} does not listen at the address and port in the inventory`, { next: zx('all') })
+  return refused(`${host.name} does not listen at the address and port in the inventory`, {
+    next: runbookCommand('all'),
+  })
 }
 
 /** The inventory has an endpoint for clients at which a serving member or a load balancer does not listen yet. */

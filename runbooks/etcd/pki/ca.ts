@@ -1,7 +1,7 @@
 import type { KeyObject, X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { type Advice, usage, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { requirePrivate, textOf, unreadable } from '../../../lib/resources/local-files.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
@@ -100,7 +100,7 @@ export const loadCa = (files: CaPaths, now: Date): Ca => {
   const fault = caFault(own, now)
   if (fault) {
     const canRotate = !files.given && facts.notAfter <= now
-    throw invalid(fault.what, canRotate ? zx('12-rotate-certificates') : fault.next)
+    throw invalid(fault.what, canRotate ? runbookCommand('12-rotate-certificates') : fault.next)
   }
   const crossed = certificatesIn(textOf(crossSignedPath(files)) ?? '')
   const chain = pemOf(crossed.filter(one => one.checkPrivateKey(key) && new Date(one.validTo) > now))

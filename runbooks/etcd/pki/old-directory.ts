@@ -1,7 +1,13 @@
 import type { X509Certificate } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { relative } from 'node:path'
-import { type Advice, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import {
+  type Advice,
+  firstFailure,
+  type Problem,
+  refused,
+  runbookCommand,
+} from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -22,7 +28,7 @@ import { readCaFiles } from './trusted-cas.ts'
 /** `checkPki` replaces this part of the advice after it has tried the fetch. */
 export const FETCH_PKI: Advice = [
   'update the inventory, fetch the newest copy from restic, and run this again:',
-  zx('05-pki', '--fetch'),
+  runbookCommand('05-pki', '--fetch'),
 ]
 
 const howToUpdate = ({ backup, pki }: Cluster): Advice => [
@@ -85,7 +91,7 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
       next: [
         'find out who replaced that file. Then move it away, and install your CA again:',
         onHost(host, `mv -bT ${path} ${path}.wrong`),
-        zx('05-pki'),
+        runbookCommand('05-pki'),
       ],
     })
   return refused(
@@ -99,7 +105,7 @@ const unknownCa = async (cluster: Cluster, kind: CaKind) => {
         ...[next].flat(),
         !wanted.length && [
           'If these runbooks did not set up this cluster, adopt it:',
-          zx('17-adopt', '--from', cluster.members[0]!.address, '--hosts', 'adopted/hosts.yaml'),
+          runbookCommand('17-adopt', '--from', cluster.members[0]!.address, '--hosts', 'adopted/hosts.yaml'),
         ],
       ],
     },

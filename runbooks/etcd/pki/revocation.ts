@@ -1,4 +1,4 @@
-import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
@@ -22,7 +22,10 @@ export const revokedButInUse = async (host: Host): Promise<Problem | undefined> 
   return refused(`${host.name} still uses the certificate ${revoked.path}`, {
     because: 'revoking it would cut off these runbooks, members, backups or load balancers',
     state: 'members still accept the certificate',
-    next: ['replace it first: with 05-pki if it is in pki.from, or else:', zx('12-rotate-certificates')],
+    next: [
+      'replace it first: with 05-pki if it is in pki.from, or else:',
+      runbookCommand('12-rotate-certificates'),
+    ],
   })
 }
 

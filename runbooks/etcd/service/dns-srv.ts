@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { isIP, isIPv6 } from 'node:net'
-import { type Problem, paste, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, paste, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { attempt } from '../../../lib/util/functions.ts'
@@ -135,7 +135,10 @@ export const wrongDnsRecords = async (members: Member[], plaintext = false): Pro
       return refused(`The peers would refuse ${member.name} under its DNS name`, {
         because: `its peer certificate does not cover ${hostIn(ownUrl)}`,
         state: 'nothing was started',
-        next: [`add the name to \`addresses\` of ${member.name} in the inventory, then run:`, zx('05-pki')],
+        next: [
+          `add the name to \`addresses\` of ${member.name} in the inventory, then run:`,
+          runbookCommand('05-pki'),
+        ],
       })
   }
 }

@@ -1,4 +1,4 @@
-import { NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { NO_CHANGE, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -21,7 +21,7 @@ function pendingBinaries(members: Member[]) {
   if (!behind[0]) return
   return refused(`${binary(behind[0].cluster, 'etcd')} is not installed on ${names(behind)}`, {
     state: NO_CHANGE,
-    next: [UPDATE_INVENTORY, 'Otherwise apply its etcd.version and install settings:', zx('all')],
+    next: [UPDATE_INVENTORY, 'Otherwise apply its etcd.version and install settings:', runbookCommand('all')],
   })
 }
 
@@ -55,7 +55,7 @@ export async function wouldMoveMembers({ cluster }: Run) {
     next: [
       UPDATE_INVENTORY,
       'Otherwise undo that edit, and run the same command again. Afterwards, repeat the edit and run:',
-      zx('11-members'),
+      runbookCommand('11-members'),
     ],
   })
 }

@@ -1,4 +1,4 @@
-import { refused, zx } from '../../../lib/errors/problem.ts'
+import { refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { UPDATE_INVENTORY } from '../cluster/member-list.ts'
@@ -59,7 +59,7 @@ export async function wouldChangeSettings({ name, cluster }: Run, own?: RegExp) 
     next: [
       UPDATE_INVENTORY,
       'Otherwise give the inventory the values of the members, and run the same command again. Afterwards, undo that edit and run:',
-      zx('all'),
+      runbookCommand('all'),
     ],
   })
 }

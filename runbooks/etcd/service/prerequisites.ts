@@ -1,4 +1,4 @@
-import { NOT_SET_UP, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { NOT_SET_UP, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
 import { hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import { type Member, tlsPhaseFor } from '../cluster/state.ts'
@@ -33,7 +33,7 @@ export const notReady = async (member: Member): Promise<Problem | undefined> => 
     kind: NOT_SET_UP,
     because: missing.what,
     state: 'nothing was started',
-    next: [zx(missing.runbook), 'or run all runbooks in order:', zx('all')],
+    next: [runbookCommand(missing.runbook), 'or run all runbooks in order:', runbookCommand('all')],
   })
 }
 
@@ -45,13 +45,13 @@ export const missingCertificates = async (
   const secure = reachable(members).filter(member => tlsPhaseFor(member, plaintext) !== 'plain')
   if (plaintext && secure[0])
     return refused(`${secure[0].name} already uses TLS, and --plaintext cannot turn it off`, {
-      next: zx('04-cluster'),
+      next: runbookCommand('04-cluster'),
     })
   const [first] = await hostsWhere(secure, async member => !(await hasCertificates(member)))
   if (!first) return
   return refused(`${first.name} has no certificates yet`, {
     kind: NOT_SET_UP,
     because: 'the cluster uses TLS',
-    next: ['issue them, then run the same command again:', zx('05-pki')],
+    next: ['issue them, then run the same command again:', runbookCommand('05-pki')],
   })
 }

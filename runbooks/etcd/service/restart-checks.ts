@@ -1,4 +1,10 @@
-import { type Details, firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import {
+  type Details,
+  firstFailure,
+  type Problem,
+  refused,
+  runbookCommand,
+} from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
@@ -17,7 +23,7 @@ import { readableCertificates } from '../pki/certificate.ts'
 import { isIntact } from '../pki/host-certificates.ts'
 import { faultsOf } from '../pki/validity.ts'
 
-const STATUS = zx('status')
+const STATUS = runbookCommand('status')
 
 /** The cluster needs this member, or the member would not start again. */
 export const cannotRestart = (member: Member, allowDowntime = false): Promise<Problem | undefined> => {
@@ -143,14 +149,16 @@ const missingBinary = (member: Member) => {
   const { etcd, install } = member.cluster
   // A package is installed as a part of the restart.
   if (member.isInstalled || install.from === 'package') return
-  return notRestarting(member, `etcd ${etcd.version} is not installed on it`, { next: zx('01-install') })
+  return notRestarting(member, `etcd ${etcd.version} is not installed on it`, {
+    next: runbookCommand('01-install'),
+  })
 }
 
 const missingRevocationList = async (member: Member) => {
   if (!member.settings?.['client-crl-file'] || (await member.file(revokedFile))) return
   return notRestarting(member, 'its list of revoked certificates is missing', {
     because: 'without this list, etcd refuses all clients',
-    next: zx('05-pki'),
+    next: runbookCommand('05-pki'),
   })
 }
 
@@ -174,7 +182,7 @@ const unusablePair = async (host: Host, name: 'server' | 'peer', now: Date) => {
       because: fault?.because ?? 'etcd does not start if a certificate and its key do not match',
       next: [
         'reissue the certificate:',
-        zx('05-pki'),
+        runbookCommand('05-pki'),
         'If 05-pki printed this error, first run it without the new CA in the inventory',
       ],
     },

@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed } from '../../../lib/errors/problem.ts'
 import { reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -18,7 +18,10 @@ export const smokeTest = async ({ cluster, options, verify }: Run): Promise<void
 
   await verify('Write, read and delete a test key', members.slice(0, 1), async member => {
     if (!options.dryRun && (await isFull(member.cluster)))
-      throw failed('Clients cannot write: the database is full', { state, next: zx('14-maintenance') })
+      throw failed('Clients cannot write: the database is full', {
+        state,
+        next: runbookCommand('14-maintenance'),
+      })
     const value = options.dryRun ? '<time>' : Date.now()
     await member.change({ timeout: 30, state })`
       must_print OK etcdctl ${on(0)} put ${KEY} ${value}

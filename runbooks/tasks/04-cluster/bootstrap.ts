@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed, refused } from '../../../lib/errors/problem.ts'
 import { compare, scriptOf } from '../../../lib/steps/ensure.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
@@ -147,5 +147,5 @@ export function hasExitedSinceStart({ service }: Member) {
 
 async function noLeader(host: Host) {
   const { status } = await inspectMember(host)
-  if (!status) return failed(`${host.name} has no leader`, { next: zx('status') })
+  if (!status) return failed(`${host.name} has no leader`, { next: runbookCommand('status') })
 }

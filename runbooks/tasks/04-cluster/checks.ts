@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { firstFailure, PERMANENT, refused } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -54,7 +54,7 @@ export async function checkSettings(run: Run<'plaintext'>) {
     'Check the certificates and DNS records',
     firstFailure(
       missingCertificates(members, plaintext),
-      members.map(member => uncoveredAddress(member, zx('11-members'))),
+      members.map(member => uncoveredAddress(member, runbookCommand('11-members'))),
       wrongDnsRecords(members, plaintext),
     ),
   )

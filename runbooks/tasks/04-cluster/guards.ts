@@ -1,4 +1,4 @@
-import { NO_CHANGE, notice, refused, stopIf, zx } from '../../../lib/errors/problem.ts'
+import { NO_CHANGE, notice, refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import { compare, type ResourcesOf } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -73,7 +73,7 @@ export async function wouldBootstrap({ cluster }: Run, name: string) {
       state: NO_CHANGE,
       next: [
         'to take over the keys of another etcd, see docs/coming-from.md. To start an empty cluster:',
-        zx('all'),
+        runbookCommand('all'),
       ],
     })
   )

@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/problem.ts'
+import { runbookCommand } from '../../../lib/errors/problem.ts'
 import { clearFailedStart } from '../../../lib/resources/systemd.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -22,7 +22,7 @@ export const ifStartFails = (member: Member) => ({
   state: 'started members keep running, and systemd retries the other members',
   next: [
     'if etcd refuses a value, correct it in the inventory and run the same command again. Otherwise:',
-    zx('status'),
+    runbookCommand('status'),
     lastResort(member),
   ],
 })

@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { firstFailure, NOT_SET_UP, type Problems, refused } from '../../../lib/errors/problem.ts'
 import { sourceTowards } from '../../../lib/resources/network.ts'
 import { type Cluster, reachable } from '../../../lib/steps/host.ts'
@@ -22,7 +22,7 @@ import { wouldChangeSettings } from '../../etcd/service/pending-settings.ts'
 export function notReadyForTls(state: ClusterState): Problems {
   const { members, etcd } = state
   if (reachable(members).every(member => member.tlsPhase === 'tls')) return
-  const next = zx('04-cluster')
+  const next = runbookCommand('04-cluster')
 
   const otherStyle = members.filter(({ style }) => style && style !== etcd.style)
   if (otherStyle.length)
@@ -36,7 +36,7 @@ export function notReadyForTls(state: ClusterState): Problems {
     return refused(`${names(down)} ${down[1] ? 'are' : 'is'} not serving`, {
       kind: members.some(isInFormedCluster) ? undefined : NOT_SET_UP,
       because: 'a migration needs every member',
-      next: ['find the cause:', zx('status'), 'or start a stopped member:', next],
+      next: ['find the cause:', runbookCommand('status'), 'or start a stopped member:', next],
     })
 
   const unknown = members.filter(member => !member.tlsPhase)
@@ -49,7 +49,7 @@ export function notReadyForTls(state: ClusterState): Problems {
 async function refusedPeerCertificate(member: Member) {
   const { cluster, name } = member
   const sans = inspectCertificate((await member.text(pair('peer').certificate)) ?? '')?.sans
-  if (!sans) return refused(`${name} has no peer certificate`, { next: zx('05-pki') })
+  if (!sans) return refused(`${name} has no peer certificate`, { next: runbookCommand('05-pki') })
   const covered = sans.filter(san => san.startsWith('IP:')).map(sanValue)
 
   const peers = cluster.members.filter(peer => peer !== member)
@@ -65,7 +65,7 @@ async function refusedPeerCertificate(member: Member) {
         hasProvidedCertificates(cluster, 'peer')
           ? 'add that address to the certificate in pki.from, then install it:'
           : 'reissue the certificate:',
-        zx('05-pki'),
+        runbookCommand('05-pki'),
       ],
     })
   })

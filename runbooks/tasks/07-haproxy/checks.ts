@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import {
   allProblems,
   failed,
@@ -41,7 +41,7 @@ export async function wouldInstallHaproxy({ name, cluster, loadBalancers }: Run)
     because: 'that opens a new port to the cluster',
     next: [
       `remove ${names(added)} from loadBalancers, and run the same command again. Afterwards, undo that edit and run:`,
-      zx('all'),
+      runbookCommand('all'),
     ],
   })
 }
@@ -54,7 +54,7 @@ export function portWithoutFirewall({ cluster: { haproxy }, loadBalancers }: Run
     if (!rules || new RegExp(` ${haproxy.port}[ /].*HAProxy`).test(rules)) return
     return refused(`The firewall of ${host.name} has no rule for haproxy.port ${haproxy.port} yet`, {
       state: NO_CHANGE,
-      next: zx('all'),
+      next: runbookCommand('all'),
     })
   })
 }
@@ -76,7 +76,7 @@ export async function readFails(cluster: Cluster, address: string) {
   return failed(`Clients are not served at ${address}`, {
     output,
     state: 'the load balancers keep their configuration',
-    next: zx('status'),
+    next: runbookCommand('status'),
   })
 }
 
@@ -98,7 +98,7 @@ async function missingCheckCertificate(host: Host, state: ClusterState) {
   return refused(`${host.name} has no certificate for health checks`, {
     kind: NOT_SET_UP,
     because: 'the members require a client certificate',
-    next: ['issue them, then run the same command again:', zx('05-pki')],
+    next: ['issue them, then run the same command again:', runbookCommand('05-pki')],
   })
 }
 
@@ -119,7 +119,7 @@ async function notInCertificates({ members }: Cluster, virtualIp: string) {
   if (!uncovered.length) return
   return refused(`Clients would refuse ${names(uncovered)} at ${virtualIp}`, {
     because: 'HAProxy passes TLS through, and the server certificates do not cover the virtual IP',
-    next: ['reissue them without a restart, then run the same command again:', zx('05-pki')],
+    next: ['reissue them without a restart, then run the same command again:', runbookCommand('05-pki')],
   })
 }
 

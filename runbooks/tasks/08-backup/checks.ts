@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { NOT_SET_UP, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
@@ -39,7 +39,7 @@ async function reportMissingDisks({ name, members, options, report, atEnd }: Run
   const isNow = options.own.has('now')
   const details = {
     ...missing.details,
-    next: [missing.details.next, 'Then run:', zx('08-backup', isNow && '--now')],
+    next: [missing.details.next, 'Then run:', runbookCommand('08-backup', isNow && '--now')],
   }
   if (isNow ? !mounted.length : ['08-backup', 'all'].includes(name))
     atEnd(() =>
@@ -55,7 +55,7 @@ function notInstalled({ name, cluster, isInstalled }: Member) {
     !isInstalled &&
     refused(`etcd ${cluster.etcd.version} is not installed on ${name}, so there is nothing to back up`, {
       kind: NOT_SET_UP,
-      next: ['set up the cluster first:', zx('all')],
+      next: ['set up the cluster first:', runbookCommand('all')],
     })
   )
 }

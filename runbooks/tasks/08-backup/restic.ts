@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { stopIf, warning } from '../../../lib/errors/problem.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
@@ -52,7 +52,7 @@ export async function copyElsewhere(run: Run, members: Host[], elsewhere: Elsewh
     ...dataTimeout(cluster),
     timeout: backupTimeout(cluster),
     state: 'the local backups are good. The next backup tries the copy again',
-    next: ['fix the cause, then run:', zx('08-backup', '--now')],
+    next: ['fix the cause, then run:', runbookCommand('08-backup', '--now')],
   }
   await change(
     'Copy a backup to restic, and read it back',

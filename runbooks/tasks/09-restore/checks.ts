@@ -1,4 +1,4 @@
-import { failed, firstFailure, NO_CHANGE, refused, zx } from '../../../lib/errors/problem.ts'
+import { failed, firstFailure, NO_CHANGE, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Host, onAll, reachable, timedOut } from '../../../lib/steps/host.ts'
 import { waitFor } from '../../../lib/steps/wait.ts'
 import { listed, names } from '../../../lib/util/text.ts'
@@ -36,7 +36,7 @@ export const cannotRestore = async (run: RestoreRun) => {
     members.map(dataIsMountPoint),
     missingCertificates(members),
     members.map(member =>
-      uncoveredAddress(member, ['reissue it, then run the same command again:', zx('05-pki')]),
+      uncoveredAddress(member, ['reissue it, then run the same command again:', runbookCommand('05-pki')]),
     ),
   )
 }
@@ -70,8 +70,8 @@ const cannotStart = async (member: Member) => {
   const kept = await keptVersion(member)
   const ownVersion = kept && [
     `set etcd.version to ${kept} in the inventory, then:`,
-    zx('01-install'),
-    zx('02-unit'),
+    runbookCommand('01-install'),
+    runbookCommand('02-unit'),
   ]
   // The inventory's version need not be installed: the restore uses the program in the unit.
   if (missing && !((program || kept) && missing.runbook === '01-install'))
@@ -79,12 +79,12 @@ const cannotStart = async (member: Member) => {
       because: missing.what,
       next: ownVersion ?? [
         'for a new machine, run the same command with --set-up. Otherwise run:',
-        zx(missing.runbook),
+        runbookCommand(missing.runbook),
       ],
     })
   if (!program)
     return refused(`The unit on ${member.name} starts ${path}, which does not exist`, {
-      next: ownVersion ?? zx('02-unit'),
+      next: ownVersion ?? runbookCommand('02-unit'),
     })
 }
 

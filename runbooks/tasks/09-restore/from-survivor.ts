@@ -1,5 +1,13 @@
 import { join } from 'node:path'
-import { failed, listOption, NO_CHANGE, refused, stopIf, warning, zx } from '../../../lib/errors/problem.ts'
+import {
+  failed,
+  listOption,
+  NO_CHANGE,
+  refused,
+  runbookCommand,
+  stopIf,
+  warning,
+} from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -170,9 +178,9 @@ async function quorumNotLost(run: RestoreRun, election: Promise<boolean>) {
       because: `etcd reports a leader on ${names(withLeader)}`,
       next: [
         'this restore is not needed. If clients still fail, find the cause:',
-        zx('status'),
+        runbookCommand('status'),
         'Or add a member that was left out:',
-        zx('11-members'),
+        runbookCommand('11-members'),
       ],
     })
   const { survivors, unsaved } = await findSurvivors(run)
@@ -183,8 +191,8 @@ async function quorumNotLost(run: RestoreRun, election: Promise<boolean>) {
     return refused(`${names(intact)} still have their data, and together they are a majority`, {
       because: 'a majority has every acknowledged write, but a single member may not',
       next: intact.every(member => member.hasProcess)
-        ? ['find out why they have no leader:', zx('status')]
-        : ['start these members:', zx('04-cluster', listOption('--limit', intact))],
+        ? ['find out why they have no leader:', runbookCommand('status')]
+        : ['start these members:', runbookCommand('04-cluster', listOption('--limit', intact))],
     })
   if (!survivors.length)
     return failed('No reachable member has any usable data', {

@@ -1,4 +1,4 @@
-import { refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { clearFailedStart } from '../../../lib/resources/systemd.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -23,7 +23,7 @@ export async function giveUp(run: RestoreRun): Promise<void> {
   const withData = members.filter(member => member.hasData)
   const empty = reachable(members).filter(member => !member.hasData)
   const state = 'the restore is given up and the previous data is back. Another snapshot can be restored'
-  const next = zx('status')
+  const next = runbookCommand('status')
   if (withData.length >= quorum(members.length)) {
     const options = { timeout: run.cluster.etcd.dataTimeoutSeconds, state, next }
     const load = (host: Host) => host.change(options)`until_answering ${UNIT} ${run.cluster.etcd.metricsPort}`

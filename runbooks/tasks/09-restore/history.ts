@@ -1,4 +1,4 @@
-import { notice, refused, stopIf, warning, zx } from '../../../lib/errors/problem.ts'
+import { notice, refused, runbookCommand, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { count, linesOf } from '../../../lib/util/text.ts'
 import { valuesThatFit } from '../../etcd/cluster/large-reads.ts'
@@ -38,7 +38,7 @@ const statuses = (state: ClusterState) => serving(state).map(({ status }) => sta
 /** The history can be read during an alarm, but not without quorum. */
 export const noMemberServes = (state: ClusterState) =>
   !serving(state).length &&
-  refused('No member is serving, and --keys needs a running cluster', { next: zx('status') })
+  refused('No member is serving, and --keys needs a running cluster', { next: runbookCommand('status') })
 
 /** The usual advice for a NOSPACE alarm would discard the history. `etcdctl alarm disarm` would also disarm CORRUPT. */
 export async function onlyFull(state: ClusterState, revision: number) {
@@ -50,7 +50,7 @@ export async function onlyFull(state: ClusterState, revision: number) {
     next: [
       full && [
         `${raiseQuota(full.size)}, and apply it. That run advises 14-maintenance. Do not run it yet:`,
-        zx('04-cluster'),
+        runbookCommand('04-cluster'),
       ],
       'disarm the alarm, then run the same command again:',
       etcdctlOn(serving(state)[0]!, 'alarm', 'disarm'),

@@ -1,4 +1,4 @@
-import { type Advice, zx } from '../../../lib/errors/advice.ts'
+import { type Advice, runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed, NO_CHANGE, notice, Problem, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { recheck } from '../../../lib/steps/wait.ts'
@@ -306,7 +306,7 @@ function noRoom(state: ClusterState, size: number) {
     `The keys are too large for the quota: the database would use ${bytes(afterwards)} of ${bytes(quota)}`,
     {
       because: 'one member at its quota stops all writes (NOSPACE)',
-      next: [`${raiseQuota(afterwards)}, and apply it:`, zx('all'), 'then restore the keys'],
+      next: [`${raiseQuota(afterwards)}, and apply it:`, runbookCommand('all'), 'then restore the keys'],
     },
   )
 }
@@ -337,7 +337,7 @@ async function unwrittenKeys(scratch: Workspace, planned: number, again: Advice)
     next: canSend
       ? [
           `set max-request-bytes: ${needed + 65536} or more under etcd.config, and apply it:`,
-          zx('all'),
+          runbookCommand('all'),
           'then restore the other keys:',
           again,
         ]

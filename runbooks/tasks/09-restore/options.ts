@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import type { OptionSpec, Options } from '../../../lib/cli/options.ts'
-import { listOption, usage, zx } from '../../../lib/errors/problem.ts'
+import { listOption, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
 import { isBackupName } from '../../etcd/backup/manifest.ts'
@@ -63,7 +63,7 @@ export const snapshotPath = ({ own }: Options<Own>): string | undefined => {
 
 /** 09-restore with these words, --foreign if the snapshot needs it, and this run's choice of keys, --rehearse, --set-up, --plaintext and --without. */
 export const restoreCommand = ({ cluster, options }: RestoreRun, words: string[] = [], snapshot?: Snapshot) =>
-  zx(
+  runbookCommand(
     '09-restore',
     options.own.all('keys').map(prefix => (prefix.startsWith('-') ? `--keys=${prefix}` : ['--keys', prefix])),
     (['all-keys', 'only-deleted', 'rehearse'] as const).map(flag => options.own.has(flag) && `--${flag}`),

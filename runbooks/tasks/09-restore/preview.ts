@@ -1,4 +1,4 @@
-import { notice, warning, zx } from '../../../lib/errors/problem.ts'
+import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import {
@@ -44,7 +44,8 @@ export async function listBackups({ cluster, report, table, suggest }: RestoreRu
   const now = await currentContent(cluster)
   const state = await inspect(cluster)
   const isNew = reachable(state.members).some(member => !member.hasManagedUnit)
-  const restore = (name: string, ...words: string[]) => zx('09-restore', '--snapshot', name, words)
+  const restore = (name: string, ...words: string[]) =>
+    runbookCommand('09-restore', '--snapshot', name, words)
   const rivals = rivalBackups(state, latest, copies)
   const rows = copies
     .toSorted((a, b) => newestFirst(a.manifest, b.manifest))
@@ -120,7 +121,7 @@ export async function endsAuth({ cluster }: RestoreRun, { manifest }: Snapshot) 
       ? 'This snapshot has authentication off'
       : 'If this snapshot has authentication off'
   return warning(`${cause}: after the restore, every certificate has full access`, {
-    next: ['switch it on after the restore:', zx('13-client-access')],
+    next: ['switch it on after the restore:', runbookCommand('13-client-access')],
   })
 }
 

@@ -1,4 +1,4 @@
-import { warning, zx } from '../../../lib/errors/problem.ts'
+import { runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { fullDatabase } from '../../etcd/cluster/quota.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
@@ -17,7 +17,9 @@ export async function testNewCluster(run: RestoreRun, members: Host[], marker: R
   // NOSPACE is still true only if clients have filled the database, or if a resumed run had a lower quota.
   const state = await inspect(cluster)
   if (!options.dryRun && fullDatabase(state) && (await isFull(state)))
-    await run.report(warning('Clients cannot write: the database is full', { next: zx('14-maintenance') }))
+    await run.report(
+      warning('Clients cannot write: the database is full', { next: runbookCommand('14-maintenance') }),
+    )
   else {
     await change(
       'Disarm the old alarms',

@@ -1,4 +1,4 @@
-import { type Advice, listOption, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, listOption, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import { names } from '../../../lib/util/text.ts'
 import type { Snapshot } from '../../etcd/backup/snapshot.ts'
@@ -32,13 +32,13 @@ const howToChangeVersion = async (run: RestoreRun, from: string, to: string): Pr
         'stop etcd and rename the data, because a member with data keeps its minor version:',
       withOtherData.map(member => setDataAside(member, distance < 0 ? 'newer' : 'older')),
       `set etcd.version to ${to} in the inventory, then:`,
-      ['01-install', '02-unit'].map(runbook => zx(runbook, limit)),
+      ['01-install', '02-unit'].map(runbook => runbookCommand(runbook, limit)),
     ]
 
   const next = Math.abs(distance) > 1 ? newestOf(`3.${minorNumber(from) + Math.sign(distance)}`) : to
   const upgrade = [
     `set etcd.version to ${next} in the inventory, then:`,
-    zx('10-upgrade', distance < 0 && '--back'),
+    runbookCommand('10-upgrade', distance < 0 && '--back'),
   ]
   return [upgrade, next !== to && (await howToChangeVersion(run, next, to))]
 }

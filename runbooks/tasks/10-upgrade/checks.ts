@@ -1,4 +1,4 @@
-import { type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { hostsWhere } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -23,7 +23,9 @@ export const unsupportedVersionChange = (state: ClusterState, back: boolean): Pr
   const wanted = state.etcd.version
   const oldest = oldestVersion(state)
   if (!oldest)
-    return refused('No member is serving, and an upgrade needs all members', { next: zx('status') })
+    return refused('No member is serving, and an upgrade needs all members', {
+      next: runbookCommand('status'),
+    })
   const running = runningVersions(state)
   const [older = oldest, newer = older] = running
 
@@ -31,7 +33,7 @@ export const unsupportedVersionChange = (state: ClusterState, back: boolean): Pr
     if (back) return unsupportedDowngrade(older, newer, wanted)
     return refused(`etcd.version is ${wanted}, which is older than the running etcd ${newer}`, {
       because: 'a downgrade needs --back',
-      next: [zx('10-upgrade', '--back'), `or set etcd.version to ${newer}`],
+      next: [runbookCommand('10-upgrade', '--back'), `or set etcd.version to ${newer}`],
     })
   }
   if (!back || minor(wanted) === minor(older)) return unsupportedUpgrade(oldest, wanted)
@@ -56,7 +58,7 @@ const unsupportedUpgrade = (running: string, wanted: string): Problem | undefine
     because: `${minor(wanted)} may not start with the data of a release before ${needed}`,
     next: [
       `set etcd.version to ${newestOf(minor(running))}, and run:`,
-      zx('all'),
+      runbookCommand('all'),
       `then upgrade to ${wanted}`,
     ],
   })
@@ -92,7 +94,7 @@ export const incompatibleSetting = async (member: Member): Promise<Problem | und
       because: 'etcd 3.6 does not start with v2 requests in its write-ahead log',
       next: [
         `set etcd.version to ${status.version}, remove enable-v2 from etcd.config, and run:`,
-        zx('all'),
+        runbookCommand('all'),
         'then upgrade',
       ],
     })
@@ -119,11 +121,11 @@ export const v2Keys = async (member: Member): Promise<Problem | undefined> => {
       because: 'etcd 3.6 does not start with v2 keys',
       next: [
         `a restore keeps all v3 keys and discards all v2 keys. Stop all clients, and set etcd.version to ${status.version}. Then save a backup, and restore it by its name:`,
-        zx('08-backup', '--now'),
-        zx('09-restore', '--snapshot', 'NAME'),
+        runbookCommand('08-backup', '--now'),
+        runbookCommand('09-restore', '--snapshot', 'NAME'),
         hasFrequentSnapshots(member) && [
           'Then remove the temporary snapshot-count: 1 from the members:',
-          zx('04-cluster'),
+          runbookCommand('04-cluster'),
         ],
       ],
     })

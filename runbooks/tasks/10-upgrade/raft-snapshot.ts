@@ -1,4 +1,4 @@
-import { notice, zx } from '../../../lib/errors/problem.ts'
+import { notice, runbookCommand } from '../../../lib/errors/problem.ts'
 import { file, withHeader } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
@@ -62,7 +62,7 @@ export const remainingSetting = (state: ClusterState) => {
   return notice(`snapshot-count: 1 stays on ${names(members)} until their upgrade`, {
     next: [
       `If the cluster stays on etcd ${members[0].status!.version}, put that version in the inventory, and remove the setting:`,
-      zx('04-cluster'),
+      runbookCommand('04-cluster'),
     ],
   })
 }

@@ -1,4 +1,4 @@
-import { zx } from '../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed, notice, refused, usage } from '../../../lib/errors/problem.ts'
 import { directory } from '../../../lib/resources/files.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
@@ -26,7 +26,7 @@ export const validateRehearsal: NonNullable<Definition<'rehearse'>['prepare']> =
   if (install.from === 'package')
     throw usage('--rehearse does not work with install.from: package', {
       because: 'the new package would replace the binary of a running member',
-      next: zx('10-upgrade', '--dry-run'),
+      next: runbookCommand('10-upgrade', '--dry-run'),
     })
 }
 
@@ -40,7 +40,8 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
   const backup = pickLatest(await inspect(cluster), await memberBackups({ ...cluster, members: planned }))
   await check(
     'Choose the latest backup',
-    !backup && refused(`There is no good backup on ${names(planned)}`, { next: zx('08-backup', '--now') }),
+    !backup &&
+      refused(`There is no good backup on ${names(planned)}`, { next: runbookCommand('08-backup', '--now') }),
   )
   if (!backup) return
   await ensure(
@@ -55,7 +56,7 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
 
   const scratch = await startScratchEtcd(run, sourceOf(cluster, backup), [
     'fix the cause, or take a new backup:',
-    zx('08-backup', '--now'),
+    runbookCommand('08-backup', '--now'),
   ])
   const before = await countKeys(scratch)
   const next = ['do not upgrade yet. Read the log:', showLog(scratch.host, 'etcd-scratch', 50)]

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { type Problem, warning, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import type { Cluster, Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { ofAnotherCluster } from '../../etcd/cluster/identity.ts'
@@ -59,7 +59,7 @@ export const abandonedJoins = async (cluster: Cluster): Promise<Problem[]> => {
       next: [
         `unless ${name} belongs to a staging copy with the same pki/, mark its certificates, and revoke them:`,
         command`sed -i.old -E ${`/^${name} /s/( retired)? unconfirmed$/ retired unconfirmed/`} ${join(cluster.pki.directory, LOCAL_RECORD)}`,
-        zx('13-client-access'),
+        runbookCommand('13-client-access'),
       ],
     }),
   )

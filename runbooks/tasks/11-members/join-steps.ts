@@ -1,4 +1,4 @@
-import { stopIf, zx } from '../../../lib/errors/problem.ts'
+import { runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import { clearFailedStart } from '../../../lib/resources/systemd.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -97,7 +97,7 @@ async function addLearner({ cluster, members, change }: Run, host: Host, peer: H
   const etcdctl = etcdctlAt(cluster.oldClusterUrl)
   const onFailure = {
     state: `${name} is stopped and has not joined. etcd adds a member only while all voting members are connected`,
-    next: ['start the member that is down, then run this again. To find it:', zx('status')],
+    next: ['start the member that is down, then run this again. To find it:', runbookCommand('status')],
   }
 
   const add = async () => {

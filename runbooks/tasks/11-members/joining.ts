@@ -1,4 +1,4 @@
-import { firstFailure, type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { firstFailure, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
@@ -114,7 +114,7 @@ export const cannotJoin = async (host: Host): Promise<Problem | undefined> => {
   const [list] = cluster.lists
   if (!list || !servingPeers(member).length)
     return refused(`${name} cannot join, because no other member serves`, {
-      next: [zx('status'), 'If a majority of the members is lost, see docs/restore.md'],
+      next: [runbookCommand('status'), 'If a majority of the members is lost, see docs/restore.md'],
     })
   if (joinProgress(member).emptied) return missingCertificates([member])
 
@@ -122,14 +122,14 @@ export const cannotJoin = async (host: Host): Promise<Problem | undefined> => {
   if (!(await reasonToJoin(member)))
     return refused(`Not replacing ${name}: it has its data again`, { next: 'run the same command again' })
   if (status && !list.members.some(({ id }) => id === status.id))
-    return refused(`Not replacing ${name}: it serves in another cluster`, { next: zx('status') })
+    return refused(`Not replacing ${name}: it serves in another cluster`, { next: runbookCommand('status') })
   // With --allow-downtime, the other member would never have the quorum to remove this member's entry.
   if (status?.isLearner === false && list.members.filter(entry => !entry.isLearner).length === 2)
     return refused(`Not replacing ${name}: the other member alone has no quorum`, {
       next: [
         'stop all clients, and then this member. status then prints the command that recovers the cluster:',
         onHost(member, `systemctl stop ${UNIT}`),
-        zx('status'),
+        runbookCommand('status'),
       ],
     })
   return firstFailure(
@@ -205,6 +205,6 @@ export const notInCluster = async (host: Host): Promise<Problem | undefined> => 
   if (member.status && member.status.id === listEntry(member)?.id) return
   return refused(`${member.name} was started, but has not joined the cluster`, {
     state: `the join of ${member.name} is not finished`,
-    next: zx('status'),
+    next: runbookCommand('status'),
   })
 }

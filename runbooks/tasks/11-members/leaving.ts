@@ -1,4 +1,4 @@
-import { notice, type Problem, refused, warning, zx } from '../../../lib/errors/problem.ts'
+import { notice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
@@ -48,7 +48,7 @@ export async function connectToLeaving(run: Run, wanted: HostSpec[], isMove: boo
   ].filter(Boolean)
   if (question.length) await agreeByName(question.join(' '))
   if (wanted.length && options.dryRun && !options.confirmCluster) {
-    const next = zx('11-members', '--dry-run', '--confirm-cluster', cluster.name)
+    const next = runbookCommand('11-members', '--dry-run', '--confirm-cluster', cluster.name)
     await report(
       notice(`A real run also ${work} on ${places}. To log in there and show these steps:`, { next }),
     )
@@ -88,7 +88,7 @@ export const unseenClients = async (state: ClusterState, host: Host): Promise<Pr
     state: 'this run has not removed or moved a member',
     next: [
       `check that every client has the address of a member that stays, also the clients on ${host.name} itself. Then:`,
-      zx('11-members', '--clients-updated'),
+      runbookCommand('11-members', '--clients-updated'),
     ],
   })
 }
@@ -103,7 +103,7 @@ export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem
   const cut = cutLinks.length ? ', and some cannot connect to each other' : ''
   return refused(
     `Without ${listed(leaving.map(nameOrId))}, only ${healthy.length} of ${size} members would serve${cut}`,
-    { next: ['bring the other members back first. To see why they are down:', zx('status')] },
+    { next: ['bring the other members back first. To see why they are down:', runbookCommand('status')] },
   )
 }
 
@@ -111,7 +111,7 @@ export const noQuorumAfterRemoval = async (state: ClusterState): Promise<Problem
 export const cannotRemove = async (state: ClusterState): Promise<Problem | undefined> =>
   state.lists.length
     ? noQuorumAfterRemoval(state)
-    : refused('Cannot remove a member, because the cluster has no leader', { next: zx('status') })
+    : refused('Cannot remove a member, because the cluster has no leader', { next: runbookCommand('status') })
 
 /** Whether this host runs the leaving member, and the remaining members can commit the removal without its vote. */
 export const canStopBeforeRemoval = async (host: Host, entry: ListedMember): Promise<boolean> => {

@@ -1,4 +1,4 @@
-import { notice, warning, zx } from '../../../lib/errors/problem.ts'
+import { notice, runbookCommand, warning } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -22,7 +22,7 @@ export const AFTER_MOVE = [
   command`mv /etc/kubernetes/manifests/etcd.yaml /root/`,
   'The old machines keep their data. If they used TLS, they also keep their access. To end it, follow “Replace your own CA” in docs/certificates.md.',
   'Remove pki.guardPeers: false from the inventory, and set the firewall that you want. Then:',
-  zx('all'),
+  runbookCommand('all'),
 ]
 
 /** Shows what 11-members will do to each member. `leaving`: the hosts outside the inventory. */
@@ -73,7 +73,7 @@ const cannotRetire = (host: Host) =>
 /** 12-rotate-certificates replaces only the CAs that 05-pki created. */
 const replaceCas = (state: ClusterState) => {
   const managed = CA_KINDS.filter(kind => !isExternalCa(state, kind))
-  const rotate = zx('12-rotate-certificates', '--ca', managed.length === 1 && managed)
+  const rotate = runbookCommand('12-rotate-certificates', '--ca', managed.length === 1 && managed)
   return [
     managed.length < CA_KINDS.length &&
       'after this run, follow “Replace your own CA” in docs/certificates.md.',

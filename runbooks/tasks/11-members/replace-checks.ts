@@ -1,6 +1,13 @@
 import type { Options } from '../../../lib/cli/options.ts'
 import { didYouMean } from '../../../lib/errors/did-you-mean.ts'
-import { firstFailure, listOption, type Problem, refused, usage, zx } from '../../../lib/errors/problem.ts'
+import {
+  firstFailure,
+  listOption,
+  type Problem,
+  refused,
+  runbookCommand,
+  usage,
+} from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
@@ -30,7 +37,7 @@ import { canResumeJoin } from './replace.ts'
 
 // What --replace needs. The condition of the replaced member itself is not a reason to refuse.
 
-const STATUS = zx('status')
+const STATUS = runbookCommand('status')
 const DISK_GUARDS = ['unmounted-data', 'unmounted-disk', 'unsafe-directory'] as const
 
 /** The guards that --replace leaves out. `checkReplacement` has the parts that still apply. */
@@ -120,7 +127,7 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
   if (unlisted.length)
     return refuse(`${listed(unlisted.map(nameOrId))} must leave the cluster first`, {
       because,
-      next: [UPDATE_INVENTORY, 'Otherwise:', zx('11-members')],
+      next: [UPDATE_INVENTORY, 'Otherwise:', runbookCommand('11-members')],
     })
 
   const down = others.filter(blocksJoin)
@@ -131,7 +138,7 @@ export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined>
       STATUS,
       !down.some(member => member.unreachable) && [
         `If ${names(down)} cannot be repaired either:`,
-        zx('11-members', listOption('--replace', [...hosts, ...down])),
+        runbookCommand('11-members', listOption('--replace', [...hosts, ...down])),
       ],
     ],
   })
@@ -155,7 +162,7 @@ async function otherMachine(member: Member): Promise<Problem | undefined> {
     (hasData || operationMarker !== undefined) && !leftAt && !(await isRevoked(cluster, member))
   if (wasMember && !(entry && isConnected(cluster, entry))) return
   return refused(`Not replacing ${name}: the cluster has no such member at ${member.peerAddress}`, {
-    next: [UPDATE_INVENTORY, 'Otherwise add or move the member:', zx('11-members')],
+    next: [UPDATE_INVENTORY, 'Otherwise add or move the member:', runbookCommand('11-members')],
   })
 }
 

@@ -1,4 +1,4 @@
-import { firstFailure, zx } from '../../../lib/errors/problem.ts'
+import { firstFailure, runbookCommand } from '../../../lib/errors/problem.ts'
 import { directory, MANAGED } from '../../../lib/resources/files.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
@@ -115,7 +115,7 @@ export async function needsCertificates(run: Run, hosts: Host[]): Promise<boolea
   const { cluster } = run
   if ((await peersOf(hosts)).every(peer => peer.tlsPhase === 'plain')) return false
   const notLoaded = () =>
-    hostsOf(cluster).map(host => !hosts.includes(host) && signingCaNotLoaded(host, zx('05-pki')))
+    hostsOf(cluster).map(host => !hosts.includes(host) && signingCaNotLoaded(host, runbookCommand('05-pki')))
   if ((await onAll(hosts, hasWorkingCertificates)).every(Boolean)) {
     if (await firstFailure(outdatedPki(cluster), notLoaded())) return false
     const differs = async (host: Host) =>
@@ -201,5 +201,5 @@ export async function restoreTools({ cluster, ensure, include, suggest }: Run, h
   const withoutBackups = await without(paths.backupScript(cluster))
   if (withoutBackups.length) await include(backup, undefined, withoutBackups)
   if ((await formerCertificates(await inspect(cluster))).some(({ isRevoked }) => !isRevoked))
-    suggest(['revoke the certificates that no member has any more:', zx('11-members')])
+    suggest(['revoke the certificates that no member has any more:', runbookCommand('11-members')])
 }

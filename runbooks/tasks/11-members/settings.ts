@@ -1,4 +1,4 @@
-import { notice, zx } from '../../../lib/errors/problem.ts'
+import { notice, runbookCommand } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -32,7 +32,7 @@ export async function hostsToUpdate({ hosts, members, report }: Run): Promise<Ho
   if (kept.length)
     await report(
       notice(`The inventory has other new settings too. This run does not apply them on ${names(kept)}`, {
-        next: zx('all'),
+        next: runbookCommand('all'),
       }),
     )
   return hosts.filter(host => !kept.some(({ name }) => name === host.name))

@@ -1,5 +1,5 @@
 import { posix, relative } from 'node:path'
-import { type Advice, paste, zx } from '../../../lib/errors/advice.ts'
+import { type Advice, paste, runbookCommand } from '../../../lib/errors/advice.ts'
 import { type Problem, refused, warning } from '../../../lib/errors/problem.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
@@ -21,7 +21,7 @@ import type { ClusterSpec } from '../../etcd/inventory/cluster.ts'
 
 const TITLES = { patroni: 'Patroni', apisix: 'APISIX', kubernetes: 'Kubernetes' }
 const REGISTRY = '/registry/'
-const CONFIRM = zx('13-client-access', '--clients-updated')
+const CONFIRM = runbookCommand('13-client-access', '--clients-updated')
 const state = 'authentication is still off, and every client keeps working'
 
 /** A program that has keys in the cluster. */

@@ -1,4 +1,4 @@
-import { failed, refused, zx } from '../../../lib/errors/problem.ts'
+import { failed, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Table } from '../../../lib/output/table.ts'
 import { lastLines } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -23,7 +23,8 @@ const MAX_PRINTED = 2e6
 /** --usage: reads all keys on one follower, and shows what fills its database. */
 export async function showUsage({ cluster, check, report, table, suggest }: Run) {
   const [member] = leaderLast(serving(await inspect(cluster)))
-  if (!member) throw refused('No member serves, so the keys cannot be read', { next: zx('status') })
+  if (!member)
+    throw refused('No member serves, so the keys cannot be read', { next: runbookCommand('status') })
   const { size, used } = member.status!
   await report(slowCount(member))
   const usage = readUsage(member)
@@ -53,7 +54,10 @@ async function readUsage(member: Member): Promise<Usage[]> {
     prefix_sizes ${pageSize} ${etcdctl}`
   const all = parseUsage(printed)
   if (all.some(({ prefix }) => !prefix)) return all
-  throw failed(`Cannot read all keys on ${name}`, { output: lastLines(output), next: zx('status') })
+  throw failed(`Cannot read all keys on ${name}`, {
+    output: lastLines(output),
+    next: runbookCommand('status'),
+  })
 }
 
 /** Reads the output of `prefix_sizes`, which has the largest prefixes first. */

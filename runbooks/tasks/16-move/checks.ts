@@ -1,4 +1,4 @@
-import { firstFailure, type Problem, refused, usage, zx } from '../../../lib/errors/problem.ts'
+import { firstFailure, type Problem, refused, runbookCommand, usage } from '../../../lib/errors/problem.ts'
 import { type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { bytes, linesOf, names } from '../../../lib/util/text.ts'
@@ -84,7 +84,7 @@ export const unusableOldCluster = async (cluster: ClusterState): Promise<Problem
   if (!old.some(({ id }) => id === status.memberId))
     return refused(`${oldClusterUrl} is a member of the inventory, not an old member`, {
       state,
-      next: ['correct --from. To see whether old members are left:', zx('status')],
+      next: ['correct --from. To see whether old members are left:', runbookCommand('status')],
     })
   return firstFailure(
     old.map(entry => unusableUrl(cluster, entry)),

@@ -1,4 +1,10 @@
-import { type Advice, type Problem, type Problems, refused, zx } from '../../../lib/errors/problem.ts'
+import {
+  type Advice,
+  type Problem,
+  type Problems,
+  refused,
+  runbookCommand,
+} from '../../../lib/errors/problem.ts'
 import { MANAGED } from '../../../lib/resources/files.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import { type ResourcesOf, showDrift } from '../../../lib/steps/ensure.ts'
@@ -208,7 +214,13 @@ export const differsFromInventory = (state: ClusterState): Problems => {
       ({ name }) => `The cluster has a member ${name} that the inventory does not list`,
     ),
   ]
-  const readAgain = zx('17-adopt', '--from', state.members[0]!.address, '--hosts', 'adopted/hosts.yaml')
+  const readAgain = runbookCommand(
+    '17-adopt',
+    '--from',
+    state.members[0]!.address,
+    '--hosts',
+    'adopted/hosts.yaml',
+  )
   return [
     differences.length > 0 &&
       refused(differences.join('\n'), { next: ['write a new inventory:', readAgain] }),

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { refused, stopIf, zx } from '../../../lib/errors/problem.ts'
+import { refused, runbookCommand, stopIf } from '../../../lib/errors/problem.ts'
 import { replaceFile, textOf, writeOnce } from '../../../lib/resources/local-files.ts'
 import { secretWouldBeLogged } from '../../../lib/ssh/sudo.ts'
 import { reachable } from '../../../lib/steps/host.ts'
@@ -70,7 +70,7 @@ export async function writeInventory(run: Run) {
   run.suggest([
     await missingChecksums(adopted, inspected),
     review,
-    zx('17-adopt', '--cluster', name, '--dry-run'),
+    runbookCommand('17-adopt', '--cluster', name, '--dry-run'),
   ])
 }
 

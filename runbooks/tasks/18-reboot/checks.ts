@@ -1,4 +1,4 @@
-import { paste, zx } from '../../../lib/errors/advice.ts'
+import { paste, runbookCommand } from '../../../lib/errors/advice.ts'
 import {
   allProblems,
   type Details,
@@ -38,7 +38,7 @@ import { cannotRestart, quorumWouldBeLost } from '../../etcd/service/restart-che
 import { bootProblems, brokenBootFile } from './boot.ts'
 import { hostsOn, rolesOf } from './machine.ts'
 
-const STATUS = zx('status')
+const STATUS = runbookCommand('status')
 
 /** The first reason why this machine must not go down now. */
 export const cannotReboot = async (run: Run<'upgrade'>, machine: Host): Promise<Problem | undefined> => {
@@ -100,7 +100,7 @@ export const hostDown = async (host: Host): Promise<Problem | undefined> => {
   const stopped = unitsOf(host).map(
     async unit =>
       (await host.unit(unit)).ActiveState !== 'active' &&
-      refused(`${unit} is not running on ${host.name}`, { next: zx('07-haproxy') }),
+      refused(`${unit} is not running on ${host.name}`, { next: runbookCommand('07-haproxy') }),
   )
   return firstFailure(stopped, backendsDown(host))
 }
@@ -172,7 +172,7 @@ const wouldNotStart = (host: Host): Problems => [
       (await hasUnverifiedChange(host, unit)) &&
       notRebooting(host, `the last change of ${unit} is not verified`, {
         because: 'a run was interrupted, and the unit may not start with its new files',
-        next: ['run the interrupted command again, or:', zx('all')],
+        next: ['run the interrupted command again, or:', runbookCommand('all')],
       }),
   ),
   unitsOf(host).map(
@@ -199,7 +199,7 @@ const etcdNotHeld = async (member: Host) => {
   if (!unheld.length) return
   return refused(`--upgrade could change the version of etcd on ${member.name}`, {
     because: `these packages are not held: ${names(unheld)}`,
-    next: ['hold them:', zx('01-install')],
+    next: ['hold them:', runbookCommand('01-install')],
   })
 }
 

@@ -1,4 +1,4 @@
-import { type Problem, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Cluster } from '../../../lib/steps/host.ts'
 import { listed } from '../../../lib/util/text.ts'
 import { clientNames, recordedClients, removedWithAccess } from '../../etcd/clients/access.ts'
@@ -16,7 +16,7 @@ export const accessNotApplied = async (cluster: Cluster): Promise<Problem | unde
   if (!recordedClients(cluster).length)
     return refused(`Client access is not set up for ${listed(clients)}`, {
       state,
-      next: ['set it up once. After that, all.ts applies each change:', zx('13-client-access')],
+      next: ['set it up once. After that, all.ts applies each change:', runbookCommand('13-client-access')],
     })
   const missing = await missingAuth(cluster)
   if (missing) return refused(missing.message, { state, next: missing.details.next })

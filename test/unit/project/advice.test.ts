@@ -11,12 +11,12 @@ const sources = ['lib', 'runbooks']
 const matches = (pattern: RegExp) =>
   sources.flatMap(([file, text]) => [...text.matchAll(pattern)].map(match => ({ file, found: match.at(-1) })))
 
-test('no text has a runbook command or a comment that names a host, because only zx() and onHost() work as printed', () => {
+test('no text has a runbook command or a comment that names a host, because only runbookCommand() and onHost() work as printed', () => {
   assert.deepEqual(matches(/zx runbooks\/.*|\S {2,}# on .*/g), [])
 })
 
 test('advice names only runbooks that exist', () => {
-  const named = matches(/\bzx\(\s*'([^']+)'/g)
+  const named = matches(/\brunbookCommand\(\s*'([^']+)'/g)
   assert.ok(named.length > 100)
   const isMissing = (name?: string) => !existsSync(new URL(`../../../runbooks/${name}.ts`, import.meta.url))
   assert.deepEqual(

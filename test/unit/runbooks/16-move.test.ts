@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { $ } from 'zx'
-import { zx } from '../../../lib/errors/problem.ts'
+import { runbookCommand } from '../../../lib/errors/problem.ts'
 import { inspect } from '../../../runbooks/etcd/cluster/state.ts'
 import { unfinishedMove } from '../../../runbooks/etcd/cluster/unfinished-move.ts'
 import { resumeCommand } from '../../../runbooks/etcd/cluster/unfinished-operation.ts'
@@ -22,7 +22,10 @@ const demo = cluster()
 const FROM = 'https://10.0.0.1:2379'
 
 test('a marker file chooses no URL and no other option', () => {
-  assert.deepEqual(resumeCommand({ again: '16-move.ts --back' }), zx('16-move', '--from', 'URL', '--back'))
+  assert.deepEqual(
+    resumeCommand({ again: '16-move.ts --back' }),
+    runbookCommand('16-move', '--from', 'URL', '--back'),
+  )
   for (const again of [`16-move.ts --from ${FROM}`, '16-move.ts --back --clients-updated'])
     assert.deepEqual(resumeCommand({ again }).args, [])
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { type Advice, refused, zx } from '../../../lib/errors/problem.ts'
+import { type Advice, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import install from '../../../runbooks/01-install.ts'
 import { unitFile } from '../../../runbooks/etcd/inventory/paths.ts'
@@ -25,13 +25,20 @@ const refusing = (
 const REFUSAL = { exit: 5, message: 'no 01-install' }
 
 for (const [title, advice, commands] of [
-  ['a runbook that advises itself', { '01-install': zx('01-install') }, '01 01'],
+  ['a runbook that advises itself', { '01-install': runbookCommand('01-install') }, '01 01'],
   [
     'two runbooks that advise each other',
-    { '01-install': zx('02-unit'), '02-unit': ['install it first:', zx('01-install')] },
+    {
+      '01-install': runbookCommand('02-unit'),
+      '02-unit': ['install it first:', runbookCommand('01-install')],
+    },
     '01 02 01',
   ],
-  ['a runbook that succeeds, but does not remove the cause', { '01-install': zx('02-unit') }, '01 02 01'],
+  [
+    'a runbook that succeeds, but does not remove the cause',
+    { '01-install': runbookCommand('02-unit') },
+    '01 02 01',
+  ],
 ] as const)
   test(`the simulation fails for ${title}`, async t => {
     const error = await refusing(t, advice)
@@ -47,7 +54,7 @@ test('advice that works is followed on a copy, and the test gets its refusal', a
     seen.push(!(await members[0]!.text(unitFile)))
     return seen.at(-1)
   }
-  const w = refusing(t, { '01-install': zx('02-unit') }, lacksUnit)
+  const w = refusing(t, { '01-install': runbookCommand('02-unit') }, lacksUnit)
   const before = w.state()
   await assert.rejects(w.run(install), REFUSAL)
   assert.deepEqual([seen, w.state(), w.log, w.asked], [[true, false], before, [], []])
@@ -55,11 +62,14 @@ test('advice that works is followed on a copy, and the test gets its refusal', a
 
 test('advice with a condition or a manual step is not followed', async t => {
   for (const sentence of ['if it is gone:', 'free some space, then run:', 'Mount it. Then:'])
-    await assert.rejects(refusing(t, { '01-install': [sentence, zx('01-install')] }).run(install), REFUSAL)
+    await assert.rejects(
+      refusing(t, { '01-install': [sentence, runbookCommand('01-install')] }).run(install),
+      REFUSAL,
+    )
 })
 
 test("the test's own answers and commands prove no circle, and its commands do not run", async t => {
-  const advice = { '01-install': zx('02-unit') }
+  const advice = { '01-install': runbookCommand('02-unit') }
   const isBroken = ({ members }: Run) => members[0]!.output('is_broken')
   const output = (_: unknown, script: string) => (script === 'is_broken' ? 'yes' : undefined)
   await assert.rejects(refusing(t, advice, isBroken, { output }).run(install), REFUSAL)

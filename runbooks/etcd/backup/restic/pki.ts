@@ -6,8 +6,8 @@ import {
   notice,
   type Problem,
   refused,
+  runbookCommand,
   toProblem,
-  zx,
 } from '../../../../lib/errors/problem.ts'
 import { sha256 } from '../../../../lib/resources/files.ts'
 import { backupPath, replaceFile, sync, textOf } from '../../../../lib/resources/local-files.ts'
@@ -98,7 +98,7 @@ export const backUpPki = async (run: Run, { alsoIfLostInRestic = false } = {}): 
       throw failed(message, {
         ...details,
         state: `all other steps are done, but ${cluster.pki.directory} has no current copy`,
-        next: ['check backup.elsewhere.pki and fix the cause, then run:', zx('08-backup')],
+        next: ['check backup.elsewhere.pki and fix the cause, then run:', runbookCommand('08-backup')],
       })
     })
   await run.changeLocally('Copy the CAs to restic, and read them back', copy)
@@ -123,7 +123,7 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
   if (!newest)
     return [
       `restic has no copy of pki/ yet. Copy the directory from the machine that last changed this cluster to ${directory}. Then upload it:`,
-      zx('08-backup'),
+      runbookCommand('08-backup'),
     ]
   const old = backupPath(directory)
   if (hasFiles) await run.report(notice(`The old directory is kept as ${old}`))
@@ -141,7 +141,7 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
   if (run.options.dryRun) return
   return [
     'The newest copy in restic is old too. Run this in the clone that last changed this cluster, then fetch again:',
-    zx('08-backup'),
+    runbookCommand('08-backup'),
   ]
 }
 

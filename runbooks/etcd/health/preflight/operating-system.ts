@@ -1,4 +1,4 @@
-import { zx } from '../../../../lib/errors/advice.ts'
+import { runbookCommand } from '../../../../lib/errors/advice.ts'
 import { notice, Problem, type Problems, refused, warning } from '../../../../lib/errors/problem.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
@@ -112,7 +112,7 @@ const pendingReboot = async (host: Host) =>
   (await host.file('/run/reboot-required')) &&
   notice('a reboot is pending', {
     because: 'an update created /run/reboot-required',
-    next: ['after the cluster is set up, run:', zx('18-reboot', '--if-needed')],
+    next: ['after the cluster is set up, run:', runbookCommand('18-reboot', '--if-needed')],
   })
 
 /** The header of cloud-init's templates for /etc/hosts names this setting. */

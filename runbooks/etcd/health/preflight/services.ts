@@ -1,4 +1,4 @@
-import { notice, type Problems, refused, warning, zx } from '../../../../lib/errors/problem.ts'
+import { notice, type Problems, refused, runbookCommand, warning } from '../../../../lib/errors/problem.ts'
 import { namespacesDisabled } from '../../../../lib/resources/namespaces.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
@@ -60,6 +60,6 @@ const noUserNamespaces = async (member: Member) => {
     return notice(`${message}, so the units leave out PrivateUsers`)
   return warning(message, {
     because: `etcd and its backups cannot start without them, until ${PRIVATE_USERS} is removed from their units`,
-    next: ['update the units:', zx('all')],
+    next: ['update the units:', runbookCommand('all')],
   })
 }

@@ -1,4 +1,4 @@
-import { type Advice, zx } from '../../../../lib/errors/problem.ts'
+import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { count, listed } from '../../../../lib/util/text.ts'
@@ -43,10 +43,13 @@ export const howToRenew = ({ cluster }: Host, name: string): Advice => {
   if (isCa(name))
     return isExternalCa(cluster, kind)
       ? 'replace the CA before it expires: see docs/certificates.md'
-      : zx(ROTATE, '--ca', kind)
+      : runbookCommand(ROTATE, '--ca', kind)
   return hasProvidedCertificates(cluster, kind)
-    ? [`put a new certificate from your CA into ${cluster.pki.from}, then install it:`, zx('05-pki')]
-    : ['reissue it without a restart:', zx('05-pki')]
+    ? [
+        `put a new certificate from your CA into ${cluster.pki.from}, then install it:`,
+        runbookCommand('05-pki'),
+      ]
+    : ['reissue it without a restart:', runbookCommand('05-pki')]
 }
 
 /** Days. Less than 7 are urgent. */
@@ -62,7 +65,8 @@ export function* expiringCertificates({ host, certificates }: HostCertificates):
       level('certificate', `${subject} ${what}`, next)
     // 05-pki renews a short-lived certificate later than this.
     const canRenew = isDue || isCa(name) || hasProvidedCertificates(host.cluster, kindOf(name))
-    if (days === undefined) yield finding(fail, 'cannot be read', ['install it again:', zx('05-pki')])
+    if (days === undefined)
+      yield finding(fail, 'cannot be read', ['install it again:', runbookCommand('05-pki')])
     else if (isEarly)
       yield finding(fail, 'is not valid yet', [
         'check the clock of this machine. If it is right:',
@@ -85,6 +89,6 @@ export function* unfinishedRotation(members: HostCertificates[]): Findings {
     yield warn(
       'ca-replaced',
       `The ${listed([...kinds])} CA is being replaced: members still trust the old CA`,
-      ['list the clients that may need the old CA. Then --finish removes it:', zx(ROTATE)],
+      ['list the clients that may need the old CA. Then --finish removes it:', runbookCommand(ROTATE)],
     )
 }

@@ -1,4 +1,4 @@
-import { type Advice, zx } from '../../../../lib/errors/problem.ts'
+import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { difference } from '../../../../lib/resources/files.ts'
 import type { File } from '../../../../lib/ssh/batch.ts'
 import { gather } from '../../../../lib/steps/facts.ts'
@@ -67,7 +67,7 @@ export function* insecureFiles({ host, files }: { host: Host; files: Files }): F
     const mode = Number.parseInt(found.mode, 8) & ~maxMode ? maxMode.toString(8).padStart(4, '0') : found.mode
     const how = difference({ mode, owner, group: group ?? found.group }, found)
     const { risk, repair } = ITEMS[item]
-    const next = zx(repair, '--limit', host.name)
+    const next = runbookCommand(repair, '--limit', host.name)
     if (how)
       yield warn(`cis-${item}`, `${path} on ${host.name} is too open, ${how} (CIS ${item}). ${risk}`, next)
   }
@@ -77,7 +77,7 @@ export function* insecureFiles({ host, files }: { host: Host; files: Files }): F
 export function* insecurePorts({ host, certificates }: HostCertificates<Member>): Findings {
   const { settings } = host
   if (!settings || host.tlsPhase === 'plain') return
-  const violation = (item: string, what: string, next: Advice = zx('04-cluster')) =>
+  const violation = (item: string, what: string, next: Advice = runbookCommand('04-cluster')) =>
     warn(`cis-${item}`, `etcd on ${host.name} ${what} (CIS ${item})`, next)
   const isOn = (key: string) => settings[key] === 'true'
 

@@ -1,4 +1,4 @@
-import { type Advice, type Problem, zx } from '../../../../lib/errors/problem.ts'
+import { type Advice, type Problem, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { listed, listedFew, names } from '../../../../lib/util/text.ts'
 import { renamedCluster } from '../../cluster/identity.ts'
 import { UPDATE_INVENTORY } from '../../cluster/member-list.ts'
@@ -11,8 +11,8 @@ import type { ClusterReading, MemberReading } from './read.ts'
 
 // Findings where the running cluster differs from the inventory.
 
-const MEMBERS = zx('11-members')
-const CLUSTER = zx('04-cluster')
+const MEMBERS = runbookCommand('11-members')
+const CLUSTER = runbookCommand('04-cluster')
 
 /** A restore without the majority creates a new cluster on purpose. If that majority comes back, it has the old keys. */
 const endSplit = (members: MemberReading[], majority: number): Advice => {
@@ -108,8 +108,8 @@ export function* versions({ state, members, otherMinor }: ClusterReading): Findi
   else
     yield warn('version', `The inventory has etcd ${wanted}, but ${listed(running)}`, [
       'if your inventory is current, see what would change, and apply it:',
-      zx('all', '--dry-run'),
-      zx('all'),
+      runbookCommand('all', '--dry-run'),
+      runbookCommand('all'),
     ])
 }
 
@@ -126,7 +126,7 @@ export function* unrevokedClients({ removedClients, outdatedPki }: ClusterReadin
     yield level(
       'removed-client',
       `${listedFew(removedClients)} can still connect, although the inventory lists no such client`,
-      ['if your inventory is current, revoke the certificates:', zx('13-client-access')],
+      ['if your inventory is current, revoke the certificates:', runbookCommand('13-client-access')],
     )
 }
 
@@ -152,6 +152,6 @@ export function* unfinishedSetup({ members }: ClusterReading): Findings {
     yield warn(
       'plain-http',
       `The settings of ${plaintext} allow plain http. Any client that reaches the port can read and write all keys`,
-      [zx('05-pki'), zx('06-tls')],
+      [runbookCommand('05-pki'), runbookCommand('06-tls')],
     )
 }

@@ -1,5 +1,5 @@
 import { EXIT } from '../../../../lib/errors/exit-codes.ts'
-import { Problem, refused, zx } from '../../../../lib/errors/problem.ts'
+import { Problem, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { factCache } from '../../../../lib/steps/facts.ts'
 import type { Cluster, Host } from '../../../../lib/steps/host.ts'
 import { render, type Script } from '../../../../lib/steps/script.ts'
@@ -60,7 +60,7 @@ const hasFailed = (failures: FailedRead[], name: string | undefined, parts: stri
 
 /** A member with incomplete facts can look empty. Then no advice may replace or restore data. */
 const withoutRecovery = (reading: ClusterReading, incomplete: string[]): ClusterReading => {
-  const next = [`first fix the failed reads on ${listed(incomplete)}, then run:`, zx('status')]
+  const next = [`first fix the failed reads on ${listed(incomplete)}, then run:`, runbookCommand('status')]
   const loss = (name: string, problem?: Problem) =>
     problem && !incomplete.includes(name) ? refused(problem.message, { next }) : undefined
   return {

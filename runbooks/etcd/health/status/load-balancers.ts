@@ -1,4 +1,4 @@
-import { type Advice, zx } from '../../../../lib/errors/problem.ts'
+import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { listed } from '../../../../lib/util/text.ts'
@@ -6,7 +6,7 @@ import { hasNewPeerAddress, listEntry, unlistedMembers } from '../../cluster/mem
 import { type Findings, fail, warn } from '../finding.ts'
 import type { ClusterReading, LoadBalancerReading, MemberReading } from './read.ts'
 
-const SET_UP = zx('07-haproxy')
+const SET_UP = runbookCommand('07-haproxy')
 const restart = (host: Host, unit: string) => [showLog(host, unit), 'Fix the cause, then start it:', SET_UP]
 
 /** HAProxy must run, and keepalived must be ready to take over the virtual IP. */
@@ -38,10 +38,11 @@ export function* loadBalancerHealth(balancer: LoadBalancerReading): Findings {
 /** 07-haproxy writes the inventory's members. That is safe only if they are the members of a working cluster. */
 const updateServers = ({ state, move }: ClusterReading): Advice => {
   if (move) return ['If it is current, end the move.', move.details.next]
-  if (!state.lists.length) return ['If it is current, repair the members first. Then run:', zx('status')]
+  if (!state.lists.length)
+    return ['If it is current, repair the members first. Then run:', runbookCommand('status')]
   const differs = state.members.some(member => !listEntry(member) || hasNewPeerAddress(member))
   if (differs || unlistedMembers(state).length)
-    return ['If it is current, update the members and HAProxy:', zx('11-members')]
+    return ['If it is current, update the members and HAProxy:', runbookCommand('11-members')]
   return ['If it is current, update HAProxy:', SET_UP]
 }
 
@@ -84,7 +85,7 @@ export function* backendDown({ name, isVoting }: MemberReading, { loadBalancers 
       yield fail('backend-down', `${message}: the health check fails`, [
         showLog(host, 'haproxy'),
         'If a certificate or an address is outdated, update it:',
-        zx('all'),
+        runbookCommand('all'),
       ])
     if (state === 'DRAIN') yield warn('backend-drained', `${message}: it is drained`, SET_UP)
   }

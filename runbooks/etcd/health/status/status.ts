@@ -1,4 +1,4 @@
-import { adviceLines, zx } from '../../../../lib/errors/advice.ts'
+import { adviceLines, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Cluster, reachable } from '../../../../lib/steps/host.ts'
 import { hostsOf } from '../../inventory/cluster.ts'
 import { type Findings, onEach, unreachableHost, warn } from '../finding.ts'
@@ -43,7 +43,10 @@ const NEEDS_QUORUM = { fail: /^(10|13|14)-/, warn: /^(06|1[0-4])-/ }
 /** Replaces advice that cannot work while no member serves. */
 const postponed = (finding: Finding): Finding =>
   adviceLines(finding.next).some(line => 'runbook' in line && NEEDS_QUORUM[finding.level].test(line.runbook))
-    ? { ...finding, next: ['this needs quorum. First fix the other findings, then run:', zx('status')] }
+    ? {
+        ...finding,
+        next: ['this needs quorum. First fix the other findings, then run:', runbookCommand('status')],
+      }
     : finding
 
 /** All findings. Urgent findings come first, and causes come before their effects. */

@@ -1,4 +1,4 @@
-import { type Advice, zx } from '../../../../lib/errors/problem.ts'
+import { type Advice, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { onHost, showLog } from '../../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
 import { commandLine } from '../../../../lib/util/quote.ts'
@@ -18,7 +18,7 @@ import type { ClusterReading, MemberReading } from './read.ts'
 
 // Findings about alarms, the database, the raft log, the disk and backups.
 
-const MAINTENANCE = zx('14-maintenance')
+const MAINTENANCE = runbookCommand('14-maintenance')
 /** Raft entries. A smaller lag can come from reading the members at different times. */
 const MAX_LAG = 1000
 /** At this gap etcd answers "too many requests" (etcd server, maxGapBetweenApplyAndCommitIndex). */
@@ -27,7 +27,7 @@ const MAX_UNAPPLIED = 5000
 const backUpAgain = (host: Host, unit: string) => [
   showLog(host, unit),
   'Fix the cause, then run:',
-  zx('08-backup', '--now', '--limit', host.name),
+  runbookCommand('08-backup', '--now', '--limit', host.name),
 ]
 
 /** Only the hashes name the member. The leader compares the others with itself, so a corrupt leader blames a good member. */
@@ -38,7 +38,7 @@ const corruption = ({ diverged, members }: ClusterReading) => {
     `Alarm CORRUPT: the data of ${diverged?.name ?? 'an unknown member'} differs. etcd refuses writes`,
     diverged
       ? [
-          zx('11-members', '--replace', diverged.name),
+          runbookCommand('11-members', '--replace', diverged.name),
           'then clear the alarm:',
           etcdctlOn(host, 'alarm', 'disarm'),
         ]
@@ -54,7 +54,7 @@ export function* differentData(cluster: ClusterReading): Findings {
   const member = cluster.diverged
   if (!member || cluster.alarms.some(({ type }) => type === 'CORRUPT')) return
   const message = `The data of ${member.name} differs from the other members. Do not restart them: they could receive its data`
-  const next = zx('11-members', '--replace', member.name)
+  const next = runbookCommand('11-members', '--replace', member.name)
   yield { ...fail('different-data', message, next), host: member.name }
 }
 
@@ -116,7 +116,7 @@ export function* databaseSize({ state, members, alarms }: ClusterReading): Findi
       turnOnCompaction(state),
       MAINTENANCE,
       `if that frees too little, ${raiseQuota(size)}, and run:`,
-      zx('04-cluster'),
+      runbookCommand('04-cluster'),
     ]
     yield { ...(percent > 95 ? fail : warn)('quota', message, next), host: name }
   }
@@ -189,7 +189,7 @@ export function* futureBackup({ host, name, futureBackup: backup }: MemberReadin
   const path = `${backupDirectory(host.cluster)}/${backup.file}`
   yield warn('future-backup', message, [
     'correct the clock, and take a new backup:',
-    zx('08-backup', '--now'),
+    runbookCommand('08-backup', '--now'),
     'If this warning stays, remove the backup with the wrong time:',
     onHost(host, commandLine(['rm', path, path.replace(/db$/, 'json')])),
   ])
@@ -208,7 +208,7 @@ export function* clusterSetBack({ members, earlierBackups }: ClusterReading): Fi
     `The cluster was set back in time. It has revision ${status.revision}, but a backup on ${backup.member} has ${backup.revision}`,
     [
       'restore that backup, and discard the writes since the cluster was set back:',
-      zx('09-restore', '--snapshot', backup.file),
+      runbookCommand('09-restore', '--snapshot', backup.file),
       'or keep the current data, and move the backups with a higher revision off the members',
     ],
   )
@@ -220,7 +220,7 @@ export function* missingBackup({ state, members, backupPeriod }: ClusterReading)
   const [newest] = members
     .flatMap(({ name, backup }) => (backup ? { name, age: backup.ageSeconds } : []))
     .sort((a, b) => a.age - b.age)
-  const next = zx('08-backup', '--now')
+  const next = runbookCommand('08-backup', '--now')
   const scope = members.length < state.members.length ? 'on the reachable members' : 'yet'
   if (!newest) yield warn('no-backup', `There is no good backup ${scope}`, next)
   else if (backupPeriod && newest.age > 2 * backupPeriod)
@@ -240,7 +240,7 @@ export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }
       yield { ...warn('copy-failed', message, backUpAgain(host, 'etcd-backup-copy')), host: name }
     }
   const [age] = members.flatMap(member => member.copyAgeSeconds ?? []).sort((a, b) => a - b)
-  const next = zx('08-backup', '--now')
+  const next = runbookCommand('08-backup', '--now')
   if (age === undefined) yield warn('no-copy', 'No reachable member has copied a backup to restic', next)
   else if (backupPeriod && age > 2 * backupPeriod)
     yield warn(
@@ -249,5 +249,5 @@ export function* missingCopy({ state, members, backupPeriod, isPkiCopyOutdated }
       next,
     )
   if (isPkiCopyOutdated)
-    yield warn('old-pki-copy', `${state.pki.directory} has no current copy`, zx('08-backup'))
+    yield warn('old-pki-copy', `${state.pki.directory} has no current copy`, runbookCommand('08-backup'))
 }

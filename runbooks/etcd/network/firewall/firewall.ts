@@ -1,4 +1,4 @@
-import { type Problems, refused, zx } from '../../../../lib/errors/problem.ts'
+import { type Problems, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
 import { file, noFile, wholeText } from '../../../../lib/resources/files.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
@@ -49,6 +49,6 @@ const withoutMetricsRule = async (members: Host[], rules: string) => {
   if (!unguarded.length) return
   return refused(`No firewall guards the metrics port on ${names(unguarded)} yet`, {
     because: 'monitoring.from opens this port, and it has no authentication',
-    next: zx('00-preflight'),
+    next: runbookCommand('00-preflight'),
   })
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { zx } from '../../../../lib/errors/problem.ts'
+import { runbookCommand } from '../../../../lib/errors/problem.ts'
 import { command } from '../../../../lib/util/quote.ts'
 import { followNext } from '../../../reliability/disasters/follow-next.ts'
 import {
@@ -75,9 +75,9 @@ for (const disaster of [
   })
 
 for (const [next, changes, error] of [
-  [[command('journalctl -u etcd'), zx('status')], 0, /Dead end/],
-  [zx('04-cluster'), 1, /Circle: 04-cluster is advised again/],
-  [zx('04-cluster'), 9, /Not healthy after 5 commands/],
+  [[command('journalctl -u etcd'), runbookCommand('status')], 0, /Dead end/],
+  [runbookCommand('04-cluster'), 1, /Circle: 04-cluster is advised again/],
+  [runbookCommand('04-cluster'), 9, /Not healthy after 5 commands/],
 ] as const)
   test(`useless advice fails with "${error.source}"`, async () => {
     const finding = { level: 'fail', kind: 'member-down', message: 'etcd1 is down', next } as const

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { type Advice, paste, zx } from '../../../../lib/errors/advice.ts'
+import { type Advice, paste, runbookCommand } from '../../../../lib/errors/advice.ts'
 import { type Event, emitter, type Of, type Target } from '../../../../lib/output/events.ts'
 import { terminal } from '../../../../lib/output/terminal.ts'
 import { onHost } from '../../../../lib/ssh/arguments.ts'
@@ -46,7 +46,11 @@ const printed = (event: Event, columns: number): string[] => {
 }
 
 test('every event has its advice as a flat list, with the inventory and the cluster of the run', () => {
-  const next: Advice = ['first:', false, [zx('05-pki', undefined, ['--limit', 'etcd1']), [paste('a: b')]]]
+  const next: Advice = [
+    'first:',
+    false,
+    [runbookCommand('05-pki', undefined, ['--limit', 'etcd1']), [paste('a: b')]],
+  ]
   for (const event of eventsWith(next)) {
     const found = emitted(event, { hosts: 'my lab/hosts.yaml', cluster: 'demo' })
     assert.deepEqual((found.details ?? found.findings?.[0] ?? found).next, [
@@ -68,7 +72,10 @@ test('a command gets --hosts and --cluster only where it needs them', () => {
     [prod, '--cluster red', '--hosts prod.yaml --cluster red'],
     [{ hosts: 'hosts.yaml' }, '--yes', '--yes'],
   ] as const) {
-    const { next } = emitted({ event: 'note', message: '', next: zx('17-adopt', own.split(' ')) }, target)
+    const { next } = emitted(
+      { event: 'note', message: '', next: runbookCommand('17-adopt', own.split(' ')) },
+      target,
+    )
     assert.equal(next[0].command, `zx runbooks/17-adopt.ts ${complete}`)
   }
 })
@@ -81,7 +88,7 @@ test('a message that looks like a command is not rewritten', () => {
 test('a narrow window wraps sentences, but no command and no line for a file', () => {
   const long = 'with many words, that  do not fit; into a narrow window: at all'
   const whole = [`echo ${long}`, `key: ${long}`, `zx runbooks/09-restore.ts --keys '${long}'`]
-  const next = [long, command(whole[0]!), paste(whole[1]!), zx('09-restore', '--keys', long)]
+  const next = [long, command(whole[0]!), paste(whole[1]!), runbookCommand('09-restore', '--keys', long)]
   for (const columns of [20, 40, 60])
     for (const event of eventsWith(next)) {
       const lines = printed(event, columns).filter(line => line.length > Math.max(40, columns))
