@@ -1,4 +1,4 @@
-// One import for your own runbooks: see CONTRIBUTING.md. The runbooks here import each name from its own file.
+// One import for your own runbooks: see docs/own-runbook.md. The runbooks here import each name from its own file.
 export * from '../../lib/errors/problem.ts'
 export * from '../../lib/resources/files.ts'
 export * from '../../lib/resources/namespaces.ts'

@@ -32,12 +32,12 @@ teardown_file() {
   runbook status
 }
 
-@test 'the example runbook of CONTRIBUTING.md works as it is written' {
+@test 'the example runbook of docs/own-runbook.md works as it is written' {
   copy=$BATS_TEST_TMPDIR/clone
   mkdir "$copy"
   cp -r "$ROOT"/{bin,lib,runbooks,package.json} "$copy"
   ln -s "$ROOT/node_modules" "$copy"
-  example() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`\`\`/!p;}" "$ROOT/CONTRIBUTING.md"; }
+  example() { sed -n "1,/^## Install a file/d;/^\`\`\`$1\$/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`\`\`/!p;}" "$ROOT/docs/own-runbook.md"; }
   example ini >"$copy/runbooks/templates/journald.conf"
   example ts >"$copy/runbooks/20-journal.ts"
   ROOT=$copy run -0 runbook 20-journal --size 2G

@@ -20,7 +20,7 @@ export const launcher = (name: string, { env, argv }: Pick<typeof process, 'env'
       : isNpx && resolve().startsWith(env.npm_config_local_prefix ?? '')
         ? [['npx', 'zx'], started]
         : [[short(join(CHECKOUT, 'bin/zx'))], OWN_ZX]
-  // The operator's own runbook is outside this repository: see docs/team.md.
+  // The operator's own runbook is outside this repository: see docs/own-runbook.md.
   if (!existsSync(join(CHECKOUT, script))) return [...words, script]
   // Only bin/zx finds the runbooks from any directory.
   return [...words, program === OWN_ZX && !existsSync(script) ? script : short(join(CHECKOUT, script))]

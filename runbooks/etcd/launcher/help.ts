@@ -35,8 +35,7 @@ export const help = (runbook: Runbook): string => {
   const lines = (described: number, exampleCount = 3) => [
     `Usage: zx runbooks/${name}.ts [options]`,
     `${summary}.`,
-    '',
-    'Examples:',
+    ...(examples.length ? ['', 'Examples:'] : []),
     ...examples
       .map(example => `  ${example}`)
       .filter(line => line.length <= SCREEN.columns)

@@ -36,7 +36,9 @@ export const GUARDS_STEP = 'Check that the run can start'
 /** Defines a runbook. It runs if its file is the script that was started, and not if another runbook imports it. */
 export const runbook = <Declared extends string = never, Variables = never>(
   { url }: { url: string },
-  definition: Omit<Definition<Declared>, 'includes'> & Safety<NoInfer<Name<Declared>>>,
+  definition: Omit<Definition<Declared>, 'includes' | 'summary' | 'examples'> &
+    Partial<Pick<Definition, 'summary' | 'examples'>> &
+    Safety<NoInfer<Name<Declared>>>,
   script: (run: Run<NoInfer<Name<Declared>>>, variables?: Variables) => Promise<unknown>,
 ): EtcdRunbook<Variables> => {
   const name = basename(fileURLToPath(url), '.ts')
@@ -67,6 +69,8 @@ export const runbook = <Declared extends string = never, Variables = never>(
   }
 
   const defined = {
+    summary: definition.title,
+    examples: [],
     ...definition,
     name,
     exceptions,

@@ -41,10 +41,10 @@ test('README stays short enough to be read', () => {
 
 test('Every script and npm command that the pages name exists', () => {
   const { scripts } = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> }
-  // CONTRIBUTING names an example runbook that the reader creates.
+  // One page names example runbooks that the reader creates.
   for (const page of pages) {
     for (const [, script] of textOf(page).matchAll(/\bzx (runbooks\/[\w-]+\.ts)/g))
-      assert.ok(page === 'CONTRIBUTING.md' || existsSync(new URL(script!, root)), `${page}: ${script}`)
+      assert.ok(page === 'docs/own-runbook.md' || existsSync(new URL(script!, root)), `${page}: ${script}`)
     for (const [, name] of textOf(page).matchAll(/\bnpm run (?:-s )?([\w:]+)/g))
       assert.ok(scripts[name!], `${page}: npm run ${name}`)
   }

@@ -12,17 +12,17 @@ import { textOf } from './files.ts'
 
 const page = textOf('docs/team.md')
 
-const blockIn = (text: string, language: string) =>
-  new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'ms').exec(text)![1]!
+const [smallest, settings, journal, imports] = [
+  ...textOf('docs/own-runbook.md').matchAll(/^```(?:ts|ini)\n(.*?)^```/gms),
+].map(([, block]) => block)
 
-/** A repository as in docs/team.md, with the example of CONTRIBUTING.md. */
+/** A repository as in docs/team.md, with the examples of docs/own-runbook.md. */
 const infra = temporaryFolder()
-const example = textOf('CONTRIBUTING.md')
 const script = join(infra, 'runbooks/20-journal.ts')
 symlinkSync(ROOT, join(infra, 'etcd-runbooks'))
 mkdirSync(join(infra, 'runbooks/templates'), { recursive: true })
-writeFileSync(join(infra, 'runbooks/templates/journald.conf'), blockIn(example, 'ini'))
-writeFileSync(script, blockIn(example, 'ts').replace(/.*\n/, blockIn(page, 'ts')))
+writeFileSync(join(infra, 'runbooks/templates/journald.conf'), settings!)
+writeFileSync(script, journal!.replace(/.*\n/, imports!))
 
 test('an own runbook writes its own template, from outside the submodule', async () => {
   // Only the test runner needs this file, to load the example as a module.
@@ -31,6 +31,12 @@ test('an own runbook writes its own template, from outside the submodule', async
   await w.run((await import(script)).default, ['--size', '2G'])
   for (const { files } of w.machines.values())
     assert.match(files.get('/etc/systemd/journald.conf.d/etcd.conf')?.text ?? '', /^SystemMaxUse=2G$/m)
+})
+
+test('the smallest runbook has help', () => {
+  writeFileSync(join(infra, 'trim.ts'), smallest!.replace('./etcd/', `${ROOT}runbooks/etcd/`))
+  const help = execFileSync(`${ROOT}bin/zx`, ['trim.ts', '--help'], { cwd: infra })
+  assert.match(String(help), /^Usage: .*\nTrim\.\n\nOptions:/)
 })
 
 test("a printed command finds the operator's own runbook", t => {
