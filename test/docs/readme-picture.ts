@@ -63,7 +63,7 @@ export const saveRecording = (file: string): void => {
 }
 
 /** The terminal output of the recording, with ANSI colors. */
-export const transcript = (): string => {
+const transcript = (): string => {
   let text = ''
   const write = (part: string) => {
     text += part

@@ -15,10 +15,10 @@ export type RecordedFile = {
   lines: string[]
 }
 
-/** A template with its includes, and without the comments that are not written to the host. */
+/** A template with its includes, and without its comments. */
 const sourceOf = (template: string): string =>
   readFileSync(`${ROOT}runbooks/templates/${template}`, 'utf8')
-    .replace(/^[ #]*\{% #.*%\}\n/gm, '')
+    .replace(/^[ #]*\{% #.*%\}\n|^ *#( [^{\n]*)?\n/gm, '')
     .replace(/\{% include '(.+?)' %\}/g, (_, included) => sourceOf(included))
 
 export const templateSha256 = (template: string): string => sha256(sourceOf(template))

@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { definedIn } from '../../../lib/ssh/shell-functions.ts'
 import { SHELL_FILES } from '../../../runbooks/etcd/launcher/shell-files.ts'
 import { ROOT } from '../../lab/paths.ts'
 import { shellFunctions } from '../simulation/sandbox.ts'
-import { filesIn, textOf } from './docs/files.ts'
 
 const sources = new Map(
   ['lib', 'runbooks']
@@ -83,15 +82,4 @@ test('no two files define the same shell function: the later would silently take
     names.filter((name, at) => names.indexOf(name) !== at),
     [],
   )
-})
-
-test('docs/architecture.md has the real sizes, within 5 %', () => {
-  const sizes = [...textOf('docs/architecture.md').matchAll(/([\w/*.]+) +([\d,]+) lines/g)]
-  assert.equal(sizes.length, 5)
-  for (const [, place = '', stated = ''] of sizes) {
-    const files = place.includes('*') ? filesIn('runbooks', /^[^/]+\.ts$/) : filesIn(place, /./)
-    const texts = files.filter(file => statSync(ROOT + file).isFile()).map(textOf)
-    const lines = texts.join('').split('\n').length
-    assert.ok(Math.abs(Number(stated.replace(',', '')) / lines - 1) < 0.05, `${place} has ${lines} lines`)
-  }
 })

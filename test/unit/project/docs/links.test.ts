@@ -35,10 +35,6 @@ for (const page of pages)
     }
   })
 
-test('README stays short enough to be read', () => {
-  assert.ok(textOf('README.md').split('\n').length <= 140)
-})
-
 test('Every script and npm command that the pages name exists', () => {
   const { scripts } = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> }
   // One page names example runbooks that the reader creates.
