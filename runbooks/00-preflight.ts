@@ -169,21 +169,16 @@ async function tableRows(host: Host, findings: HostProblem[], dryRun?: boolean) 
 
 async function setUpFirewall(run: Run, machines: Host[], tool: 'nftables' | 'ufw') {
   const { cluster, ensure, rolling } = run
-  // Required, because this unit rolls back unverified rules after a power cut.
-  await ensure(
-    `Install ${tool} and ${firewallUnit}`,
-    machines,
-    () => [
-      osPackage(tool),
-      file(firewallProgram(cluster), template('etcd-firewall.sh'), { mode: '0755' }),
-      file(
-        firewallUnitFile,
-        template('etcd-firewall.service', { cluster: cluster.name, program: firewallProgram(cluster) }),
-      ),
-      running(firewallUnit, sh`systemctl enable --now etcd-firewall.service --no-block`),
-    ],
-    { unskippable: true },
-  )
+  // This unit rolls back unverified rules after a power cut.
+  await ensure(`Install ${tool} and ${firewallUnit}`, machines, () => [
+    osPackage(tool),
+    file(firewallProgram(cluster), template('etcd-firewall.sh'), { mode: '0755' }),
+    file(
+      firewallUnitFile,
+      template('etcd-firewall.service', { cluster: cluster.name, program: firewallProgram(cluster) }),
+    ),
+    running(firewallUnit, sh`systemctl enable --now etcd-firewall.service --no-block`),
+  ])
   await rolling(
     'Load the firewall rules',
     machines,

@@ -5,7 +5,7 @@
 // By hand, work in this order: 01, 02, 03, 05, 06, 04, 07, 08. etcd needs its certificates before its first start.
 //
 // Each script has a definition (its help, and its exceptions from the guards), and then a body with the steps.
-// Guards are the safety checks before every run: see docs/safety.md. --confirm can skip a step, unless it is unskippable.
+// Guards are the safety checks before every run: see docs/safety.md.
 //
 // By hand, for version 3.6.17:
 //   1. Download https://github.com/etcd-io/etcd/releases/download/v3.6.17/etcd-v3.6.17-linux-amd64.tar.gz.

@@ -99,13 +99,10 @@ export default runbook(
     // 3. Issue the certificates that are missing, that lack a name, or that have a third of their lifetime left.
     // Each host gets the list of serial numbers, so that the certificates of a lost machine can be revoked.
     const withOldCa = await hostsWhere(hosts, hasOldCa)
-    const unskippable = withOldCa.length > 0
     const certificates = (host: Host) => hostCertificates(host, renewBefore)
     const userAndCertificates = async (host: Host) => [etcdUser, ...(await certificates(host))]
-    await ensure('Install the server, peer and admin certificates', members, userAndCertificates, {
-      unskippable,
-    })
-    await ensure('Install the certificate for health checks', loadBalancers, certificates, { unskippable })
+    await ensure('Install the server, peer and admin certificates', members, userAndCertificates)
+    await ensure('Install the certificate for health checks', loadBalancers, certificates)
     await recordCertificateSerials(run)
 
     // 4. Only if a CA is replaced: members that needed new certificates first can restart now. Then the old CA goes.
@@ -132,7 +129,7 @@ async function createCas({ name, cluster, options, changeLocally, report }: Run)
   const create = async () => {
     for (const kind of missing) await ensureCa(cluster, kind, new Date())
   }
-  await changeLocally(`Create the ${listed(missing)} CA in ${directory}`, create, { unskippable: true })
+  await changeLocally(`Create the ${listed(missing)} CA in ${directory}`, create)
   // all.ts prints this at its end.
   if (name !== 'all' && !options.dryRun) await report(reminderToBackUpPki(cluster))
 }

@@ -74,26 +74,20 @@ async function migrate(run: Run) {
   // A member's phase is read from its settings, so the member must run with these settings.
   const interrupted = state.members.filter(member => member.hasUnverifiedChange)
   const resume = restartForTls(run, `A restart was interrupted. Restart ${names(interrupted)} again?`)
-  await rolling('Finish the interrupted restart', interrupted, () => [], resume, { unskippable: true })
+  await rolling('Finish the interrupted restart', interrupted, () => [], resume)
 
   // a. Clients can use both schemes. Peers still use http.
   const httpOnly = await membersNotYetIn(cluster, 'both')
-  await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart, {
-    unskippable: true,
-  })
+  await rolling('Serve clients over both http and https', httpOnly, settingsFor('both'), restart)
 
   // b. Peers use https.
   const httpPeers = await membersNotYetIn(cluster, 'peer')
-  await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart, {
-    unskippable: true,
-  })
+  await rolling('Switch the peer URLs to https', httpPeers, settingsFor('peer'), restart)
 
   // c. HAProxy and the clients switch to https. Then the members close http.
   const isMigrating = (await membersNotYetIn(cluster, 'tls')).length > 0
   const proxies = isMigrating ? await hostsWhere(loadBalancers, hasHaproxy) : []
-  await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService, {
-    unskippable: true,
-  })
+  await rolling('Switch the health checks to TLS', proxies, haproxySettings, haproxyService)
   const stillHttp = await membersNotYetIn(cluster, 'tls')
   if (stillHttp.length) await createClientCredentials(run)
   const lastRestart = restartForTls(run, 'The members stop serving plain http. Do all clients use https?')

@@ -76,9 +76,7 @@ export default runbook(
     await confirmChangedEndpoint(run)
 
     // 1. Install and configure HAProxy. A running HAProxy is reloaded, on one load balancer at a time.
-    await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')], {
-      unskippable: true,
-    })
+    await ensure('Install HAProxy', hosts, () => [osPackage('haproxy', 'haproxy.service')])
     await rolling('Configure HAProxy', hosts, haproxySettings, haproxyService)
     await ensure('Start HAProxy', hosts, () => [
       running('haproxy.service', sh`systemctl enable --now haproxy.service --no-block`),

@@ -26,6 +26,7 @@ import { unmountedBackups } from './etcd/cluster/mounts.ts'
 import { inspect, inspectMember, inspectMembers } from './etcd/cluster/state.ts'
 import { resumeCommand, unfinishedOperation } from './etcd/cluster/unfinished-operation.ts'
 import { installedEtcd } from './etcd/install/release.ts'
+import { dataTimeout } from './etcd/inventory/data-timeout.ts'
 import { startupFiles, UNIT } from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import {
@@ -65,7 +66,6 @@ import { rehearseRestore } from './tasks/09-restore/rehearse.ts'
 import { createDirectories, writeMissingSettings } from './tasks/09-restore/settings.ts'
 import {
   QUICK,
-  slow,
   snapshotCopy,
   stagedPath,
   stagedPaths,
@@ -174,7 +174,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
     'Copy the snapshot to the members',
     withoutCopy,
     member => uploadSnapshot(member, snapshot!, run.emit, staging(member)),
-    slow(run.cluster),
+    dataTimeout(run.cluster),
   )
 
   const onFailure = { state: 'no member was stopped', next: RETRY_OR_CHOOSE_BACKUP }
@@ -197,7 +197,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
         total: (await member.file(copy))?.size,
         files: { restore: `${staging(member)}/data/member/snap/db` },
       }
-      await member.change({ ...slow(run.cluster), ...onFailure, growth })`
+      await member.change({ ...dataTimeout(run.cluster), ...onFailure, growth })`
         clear_staged_data ${staging(member)} ${stagedPaths(member)}
         unset ETCDCTL_API
         ${etcdutl} snapshot restore ${copy} ${flags}
@@ -207,7 +207,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
         seal_staged_data ${staging(member)} ${stagedPaths(member)}
         ${writeJson(`${staging(member)}/prepared`, newCluster)}`.catch(checkCopy)
     },
-    slow(run.cluster),
+    dataTimeout(run.cluster),
   )
 }
 
@@ -227,8 +227,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   // 4. Exchange the directories.
   await exchangeData(run, withOldData, marker)
   await showOldData(run, unfinished, marker)
-  if (withLowerQuota.length)
-    await run.ensure('Raise the quota', withLowerQuota, raisedQuota, { unskippable: true })
+  if (withLowerQuota.length) await run.ensure('Raise the quota', withLowerQuota, raisedQuota)
 
   // 5. Start the new cluster, and test it.
   await startNewCluster(run, notStarted, marker)
@@ -294,15 +293,15 @@ async function startNewCluster(
     await change(
       'Start etcd with the restored data',
       group,
-      member => member.change({ ...slow(cluster), ...onFailure(member) })`
+      member => member.change({ ...dataTimeout(cluster), ...onFailure(member) })`
         ${clearFailedStart(UNIT, startupFiles)}
         systemctl start etcd.service --no-block
         until_answering ${UNIT} ${cluster.etcd.metricsPort}`,
-      slow(cluster),
+      dataTimeout(cluster),
     )
   await verify('Wait until the members are healthy', members, async member => {
     await member.change({
-      ...slow(cluster),
+      ...dataTimeout(cluster),
       ...onFailure(member),
     })`${untilHealthy(await inspectMember(member))}`
   })

@@ -169,7 +169,7 @@ async function upgrade(run: Run<'back' | 'canary'>, service: Service) {
   const planned = membersToChange(run, state)
   const last = planned.filter(member => member === onOtherVersion(state).at(-1))
   const followers = planned.filter(member => !last.includes(member))
-  await rolling('Upgrade followers', members, settingsFor(followers), service, { unskippable: true })
+  await rolling('Upgrade followers', members, settingsFor(followers), service)
 
   const rollback =
     minorNumber(version) < 6
@@ -235,7 +235,6 @@ async function convertStorage({ cluster, members, options, change, check }: Run)
       member => member.change`
         etcdctl downgrade validate ${target}
         etcdctl downgrade enable ${target}`,
-      { unskippable: true },
     )
   if (!options.dryRun)
     await check(
@@ -309,9 +308,7 @@ async function writeRaftSnapshots(run: Run<'canary'>) {
         until_ok ${`${host.name} has written a raft snapshot`} ${hasRaftSnapshot(host)}`
     },
   }
-  await rolling('Write a raft snapshot on the current version', members, resourcesOf, withSnapshot, {
-    unskippable: true,
-  })
+  await rolling('Write a raft snapshot on the current version', members, resourcesOf, withSnapshot)
 }
 
 /** Only the start needs all members. Later, a failed member may be the reason for a rollback. */

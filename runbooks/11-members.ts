@@ -156,11 +156,9 @@ export default runbook(
 
     // Prepare the new machines. With new certificates, the old data of a former member would look current.
     const withOldData = (await inspectMembers(returning)).filter(member => member.hasData && !member.leftAt)
-    await retireMachines(run, withOldData, { unskippable: true })
+    await retireMachines(run, withOldData)
     const noMarker = () => [noFile(leftMarker)]
-    await run.ensure('Remove the marker files of former members', reachable(cluster.members), noMarker, {
-      unskippable: true,
-    })
+    await run.ensure('Remove the marker files of former members', reachable(cluster.members), noMarker)
     // 05-pki would restart these members to verify their changes.
     const unverified = (await inspectMembers(joining)).filter(member => member.hasUnverifiedChange)
     await run.change('Discard unverified changes', unverified, host => host.change`forget_old ${UNIT}`)

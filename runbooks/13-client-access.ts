@@ -193,7 +193,7 @@ async function enableAuth(run: Run<'clients-updated'>, member: Host) {
       'Clients of the HTTP gateway, such as curl, need httpGateway: true and a password. Switch authentication on?',
   )
   await change('Switch authentication on', [member], async () => {
-    // A question may have been open for hours, and --confirm can skip the users.
+    // A question may have been open for hours.
     await recheck(cluster, () => [missingUsers(member), lockout()])
     await member.change`
       ${await recreateUsers(member)}
@@ -267,7 +267,7 @@ async function missingUsers(member: Host) {
   const pending = await compare(member, await allUsers(member))
   if (!pending.length && !(await certificatesWithoutUser(member)).length) return
   return refused('Authentication stays off: it would lock out clients that have no user yet', {
-    next: 'run the same command again, and do not skip “Update users and roles”',
+    next: 'run the same command again',
   })
 }
 

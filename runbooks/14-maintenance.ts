@@ -219,8 +219,7 @@ async function compareData(run: Run) {
       await host.change(slow)`${untilHealthy(await inspectMember(host))}`
     })
   }
-  for (const member of members)
-    await change(`Hash the keys of ${member.name}`, [member], hash, { ...slow, unskippable: true })
+  for (const member of members) await change(`Hash the keys of ${member.name}`, [member], hash, slow)
   if (!options.dryRun)
     await check('Check that all members have the same data', differentHashes(members, replies))
 }

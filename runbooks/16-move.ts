@@ -89,12 +89,9 @@ export default runbook(
 
     const old = unlistedMembers(state)
     const marker = file(paths.moveMarker, `# ${MANAGED}\n${old.map(({ id }) => `${id}\n`).join('')}`)
-    await ensure('Record the IDs of the old members', members, () => [marker, noFile(paths.leftMarker)], {
-      unskippable: true,
-    })
+    await ensure('Record the IDs of the old members', members, () => [marker, noFile(paths.leftMarker)])
     // 02-unit has left this out. The flags fix the choice of http or https, so they wait for the check of the old cluster.
-    if (cluster.etcd.style === 'flags')
-      await ensure('Write the unit of the new members', members, firstUnit, { unskippable: true })
+    if (cluster.etcd.style === 'flags') await ensure('Write the unit of the new members', members, firstUnit)
     await addMembers(run, joining)
     // The backups of an undone move lack the writes since then.
     await include(backup, { since: paths.moveMarker })
@@ -162,7 +159,7 @@ async function leave({ cluster, members, options, change }: Run, host: Host) {
       remove_file ${paths.operationMarker(cluster, host)}`
   }
   const peers = reachable([host, ...members]).slice(0, 1)
-  await change(`Remove ${host.name} from the cluster`, peers, remove, { unskippable: true })
+  await change(`Remove ${host.name} from the cluster`, peers, remove)
 }
 
 /** With the old ConfigMap, `kubeadm upgrade` would point kube-apiserver to 127.0.0.1 again. */

@@ -127,7 +127,7 @@ async function saveSnapshot({ cluster, change }: Run) {
       ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`
   }
   const notes = [{ host: follower.name, what: `file ${path}`, how: 'create' }]
-  await change('Save a snapshot', [follower], save, { ...dataTimeout(cluster), notes, unskippable: true })
+  await change('Save a snapshot', [follower], save, { ...dataTimeout(cluster), notes })
 }
 
 async function adoptMembers(run: Run) {
@@ -152,7 +152,7 @@ async function adoptMembers(run: Run) {
       ${idChecks.get(host.name)!}
       remove_file ${operationMarker(cluster, host)}`,
   }
-  await rolling('Adopt the members, one at a time', members, managedMember, service, { unskippable: true })
+  await rolling('Adopt the members, one at a time', members, managedMember, service)
 }
 
 /** It also runs in a rollback, and then returns the data to the user of the old etcd. */

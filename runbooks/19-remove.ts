@@ -114,23 +114,17 @@ export default runbook(
     await giveDataParentsToRoot(run, managed)
     const marker: Marker = { format: 1, again: '19-remove.ts', stage: 'stopping', timestamp }
     const mark = (host: Host) => host.change`${writeJson(markerFile(host), marker)}`
-    await change('Write the marker files', machines, mark, { unskippable: true })
+    await change('Write the marker files', machines, mark)
 
     await stopCluster(run, needsBackup)
-    await ensure('Stop and disable all managed services', machines, () => stoppedServices, {
-      unskippable: true,
-    })
+    await ensure('Stop and disable all managed services', machines, () => stoppedServices)
     await renameData(run, timestamp)
 
     // Removing ufw rules can block ssh. So this change also has the rollback timer, but no second question.
     const firewall = { ...firewallService(run), confirm: undefined, blocked: undefined }
-    await rolling('Remove the firewall rules', machines, noFirewall, firewall, { unskippable: true })
-    await ensure('Remove managed files, restore replaced files', machines, noManagedFiles, {
-      unskippable: true,
-    })
-    await ensure('Remove packages and package holds', machines, () => noManagedPackages, {
-      unskippable: true,
-    })
+    await rolling('Remove the firewall rules', machines, noFirewall, firewall)
+    await ensure('Remove managed files, restore replaced files', machines, noManagedFiles)
+    await ensure('Remove packages and package holds', machines, () => noManagedPackages)
     await removeUser(run, machines)
 
     const finish = async (host: Host) => host.change`
@@ -140,7 +134,7 @@ export default runbook(
       ${(await hasPreviousUnit(host)) ? sh`make_directory ${cluster.etcd.dataBase} 0700 etcd etcd` : []}
       remove_file ${markerFile(host)}
       remove_if_empty ${paths.installedPackages} ${paths.stateDirectory}`
-    await change('Remove empty directories and the marker files', machines, finish, { unskippable: true })
+    await change('Remove empty directories and the marker files', machines, finish)
     if (!options.dryRun) await showWhatStays(run)
   },
 )
@@ -217,7 +211,6 @@ async function stopCluster(run: RemoveRun, needsBackup: boolean) {
     flush_links
     ${stopMember(member)}`
   const stopping = (members: Host[]) => ({
-    ...{ unskippable: true },
     notes: members.map(({ name }) => ({ host: name, what: 'unit etcd.service', how: 'stop, disable' })),
   })
 
@@ -258,7 +251,7 @@ async function renameData({ members, change }: RemoveRun, timestamp: string) {
   const notes = withData.flatMap(host =>
     dataPaths(host).map(path => ({ host: host.name, what: `data ${path}`, how: `-> ${renamed(path)}` })),
   )
-  await change('Rename the data directories', withData, rename, { ...{ unskippable: true }, notes })
+  await change('Rename the data directories', withData, rename, { notes })
 }
 
 /** A previous unit may use etcd.dataBase itself as its data directory. */

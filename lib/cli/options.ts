@@ -8,7 +8,7 @@ const SAFETY = {
   yes: 'do not ask before rolling restarts and migrations',
   'allow-downtime': 'allow an outage, as with only one or two members',
   'confirm-cluster NAME': 'confirm a dangerous step; --yes is not enough',
-  confirm: 'ask before each step: continue, skip or quit',
+  confirm: 'ask before each step: continue or quit',
   adopt: 'replace unmanaged files; keep copies as *.before',
   'wait 5m': 'wait for another run on this cluster to end',
 }

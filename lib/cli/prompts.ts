@@ -83,15 +83,13 @@ export const prompter = (
       const answer = await ask(`${question} [y/N] `, 'use --yes')
       if (!/^y(es)?$/i.test(answer ?? '')) throw interrupted('Stopped: the answer was no.')
     },
-    /** For --confirm: whether a step is wanted. @throws Problem exit 130 to quit */
-    before: async (title: string): Promise<boolean> => {
+    /** For --confirm: asks before a step. @throws Problem exit 130 to quit */
+    before: async (title: string): Promise<void> => {
       for (;;) {
-        const answer = await ask(`${title}: continue, skip or quit? [c/s/q] `, 'leave out --confirm')
-        const chosen = ['continue', 'skip', 'quit'].find(
-          word => answer && word.startsWith(answer.toLowerCase()),
-        )
+        const answer = await ask(`${title}: continue or quit? [c/q] `, 'leave out --confirm')
+        const chosen = ['continue', 'quit'].find(word => answer && word.startsWith(answer.toLowerCase()))
         if (answer === undefined || chosen === 'quit') throw interrupted(`Stopped before “${title}”`)
-        if (chosen) return chosen === 'continue'
+        if (chosen) return
       }
     },
     /** Asks for the cluster's name. `--yes` does not answer it. @throws Problem exit 130 for any other answer */

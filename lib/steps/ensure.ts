@@ -97,18 +97,12 @@ export const showDrift = async (
   emit({ event: 'plan', changes: describe(drift).notes })
 }
 
-/** Changes all these hosts at the same time. Returns whether anything was written. */
-export const writeAll = async (
-  steps: Steps,
-  apply: Apply,
-  title: string,
-  drift: Drift[],
-  unskippable = false,
-): Promise<boolean> => {
-  if (!drift.length) return false
+/** Changes all these hosts at the same time. */
+export const writeAll = async (steps: Steps, apply: Apply, title: string, drift: Drift[]): Promise<void> => {
+  if (!drift.length) return
   const { notes, timeout } = describe(drift)
   const scripts = new Map(drift.map(({ host, changes }) => [host, scriptOf(changes)]))
-  return apply(title, { notes, timeout, unskippable }, () =>
+  await apply(title, { notes, timeout }, () =>
     steps.mutate(title, [...scripts.keys()], notes, host => host.change({ timeout })`${scripts.get(host)!}`),
   )
 }
@@ -123,19 +117,14 @@ export const stillDiffers = ({ host, changes }: Drift): Problem =>
   })
 
 /** Compares hosts with their resources, writes what differs, and compares them again. A dry run shows the diff. */
-export const ensure = async (
-  steps: Steps,
-  title: string,
-  hosts: Host[],
-  resourcesOf: ResourcesOf,
-  { unskippable = false } = {},
-) => {
+export const ensure = async (steps: Steps, title: string, hosts: Host[], resourcesOf: ResourcesOf) => {
   if (!hosts.length) return
   await steps.step(title, hosts, async (apply, confirm) => {
     // Hosts can change while --confirm waits for an answer, so they are compared again afterwards.
     if (steps.options.confirm && (await findDrift(steps, hosts, resourcesOf)).length) await confirm()
-    if (!(await writeAll(steps, apply, title, await findDrift(steps, hosts, resourcesOf), unskippable)))
-      return
+    const drift = await findDrift(steps, hosts, resourcesOf)
+    await writeAll(steps, apply, title, drift)
+    if (!drift.length || steps.options.dryRun) return
     const [remaining] = await findDrift(steps, hosts, resourcesOf)
     if (remaining) throw stillDiffers(remaining)
   })

@@ -2,7 +2,7 @@ import type { Interrupts } from '../cli/interrupts.ts'
 import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
 import { EXIT } from '../errors/exit-codes.ts'
-import { allProblems, interrupted, NOT_SET_UP, PERMANENT, Problem, type Problems } from '../errors/problem.ts'
+import { allProblems, NOT_SET_UP, PERMANENT, Problem, type Problems } from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
 import { remarkOf } from '../output/lines.ts'
 import { commandLog } from './command-log.ts'
@@ -24,15 +24,13 @@ type ChangeOptions = {
   timeout?: number
   /** What changes, for the dry run and the report. The default is the title. */
   notes?: ChangeNote[]
-  /** Later steps depend on this step, so skipping it with --confirm stops the run. */
-  unskippable?: boolean
   /** Nothing of this step outlasts the run. So it does not count as a change, and it also runs in a dry run. */
   temporary?: boolean
 }
 type Work<One> = (host: One) => Promise<unknown>
 
-/** Runs `work` with the right to change hosts. Returns false in a dry run, or if the operator skips the step. */
-export type Apply = (title: string, options: ChangeOptions, work: () => Promise<unknown>) => Promise<boolean>
+/** Runs `work` with the right to change hosts. */
+export type Apply = (title: string, options: ChangeOptions, work: () => Promise<unknown>) => Promise<void>
 
 const stopsDryRun = (error: unknown) =>
   error instanceof Problem &&
@@ -66,7 +64,7 @@ export const createSteps = (
     })
 
   /** The hosts can change while the operator thinks, so they are read again afterwards. */
-  const ask = async <T>(question: string, prompt: (question: string) => Promise<T>) => {
+  const ask = async (question: string, prompt: (question: string) => Promise<void>) => {
     if (dryRun) return
     interrupts.checkpoint(lastChange)
     requireLock(question)
@@ -77,7 +75,7 @@ export const createSteps = (
   const step = async (
     stepTitle: string,
     hosts: { name: string }[],
-    body: (apply: Apply, confirm: (unskippable?: boolean) => Promise<boolean>) => Promise<unknown>,
+    body: (apply: Apply, confirm: () => Promise<void>) => Promise<unknown>,
   ): Promise<void> => {
     interrupts.checkpoint(lastChange)
     const end = progress.startStep(
@@ -85,23 +83,17 @@ export const createSteps = (
       hosts.map(({ name }) => name),
     )
     const changes: ChangeNote[] = []
-    let isWanted: boolean | undefined
+    let mustAsk = options.confirm
     let isPlanned = false
-    const confirm = async (unskippable = false) => {
+    const confirm = async () => {
       interrupts.checkpoint(lastChange)
       requireLock(stepTitle)
-      if (options.confirm) isWanted ??= await ask(stepTitle, prompts.before)
-      if (isWanted === false && unskippable)
-        throw interrupted(`Stopped before “${stepTitle}”: later steps depend on it`)
-      return isWanted !== false
+      if (mustAsk) await ask(stepTitle, prompts.before)
+      mustAsk = false
     }
 
-    const apply: Apply = async (
-      title,
-      { timeout = COMMAND_TIMEOUT, notes = [], unskippable, temporary },
-      work,
-    ) => {
-      if (!(await confirm(unskippable))) return false
+    const apply: Apply = async (title, { timeout = COMMAND_TIMEOUT, notes = [], temporary }, work) => {
+      await confirm()
       if (dryRun && !temporary) {
         if (hosts.length) await plan(title, work)
         log.planned.push(...notes)
@@ -112,21 +104,19 @@ export const createSteps = (
       }
       if (!temporary) changes.push(...notes)
       isPlanned ||= dryRun && !temporary
-      return !dryRun
     }
 
-    const status = (isSkipped: boolean): StepStatus => {
+    const status = (ifUnchanged: StepStatus): StepStatus => {
       if (isPlanned) return 'would-change'
-      if (changes.length) return 'changed'
-      return isSkipped ? 'skipped' : 'ok'
+      return changes.length ? 'changed' : ifUnchanged
     }
 
     try {
       await body(apply, confirm)
-      end(status(isWanted === false), changes)
+      end(status('ok'), changes)
     } catch (error) {
-      if (excuse(error)) return end(status(true), changes)
-      end(error instanceof Problem && error.exit === EXIT.interrupted ? status(true) : 'failed', changes)
+      if (excuse(error)) return end(status('skipped'), changes)
+      end(error instanceof Problem && error.exit === EXIT.interrupted ? status('skipped') : 'failed', changes)
       throw error
     }
   }

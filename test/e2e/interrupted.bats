@@ -51,10 +51,10 @@ asked() { grep -q "$1" "$BATS_TEST_TMPDIR/seen"; }
   terminal=$!
   exec 7>"$BATS_TEST_TMPDIR/answers"
   for step in 'Write the bootstrap marker' 'Write the settings'; do
-    eventually 60 asked "$step.*continue, skip or quit"
+    eventually 60 asked "$step.*continue or quit"
     echo c >&7
   done
-  eventually 60 asked 'Start etcd.*continue, skip or quit'
+  eventually 60 asked 'Start etcd.*continue or quit'
   kill -KILL "$(pgrep -P "$terminal")"
   exec 7>&-
   wait "$terminal" || :

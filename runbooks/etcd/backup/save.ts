@@ -14,7 +14,7 @@ import { noRoomForBackup } from './space.ts'
 
 /**
  * The step that runs the backup service once, on one of these hosts. It prefers a healthy follower, to keep load off the leader.
- * The newest `manual` backup always stays. Later steps rely on such a backup, so --confirm cannot skip it.
+ * The newest `manual` backup always stays.
  */
 export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {}): Promise<Host> => {
   const state = await inspect(run.cluster)
@@ -44,7 +44,7 @@ export const takeBackup = async (run: Run, hosts: Host[], { manual = false } = {
       member.change({ ...dataTimeout(run.cluster), timeout, growth })`
         ${marker}
         ${runService(backupService)}`,
-    { timeout, unskippable: manual },
+    { timeout },
   )
   return member
 }
@@ -61,10 +61,7 @@ export const backUpAndFetch = async (run: Run, hosts: Host[]): Promise<Host> => 
     if (!backup) throw failed('There is no new snapshot to fetch', { next: 'run the same command again' })
     path = (await fetchBackup(member, backup, run.emit)).path
   }
-  await run.changeLocally('Fetch the snapshot to this machine', fetch, {
-    ...dataTimeout(run.cluster),
-    unskippable: true,
-  })
+  await run.changeLocally('Fetch the snapshot to this machine', fetch, dataTimeout(run.cluster))
   if (path) await run.report(notice(`the snapshot is at ${path}`))
   return member
 }

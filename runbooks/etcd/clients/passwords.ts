@@ -36,8 +36,8 @@ const uploadPassword = (folder: ClientFolder): Script =>
   upload(() => {
     const password = passwordOf(folder)
     if (password) return password
-    throw failed(`${folder.user} has no password, because its folder was not written`, {
-      next: 'run the same command again, and do not skip that step',
+    throw failed(`${folder.user} has no password in its folder`, {
+      next: 'run the same command again',
     })
   })
 

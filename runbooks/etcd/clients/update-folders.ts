@@ -58,7 +58,7 @@ export const updateClientCredentials = async (run: Run): Promise<void> => {
   const folders = existingFolders(run.cluster)
   if (!folders.length || !(await updateFolders(run, folders)) || run.options.dryRun) return
 
-  // A folder is missing if a run was killed, and --confirm then skipped its step.
+  // A folder is missing if a run was killed, and this run lacks the CA to write it.
   const written = folders.filter(({ path }) => existsSync(path))
   const steps = written.map(stepsForClient)
   for (const next of distinct(steps).filter(({ length }) => length)) {

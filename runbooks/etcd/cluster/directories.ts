@@ -150,6 +150,6 @@ export const giveDataParentsToRoot = async ({ ensure }: Run, members: Host[]): P
   await stopIf(members.map(host => unsafeDirectory(host, dataParents(host), dataParents(host))))
   const ofEtcd = await hostsWhere(members, host => unsafeDirectory(host, dataParents(host)))
   const bases = (host: Host) => dataParents(host).map(dataParentDirectory)
-  await ensure('Give the parent of the data to root', ofEtcd, bases, { unskippable: true })
+  await ensure('Give the parent of the data to root', ofEtcd, bases)
   await stopIf(members.map(plantedFiles))
 }

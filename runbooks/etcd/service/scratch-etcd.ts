@@ -18,7 +18,6 @@ import { backupDirectory, scratchDirectory } from '../inventory/paths.ts'
 /** Options for the steps and commands of a scratch etcd. They also run in a dry run. */
 export const scratchWork = (cluster: Cluster) => ({
   ...dataTimeout(cluster),
-  unskippable: true,
   temporary: true,
   state: 'the cluster and its backups are unchanged',
 })

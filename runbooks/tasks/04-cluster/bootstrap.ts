@@ -74,7 +74,7 @@ async function writeBootstrapMarkers({ cluster, change }: Run) {
         flush_links`
     await member.change`mark_bootstrap ${bootstrapMarker(cluster, member)} ${token}`
   }
-  await change('Write the bootstrap marker files', unmarked, mark, { unskippable: true })
+  await change('Write the bootstrap marker files', unmarked, mark)
 }
 
 /** A member can register only once with a token. So if etcd exits during discovery, all members need a new token. */
@@ -86,7 +86,7 @@ async function createDiscoveryToken({ cluster, members, change }: Run) {
   if (bootstrapToken(state)) {
     if (!state.members.some(hasExitedSinceStart)) return
     const discard = (member: Host) => member.change`mark_bootstrap ${bootstrapMarker(cluster, member)}`
-    await change('Discard the used discovery token', first, discard, { unskippable: true })
+    await change('Discard the used discovery token', first, discard)
   }
 
   const started = (await inspectMembers(members)).filter(
@@ -99,14 +99,14 @@ async function createDiscoveryToken({ cluster, members, change }: Run) {
       test ! -e ${walFilesDirectory(cluster, member)} || die 'the cluster has formed meanwhile; run the same command again'
       systemctl stop etcd.service
       systemctl reset-failed etcd.service 2>/dev/null || :`
-  await change('Stop members that use the old token', started, stop, { unskippable: true })
+  await change('Stop members that use the old token', started, stop)
 
   const onFailure = {
     state: 'nothing was started',
     next: `check that ${names(first)} reaches the discovery service, then run the same command again`,
   }
   const create = (member: Host) => member.change(onFailure)`${requestToken(member)}`
-  await change(`Create a discovery token for ${members.length} members`, first, create, { unskippable: true })
+  await change(`Create a discovery token for ${members.length} members`, first, create)
 }
 
 /** Without the marker files, an empty member can no longer start. So they stay until every member runs. */
@@ -125,7 +125,7 @@ export async function finishBootstrap(run: Run) {
   await updatePeerUrls(run)
 
   const record = () => recordBootstrap(cluster)
-  await changeLocally('Record on this machine that the cluster exists', record, { unskippable: true })
+  await changeLocally('Record on this machine that the cluster exists', record)
 
   const unmark = (member: Host) => member.change`remove_file ${bootstrapMarker(cluster, member)}`
   await change('Remove the bootstrap marker files', marked, unmark)

@@ -34,8 +34,7 @@ export async function addCasToMembers(run: Run, members: Host[]) {
     members,
     async host => (await readCaFiles(host)).some(({ found }) => !found.length) && runsWithTls(host),
   )
-  if (withLostFile.length)
-    await run.ensure('Replace lost CA files', withLostFile, caFiles, { unskippable: true })
+  if (withLostFile.length) await run.ensure('Replace lost CA files', withLostFile, caFiles)
   // A member with current CA files and a bad certificate needs a new certificate before it can restart.
   const ready = await hostsWhere(members, async host => {
     const [changes, mustRestart] = await Promise.all([
@@ -49,7 +48,6 @@ export async function addCasToMembers(run: Run, members: Host[]) {
     ready,
     async host => [...(await caFiles(host)), loaded],
     restartForCas(run, effectOfNewCas(run.cluster), 'to load the CAs'),
-    { unskippable: true },
   )
 }
 
@@ -67,7 +65,6 @@ export function addCaToLoadBalancers({ loadBalancers, rolling }: Run) {
         (await hasHaproxy(host)) &&
         (await host.file(balancerSsl.check)) !== undefined,
     },
-    { unskippable: true },
   )
 }
 
@@ -76,9 +73,7 @@ export async function removeOldCas(run: Run, withOldCa: Host[]) {
 
   // A running HAProxy may still present a certificate from the old CA.
   const withHaproxy = await hostsWhere(run.loadBalancers, hasHaproxy)
-  await rolling('Load the new certificate into HAProxy', withHaproxy, haproxySettings, haproxyService, {
-    unskippable: true,
-  })
+  await rolling('Load the new certificate into HAProxy', withHaproxy, haproxySettings, haproxyService)
 
   // So may the hosts outside --limit.
   if (run.hosts.length < hostsOf(cluster).length)

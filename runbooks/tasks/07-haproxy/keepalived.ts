@@ -49,11 +49,9 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
     'Check that new load balancers serve clients',
     starting.length > 0 && retryDuringStartup(run, () => starting.map(servesNoClients)),
   )
-  await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')], {
-    unskippable: true,
-  })
-  // Required, because the example configuration of RHEL's package would claim other addresses.
-  await rolling('Configure keepalived', hosts, settings, service, { unskippable: true })
+  await ensure('Install keepalived', hosts, () => [osPackage('keepalived', 'keepalived.service')])
+  // Before the start, because the example configuration of RHEL's package would claim other addresses.
+  await rolling('Configure keepalived', hosts, settings, service)
   await ensure('Start keepalived', hosts, () => [
     running('keepalived.service', sh`systemctl enable --now keepalived.service --no-block`),
   ])

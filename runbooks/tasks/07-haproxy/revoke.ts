@@ -56,9 +56,7 @@ export async function revokeLoadBalancers(run: Run) {
     await agree(
       `The old ${owners} can no longer serve clients, and all clients reconnect once. Revoke the certificates?`,
     )
-    await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due), {
-      unskippable: true,
-    })
+    await changeLocally(`Mark the certificates of ${owners} as revoked`, () => retire(cluster, due))
     await report(stillRunning(owners))
   }
   const revoked = () => revokeSerials(former.map(({ serial }) => serial))

@@ -37,13 +37,11 @@ export async function copyElsewhere(run: Run, members: Host[], elsewhere: Elsewh
     )
     if (!(await exists)) {
       await report(verified.length > 0 && warning(`${elsewhere.repository} is gone, with all earlier copies`))
-      await changeLocally('Create the restic repository', () => createRepository(elsewhere), {
-        unskippable: true,
-      })
+      await changeLocally('Create the restic repository', () => createRepository(elsewhere))
     }
   }
   const resources = (member: Host) => copyServiceResources(member, elsewhere)
-  await ensure('Install restic and the copy service', members, resources, { unskippable: true })
+  await ensure('Install restic and the copy service', members, resources)
   // A new machine has no package lists, so its version is known only now.
   await stopIf(members.map(oldResticOn))
 

@@ -33,6 +33,7 @@ import { type Snapshot, snapshotAt } from '../../etcd/backup/snapshot.ts'
 import { type NewCluster, writeJson } from '../../etcd/cluster/marker.ts'
 import { inspect, inspectMember, serving } from '../../etcd/cluster/state.ts'
 import { isFull } from '../../etcd/cluster/writes.ts'
+import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { backupDirectory } from '../../etcd/inventory/paths.ts'
 import { checkCapacity } from './capacity.ts'
 import type { RestoreRun } from './options.ts'
@@ -47,7 +48,7 @@ import {
 import { confirmRestore } from './patroni.ts'
 import { endsAuth, restoreQuestion } from './preview.ts'
 import { lastRestore } from './progress.ts'
-import { slow, snapshotCopy, staging, suspectCopy } from './staging.ts'
+import { snapshotCopy, staging, suspectCopy } from './staging.ts'
 
 /** Finds the snapshot that --snapshot names. A member's backup is confirmed and fetched. Undefined if already restored. */
 export async function chooseSnapshot(run: RestoreRun): Promise<Source | undefined> {
@@ -72,14 +73,14 @@ export async function chooseSnapshot(run: RestoreRun): Promise<Source | undefine
     'Fetch the backup to this machine',
     [member],
     () => fetchPinned(run, member, manifest),
-    slow(run.cluster),
+    dataTimeout(run.cluster),
   )
   return snapshot
 }
 
 /** Protects a member's backup from the timer's cleanup, fetches it, and verifies it. */
 export async function fetchPinned({ cluster, options, emit }: RestoreRun, member: Host, manifest: Manifest) {
-  await member.change(slow(cluster))`
+  await member.change(dataTimeout(cluster))`
     pin_backup ${backupDirectory(cluster)}/${manifest.file} ${staging(member)} ${manifest.sha256}
     ${wantsLatest(options) ? writeJson(`${staging(member)}/chosen`, manifest) : []}`
   if (cluster.isPlan()) return

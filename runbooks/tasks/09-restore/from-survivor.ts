@@ -34,6 +34,7 @@ import { hasLeader } from '../../etcd/cluster/writes.ts'
 import { isAheadOfLeader, survivorsOf, waitsForUnlistedPeer } from '../../etcd/health/data.ts'
 import { keepsLackingVotes, lacksVotes, possibleVoters } from '../../etcd/health/election.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
+import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, UNIT } from '../../etcd/inventory/paths.ts'
 import { stopMember } from '../../etcd/service/replace-data.ts'
 import { checkCapacity, expectedFrom } from './capacity.ts'
@@ -41,7 +42,7 @@ import { fetchPinned } from './choose-snapshot.ts'
 import { type RestoreRun, restoreCommand } from './options.ts'
 import { confirmRestore } from './patroni.ts'
 import { schemeSentence } from './preview.ts'
-import { slow, staging } from './staging.ts'
+import { staging } from './staging.ts'
 import { oldestVersionOn } from './version.ts'
 
 /**
@@ -81,14 +82,14 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
       total: (await host.file(`${data}/member/snap/db`))?.size,
       files: { copy: `${staging(host)}/survivor.db` },
     }
-    await host.change({ ...slow(cluster), ...onFailure, growth })`
+    await host.change({ ...dataTimeout(cluster), ...onFailure, growth })`
       systemctl reset-failed etcd.service 2>/dev/null || :
       systemctl start etcd.service --no-block
       wait_for_replay etcd.service ${cluster.etcd.metricsPort}
       ${stopMember(host)}
       save_survivor ${data} ${staging(host)} ${etcdutl}`
   }
-  await change('Stop the survivors and copy their databases', unsaved, save, slow(cluster))
+  await change('Stop the survivors and copy their databases', unsaved, save, dataTimeout(cluster))
   if (run.options.dryRun && unsaved.length) return
 
   const version = await oldestVersionOn(survivors)
@@ -108,7 +109,7 @@ export async function snapshotOfSurvivor(run: RestoreRun): Promise<Source | unde
   await run.changeLocally(
     `Fetch the data of ${member.name}, revision ${manifest.revision}`,
     fetch,
-    slow(cluster),
+    dataTimeout(cluster),
   )
   return fetched && { ...fetched, member }
 }
@@ -145,7 +146,12 @@ async function useBackup(run: RestoreRun, { member, resticId, manifest }: Backup
   )
   await fetchFromRepository(run, { resticId, manifest })
   const fetch = (host: Host) => fetchPinned(run, host, manifest)
-  await run.change('Fetch the newer backup to this machine', member ? [member] : [], fetch, slow(run.cluster))
+  await run.change(
+    'Fetch the newer backup to this machine',
+    member ? [member] : [],
+    fetch,
+    dataTimeout(run.cluster),
+  )
   return run.options.dryRun ? undefined : snapshotAt(join(run.cluster.backup.fetchTo, file))
 }
 

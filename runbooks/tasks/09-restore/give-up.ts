@@ -131,7 +131,7 @@ export async function cancelGiveUp(
     'Cancel the rollback, because the restored cluster has run',
     await hostsWhere(members, stageOf),
     cancel,
-    { ...QUICK, unskippable: true },
+    QUICK,
   )
   return resumed
 }

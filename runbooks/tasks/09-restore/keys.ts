@@ -12,6 +12,7 @@ import { clientUrl } from '../../etcd/cluster/member-list.ts'
 import { currentQuota, fitsQuota, raiseQuota } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, serving } from '../../etcd/cluster/state.ts'
 import { refusesWrites } from '../../etcd/cluster/writes.ts'
+import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { minorNumber } from '../../etcd/inventory/releases.ts'
 import {
   createWorkspace,
@@ -33,7 +34,6 @@ import {
   searchHistory,
 } from './history.ts'
 import { prefixesOf, type RestoreRun, restoreCommand, snapshotPath } from './options.ts'
-import { slow } from './staging.ts'
 
 /** etcd's default for max-txn-ops. */
 const MAX_OPERATIONS = 128
@@ -241,11 +241,11 @@ async function writeKeys(
       await recheck(cluster, tooLarge)
       const { url } = await endpointFor(scratch)
       await host.change({
-        ...slow(cluster),
+        ...dataTimeout(cluster),
         ...onFailure,
       })`for_each_batch ${directory} etcdctl --endpoints=${url} txn`
     },
-    slow(cluster),
+    dataTimeout(cluster),
   )
   if (!options.dryRun) await check('Check that all keys were written', unwrittenKeys(scratch, total, again))
 }

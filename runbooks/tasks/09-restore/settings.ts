@@ -55,9 +55,7 @@ async function recordedSchemes(run: RestoreRun) {
 /** The snapshot is restored next to these directories. */
 export async function createDirectories({ ensure }: RestoreRun, members: Host[]): Promise<void> {
   const withoutSettings = (await inspectMembers(members)).filter(member => !member.tlsPhase)
-  await ensure('Create the data directories on new machines', withoutSettings, dataDirectories, {
-    unskippable: true,
-  })
+  await ensure('Create the data directories on new machines', withoutSettings, dataDirectories)
 }
 
 /**
@@ -79,5 +77,5 @@ export async function writeMissingSettings({ ensure }: RestoreRun, members: Host
     await inspectMembers(members),
     async one => !(await hasSettings(one)),
   )
-  await ensure('Write the settings on new machines', withoutSettings, missingSettings, { unskippable: true })
+  await ensure('Write the settings on new machines', withoutSettings, missingSettings)
 }

@@ -1,15 +1,13 @@
 import type { Advice } from '../../../lib/errors/problem.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import type { Host } from '../../../lib/steps/host.ts'
 import { INTEGER, parseJson } from '../../etcd/cluster/answers.ts'
 import { NEW_CLUSTER, type NewCluster } from '../../etcd/cluster/marker.ts'
 import { dataTimeout } from '../../etcd/inventory/data-timeout.ts'
 import { dataDirectory, restoreStaging } from '../../etcd/inventory/paths.ts'
 import { dataPaths } from '../../etcd/service/replace-data.ts'
 
-/** Options for the steps of a restore. Each step depends on the step before, so --confirm cannot skip any. */
-export const QUICK = { unskippable: true, timeout: 120 }
-/** Like `QUICK`, for steps that take longer with more data. */
-export const slow = (cluster: Cluster) => ({ unskippable: true, ...dataTimeout(cluster) })
+/** Options for the steps of a restore that do not take longer with more data. */
+export const QUICK = { timeout: 120 }
 
 /** The directory in which a member prepares a restore. It is next to the data directory, so a rename moves the data in. */
 export const staging = (host: Host): string => restoreStaging(host.cluster, host)

@@ -44,14 +44,10 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
       refused(`There is no good backup on ${names(planned)}`, { next: runbookCommand('08-backup', '--now') }),
   )
   if (!backup) return
-  await ensure(
-    `Install etcd ${version} next to the running version`,
-    planned,
-    () => [directory(cluster.install.directory), unpackedRelease],
-    {
-      unskippable: true,
-    },
-  )
+  await ensure(`Install etcd ${version} next to the running version`, planned, () => [
+    directory(cluster.install.directory),
+    unpackedRelease,
+  ])
   await check('Check that the members can restart', etcdService(run).blocked?.(planned[0]))
 
   const scratch = await startScratchEtcd(run, sourceOf(cluster, backup), [

@@ -49,7 +49,7 @@ export async function addMembers(run: Run, agreed: Host[]) {
   }
 }
 
-/** Makes an empty member a voting member. No step of a join can be skipped. */
+/** Makes an empty member a voting member. */
 export async function joinCluster(run: Run, host: Host) {
   if (!run.options.dryRun) await stopIf(waitFor(run.cluster, () => cannotJoin(host)))
   const member = await inspectMember(host)
@@ -58,10 +58,7 @@ export async function joinCluster(run: Run, host: Host) {
 
   if (!done.added) await addLearner(run, host, peer)
   // With other settings, an empty member would bootstrap a new cluster.
-  if (!done.joined)
-    await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings, {
-      unskippable: true,
-    })
+  if (!done.joined) await run.ensure(`Write the join settings of ${host.name}`, [host], joiningSettings)
   if (!done.started) await startLearner(run, host)
   if (!done.promoted) await promoteLearner(run, host, peer)
 }
@@ -87,7 +84,7 @@ export async function emptyDataDirectory(
       make_directory ${data} 0700 etcd etcd
       ${writeMarker(host, { ...marker, stage: 'exchanged' })}`
   }
-  await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout, unskippable: true })
+  await change(`Stop etcd on ${name} and rename any old data`, [host], empty, { timeout })
 }
 
 /** A learner does not count towards quorum, so a failed join cannot cost the quorum. */
@@ -107,7 +104,7 @@ async function addLearner({ cluster, members, change }: Run, host: Host, peer: H
       retry_unless 'Peer URLs already exists' ${etcdctl} member add ${name} --peer-urls=${url} --learner
       until_ok ${`the member at ${url} is a new learner`} is_new_learner ${url} ${cluster.oldClusterUrl ? etcdctl : []}`
   }
-  await change(`Add ${name} as a learner`, [peer], add, { unskippable: true })
+  await change(`Add ${name} as a learner`, [peer], add)
 }
 
 async function startLearner({ cluster, change }: Run, host: Host) {
@@ -120,7 +117,7 @@ async function startLearner({ cluster, change }: Run, host: Host) {
     ${clearFailedStart(UNIT)}
     systemctl start etcd.service --no-block
     ${untilReady(await inspectMember(host))}`
-  await change(`Start ${host.name}`, [host], start, { ...dataTimeout(cluster), unskippable: true })
+  await change(`Start ${host.name}`, [host], start, dataTimeout(cluster))
 }
 
 /** etcd refuses the promotion until the learner has caught up with the leader. */
@@ -137,10 +134,7 @@ async function promoteLearner({ cluster, change }: Run, host: Host, peer: Host) 
     await peer.change(dataTimeout(cluster))`
       retry_unless 'can only promote a learner member$' at_leader ${voters} etcdctl member promote ${id}`
   }
-  await change(`Promote ${host.name} when it has all keys`, [peer], promote, {
-    ...dataTimeout(cluster),
-    unskippable: true,
-  })
+  await change(`Promote ${host.name} when it has all keys`, [peer], promote, dataTimeout(cluster))
 }
 
 export async function finishJoin(run: Run, host: Host) {
@@ -152,5 +146,5 @@ export async function finishJoin(run: Run, host: Host) {
       ${untilHealthy(await inspectMember(host))}
       ${enableMember(host)}`
   }
-  await change(`Resume the backups on ${host.name}`, [host], enable, { timeout, unskippable: true })
+  await change(`Resume the backups on ${host.name}`, [host], enable, { timeout })
 }

@@ -24,7 +24,6 @@ export async function keepLoadBalancersServing(run: Run) {
     moving.slice(0, -1),
     memberSettings,
     etcdService(run, quotaTooSmall),
-    { unskippable: true },
   )
   await rolling('Give HAProxy the new addresses', affected, haproxySettings, haproxyService)
 }

@@ -151,7 +151,6 @@ async function damagedFiles(member: Member): Promise<string[]> {
 /** Leaves the machine with only this marker file, and with a unit that systemd can stop. `recheck` runs before the marker. */
 export async function resetMachine(run: Run, host: Host, marker: Marker, recheck: () => Promise<void>) {
   const { cluster, change, ensure, include } = run
-  const unskippable = { unskippable: true }
   const setAside = (files: string[]) =>
     files.map(path => sh`mv -bT ${path} ${oldDataPath(path, marker.timestamp)}`)
 
@@ -160,7 +159,7 @@ export async function resetMachine(run: Run, host: Host, marker: Marker, recheck
 
   const planted = await plantedPaths(host)
   const rename = () => host.change`${setAside(planted)}`
-  if (planted.length) await change('Rename the marker files of other users', [host], rename, unskippable)
+  if (planted.length) await change('Rename the marker files of other users', [host], rename)
   if (!planted.length || !run.options.dryRun) await giveDataParentsToRoot(run, [host])
 
   const damaged = await damagedFiles(await inspectMember(host))
@@ -181,13 +180,13 @@ export async function resetMachine(run: Run, host: Host, marker: Marker, recheck
       how: `rename to ${oldDataPath(path, marker.timestamp)}`,
     })),
   ]
-  await change(`Discard unfinished work on ${host.name}`, [host], discard, { ...unskippable, notes })
+  await change(`Discard unfinished work on ${host.name}`, [host], discard, { notes })
 
   const unit = async () => {
     const member = await inspectMember(host)
     return [etcdUser, directory(paths.etcdDirectory), ...etcdUnit(member, tlsPhaseFor(member))]
   }
-  await ensure(`Write the unit of ${host.name}`, [host], unit, unskippable)
+  await ensure(`Write the unit of ${host.name}`, [host], unit)
 }
 
 /** Installs the wrapper and the backups again, if the machine has lost them. */

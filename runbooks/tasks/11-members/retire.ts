@@ -34,11 +34,7 @@ export async function retireHosts(run: Run, leaving: Host[]) {
 }
 
 /** Leaves these machines without data and backups, and with the marker file of a former member. */
-export async function retireMachines(
-  { options, change, report }: Run,
-  removed: Member[],
-  { unskippable = false } = {},
-) {
+export async function retireMachines({ options, change, report }: Run, removed: Member[]) {
   const timestamp = timestampFor(options)
   const retire = async (host: Member) => {
     if (await isEnabled(host, 'etcd-backup.timer')) await host.change`systemctl disable etcd-backup.timer`
@@ -53,7 +49,7 @@ export async function retireMachines(
       ${renameData(host, timestamp)}`
     if (host.hasData) await report(keptData(host, timestamp))
   }
-  await change('Stop etcd and rename the data of removed members', removed, retire, { unskippable })
+  await change('Stop etcd and rename the data of removed members', removed, retire)
 }
 
 /** Asks before the old machines of these members lose their certificates. */

@@ -61,7 +61,7 @@ export async function writeInventory(run: Run) {
   if (updated() !== textOf(file)) {
     await stopIf(takenPkiFolder(cluster, name))
     await confirmAddresses(run, members)
-    await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, add, { unskippable: true })
+    await changeLocally(`Add the cluster ${name} to ${relative('.', file)}`, add)
   }
   if (pkiFolder) await copyCertificates(run, members, pkiFolder)
 

@@ -112,9 +112,9 @@ test('a member that crashes during the question starts before another member res
   assert.equal(w.counts.leastUp, 2)
 })
 
-test('no member starts if the operator skips the marker files', async () => {
+test('no member starts if the operator quits at the marker files', async () => {
   const w = simulate(before)
-  w.skip('Write the bootstrap marker files')
+  w.quitAt('Write the bootstrap marker files')
   await assert.rejects(w.run(CHAIN, [...PLAINTEXT, '--confirm']), { exit: 130 })
   assert.doesNotMatch(w.log.join(), /etcd\.yaml/)
 })

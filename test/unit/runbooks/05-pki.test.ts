@@ -88,7 +88,7 @@ test('all members load a new CA before it issues certificates, and the old CA is
   const { w, both, onlyNew } = await withAnotherCa()
   await assert.rejects(w.run(pki, [], onlyNew), /etcd1 trusts another client CA than/)
   await assert.rejects(w.run(pki, ['--limit', 'etcd1'], both), /etcd2 has not loaded every CA/)
-  w.skip('Install the CAs on the members')
+  w.quitAt('Install the CAs on the members')
   await assert.rejects(w.run(pki, ['--confirm'], both), { exit: 130 })
   assert.equal(w.log.length, 0)
 

@@ -77,7 +77,7 @@ const REFUSALS: [string, (site: Site) => unknown][] = [
   ['etcd3 has no peer certificate', ({ w }) => w.write('etcd3', pair('peer').certificate, '')],
   ['not in etcd.style env yet', ({ demo }) => Object.assign(demo.etcd, { style: 'env' })],
   ['etcd2 are not recognized', ({ w }) => w.write('etcd2', configFile, 'listen-client-urls: http://x:2379')],
-  ['later steps depend on it', ({ w }) => w.skip('Serve clients over both http and https')],
+  ['Stopped before', ({ w }) => w.quitAt('Serve clients over both http and https')],
 ]
 for (const [message, cause] of REFUSALS)
   test(`the migration changes nothing: ${message}`, async () => {

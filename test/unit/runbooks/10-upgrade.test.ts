@@ -169,7 +169,7 @@ test('members are upgraded one at a time after a backup and raft snapshots, also
 
 test('a rehearsal creates a new install.directory that the etcd user can enter', async () => {
   const w = await started(cluster(), manifestAt('06:00', { clusterId: '7' }))
-  w.skip('Start a scratch etcd with the snapshot')
+  w.quitAt('Start a scratch etcd with the snapshot')
   const moved = { ...NEXT, install: { ...NEXT.install, directory: '/srv/etcd' } }
   await assert.rejects(w.run(runbook, ['--rehearse', '--confirm'], moved))
   assert.match(w.log.join('\n'), /etcd1: make_directory \/srv\/etcd 0755 .*etcd1: move_verified_binaries/s)
@@ -216,7 +216,7 @@ test('the advice for v2 keys in the new raft snapshot also removes snapshot-coun
 
 test('an upgrade that ends early, or is rolled back, names the snapshot-count that it leaves', async () => {
   const w = await started()
-  w.skip('Upgrade followers')
+  w.quitAt('Upgrade followers')
   await assert.rejects(w.run(runbook, ['--confirm'], NEXT), { exit: 130 })
   assert.match(JSON.stringify(w.events), /snapshot-count: 1 stays on etcd1, etcd2, etcd3.*04-cluster/)
   await w.run(runbook, ['--canary'], NEXT)
@@ -254,17 +254,17 @@ test('a slow peer connection rolls back a follower, but never the last member', 
 })
 
 for (const step of ['Write a raft snapshot on the current version', 'Upgrade followers'])
-  test(`skipping “${step}” upgrades no member`, async () => {
+  test(`quitting at “${step}” upgrades no member`, async () => {
     const w = await started()
-    w.skip(step)
+    w.quitAt(step)
     await assert.rejects(w.run(runbook, ['--confirm'], NEXT), { exit: 130 })
     assert.equal(w.versions(), '3.5.33 3.5.33 3.5.33')
   })
 
 test('a downgrade is enabled once, and waits until all members have converted their data', async () => {
   const w = await started(NEXT)
-  w.skip('Downgrade the members')
-  await w.run(runbook, ['--back', '--confirm'], cluster())
+  w.quitAt('Downgrade the members')
+  await assert.rejects(w.run(runbook, ['--back', '--confirm'], cluster()), { exit: 130 })
   assert.equal(w.polls(), 9)
   await w.run(runbook, ['--back'], cluster())
   assert.deepEqual([w.ran('downgrade validate 3.5'), w.ran('downgrade enable 3.5')], ['etcd1', 'etcd1'])
@@ -285,8 +285,9 @@ for (const [words, inventory] of [
 ] as const)
   test(`a member that comes back during the run also gets etcd ${inventory.etcd.version}`, async () => {
     const w = await started()
-    w.skip('Upgrade the last member (simple rollback ends here)')
-    await w.run(runbook, [words.length ? '--confirm' : '--canary'], NEXT)
+    w.quitAt('Upgrade the last member (simple rollback ends here)')
+    if (words.length) await assert.rejects(w.run(runbook, ['--confirm'], NEXT), { exit: 130 })
+    else await w.run(runbook, ['--canary'], NEXT)
     const etcd3 = w.machines.get('etcd3')!
     etcd3.runs = false
     const returning = upgradeWith(run => ({

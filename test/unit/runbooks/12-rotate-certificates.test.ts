@@ -13,6 +13,7 @@ import { DAY } from '../etcd/pki/fixtures.ts'
 import { changesIn, emptyCluster, runningCluster } from '../etcd/pki/running-cluster.ts'
 import { commandsOf, killed, killedRuns, moments } from '../simulation/kill.ts'
 import type { simulate } from '../simulation/simulation.ts'
+import { withoutEffect } from '../simulation/without-effect.ts'
 
 const onEtcd1 = ({ machines }: ReturnType<typeof simulate>, path: string) =>
   certificatesIn([...machines.values()][0]!.files.get(path)!.text!)
@@ -160,6 +161,8 @@ test('with one expired CA, --ca resumes after Ctrl-C between the two CAs', async
   assert.deepEqual([onEtcd1(w, clientCaFile).length, onEtcd1(w, peerCaFile).length], [1, 1])
 })
 
+const keepsCertificates = withoutEffect(rotate, 'Install the server, peer and admin certificates')
+
 test('a new CA does not sign while a member may not have loaded it', async () => {
   const { w } = await runningCluster()
   // etcd2 has the new CA in its file, but cannot restart until it gets a new key.
@@ -167,8 +170,7 @@ test('a new CA does not sign while a member may not have loaded it', async () =>
   assert.ok(await killed(w, Number.POSITIVE_INFINITY, () => w.run(rotate, ['--ca', 'peer'])))
   w.onRequest(() => {})
   w.write('etcd2', pair('server').key, 'damaged')
-  w.skip('Install the server, peer and admin certificates')
-  await assert.rejects(w.run(rotate, ['--ca', 'peer', '--confirm']), {
+  await assert.rejects(w.run(keepsCertificates, ['--ca', 'peer']), {
     exit: 5,
     message: /etcd2 has not loaded/,
   })
@@ -177,7 +179,6 @@ test('a new CA does not sign while a member may not have loaded it', async () =>
 
 test('an old CA is not removed while a host has a certificate from it', async () => {
   const { w, demo } = await runningCluster()
-  w.skip('Install the server, peer and admin certificates')
-  await w.run(rotate, ['--ca', 'peer', '--confirm'])
+  await w.run(keepsCertificates, ['--ca', 'peer'])
   assert.deepEqual([oldCas(demo, 'peer').length, onEtcd1(w, peerCaFile).length], [1, 2])
 })

@@ -116,7 +116,7 @@ const DRY = ['--dry-run']
 const SNAPSHOT = ['--snapshot', snapshotOf(0).path]
 const SURVIVOR = ['--from-survivor']
 const stoppedAt = async (w: World, step: string, words: string[]) => {
-  w.skip(step)
+  w.quitAt(step)
   await assert.rejects(w.restore([...words, '--confirm']), { exit: 130 })
 }
 

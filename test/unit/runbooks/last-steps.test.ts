@@ -72,7 +72,7 @@ for (const runbook of [startCluster, onlyPki(move)])
 
 test('04-cluster copies the CA keys of a run that was stopped', async () => {
   const { w, copiedKeys } = await withRepository()
-  w.skip('Write the bootstrap marker files')
+  w.quitAt('Write the bootstrap marker files')
   await assert.rejects(w.run(startCluster, ['--confirm']), { exit: 130 })
   assert.deepEqual(copiedKeys(), [])
   await w.run(startCluster)

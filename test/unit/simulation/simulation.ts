@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { join } from 'node:path'
 import { parseOptions } from '../../../lib/cli/options.ts'
 import { prompter } from '../../../lib/cli/prompts.ts'
-import { type Advice, unreachable } from '../../../lib/errors/problem.ts'
+import { type Advice, interrupted, unreachable } from '../../../lib/errors/problem.ts'
 import type { Event } from '../../../lib/output/events.ts'
 import type { Connection, Request } from '../../../lib/ssh/connection.ts'
 import type { Result } from '../../../lib/ssh/protocol.ts'
@@ -107,8 +107,8 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     asked.push(question)
     answering()
   }
-  /** Steps that the operator leaves out. */
-  const skipped = new Set<string>()
+  /** The steps at which the operator answers --confirm with quit. */
+  const quits = new Set<string>()
   let lastCommand = Number.POSITIVE_INFINITY
   /** Unreachable machines. */
   const off = new Set<string>()
@@ -253,7 +253,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     const answered = async (question: string) => heard(question)
     const before = async (title: string) => {
       answering()
-      return !skipped.has(title)
+      if (quits.has(title)) throw interrupted(`Stopped before “${title}”`)
     }
     const prompts = { ...prompter(parseOptions([]), spec.name), agree: answered, typed: answered, before }
     const terminal = {
@@ -296,7 +296,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
         log.length = scripts.length = events.length = asked.length = 0
       }
     },
-    skip: (title: string) => void skipped.add(title),
+    quitAt: (title: string) => void quits.add(title),
     /** Runs while a question is open. */
     onAsked: (happens: () => void) => {
       answering = happens

@@ -77,6 +77,6 @@ export const fetchFromRepository = async (
   await run.changeLocally(
     'Fetch the backup from the restic repository',
     () => receiveBackup(cluster, manifest, emit, source),
-    { ...dataTimeout(cluster), unskippable: true, temporary: inDryRun },
+    { ...dataTimeout(cluster), temporary: inDryRun },
   )
 }

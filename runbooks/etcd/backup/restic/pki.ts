@@ -133,10 +133,8 @@ const restorePki = async (run: Run, replace: boolean): Promise<Advice> => {
     if (hasFiles) renameSync(directory, old)
     renameSync(download, directory)
   }
-  await run.changeLocally(
-    `Restore the CAs from their copy of ${newest.time.slice(0, 10)}`,
-    () => withDownload(cluster, newest.id, moveIn),
-    { unskippable: true },
+  await run.changeLocally(`Restore the CAs from their copy of ${newest.time.slice(0, 10)}`, () =>
+    withDownload(cluster, newest.id, moveIn),
   )
   if (run.options.dryRun) return
   return [

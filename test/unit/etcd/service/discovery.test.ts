@@ -203,8 +203,8 @@ test('an interrupted bootstrap keeps its token, unless etcd exited during discov
         curl: (_, words) => words.includes(`${SERVICE}/new?size=3`) && { stdout: `${SERVICE}/${++tokens}` },
       },
     })
-    w.skip('Start etcd')
-    await w.run(CHAIN, [...PLAINTEXT, '--confirm'])
+    w.quitAt('Start etcd')
+    await assert.rejects(w.run(CHAIN, [...PLAINTEXT, '--confirm']), { exit: 130 })
     for (const machine of w.machines.values()) machine.whileDown = service
     await assert.rejects(w.run(CHAIN, ['--limit', 'etcd1,etcd2']), { exit: 5 })
     await w.run(CHAIN)

@@ -40,11 +40,10 @@ test('a question without a terminal is bad usage that names --yes', async () => 
   await assert.rejects(alone.agree('Restart?'), { exit: 2, details: { next: 'use --yes' } })
 })
 
-test('a step can be continued, skipped or quit, and anything else is asked again', async () => {
-  assert.equal(await operator('c').asker.before('Start'), true)
-  assert.equal(await operator('what?', '', 'skip').asker.before('Start'), false)
+test('a step can be continued or quit, and anything else is asked again', async () => {
+  await operator('what?', '', 'c').asker.before('Start')
   for (const answer of ['q', undefined])
-    await assert.rejects(operator(answer).asker.before('Start'), {
+    await assert.rejects(operator('skip', answer).asker.before('Start'), {
       exit: 130,
       message: 'Stopped before “Start”',
     })

@@ -218,13 +218,11 @@ test('a run fails if it cannot cancel the rollback timer', async () => {
   )
 })
 
-test('with --confirm a skipped step changes nothing, and an unskippable step stops the run', async () => {
+test('with --confirm the answer quit stops the run before the step', async () => {
   const w = simulate(demo)
-  w.skip('Stop')
-  const stop = (unskippable: boolean) => (run: Run) =>
-    run.change('Stop', run.members, () => assert.fail('called'), { unskippable })
-  assert.equal(await w.run(stop(false), ['--confirm']), 0)
-  await assert.rejects(w.run(stop(true), ['--confirm']), { exit: 130 })
+  w.quitAt('Stop')
+  const stop = (run: Run) => run.change('Stop', run.members, () => assert.fail('called'))
+  await assert.rejects(w.run(stop, ['--confirm']), { exit: 130 })
 })
 
 test('an interrupted rolling restart is changed if it has restarted a host, and else skipped', async () => {

@@ -116,7 +116,7 @@ test('a restore resumes after a kill at any command, also after a reboot', () =>
 
 test('a restore that is interrupted twice never takes old data for restored data', async () => {
   const w = restorable()
-  w.skip('Rename the old data and move the restored data in')
+  w.quitAt('Rename the old data and move the restored data in')
   await assert.rejects(w.restore([...RESTORE, '--confirm']), { exit: 130 })
   // The exchange works on etcd1 and etcd2, but not on etcd3.
   const { files } = w.machines.get('etcd3')!
@@ -201,13 +201,13 @@ test('etcd 3.4.23 restores with etcdctl and without a bump, also into a separate
   )
 })
 
-test('skipping any step with --confirm stops the restore there', async () => {
+test('quitting at any step with --confirm stops the restore there', async () => {
   const planned = restorable()
   await planned.restore([...RESTORE, '--dry-run'])
   for (const step of planned.events) {
     if (step.event !== 'step-end' || !step.changes.length) continue
     const w = restorable()
-    w.skip(step.title)
+    w.quitAt(step.title)
     await assert.rejects(w.restore([...RESTORE, '--confirm']), { exit: 130 }, step.title)
   }
 })

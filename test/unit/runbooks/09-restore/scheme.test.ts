@@ -71,7 +71,7 @@ test('members with settings keep their TLS', async () => {
 test('the command that resumes a restore keeps --without, also next to other options', async () => {
   const w = lost({})
   w.switchOff('etcd3')
-  w.skip('Stop all members')
+  w.quitAt('Stop all members')
   await assert.rejects(w.restore('--plaintext', '--without', 'etcd3', '--confirm'), { exit: 130 })
   const marker = w.machines.get('etcd1')!.files.get(operationMarker(w.cluster, w.cluster.members[0]!))!
   assert.deepEqual(resumeCommand(JSON.parse(marker.text!)).args, ['--without', 'etcd3'])

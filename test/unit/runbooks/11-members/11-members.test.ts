@@ -145,7 +145,7 @@ test('a member that serves in another cluster keeps its data', async () => {
   assert.equal(problem?.message, 'Not replacing etcd2: it serves in another cluster')
 })
 
-test('a dry run shows every step, and skipping a step of a join stops the run', async () => {
+test('a dry run shows every step, and quitting at a step of a join stops the run', async () => {
   const w = restorable(5)
   lose(w, 1)
   await w.join({ ...w.cluster, members: w.cluster.members.slice(0, 4) }, [
@@ -163,8 +163,8 @@ test('a dry run shows every step, and skipping a step of a join stops the run', 
   for (const title of titles.slice(0, 6)) {
     const w = restorable()
     lose(w, 1)
-    w.skip(title)
-    await assert.rejects(w.join(w.cluster, ['--confirm']), /later steps depend on it/)
+    w.quitAt(title)
+    await assert.rejects(w.join(w.cluster, ['--confirm']), /Stopped before/)
     assert.deepEqual(w.wrong, [])
   }
 })

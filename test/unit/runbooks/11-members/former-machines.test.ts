@@ -129,11 +129,11 @@ test('a dry run lists the revocation of a member that leaves', async () => {
   assert.match(plan.join('\n'), /member remove.*etcd1: write \S+revoked.crl.*etcd1: close all client/s)
 })
 
-test('a member keeps its certificates while it is only unreachable, or its removal is skipped', async () => {
+test('a member keeps its certificates while it is only unreachable, or the operator quits before its removal', async () => {
   const { w, revoked } = await site(temporaryFolder())
-  w.skip('Remove etcd3 from the cluster')
+  w.quitAt('Remove etcd3 from the cluster')
   const wanted = { ...w.cluster, members: w.cluster.members.slice(0, 2) }
-  await w.join(wanted, ['--confirm'])
+  await assert.rejects(w.join(wanted, ['--confirm']), { exit: 130 })
   assert.ok(w.machines.get('etcd3')!.runs)
   w.switchOff('etcd3')
   await w.join(w.cluster, ['--limit', 'etcd1,etcd2'])

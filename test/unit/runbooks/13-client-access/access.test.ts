@@ -13,6 +13,7 @@ import { site, TEAMS } from '../../etcd/clients/site.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { asked } from '../../simulation/fake-members.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
+import { withoutEffect } from '../../simulation/without-effect.ts'
 
 test('each client gets a user, a role and a folder, and a rerun changes nothing', async () => {
   const { w, etcd, directory } = await site()
@@ -144,10 +145,11 @@ test('a client whose certificate was revoked is given another one', async () => 
   assert.equal(serial, inspectCertificate(before)?.serial)
 })
 
-test('authentication stays off if the operator skips the users', async () => {
+test('authentication stays off if the users are missing', async () => {
   const { w, etcd } = await site()
-  w.skip('Update users and roles')
-  await assert.rejects(w.run(access, ['--confirm']), { message: /^Authentication stays off/ })
+  await assert.rejects(w.run(withoutEffect(access, 'Update users and roles')), {
+    message: /^Authentication stays off/,
+  })
   assert.equal(etcd.on, false)
 })
 

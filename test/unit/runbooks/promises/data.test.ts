@@ -156,7 +156,7 @@ describe('A restore is all or nothing', () => {
 
   test('a reboot starts no member of a half-restored cluster', async () => {
     const w = restorable()
-    w.skip('Rename the old data and move the restored data in')
+    w.quitAt('Rename the old data and move the restored data in')
     await assert.rejects(w.restore([...RESTORE, '--confirm']), { exit: 130 })
     w.reboot()
     assert.deepEqual(

@@ -95,7 +95,7 @@ const WITH_YES: [string, RegExp, Setup][] = [
     /undo_exchange/,
     async () => {
       const w = restorable()
-      w.skip('Start etcd with the restored data')
+      w.quitAt('Start etcd with the restored data')
       await assert.rejects(w.restore([...RESTORE, '--confirm']), { exit: 130 })
       return [w, words => w.restore(['--give-up', ...words])]
     },
