@@ -4,7 +4,7 @@ import { wordsAfter } from '../../lib/cli/argv.ts'
 import { takeDown } from '../reliability/lab.ts'
 import { asked } from '../runner/command-line.ts'
 import { useCleanEnvironment } from '../runner/environment.ts'
-import { commitTried, whenEnded } from '../runner/tested-commit.ts'
+import { commitTried, version, whenEnded } from '../runner/tested-commit.ts'
 import { closeMasters } from './control-masters.ts'
 import { ensureController } from './debian.ts'
 import { HELP, optionsOf, type PartName } from './options.ts'
@@ -56,7 +56,7 @@ for (const part of parts) {
   const save = (result: PartResult) => {
     const cores = availableParallelism()
     const at = new Date().toISOString()
-    results = merged(results, part, result, { at, commit, quick, cores, seconds: seconds(begun) })
+    results = merged(results, part, result, { at, version, commit, quick, cores, seconds: seconds(begun) })
     saveResults(results)
   }
   try {
@@ -81,5 +81,5 @@ for (const target of [...TARGETS, ...MEASUREMENTS]) {
     `${target.ratio.padEnd(21)} ${String(value).padStart(7)}  ${aimOf(target).padEnd(9)} ${met}  ${target.means}`,
   )
 }
-console.log(`${seconds(started)} s · test/bench/results.json · docs/performance.md`)
+console.log(`${seconds(started)} s · test/bench/results.json · test/bench/README.md`)
 process.exitCode = failures ? 1 : 0

@@ -26,7 +26,7 @@ const RUNBOOKS = [WORK.roll, WORK.backup, WORK.replacement, WORK.defragmentation
 
 type Plot = { part: PartName; draw: (runs: Run[]) => string }
 
-/** The pictures of docs/performance.md, by the name of their file. */
+/** The pictures of test/bench/README.md, by the name of their file. */
 const PLOTS: Record<string, Plot> = {
   noop: { part: 'noop', draw: runs => barsOf('Nothing to do, four hosts', runs) },
   fresh: { part: 'fresh', draw: runs => barsOf('A new cluster, four hosts', runs) },

@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { withMade } from '../docs/generated-section.ts'
 import { markdownTable } from '../docs/markdown.ts'
 import { ROOT } from '../lab/paths.ts'
@@ -7,6 +7,7 @@ import { largeTable, sizingTable } from './large/figures.ts'
 import type { PartName } from './options.ts'
 import { plotsOf } from './plots.ts'
 import { NOTHING, type Results, type Run } from './results.ts'
+import { summaryOf } from './summary.ts'
 import { formatDuration } from './svg.ts'
 import { aimOf, MEASUREMENTS, TARGETS, type Target, verdict } from './targets.ts'
 
@@ -62,7 +63,7 @@ const times = (results: Results, part: PartName): string => {
 const pictures = (results: Results, part: PartName): string =>
   plotsOf(results)
     .filter(([file]) => file.split(/[.-]/)[0] === part)
-    .map(([file]) => `![${file.replace('.svg', '')}](performance/${file})\n\n`)
+    .map(([file]) => `![${file.replace('.svg', '')}](plots/${file})\n\n`)
     .join('')
 
 const differences = ({ differs }: Results): string => {
@@ -78,7 +79,7 @@ const differences = ({ differs }: Results): string => {
     .join('\n\n')
 }
 
-/** The generated sections of the page. */
+/** The generated sections of the README. */
 const MADE: Record<string, (results: Results) => string> = {
   targets: results => figures(results, TARGETS),
   measurements: results => figures(results, MEASUREMENTS),
@@ -87,29 +88,32 @@ const MADE: Record<string, (results: Results) => string> = {
   differences,
   rolls: results => times(results, 'rolls'),
   large: results => `${pictures(results, 'large')}${times(results, 'large')}`,
-  sizing: sizingTable,
   keys: results => times(results, 'keys'),
   rtt: results => `${pictures(results, 'rtt')}${times(results, 'rtt')}`,
   scale: results => `${pictures(results, 'scale')}${times(results, 'scale')}`,
   startup: results => times(results, 'startup'),
 }
 
+const PAGES: Record<string, typeof MADE> = {
+  'test/bench/README.md': MADE,
+  'docs/results.md': { summary: summaryOf },
+  'docs/sizing.md': { sizing: sizingTable },
+}
+
 /** Renders the results into the page. @throws Error if a marker is missing */
-export const withResults = (page: string, results: Results): string => {
+export const withResults = (page: string, results: Results, sections = MADE): string => {
   let text = page
-  for (const [name, make] of Object.entries(MADE))
-    text = withMade(
-      text,
-      begin(name),
-      `${make(results)}\n`,
-      `docs/performance.md has lost the place for ${name}`,
-    )
+  for (const [name, make] of Object.entries(sections))
+    text = withMade(text, begin(name), `${make(results)}\n`, `A page has lost the marker ${begin(name)}`)
   return text
 }
 
+/** Each page that shows these results, with its new text. Paths are relative to the repository. */
+export const pagesOf = (results: Results): [file: string, text: string][] =>
+  Object.entries(PAGES).map(([file, sections]) => [file, withResults(textOf(ROOT + file), results, sections)])
+
 const RESULTS = `${ROOT}test/bench/results.json`
-const PAGE = `${ROOT}docs/performance.md`
-const PLOTS = `${ROOT}docs/performance`
+const PLOTS = `${ROOT}test/bench/plots`
 
 /** What was measured before this run. */
 export const loadResults = (): Results => {
@@ -117,10 +121,10 @@ export const loadResults = (): Results => {
   return text ? (JSON.parse(text) as Results) : NOTHING
 }
 
-/** Writes the results, the page and the plots. Called after each part, so an interrupted run keeps its results. */
+/** Writes the results, the pages and the plots. Called after each part, so an interrupted run keeps its results. */
 export const saveResults = (results: Results): void => {
   writeFileSync(RESULTS, `${JSON.stringify(results, undefined, 1)}\n`)
   mkdirSync(PLOTS, { recursive: true })
   for (const [file, svg] of plotsOf(results)) writeFileSync(`${PLOTS}/${file}`, svg)
-  writeFileSync(PAGE, withResults(readFileSync(PAGE, 'utf8'), results))
+  for (const [file, text] of pagesOf(results)) writeFileSync(ROOT + file, text)
 }

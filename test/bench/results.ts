@@ -41,6 +41,7 @@ export type Sizing = {
 /** When, where from and how thoroughly a part was measured (UTC, ISO 8601). */
 type Measured = {
   at: string
+  version: string
   commit: string
   quick: boolean
   cores: number

@@ -1,6 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
+import * as bench from '../bench/report.ts'
 import { ROOT } from '../lab/paths.ts'
+import * as reliability from '../reliability/report.ts'
 import { SAFETY_PAGE, safetyPage } from './guards-section.ts'
 import { example, jsonSchema } from './inventory-example.ts'
 import { PICTURE, picture, saveRecording } from './readme-picture.ts'
@@ -8,7 +10,7 @@ import { saveCommands } from './recorded-commands.ts'
 import { collectPages, PAGES } from './runbook-pages.ts'
 import { currentPage } from './scenarios-page.ts'
 
-// `npm run docs`: all that is written from the inventory's keys, the runbooks and the names of the end-to-end tests.
+// `npm run docs`: all that is written from the inventory's keys, the runbooks, the tests and their results.
 const { commands, picture: newRun } = parseArgs({
   options: { commands: { type: 'string' }, picture: { type: 'string' } },
 }).values
@@ -18,7 +20,9 @@ writeFileSync(`${ROOT}docs/hosts.schema.json`, jsonSchema())
 mkdirSync(PAGES, { recursive: true })
 for (const [file, text] of await collectPages()) writeFileSync(new URL(file, PAGES), text)
 writeFileSync(SAFETY_PAGE, await safetyPage())
-writeFileSync(`${ROOT}docs/scenarios.md`, currentPage())
+writeFileSync(`${ROOT}test/e2e/README.md`, currentPage())
+for (const [file, text] of bench.pagesOf(bench.loadResults())) writeFileSync(ROOT + file, text)
+for (const [file, text] of reliability.pagesOf(reliability.loadResults()!)) writeFileSync(ROOT + file, text)
 
 if (newRun) saveRecording(newRun)
 writeFileSync(PICTURE, picture())

@@ -8,19 +8,17 @@ import { GUIDES, idsOf, ROWS, type Row } from './scenarios.ts'
 export const proofsOf = ({ id }: Row, tests: readonly EndToEnd[]): EndToEnd[] =>
   tests.filter(({ name }) => idsOf(name).includes(id))
 
-/** Renders docs/scenarios.md. `pages` are the runbooks that can be linked. */
+/** Renders test/e2e/README.md. `pages` are the runbooks that can be linked. */
 export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): string => {
   const where = (row: Row) =>
     row.where
       .split(', ')
-      .map(name => (pages.includes(name) ? `[${name}](runbooks/${name}.md)` : name))
+      .map(name => (pages.includes(name) ? `[${name}](../../docs/runbooks/${name}.md)` : name))
       .join(', ')
   const proof = (row: Row) =>
     row.suite
-      ? `[reliability suite](reliability.md): ${row.suite}`
-      : proofsOf(row, tests)
-          .map(({ file, name }) => `${file}: ${name.replace(/^[^:]*: /, '')}`)
-          .join('<br>')
+      ? `[reliability suite](../reliability/README.md): ${row.suite}`
+      : [...new Set(proofsOf(row, tests).map(({ file }) => `[${file}](${file})`))].join(', ')
   const sections = Object.entries(GUIDES).map(([letter, title]) => {
     const rows = ROWS.filter(({ id }) => id.startsWith(letter))
     const cells = rows.map(row => [row.id, row.text, where(row), proof(row)])
@@ -30,14 +28,14 @@ export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string
     '# Scenarios',
     '<!-- Made from the names of the end-to-end tests by `npm run docs`. -->',
     'Sections A to E cover five kinds of published etcd guides, and F covers later operations. Each row names a result, its\n' +
-      'runbook and its end-to-end tests. `npm test` runs the quick tests, and `npm test -- thorough` runs all of them.',
+      'runbook and its test files. The name of each test starts with its row, such as `A7`.',
     ...sections,
   ]
     .join('\n\n')
     .concat('\n')
 }
 
-/** docs/scenarios.md as it should be now. */
+/** test/e2e/README.md as it should be now. */
 export const currentPage = (): string =>
   scenariosPage(
     endToEndTests(),

@@ -101,7 +101,7 @@ export const ROWS: Row[] = [
       '13-client-access',
     ],
     4: [
-      'Patroni and Kubernetes keep working while runbooks run: see [the measurements](reliability.md#patroni-and-kubernetes)',
+      'Patroni and Kubernetes keep working while runbooks run: see [the measurements](../../docs/results.md#patroni-and-kubernetes)',
       '04-cluster, 08-backup, 10-upgrade, 11-members, 12-rotate-certificates, 13-client-access, 14-maintenance',
     ],
     5: [
@@ -114,7 +114,10 @@ export const ROWS: Row[] = [
       'An etcd that another tool runs moves to new machines while clients write. It can go back until the old members leave',
       '16-move, 11-members',
     ],
-    9: ['The [files on a host](hosts.md) are listed, and one command removes them', 'docs, 19-remove'],
+    9: [
+      'The [files on a host](../../docs/hosts.md) are listed, and one command removes them',
+      'docs, 19-remove',
+    ],
     10: [
       'With a large database, a slow start is not a failure, and quota and disk are checked first',
       '04-cluster, 08-backup, 09-restore, 10-upgrade, 11-members, 14-maintenance',
@@ -122,15 +125,15 @@ export const ROWS: Row[] = [
   }),
   ...rows('H', {
     1: [
-      'A reviewer sees the [commands](commands.md) and the new files before a change. The record has the commands',
+      'A reviewer sees the [commands](../../docs/commands.md) and the new files before a change. The record has the commands',
       '04-cluster, 09-restore, 14-maintenance',
     ],
     2: [
-      'Several operators [work on one cluster](team.md) from their own repository. An old copy of `pki/` is refused',
+      'Several operators [work on one cluster](../../docs/team.md) from their own repository. An old copy of `pki/` is refused',
       '05-pki, 12-rotate-certificates, 13-client-access',
     ],
     3: [
-      'A [compromised host](../SECURITY.md) chooses no login and no name in a certificate, and loses its access when it leaves',
+      'A [compromised host](../../SECURITY.md) chooses no login and no name in a certificate, and loses its access when it leaves',
       '05-pki, 07-haproxy, 11-members',
     ],
     4: ['Deleted or overwritten keys come back from etcd’s own history, also without a backup', '09-restore'],

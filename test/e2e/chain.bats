@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Runs all.ts on empty hosts, and checks the result. The tests build on one another. IDs such as A2 refer to
-# docs/scenarios.md.
+# test/e2e/README.md.
 
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash

@@ -13,7 +13,7 @@ import { useCleanEnvironment } from '../runner/environment.ts'
 import { commitTried } from '../runner/tested-commit.ts'
 import { cellsOf, matrixTable, merged, type Row, rowsIn } from './page.ts'
 
-const HELP = `Tests each available etcd version on Debian 12, and one version on each other release. Updates docs/matrix.md.
+const HELP = `Tests each available etcd version on Debian 12, and one version on each other release. Updates test/matrix/README.md.
 
   npm run matrix                        run all tests, about 25 minutes on an idle machine
   npm run matrix -- --only 3.4.23       test one version on all releases (repeatable), and keep the other results
@@ -25,7 +25,7 @@ Versions: Debian's own (3.4.23, 3.5.16, the newest 3.5), and every official arch
 Debian 11 cannot run Debian's builds. With micromamba installed, it gets conda-forge's 3.4.16.`
 
 const root = new URL('../..', import.meta.url).pathname
-const page = `${root}docs/matrix.md`
+const page = `${root}test/matrix/README.md`
 const BEGIN = '<!-- Made from the results of the tests by `npm run matrix`. -->'
 const results = `${root}test/results/matrix`
 const DEBIAN: Record<Image, string> = { bullseye: '11', bookworm: '12', trixie: '13', testing: 'testing' }
@@ -102,9 +102,9 @@ const rows = tried.map(({ row }) => row)
 const table = matrixTable(merged(only || images || what ? rowsIn(textOf(page)) : [], rows))
 writeFileSync(
   page,
-  withMade(textOf(page), BEGIN, `${table}\n`, 'docs/matrix.md has no markers for its table'),
+  withMade(textOf(page), BEGIN, `${table}\n`, 'test/matrix/README.md has no markers for its table'),
 )
 const sum = (of: 'passed' | 'failed') =>
   tried.flatMap(({ results }) => results).reduce((total, result) => total + result[of], 0)
-console.log(`\nThe table: docs/matrix.md\n${sum('passed')} passed, ${sum('failed')} failed`)
+console.log(`\nThe table: test/matrix/README.md\n${sum('passed')} passed, ${sum('failed')} failed`)
 process.exitCode = sum('failed') || !sum('passed') ? 1 : 0

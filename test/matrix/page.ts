@@ -36,7 +36,7 @@ export const merged = (before: Row[], now: Row[]): Row[] => {
   )
 }
 
-/** Renders the table of docs/matrix.md. */
+/** Renders the table of test/matrix/README.md. */
 export const matrixTable = (rows: Row[]): string => {
   const columns = [...new Set(rows.flatMap(({ cells }) => Object.keys(cells)))]
   const lines = rows.map(({ version, debian, on, cells }) => [

@@ -12,7 +12,7 @@ npm run reliability -- --quick            run a sample without a lab, and save n
 npm run reliability -- --seed 42          repeat the random choices of an earlier run
 KEEP_LAB=1 npm run reliability -- …       keep the labs for debugging
 
-Each result goes to test/reliability/results.json and docs/reliability.md immediately.`
+Each result goes to test/reliability/results.json and test/reliability/README.md immediately.`
 
 /** The options, and the saved results that --resume and --only continue. @throws Problem exit 2 */
 export const optionsOf = (

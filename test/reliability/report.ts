@@ -1,9 +1,10 @@
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { withMade } from '../docs/generated-section.ts'
 import { ROOT } from '../lab/paths.ts'
 import { textOf } from '../runner/bats.ts'
 import { type CaseResult, type Results, read, written } from './results.ts'
+import { summaryOf } from './summary.ts'
 import { tablesOf } from './tables.ts'
 
 const escaped = (text: string): string =>
@@ -27,7 +28,6 @@ export const junit = (cases: CaseResult[]): string => {
 const BEGIN = '<!-- Made from test/reliability/results.json by `npm run reliability`. -->'
 
 const RESULTS = `${ROOT}test/reliability/results.json`
-const PAGE = `${ROOT}docs/reliability.md`
 const SCRATCH = `${ROOT}test/results`
 
 /** The saved results, if there are any. */
@@ -36,6 +36,13 @@ export const loadResults = (): Results | undefined => {
   return text ? read(text) : undefined
 }
 
+/** Each page that shows these results, with its new text. Paths are relative to the repository. */
+export const pagesOf = (results: Results): [file: string, text: string][] =>
+  Object.entries({
+    'test/reliability/README.md': tablesOf(results),
+    'docs/results.md': summaryOf(results.cases),
+  }).map(([file, made]) => [file, withMade(textOf(ROOT + file), BEGIN, made, `${file} has lost its markers`)])
+
 /** A kill leaves the old file or the new file. */
 const replace = (path: string, text: string): void => {
   const temporary = `${SCRATCH}/reliability.part`
@@ -43,7 +50,7 @@ const replace = (path: string, text: string): void => {
   renameSync(temporary, path)
 }
 
-/** Writes the JUnit report. Without --quick, also writes the results and the page. */
+/** Writes the JUnit report. Without --quick, also writes the results and the pages. */
 export const saveResults = (results: Results, quick: boolean): void => {
   mkdirSync(SCRATCH, { recursive: true })
   writeFileSync(`${SCRATCH}/reliability.xml`, junit(results.cases))
@@ -51,9 +58,5 @@ export const saveResults = (results: Results, quick: boolean): void => {
   // Keep local paths out of the results.
   const text = written(results).replaceAll(ROOT, '').replaceAll(`${tmpdir()}/`, '')
   replace(RESULTS, text)
-  const page = readFileSync(PAGE, 'utf8')
-  replace(
-    PAGE,
-    withMade(page, BEGIN, tablesOf(read(text)), 'docs/reliability.md has no markers for its tables'),
-  )
+  for (const [file, page] of pagesOf(read(text))) replace(ROOT + file, page)
 }

@@ -1,7 +1,7 @@
 import type { Outcome, PartName, Seen } from './case.ts'
 
 /** A case's last run. The date is in UTC. The seconds include the setup since the previous case of its lane. */
-export type Tried = { at: string; commit: string; seed: number; seconds: number }
+export type Tried = { at: string; version: string; commit: string; seed: number; seconds: number }
 
 /** A case with its last outcome, if it has run. */
 export type CaseResult = { part: PartName; id: string; title: string; outcome?: Outcome; tried?: Tried }

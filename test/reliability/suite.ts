@@ -1,3 +1,4 @@
+import { version } from '../runner/tested-commit.ts'
 import type { Case, Lane, Options, Outcome, Suite } from './case.ts'
 import { type CaseResult, keyOf } from './results.ts'
 
@@ -67,7 +68,7 @@ export const runLane = async (lane: Lane, round: Round): Promise<void> => {
     const seconds = Math.round((performance.now() - since) / 100) / 10
     since = performance.now()
     const at = new Date().toISOString().slice(0, 10)
-    const result = { part, id, title, outcome, tried: { at, commit, seed: options.seed, seconds } }
+    const result = { part, id, title, outcome, tried: { at, version, commit, seed: options.seed, seconds } }
     kept.set(keyOf(result), result)
     finished.add(keyOf(result))
     round.onResult(result)

@@ -3,13 +3,13 @@ import { PARTS, type PartName } from './case.ts'
 import { clientsTable } from './clients/table.ts'
 import { type CaseResult, casesOf, failuresOf, keyOf, lastLine, type Results, totalOf } from './results.ts'
 
-const count = (number: number): string => number.toLocaleString('en')
+export const count = (number: number): string => number.toLocaleString('en')
 const minutes = (seconds: number): string => count(Math.ceil(seconds / 60))
 const quoted = (text?: string): string => (text ? `\`\` ${text} \`\`` : '')
-const allOf = (values: (string | number | undefined)[]): string =>
+export const allOf = (values: (string | number | undefined)[]): string =>
   [...new Set(values.filter(value => value !== undefined && value !== ''))].join(', ')
 
-const passed = (cases: CaseResult[]): string => {
+export const passed = (cases: CaseResult[]): string => {
   const { ok, of } = totalOf(cases)
   return ok === of ? `${count(ok)} of ${count(of)}` : `**${count(ok)} of ${count(of)}**`
 }
@@ -82,7 +82,7 @@ const withNotes = (column: string, cases: CaseResult[]): string =>
     cases.map(each => [each.title, each.outcome?.ok ? quoted(each.outcome.said) : '', result(each)]),
   )
 
-/** The generated part of docs/reliability.md. Pure. */
+/** The generated part of test/reliability/README.md. Pure. */
 export const tablesOf = (results: Results): string => {
   const { cases } = results
   const { tried, ok, of, seconds } = totalOf(cases)

@@ -1,9 +1,13 @@
+import { readFileSync } from 'node:fs'
 import { $ } from 'zx'
 import { ROOT } from '../lab/paths.ts'
 
 /** Empty outside a git repository. */
 const revision = async (...words: string[]): Promise<string> =>
   (await $({ nothrow: true, quiet: true, cwd: ROOT })`git rev-parse ${words}`).stdout.trim()
+
+/** The tested version of the runbooks. */
+export const version: string = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8')).version
 
 /** The short hash of the tested commit. */
 export const commitTried = () => revision('--short', 'HEAD')

@@ -1,6 +1,6 @@
 import { count } from '../../../lib/util/text.ts'
 
-/** The newest patch release of 3.6 with a confirmed checksum: see docs/matrix.md. */
+/** The newest patch release of 3.6 with a confirmed checksum: see docs/inventory.md. */
 export const DEFAULT_VERSION = '3.6.17'
 /** The newest known patch release of each minor version. */
 const NEWEST = ['3.4.45', '3.5.36', '3.6.17', '3.7.4']

@@ -9,11 +9,14 @@ const GOAL_MS = 1000
 /** A leadership transfer can drop a forwarded write, which then times out after 7 s. Only a longer pause fails a case. */
 const LIMIT_MS = 8000
 
+export const isDisturbed = ({ demotions, errors, longestPauseMs }: Measured['clients'][string]): boolean =>
+  demotions > 0 || errors > 0 || longestPauseMs > GOAL_MS
+
 const cell = (client?: Measured['clients'][string]): string => {
   if (!client) return 'not run'
   const { demotions, longestPauseMs, errors, wasPaused } = client
   const text = `${demotions} · ${longestPauseMs.toLocaleString('en')} ms · ${errors}`
-  return `${demotions || errors || longestPauseMs > GOAL_MS ? `**${text}**` : text}${wasPaused ? ' (P)' : ''}`
+  return `${isDisturbed(client) ? `**${text}**` : text}${wasPaused ? ' (P)' : ''}`
 }
 
 /** Fails for a demotion or a long pause of any program that is not in `mayDisturb`. */

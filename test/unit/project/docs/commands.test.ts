@@ -28,9 +28,7 @@ const rejectedIn = (text: string): string[] =>
   })
 
 test('Every runbook command in the README, the docs and the examples has valid options', () => {
-  // reliability.md has recorded messages, cut off at any character.
-  const pages = filesIn('docs', /\.md$/).filter(page => page !== 'docs/reliability.md')
-  const files = ['README.md', ...pages, ...filesIn('examples', /\./)]
+  const files = ['README.md', ...filesIn('docs', /\.md$/), ...filesIn('examples', /\./)]
   assert.deepEqual(
     files.flatMap(file => rejectedIn(textOf(file)).map(reason => `${file}: ${reason}`)),
     [],

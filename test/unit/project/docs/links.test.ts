@@ -9,6 +9,7 @@ const pages = [
   ...readdirSync(new URL('docs/', root), { recursive: true, encoding: 'utf8' })
     .filter(file => file.endsWith('.md'))
     .map(file => `docs/${file}`),
+  ...['bench', 'e2e', 'matrix', 'reliability'].map(suite => `test/${suite}/README.md`),
 ]
 const textOf = (page: string) => readFileSync(new URL(page, root), 'utf8')
 /** Removes code, which cannot contain links. */

@@ -72,7 +72,7 @@ test('the row for 8 GB is marked as extrapolated, and needs two measured sizes',
 })
 
 test('measuring another part keeps the sizing', () => {
-  const measured = { at: '', commit: '', quick: false, cores: 2, seconds: 7 }
+  const measured = { at: '', version: '1.0.0', commit: '', quick: false, cores: 2, seconds: 7 }
   const before = merged(NOTHING, 'large', { runs: [], ratios: {}, sizing: [size(1)] }, measured)
   assert.deepEqual(merged(before, 'noop', { runs: [], ratios: {} }, measured).sizing, [size(1)])
 })

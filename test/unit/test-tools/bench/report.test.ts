@@ -6,8 +6,15 @@ import { withResults } from '../../../bench/report.ts'
 import { merged, NOTHING, runOf } from '../../../bench/results.ts'
 import { bars, formatDuration, lines, niceStep } from '../../../bench/svg.ts'
 
-const page = readFileSync(new URL('../../../../docs/performance.md', import.meta.url), 'utf8')
-const measured = { at: '2026-01-02T03:04:05.000Z', commit: 'abc1234', quick: false, cores: 2, seconds: 7 }
+const page = readFileSync(new URL('../../../bench/README.md', import.meta.url), 'utf8')
+const measured = {
+  at: '2026-01-02T03:04Z',
+  version: '1.0.0',
+  commit: 'abc1234',
+  quick: false,
+  cores: 2,
+  seconds: 7,
+}
 const results = merged(
   NOTHING,
   'rtt',
@@ -24,7 +31,7 @@ test('the page shows each result next to its target', () => {
   assert.match(text, /\| `noop_rtts` \| 13 \| almost empty \|/)
   assert.match(text, /\| ours \| 100 ms \| 1\.10 s \| 1\.10 s – 1\.10 s \| 0\.40 s \| 1 \|/)
   assert.match(text, /Measured on 2026-01-02 at abc1234 on 2 cores\. The database was almost empty\./)
-  assert.match(text, /!\[rtt\]\(performance\/rtt\.svg\)/)
+  assert.match(text, /!\[rtt\]\(plots\/rtt\.svg\)/)
 })
 
 test('rendering the same results again changes nothing', () => {
@@ -33,7 +40,7 @@ test('rendering the same results again changes nothing', () => {
 })
 
 test('a page without its markers is an error', () => {
-  assert.throws(() => withResults('# Performance', results), /lost the place for targets/)
+  assert.throws(() => withResults('# Performance', results), /lost the marker .*: targets/)
 })
 
 const widths = (svg: string) =>

@@ -3,7 +3,14 @@ import { test } from 'node:test'
 import { medianOf, merged, NOTHING, runOf } from '../../../bench/results.ts'
 import { aimOf, isMet, type Target, verdict } from '../../../bench/targets.ts'
 
-const measured = { at: '2026-01-02T03:04:05.000Z', commit: 'abc1234', quick: true, cores: 2, seconds: 7 }
+const measured = {
+  at: '2026-01-02T03:04Z',
+  version: '1.0.0',
+  commit: 'abc1234',
+  quick: true,
+  cores: 2,
+  seconds: 7,
+}
 
 test('a run has its samples, median, minimum and maximum', () => {
   const run = runOf(
