@@ -44,7 +44,7 @@ export default runbook(
   {
     title: 'Preflight',
     summary: 'Check the hosts; set names and firewall',
-    takes: ['confirm-cluster'],
+    extraCommonOptions: ['confirm-cluster'],
     examples: [
       'zx runbooks/00-preflight.ts            # check all hosts',
       'zx runbooks/00-preflight.ts --verbose  # show the table even without findings',
@@ -148,7 +148,7 @@ async function laterFailure(hosts: Host[], adopt = false) {
 
 async function unmanagedHaproxy(host: Host) {
   if ((await hasHaproxy(host)) || !(await host.text(haproxyConfig))) return
-  return (await compare(host, await haproxySettings(host))).map(change => change.unmanaged)
+  return (await compare(host, await haproxySettings(host))).map(change => change.refusalWithoutAdopt)
 }
 
 async function tableRows(host: Host, findings: HostProblem[], dryRun?: boolean) {

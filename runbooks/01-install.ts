@@ -2,10 +2,18 @@
 //
 // The inventory, hosts.yaml, lists the machines. The examples in these scripts are for its cluster demo, with the
 // members etcd1 to etcd3 at 10.0.0.11 to 10.0.0.13. templates/README.md explains the syntax of the templates.
-// By hand, work in this order: 01, 02, 03, 05, 06, 04, 07, 08. etcd needs its certificates before its first start.
 //
-// Each script has a definition (its help, and its exceptions from the guards), and then a body with the steps.
-// Guards are the safety checks before every run: see docs/safety.md.
+// etcd needs its certificates before its first start. So by hand, work in this order: 01, 02, 03, 05, 06, 04, 07, 08.
+// The scripts work in the order of their numbers, because 04 runs 05 if needed. all.ts runs 05 before 04.
+// Files are 0644 root:root, unless a header has another mode. Keep a template's line “Managed by etcd-runbooks” only if
+// the scripts may replace that file later.
+//
+// Each script has a definition, and then a body with the steps. In all scripts:
+//   guards               the safety checks before every run: see docs/safety.md
+//   options.own          the options that the definition declares. The rest of `options` is common to all scripts
+//   change(title, …)     a step. Inside it, host.change`…` runs commands, and host.change({ timeout })`…` sets options
+//   $SESSION             a temporary directory on the host, with the uploaded files
+//   until_ok, put_file   shell functions from the *.sh files. They are sent with each command that calls them
 //
 // By hand, for version 3.6.17:
 //   1. Download https://github.com/etcd-io/etcd/releases/download/v3.6.17/etcd-v3.6.17-linux-amd64.tar.gz.
@@ -29,7 +37,7 @@ import { matchesRecordedChecksums } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { GUARD_EXCEPTIONS } from './tasks/01-install/guards.ts'
+import { SKIPPED_GUARDS } from './tasks/01-install/guards.ts'
 import { leaveOldBin, MANAGED_BINARY } from './tasks/01-install/old-links.ts'
 import { installPackages } from './tasks/01-install/packages.ts'
 
@@ -38,7 +46,7 @@ export default runbook(
   {
     title: 'Install',
     summary: 'Install and verify the etcd binaries',
-    changesOnly: 'members',
+    targetHosts: 'members',
     examples: [
       'zx runbooks/01-install.ts --dry-run      # show what would change',
       'zx runbooks/01-install.ts                # install; nothing restarts',
@@ -46,7 +54,7 @@ export default runbook(
     ],
     next: runbookCommand('02-unit'),
     prepare: requireArchive,
-    exceptions: GUARD_EXCEPTIONS,
+    exceptions: SKIPPED_GUARDS,
   },
   async run => {
     const { cluster, members, ensure } = run
@@ -87,6 +95,7 @@ export async function unpackedRelease(host: Host) {
   const downloads = urls.map(
     url => sh`curl -fsSL --connect-timeout 10 --speed-limit 1000 --speed-time 30 -o ${archive} ${url} ||`,
   )
+  // The shell functions are in etcd/install/install.sh.
   const script = sh`
     recreate_directory ${staging}
     ${urls.length ? [...downloads, sh`downloads_failed ${urls}`] : sh`cp "$SESSION"/${local} ${archive}`}
@@ -104,5 +113,5 @@ const binaryLink = (name: ReturnType<typeof binariesOf>[number]) => async (host:
     paths.binary(cluster, name),
     MANAGED_BINARY,
   )(host)
-  return change && cluster.adopting ? { ...change, unmanaged: undefined } : change
+  return change && cluster.adopting ? { ...change, refusalWithoutAdopt: undefined } : change
 }

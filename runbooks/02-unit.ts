@@ -3,10 +3,10 @@
 // By hand:
 //   1. Create the system user etcd, without a login.
 //   2. Write the unit, which confines etcd to its data directory. Run `systemctl daemon-reload` and
-//      `systemctl enable etcd`.
+//      `systemctl enable etcd`. Leave out the lines with etcd-firewall.service, which only 00-preflight installs.
 //
 // The result:
-//   /etc/systemd/system/etcd.service                   from templates/etcd.service
+//   /etc/systemd/system/etcd.service                   from templates/etcd.service (0644 root:root)
 //   /etc/etcd/                                         for the settings and the certificates (0755 root:root)
 //   /etc/needrestart/conf.d/etcd-runbooks-etcd.conf    optional: keeps an update of packages from restarting all members
 
@@ -22,26 +22,26 @@ import { inspectMember, isInFormedCluster, type Member, tlsPhaseFor } from './et
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { noAutomaticRestart } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
-import { effectiveUnit, unitValues } from './etcd/config/unit.ts'
+import { runtimeDirectives, unitValues } from './etcd/config/unit.ts'
 import { keepsVersion } from './etcd/health/minor-version.ts'
 import * as paths from './etcd/inventory/paths.ts'
-import { ALLOWED_BEFORE_RESTORE } from './etcd/launcher/exceptions.ts'
+import { GUARDS_SKIPPED_WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { expectsOtherUnit, settingsFiles } from './etcd/service/settings.ts'
+import { isPackagedOrAdopting, settingsFiles } from './etcd/service/settings.ts'
 
 export default runbook(
   import.meta,
   {
     title: 'Unit',
     summary: 'Write and enable the systemd unit of etcd',
-    changesOnly: 'members',
+    targetHosts: 'members',
     examples: [
       'zx runbooks/02-unit.ts --dry-run  # show what would change',
       'zx runbooks/02-unit.ts            # write the unit; nothing restarts',
       'systemd-analyze security etcd.service  # on a member: about 1.1',
     ],
     next: runbookCommand('03-datadir'),
-    exceptions: [ALLOWED_BEFORE_RESTORE],
+    exceptions: [GUARDS_SKIPPED_WITHOUT_QUORUM],
   },
   async run => {
     const { members, ensure, report } = run
@@ -84,7 +84,10 @@ export function etcdUnit(member: Member, phase: TlsPhase): Resource[] {
   const { cluster } = member
   const text = (kernel: KernelFeatures) =>
     template('etcd.service', { ...unitValues(cluster, member), ...kernel })
-  const options = { restartsIfChanged: effectiveUnit, mayHideOtherUnit: expectsOtherUnit(cluster) }
+  const options = {
+    restartsIfChanged: runtimeDirectives,
+    mayOverrideVendorUnit: isPackagedOrAdopting(cluster),
+  }
   // The cluster exists already, on these members or, with 16-move, on other machines.
   const mustJoinFirst = !member.hasData && (cluster.oldClusterUrl || cluster.members.some(isInFormedCluster))
   return [

@@ -16,7 +16,7 @@ import { dataWithoutSettings } from './etcd/cluster/other-etcd.ts'
 import { type ClusterState, inspect, membersOf } from './etcd/cluster/state.ts'
 import { lostData } from './etcd/health/recovery.ts'
 import * as paths from './etcd/inventory/paths.ts'
-import { ALLOWED_BEFORE_RESTORE } from './etcd/launcher/exceptions.ts'
+import { GUARDS_SKIPPED_WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 
 export default runbook(
@@ -24,14 +24,14 @@ export default runbook(
   {
     title: 'Data directory',
     summary: 'Create the data directories',
-    changesOnly: 'members',
+    targetHosts: 'members',
     examples: [
       'zx runbooks/03-datadir.ts --dry-run      # show what would change',
       'zx runbooks/03-datadir.ts                # create them on all members',
       'zx runbooks/03-datadir.ts --limit etcd3  # create it on one member',
     ],
     next: runbookCommand('04-cluster'),
-    exceptions: [ALLOWED_BEFORE_RESTORE],
+    exceptions: [GUARDS_SKIPPED_WITHOUT_QUORUM],
   },
   async (run, { membersWillJoin = false }: { membersWillJoin?: boolean } = {}) => {
     const { cluster, members, check, ensure } = run

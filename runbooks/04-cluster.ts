@@ -44,10 +44,10 @@ import { smokeTest } from './etcd/service/smoke-test.ts'
 import { beginBootstrap, finishBootstrap, needsBootstrap } from './tasks/04-cluster/bootstrap.ts'
 import { checkLocalFiles, checkVersions } from './tasks/04-cluster/checks.ts'
 import {
-  GUARD_EXCEPTIONS,
   guardRunningMembers,
   keepsSettings,
-  unrelatedChanges,
+  SKIPPED_GUARDS,
+  wouldBootstrapOrReconfigure,
 } from './tasks/04-cluster/guards.ts'
 import { checkAndPrepare } from './tasks/04-cluster/prepare.ts'
 import { beforeStart, ifStartFails, isOutage, isRunning, membersToStart } from './tasks/04-cluster/start.ts'
@@ -57,14 +57,14 @@ export default runbook(
   {
     title: 'Cluster',
     summary: 'Start etcd, or apply changed settings',
-    takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
+    extraCommonOptions: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     options: {
       restart: 'restart running members one at a time, even without a change',
       plaintext: 'start a new cluster without TLS',
       'new-cluster': 'bootstrap an empty cluster after all data was lost',
     },
     excludes: { restart: ['plaintext', 'new-cluster'] },
-    changesOnly: 'members',
+    targetHosts: 'members',
     examples: [
       'zx runbooks/04-cluster.ts --dry-run    # show diffs and the order of restarts',
       'zx runbooks/04-cluster.ts              # apply them, one member at a time',
@@ -72,8 +72,8 @@ export default runbook(
       'zx runbooks/04-cluster.ts --plaintext  # start without TLS',
     ],
     next: runbookCommand('05-pki'),
-    exceptions: GUARD_EXCEPTIONS,
-    refusesWhenIncluded: unrelatedChanges,
+    exceptions: SKIPPED_GUARDS,
+    guardWhenIncluded: wouldBootstrapOrReconfigure,
     prepare: checkLocalFiles,
   },
   async run => {
@@ -105,7 +105,7 @@ export default runbook(
     await checkVersions(run)
     await guardRunningMembers(run, running, settings, mustRestart)
     // A member that has crashed during this run counts as running, so that it also restarts with the new settings.
-    const etcd = { ...etcdService(run, quotaTooSmall), isRunning: async () => true }
+    const etcd = { ...etcdService(run, { refuseIf: quotaTooSmall }), isRunning: async () => true }
     const title = mustRestart.length ? 'Restart running members' : 'Update the settings of running members'
     await rolling(title, running, settings, etcd, { mustRestart })
 
@@ -150,6 +150,7 @@ async function startMembers(run: Run) {
   const stopped = await membersToStart(run)
   const hasData = stopped.every(member => member.hasData && !member.isBootstrapping)
   const options = hasData ? dataTimeout(cluster) : { timeout: 120 }
+  // until_answering is in etcd/service/loading.sh, and until_ok in lib/resources/wait.sh.
   const start = (member: Member) => sh`
     ${beforeStart(member)}
     systemctl start etcd.service --no-block`

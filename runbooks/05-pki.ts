@@ -48,7 +48,7 @@ import { hostCertificates } from './etcd/pki/host-certificates.ts'
 import { recordCertificateSerials } from './etcd/pki/serial-record.ts'
 import { hasNotLoadedCas, hasOldCa } from './etcd/pki/trusted-cas.ts'
 import { trustProblems, unknownAdminUser, unlockKeys } from './tasks/05-pki/checks.ts'
-import { GUARD_EXCEPTIONS } from './tasks/05-pki/guards.ts'
+import { SKIPPED_GUARDS } from './tasks/05-pki/guards.ts'
 import { showCertificates } from './tasks/05-pki/table.ts'
 import { addCasToMembers, addCaToLoadBalancers, removeOldCas } from './tasks/05-pki/trust.ts'
 import { onlyUpdatesLocalPki, requireCopyToFetch, updateLocalPki } from './tasks/05-pki/update.ts'
@@ -58,16 +58,16 @@ export default runbook(
   {
     title: 'Certificates',
     summary: 'Create CAs; issue and renew certificates',
-    takes: ['allow-downtime', 'pki-passphrase-fd'],
+    extraCommonOptions: ['allow-downtime', 'pki-passphrase-fd'],
     options: {
       fetch: 'only replace an old pki/ with its newest copy in restic',
-      'accept-record': 'only accept what an old pki/ lacks, if no newer copy exists',
+      'accept-record': 'only update an old pki/ from the hosts, if no newer copy exists',
     },
     excludes: {
       fetch: ['accept-record', 'limit', 'allow-downtime', 'adopt'],
       'accept-record': ['limit', 'allow-downtime', 'adopt'],
     },
-    needs: run => (onlyUpdatesLocalPki(run) ? [] : run.hosts),
+    requiredHosts: run => (onlyUpdatesLocalPki(run) ? [] : run.hosts),
     examples: [
       'zx runbooks/05-pki.ts --dry-run  # show what would change',
       'zx runbooks/05-pki.ts            # issue missing and expiring certificates',
@@ -78,8 +78,8 @@ export default runbook(
       requireCopyToFetch(cluster, options)
       return unlockKeys(cluster, options, prompts)
     },
-    changesPki: run => !onlyUpdatesLocalPki(run),
-    exceptions: GUARD_EXCEPTIONS,
+    issuesOrRevokesCertificates: run => !onlyUpdatesLocalPki(run),
+    exceptions: SKIPPED_GUARDS,
   },
   async (run, { renewBefore }: { renewBefore?: Date } = {}) => {
     const { cluster, hosts, members, loadBalancers, options, check, ensure } = run

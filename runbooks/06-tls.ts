@@ -33,7 +33,7 @@ import { wouldBreakPrograms } from './etcd/service/pending-endpoints.ts'
 import { etcdService, untilHealthy, updatePeerUrl } from './etcd/service/restart.ts'
 import { settingsFiles } from './etcd/service/settings.ts'
 import { smokeTest } from './etcd/service/smoke-test.ts'
-import { membersNotYetIn, notReadyForTls, unrelatedChanges } from './tasks/06-tls/checks.ts'
+import { membersNotYetIn, notReadyForTls, wouldChangeMoreThanTls } from './tasks/06-tls/checks.ts'
 import { createClientCredentials } from './tasks/06-tls/clients.ts'
 
 export default runbook(
@@ -41,15 +41,15 @@ export default runbook(
   {
     title: 'TLS',
     summary: 'Install etcdctls; migrate http to TLS',
-    wholeCluster: true,
-    takes: ['allow-downtime'],
+    needsEveryHost: true,
+    extraCommonOptions: ['allow-downtime'],
     examples: [
       'zx runbooks/06-tls.ts --dry-run  # show what would change',
       'zx runbooks/06-tls.ts            # migrate; clients must switch to https',
     ],
     next: runbookCommand('07-haproxy'),
     prepare: requireDistinctPeerCertificates,
-    refusesSideEffects: run => [unrelatedChanges(run), wouldBreakPrograms(run)],
+    guardWhenRunDirectly: run => [wouldChangeMoreThanTls(run), wouldBreakPrograms(run)],
   },
   async (run, { skipsMigration = false }: { skipsMigration?: boolean } = {}) => {
     // 1. Migrate the members that still serve http. A new cluster has none.
@@ -107,7 +107,7 @@ function settingsFor(phase: TlsPhase) {
 
 /** The usual rolling restart, but it needs all members, and it updates the peer URL. It asks only once. */
 function restartForTls(run: Run, question: string): Service {
-  const etcd = etcdService(run, state => [notReadyForTls(state), quotaTooSmall(state)])
+  const etcd = etcdService(run, { refuseIf: state => [notReadyForTls(state), quotaTooSmall(state)] })
   let hasAgreed = false
   return {
     ...etcd,

@@ -8,13 +8,13 @@
 //   3. On a member, read through the load balancer: `etcdctls --endpoints https://10.0.0.21:2379 member list`.
 //
 // The result:
-//   /etc/haproxy/haproxy.cfg                                    from templates/haproxy.cfg
+//   /etc/haproxy/haproxy.cfg                                    from templates/haproxy.cfg (0644 root:root)
 //   /etc/systemd/system/haproxy.service.d/etcd-runbooks.conf    from templates/haproxy.service.d
 //   /etc/needrestart/conf.d/etcd-runbooks-haproxy.conf          optional: keeps an update of packages from restarting it
 //   /etc/keepalived/keepalived.conf                             from templates/keepalived.conf
 
 import { notice, runbookCommand } from '../lib/errors/problem.ts'
-import { file, wholeText } from '../lib/resources/files.ts'
+import { file } from '../lib/resources/files.ts'
 import { osPackage } from '../lib/resources/packages.ts'
 import { running } from '../lib/resources/systemd.ts'
 import { type Host, reachable } from '../lib/steps/host.ts'
@@ -41,14 +41,14 @@ import {
   wouldInstallHaproxy,
 } from './tasks/07-haproxy/checks.ts'
 import { removeKeepalived, setUpKeepalived } from './tasks/07-haproxy/keepalived.ts'
-import { formerLoadBalancers, revokeLoadBalancers } from './tasks/07-haproxy/revoke.ts'
+import { formerLoadBalancers, revokeRemovedLoadBalancers } from './tasks/07-haproxy/revoke.ts'
 
 export default runbook(
   import.meta,
   {
     title: 'HAProxy',
     summary: 'Set up load balancers and a virtual IP',
-    changesOnly: 'loadBalancers',
+    targetHosts: 'loadBalancers',
     examples: [
       'zx runbooks/07-haproxy.ts --dry-run  # show what would change',
       'zx runbooks/07-haproxy.ts            # apply it; open connections continue',
@@ -56,9 +56,9 @@ export default runbook(
       'etcdctl --endpoints https://lb1:2379 --cacert … --cert … --key … member list',
     ],
     next: runbookCommand('08-backup'),
-    refusesWhenIncluded: run => [wouldMoveEndpoint(run), wouldInstallHaproxy(run)],
-    refusesSideEffects: run => [wouldBreakHaproxy(run), portWithoutFirewall(run)],
-    changesPki: async run => (await formerLoadBalancers(run)).length > 0,
+    guardWhenIncluded: run => [wouldMoveEndpoint(run), wouldInstallHaproxy(run)],
+    guardWhenRunDirectly: run => [wouldBreakHaproxy(run), portWithoutFirewall(run)],
+    issuesOrRevokesCertificates: async run => (await formerLoadBalancers(run)).length > 0,
     // Health checks verify the names in provided certificates.
     prepare: cluster => readProvidedCertificates(cluster),
   },
@@ -67,7 +67,7 @@ export default runbook(
     const hosts = reachable(run.loadBalancers)
     if (!cluster.loadBalancers.length) {
       await report(notice('the inventory has no loadBalancers, so clients connect to the members'))
-      await revokeLoadBalancers(run)
+      await revokeRemovedLoadBalancers(run)
       return run.atEnd(updateClientCredentials)
     }
     if (!hosts.length) return report(notice('no load balancer is within --limit'))
@@ -94,7 +94,7 @@ export default runbook(
 
     // 3. Read through each load balancer. Then revoke the load balancers that the inventory no longer lists.
     await testLoadBalancers(run, hosts)
-    await revokeLoadBalancers(run)
+    await revokeRemovedLoadBalancers(run)
     run.atEnd(updateClientCredentials)
   },
 )
@@ -110,7 +110,7 @@ export async function haproxySettings(host: Host) {
       ? [file(paths.keepalivedCheckScript, template('etcd-balancer.sh', haproxy), { mode: '0755' })]
       : []),
     file('/etc/haproxy/haproxy.cfg', template('haproxy.cfg', config), {
-      restartsIfChanged: wholeText,
+      restartsIfChanged: true,
       checkedBy: 'haproxy -c -f',
       fromPackage: 'haproxy',
     }),
@@ -124,6 +124,7 @@ export const haproxyService: Service = {
   files: [paths.haproxyConfig, paths.keepalivedCheckScript, paths.haproxyDropIn],
   isRunning: runsHaproxy,
   order: standbyFirst,
+  // The shell functions are in etcd/network/haproxy.sh and lib/resources/wait.sh.
   restart: () => sh`
     save_worker_pids haproxy.service
     systemctl reload-or-restart haproxy.service || haproxy_failed haproxy.service

@@ -43,7 +43,7 @@ import { readProvidedCertificates } from './etcd/pki/provided.ts'
 import { wouldBreakPrograms } from './etcd/service/pending-endpoints.ts'
 import { checkBackups } from './tasks/08-backup/checks.ts'
 import { backUpDespiteGuards } from './tasks/08-backup/emergency.ts'
-import { GUARD_EXCEPTIONS } from './tasks/08-backup/guards.ts'
+import { SKIPPED_GUARDS } from './tasks/08-backup/guards.ts'
 import { copyElsewhere, removeCopyService } from './tasks/08-backup/restic.ts'
 
 export default runbook(
@@ -52,7 +52,7 @@ export default runbook(
     title: 'Backup',
     summary: 'Schedule backups, or take a backup now',
     options: { now: 'take a backup now, and fetch it to backup.fetchTo' },
-    changesOnly: 'members',
+    targetHosts: 'members',
     examples: [
       'zx runbooks/08-backup.ts        # install the backup timer',
       'zx runbooks/08-backup.ts --now  # take a backup and fetch it',
@@ -60,15 +60,15 @@ export default runbook(
       'systemctl list-timers etcd-backup.timer',
     ],
     next: ({ own }) => [runbookCommand('status'), !own.has('now') && runbookCommand('08-backup', '--now')],
-    exceptions: GUARD_EXCEPTIONS,
-    refusesSideEffects: wouldBreakPrograms,
+    exceptions: SKIPPED_GUARDS,
+    guardWhenRunDirectly: wouldBreakPrograms,
     prepare: cluster => {
       // Provided certificates decide which address the backup program connects to.
       readProvidedCertificates(cluster)
       if (cluster.backup.elsewhere) credentialFiles(cluster.backup.elsewhere)
     },
   },
-  async (run, { since }: { since?: string } = {}) => {
+  async (run, { newerThanFile }: { newerThanFile?: string } = {}) => {
     const { cluster, options, ensure } = run
 
     // A backup must also work in an emergency, when the rest of this runbook would be refused.
@@ -88,7 +88,7 @@ export default runbook(
         // The diff stays visible: redact.ts hides the line with that setting.
         file(paths.backupScript(cluster), cluster.backup.copy ? new Secret(text) : text, {
           mode: '0700',
-          secret: false,
+          hideDiff: false,
         }),
       ]
     })
@@ -107,7 +107,7 @@ export default runbook(
 
     // 3. Take the first backup, to prove that the program works. --now also fetches a backup to this machine.
     if (!members.length) return
-    const isFirst = !(await hostsWhere(members, member => hasBackup(member, since))).length
+    const isFirst = !(await hostsWhere(members, member => hasBackup(member, newerThanFile))).length
     if (isFirst || options.own.has('now')) await reportDiagnosis(run)
     const savedOn = options.own.has('now') ? await backUpAndFetch(run, members) : undefined
     if (isFirst && !savedOn) await takeBackup(run, members)

@@ -48,7 +48,7 @@ import { hasLowerQuota, raisedQuota } from './tasks/09-restore/capacity.ts'
 import { cannotCopy, cannotRestore } from './tasks/09-restore/checks.ts'
 import { latestBackup } from './tasks/09-restore/choose-snapshot.ts'
 import { cancelGiveUp, giveUp, remainingAfterLoss, resumeOrGiveUp } from './tasks/09-restore/give-up.ts'
-import { GUARD_EXCEPTIONS } from './tasks/09-restore/guards.ts'
+import { SKIPPED_GUARDS } from './tasks/09-restore/guards.ts'
 import { listHistory } from './tasks/09-restore/history.ts'
 import { restoreKeys } from './tasks/09-restore/keys.ts'
 import { markerFor, planNewCluster, restoreFlags } from './tasks/09-restore/new-cluster.ts'
@@ -107,13 +107,13 @@ export default runbook(
       'zx runbooks/09-restore.ts --snapshot backups/demo/demo-etcd1-20261121T060000Z.db',
       'zx runbooks/09-restore.ts --from-survivor --without etcd2,etcd3',
     ],
-    wholeCluster: true,
-    exceptions: GUARD_EXCEPTIONS,
+    needsEveryHost: true,
+    exceptions: SKIPPED_GUARDS,
     // This may be a drill, so a restore never writes to a restic repository.
     skipsAtEnd: [backUpPki],
-    takes: ['confirm-cluster', 'pki-passphrase-fd'],
+    extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
     prepare: checkLocalFiles,
-    needs: neededHosts,
+    requiredHosts: neededHosts,
     next: options =>
       !usesScratchEtcd(options) && [runbookCommand('status'), runbookCommand('08-backup', '--now')],
   },

@@ -64,12 +64,12 @@ export default runbook(
       back: 'roll back or downgrade to the older etcd.version',
     },
     excludes: { rehearse: ['back', 'canary', 'dry-run'] },
-    takes: ['allow-downtime'],
-    wholeCluster: true,
+    extraCommonOptions: ['allow-downtime'],
+    needsEveryHost: true,
     prepare: validateRehearsal,
     includes: [install, backup, haproxy],
     // A new version can need other settings, but never another address, port or style.
-    refusesSideEffects: run => [
+    guardWhenRunDirectly: run => [
       wouldChangeSettings(run, /^(?!etcd\.(style|\w+Port)$)/),
       wouldMoveMembers(run),
     ],
@@ -269,7 +269,7 @@ function settingsFor(planned: Host[]) {
 
 /** Repeats the health checks before each restart. */
 function guardedService(run: Run, verb: string): Service {
-  const etcd = etcdService(run, quotaTooSmall)
+  const etcd = etcdService(run, { refuseIf: quotaTooSmall })
   return {
     ...etcd,
     verb,

@@ -92,14 +92,14 @@ export default runbook(
   {
     title: 'Members',
     summary: 'Add, remove, replace or move members',
-    takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
+    extraCommonOptions: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
     options: {
       'replace NAME': 'rename the data of this member, and add the member again',
       'clients-updated': 'confirm that every client has the address of a member that stays',
     },
     excludes: { replace: ['limit', 'clients-updated'] },
     prepare: ({ members }, options) => replacedHosts(members, options),
-    needs: ({ hosts, members, options }) =>
+    requiredHosts: ({ hosts, members, options }) =>
       options.own.has('replace') ? replacedHosts(members, options) : hosts,
     examples: [
       'zx runbooks/11-members.ts --dry-run  # first edit members in hosts.yaml',
@@ -108,7 +108,7 @@ export default runbook(
       'zx runbooks/11-members.ts --yes --confirm-cluster demo  # without a terminal',
     ],
     includes: [preflight, install, unit, datadir, pki, settings, tls, haproxy, backup],
-    changesPki: ({ options }) => !options.own.has('replace'),
+    issuesOrRevokesCertificates: ({ options }) => !options.own.has('replace'),
     changesSettings: allowedSettings,
     exceptions: [
       {

@@ -68,11 +68,11 @@ export default runbook(
       'zx runbooks/13-client-access.ts --dry-run  # first edit access in hosts.yaml',
       'zx runbooks/13-client-access.ts            # apply it; renew certificates',
     ],
-    takes: ['allow-downtime', 'pki-passphrase-fd'],
+    extraCommonOptions: ['allow-downtime', 'pki-passphrase-fd'],
     options: { 'clients-updated': 'confirm that clients are prepared for authentication or a new password' },
-    needs: ({ members }) => members,
+    requiredHosts: ({ members }) => members,
     prepare: prepareClients,
-    changesPki: () => true,
+    issuesOrRevokesCertificates: () => true,
   },
   async run => {
     const { cluster, hosts, members, check, agree, changeLocally, ensure, rolling } = run

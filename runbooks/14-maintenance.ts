@@ -37,16 +37,16 @@ export default runbook(
   {
     title: 'Maintenance',
     summary: 'Defragment; recover from a NOSPACE alarm',
-    wholeCluster: true,
+    needsEveryHost: true,
     options: {
       usage: 'show which key prefixes fill the database; change nothing',
       compare: 'compare the data of the members, one member at a time',
       'without NAME': 'leave out a host that is off; only during a NOSPACE alarm',
     },
-    needs: ({ hosts, options }) => (options.own.has('usage') ? [] : includedHosts(hosts, options)),
+    requiredHosts: ({ hosts, options }) => (options.own.has('usage') ? [] : includedHosts(hosts, options)),
     excludes: { usage: ['compare', 'without', 'allow-downtime', 'adopt', 'confirm'] },
     prepare: (cluster, options) => void includedHosts(hostsOf(cluster), options),
-    takes: ['allow-downtime'],
+    extraCommonOptions: ['allow-downtime'],
     exceptions: [
       { ...ONLY_READS, options: ['usage'] },
       {

@@ -24,7 +24,7 @@ export default runbook(
   {
     title: 'Monitoring',
     summary: 'Write Prometheus alerts and a dashboard',
-    takes: ['allow-downtime', 'confirm-cluster'],
+    extraCommonOptions: ['allow-downtime', 'confirm-cluster'],
     examples: [
       'zx runbooks/15-monitoring.ts --dry-run  # show what would change',
       'zx runbooks/15-monitoring.ts            # write monitoring/<cluster>',

@@ -37,8 +37,8 @@ export default runbook(
       'clients-updated': 'with --back: confirm that every client has the address of an old member',
     },
     requires: { 'clients-updated': ['back'] },
-    takes: ['confirm-cluster', 'pki-passphrase-fd'],
-    wholeCluster: true,
+    extraCommonOptions: ['confirm-cluster', 'pki-passphrase-fd'],
+    needsEveryHost: true,
     examples: [
       'zx runbooks/16-move.ts --from https://10.0.0.1:2379         # join',
       'zx runbooks/16-move.ts --from https://10.0.0.1:2379 --back  # undo',
@@ -68,7 +68,7 @@ export default runbook(
       if (!own.has('back')) requireMoveSettings(cluster)
     },
     // A lost machine must not block the way back.
-    needs: ({ options, hosts, members }) =>
+    requiredHosts: ({ options, hosts, members }) =>
       options.own.has('back') && reachable(members).length ? [] : hosts,
   },
   async run => {
@@ -94,7 +94,7 @@ export default runbook(
     if (cluster.etcd.style === 'flags') await ensure('Write the unit of the new members', members, firstUnit)
     await addMembers(run, joining)
     // The backups of an undone move lack the writes since then.
-    await include(backup, { since: paths.moveMarker })
+    await include(backup, { newerThanFile: paths.moveMarker })
     run.suggest(nextSteps(cluster))
   },
 )

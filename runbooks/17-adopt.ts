@@ -60,8 +60,8 @@ export default runbook(
     ],
     options: { 'from ADDRESS': "only write an inventory for this member's cluster" },
     excludes: { from: ['cluster', 'allow-downtime', 'adopt'] },
-    takes: ['allow-downtime', 'pki-passphrase-fd'],
-    wholeCluster: true,
+    extraCommonOptions: ['allow-downtime', 'pki-passphrase-fd'],
+    needsEveryHost: true,
     exceptions: [
       { ...ONLY_READS, options: ['from'] },
       { guards: ['refused-etcdctl'], reason: 'It installs etcdctl and the certificates itself.' },
@@ -132,7 +132,7 @@ async function saveSnapshot({ cluster, change }: Run) {
 
 async function adoptMembers(run: Run) {
   const { cluster, members, rolling } = run
-  const etcd = etcdService(run, state => [differsFromInventory(state), quotaTooSmall(state)])
+  const etcd = etcdService(run, { refuseIf: state => [differsFromInventory(state), quotaTooSmall(state)] })
   const before = await inspect(cluster)
   const idChecks = new Map(before.members.map(member => [member.name, requireSameIds(member)]))
 
@@ -195,7 +195,7 @@ async function managedMember(host: Host): Promise<Resource[]> {
     return (
       change && {
         ...change,
-        unmanaged: undefined,
+        refusalWithoutAdopt: undefined,
         ...(change.resource === `file ${path}` ? { diff, content: undefined } : { diff: undefined }),
       }
     )

@@ -65,7 +65,7 @@ export default runbook(
       'if-needed': 'reboot only machines whose updates need it',
       'boot-timeout 15m': 'wait this long for each machine to boot',
     },
-    takes: ['allow-downtime'],
+    extraCommonOptions: ['allow-downtime'],
     examples: [
       'zx runbooks/18-reboot.ts --dry-run              # show the order',
       'zx runbooks/18-reboot.ts --upgrade --if-needed  # install updates',
@@ -73,7 +73,7 @@ export default runbook(
     ],
     next: runbookCommand('status'),
     // A reboot drains and checks each host at its endpoint in the inventory.
-    refusesSideEffects: ({ cluster }) => pendingClientEndpoint(cluster),
+    guardWhenRunDirectly: ({ cluster }) => pendingClientEndpoint(cluster),
     prepare: (_, options) => bootTimeout(options),
   },
   async run => {

@@ -54,8 +54,8 @@ export default runbook(
       "zx runbooks/19-remove.ts            # asks for the cluster's name",
       'zx runbooks/19-remove.ts --without etcd3  # etcd3 is gone',
     ],
-    takes: ['confirm-cluster'],
-    wholeCluster: true,
+    extraCommonOptions: ['confirm-cluster'],
+    needsEveryHost: true,
     exceptions: [
       {
         guards: ['removed-cluster'],
@@ -78,7 +78,7 @@ export default runbook(
       },
     ],
     prepare: (cluster, options) => void includedHosts(hostsOf(cluster), options),
-    needs: ({ hosts, options }) => includedHosts(hosts, options),
+    requiredHosts: ({ hosts, options }) => includedHosts(hosts, options),
   },
   async run => {
     const { cluster, options, check, change, ensure, rolling } = run

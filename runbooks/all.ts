@@ -38,11 +38,11 @@ export default runbook(
     options: {
       'new-cluster': 'bootstrap an empty cluster after all data was lost',
     },
-    takes: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
-    wholeCluster: true,
+    extraCommonOptions: ['allow-downtime', 'confirm-cluster', 'pki-passphrase-fd'],
+    needsEveryHost: true,
     prefetch: ({ cluster }) => prefetch(cluster),
     includes: [preflight, install, unit, datadir, pki, startCluster, tls, haproxy, backup],
-    changesPki: () => true,
+    issuesOrRevokesCertificates: () => true,
     exceptions: [
       { guards: ['unrelated-change'], reason: 'Its job is to apply the whole inventory.' },
       {

@@ -56,17 +56,17 @@ export type OptionSpec<Declared extends string = string> = {
   /** For an option, the options of which it needs one. */
   requires?: Record<string, string[]>
   /** It changes only these hosts, so --limit must name one of them. */
-  changesOnly?: 'members' | 'loadBalancers'
+  targetHosts?: 'members' | 'loadBalancers'
   /** Common options that only some runbooks take. See `unsupportedOptions`. */
-  takes?: Common[]
+  extraCommonOptions?: Common[]
   /** It needs every host, so --limit is refused. */
-  wholeCluster?: boolean
+  needsEveryHost?: boolean
   /** It changes no host. It also runs with unreachable hosts, and writes no report. */
   readOnly?: boolean
 }
 
 /** The common options that a runbook refuses, each with the reason. */
-export const unsupportedOptions = ({ takes = [], readOnly, wholeCluster }: OptionSpec) => {
+export const unsupportedOptions = ({ extraCommonOptions = [], readOnly, needsEveryHost }: OptionSpec) => {
   const changesNothing = 'it changes no host'
   const reasons: Partial<Record<Common, string>> = {
     'allow-downtime': 'it has no rolling restart of members',
@@ -79,9 +79,9 @@ export const unsupportedOptions = ({ takes = [], readOnly, wholeCluster }: Optio
       wait: changesNothing,
       adopt: changesNothing,
     }),
-    ...(wholeCluster && { limit: 'it needs every host' }),
+    ...(needsEveryHost && { limit: 'it needs every host' }),
   }
-  for (const option of takes) delete reasons[option]
+  for (const option of extraCommonOptions) delete reasons[option]
   return reasons
 }
 

@@ -36,8 +36,8 @@ const isPublic = ({ mode }: { mode: string }) => /[4-7]$/.test(mode)
 export const sha256 = (text: string | Buffer): string => createHash('sha256').update(text).digest('hex')
 
 type FileOptions = Partial<Attributes> & {
-  /** Returns the part of the text that a running service reads. It restarts only if that part changes. */
-  restartsIfChanged?: (text: string) => string
+  /** A change restarts the service. A function limits that to the part of the text that it returns. */
+  restartsIfChanged?: true | ((text: string) => string)
   /** Identifies a managed file that cannot contain a comment. */
   marker?: string
   /** A command that must accept the new file before it replaces the old file. */
@@ -45,15 +45,12 @@ type FileOptions = Partial<Attributes> & {
   /** The package that ships this file. Its unchanged version is replaced without --adopt, and kept as .before. */
   fromPackage?: string
   /** For a unit: it may hide a unit of the same name in another directory, without --adopt. */
-  mayHideOtherUnit?: boolean
+  mayOverrideVendorUnit?: boolean
   /** Show a new file also without --verbose. */
   shown?: boolean
   /** Show only checksums. It is the default for a `Secret`, which also has mode 0600 by default. */
-  secret?: boolean
+  hideDiff?: boolean
 }
-
-/** For `restartsIfChanged`: every change of the text needs a restart. */
-export const wholeText = (text: string): string => text
 
 /** Whether a configuration file is unchanged since the package `name` installed it. */
 export const isAsPackaged = async (host: Host, path: string, name: string): Promise<boolean> =>
@@ -108,9 +105,9 @@ export const file =
       marker = MANAGED,
       checkedBy,
       fromPackage,
-      mayHideOtherUnit,
+      mayOverrideVendorUnit,
       shown,
-      secret = content instanceof Secret,
+      hideDiff = content instanceof Secret,
     } = options
     const wanted = attributes({ ...(content instanceof Secret && { mode: '0600' }), ...options })
     const words = [path, wanted.mode, wanted.owner, wanted.group]
@@ -122,13 +119,13 @@ export const file =
       return how ? { resource, how, script: sh`set_attributes ${words}` } : undefined
     }
     if (marker === MANAGED) requireHeader(path, text)
-    const before = found && !secret ? ((await host.text(path)) ?? '') : ''
+    const before = found && !hideDiff ? ((await host.text(path)) ?? '') : ''
     const isManaged =
       !found ||
-      (found.type === 'file' && (secret ? await contains(host, path, marker) : before.includes(marker)))
+      (found.type === 'file' && (hideDiff ? await contains(host, path, marker) : before.includes(marker)))
     const isMasked = path.startsWith(UNITS) && found?.target === '/dev/null'
     // The old text is known to have no secret only if it is public, or if it is an earlier version of the same private file.
-    const isHidden = secret || (found && !isPublic(found) && (!isManaged || isPublic(wanted)))
+    const isHidden = hideDiff || (found && !isPublic(found) && (!isManaged || isPublic(wanted)))
     const diff = isHidden ? `sha256 ${found?.sha256 ?? 'none'}\n    -> ${sum}` : unifiedDiff(before, text)
     const unmanaged =
       isManaged || (fromPackage && (await isAsPackaged(host, path, fromPackage)))
@@ -138,14 +135,16 @@ export const file =
     return {
       resource,
       how: !found ? 'create' : isManaged ? 'update' : 'replace',
-      ...(found || shown ? { diff } : { content: secret ? undefined : text }),
-      unmanaged: found || mayHideOtherUnit ? unmanaged : await hiddenUnit(host, path),
+      ...(found || shown ? { diff } : { content: hideDiff ? undefined : text }),
+      refusalWithoutAdopt: found || mayOverrideVendorUnit ? unmanaged : await hiddenUnit(host, path),
       script: sh`
         ${isManaged && (found || !fromPackage) ? [] : sh`keep_before ${path}`}
         ${checkedBy ? sh`checked_by ${checkedBy.split(' ')}` : []}
         put_file ${words} ${sum} ${upload(content)}`,
       daemonReload: path.startsWith(UNITS),
-      restarts: restartsIfChanged && (!found || restartsIfChanged(before) !== restartsIfChanged(text)),
+      restarts:
+        restartsIfChanged &&
+        (!found || restartsIfChanged === true || restartsIfChanged(before) !== restartsIfChanged(text)),
     }
   }
 
@@ -240,7 +239,10 @@ export const link =
     return {
       resource,
       how: `replace by a link to ${target}`,
-      unmanaged: unmanagedFile(host, `${path} is a ${found.type} that these runbooks did not put there`),
+      refusalWithoutAdopt: unmanagedFile(
+        host,
+        `${path} is a ${found.type} that these runbooks did not put there`,
+      ),
       script: sh`
         keep_before ${path}
         ${put}`,

@@ -22,7 +22,7 @@ export type Change = {
   /** systemd must reload its units afterwards. `included`: the script does that, also for the change before it. */
   daemonReload?: boolean | 'included'
   /** These runbooks did not write what is there. Only --adopt replaces it. */
-  unmanaged?: Problem
+  refusalWithoutAdopt?: Problem
   /** Seconds, if the script takes more than a minute. */
   timeout?: number
 }
@@ -64,7 +64,7 @@ export const findDrift = async (
   const willBeReplaced = ({ name }: Host, { resource }: Change) =>
     log.planned.some(({ host, what }) => host === name && what === resource)
   const [unmanaged] = all.flatMap(({ host, changes }) =>
-    changes.flatMap(change => (willBeReplaced(host, change) ? [] : (change.unmanaged ?? []))),
+    changes.flatMap(change => (willBeReplaced(host, change) ? [] : (change.refusalWithoutAdopt ?? []))),
   )
   if (unmanaged && !options.adopt) throw unmanaged
   return all.filter(({ changes }) => changes.length)

@@ -15,7 +15,7 @@ import {
   renderFlags,
   unitLines,
 } from './formats.ts'
-import { effectiveUnit, renderUnit } from './unit.ts'
+import { renderUnit, runtimeDirectives } from './unit.ts'
 
 /** The file of each `etcd.style`. `effective` returns the part of its text that needs a restart when it changes. */
 export const STYLES = {
@@ -37,7 +37,7 @@ export const STYLES = {
     render: (input: SettingsInput, kernel?: KernelFeatures) =>
       renderUnit(input.cluster, input.member, kernel, renderFlags(input)),
     read: (text: string) => readFlags(commandOf(text)),
-    effective: effectiveUnit,
+    effective: runtimeDirectives,
   },
 }
 

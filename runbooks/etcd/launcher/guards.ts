@@ -18,11 +18,11 @@ import { outdatedCopyOfPki } from '../pki/old-directory.ts'
 /** What the guards need to know about the runbook that the operator started. */
 export type Guarded = {
   /** The runbooks that it includes. Each one names the changes that are its own job. */
-  includes?: { refusesWhenIncluded?: (run: Run, parent: Guarded) => Problems }[]
+  includes?: { guardWhenIncluded?: (run: Run, parent: Guarded) => Problems }[]
   /** The new settings of etcd that it may take to 04-cluster, by their flag names. */
   changesSettings?: (run: Run) => RegExp | Promise<RegExp>
   /** Refuses a change that its own steps would make in passing, because they write whole files. */
-  refusesSideEffects?: (run: Run) => Problems
+  guardWhenRunDirectly?: (run: Run) => Problems
   /** Adds its own refusals to those of the guards, which it must keep. By default, only the first refusal is shown. */
   listsRefusals?: (run: Run, ofGuards: Problem[]) => Promise<Problem[]>
 }
@@ -107,8 +107,8 @@ export const GUARDS = {
     refuses:
       'The run would also bootstrap a cluster, restart members for other settings, set up a load balancer or move its endpoint. Or it would use a port, an address or a binary that the members do not have yet.',
     check: (run, runbook) => [
-      runbook.includes?.map(part => part.refusesWhenIncluded?.(run, runbook)),
-      runbook.refusesSideEffects?.(run),
+      runbook.includes?.map(part => part.guardWhenIncluded?.(run, runbook)),
+      runbook.guardWhenRunDirectly?.(run),
     ],
   },
   'refused-etcdctl': {

@@ -13,18 +13,18 @@ import { isSetUp } from './set-up.ts'
 /** What a runbook declares for the guards. `Own` has the names of its options. */
 type Safety<Own extends string = string> = Pick<
   Guarded,
-  'changesSettings' | 'refusesSideEffects' | 'listsRefusals'
+  'changesSettings' | 'guardWhenRunDirectly' | 'listsRefusals'
 > & {
   includes?: EtcdRunbook[]
   /** A runbook has every guard of guards.ts that is not named here. Its included runbooks do not repeat them. */
   exceptions?: Exception<Own>[]
   /** Refuses a change that this runbook must not make as a part of `parent`, which has another purpose. */
-  refusesWhenIncluded?: (run: Run, parent: Guarded) => Problems
+  guardWhenIncluded?: (run: Run, parent: Guarded) => Problems
   /**
    * Whether it issues or revokes certificates. It then fetches a missing `pki/`, and refuses an old one, also as a part of
    * a runbook with an exception. The run ends with the client folders and the copy of `pki/`.
    */
-  changesPki?: (run: Run<Own>) => boolean | Promise<boolean>
+  issuesOrRevokesCertificates?: (run: Run<Own>) => boolean | Promise<boolean>
   /** Fills the cache of facts in the round trips of the guards. */
   prefetch?: (run: Run) => Promise<unknown>
 }
@@ -60,7 +60,7 @@ export const runbook = <Declared extends string = never, Variables = never>(
       definition.prefetch?.(run),
       ...(run.isIncluded ? [] : [passGuards(run), skipFinishedSetup(run)]),
     ])
-    if (await definition.changesPki?.(run)) {
+    if (await definition.issuesOrRevokesCertificates?.(run)) {
       await checkPki(run)
       run.atEnd(updateClientCredentials)
       run.atEnd(backUpPki)

@@ -168,7 +168,7 @@ export const keyPair =
     return {
       resource,
       how: `replace the ${found.type} by a link, and keep it as .before`,
-      unmanaged: host.cluster.adopting ? undefined : unmanagedFile(host, message),
+      refusalWithoutAdopt: host.cluster.adopting ? undefined : unmanagedFile(host, message),
       script: sh`
         keep_before ${directory}
         ${put}`,

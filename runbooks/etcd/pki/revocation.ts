@@ -66,7 +66,7 @@ export const revocationList = async (host: Host, revoked: string[] = []): Return
     serial => !crls.length || crls.some(crl => crl.includes(serial)),
   )
   const all = [...new Set([...own, ...agreed, ...begun, ...revoked])].sort()
-  return file(revokedFile, encodeCrl(all), { secret: true, marker: CRL_DATE })(host)
+  return file(revokedFile, encodeCrl(all), { hideDiff: true, marker: CRL_DATE })(host)
 }
 
 /** Written by `close_connections`. Contains `restart` if the kernel cannot close connections. */

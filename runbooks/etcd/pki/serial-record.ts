@@ -125,7 +125,7 @@ export const recordCertificateSerials = async (
       .filter(({ isLocal }) => isLocal || host.role === 'member')
     // A dry run has not created the directory.
     return directory || (options.dryRun && !leaving.length)
-      ? [file(path, `${HEADER}\n${formatRecord(entries)}`, { secret: true })]
+      ? [file(path, `${HEADER}\n${formatRecord(entries)}`, { hideDiff: true })]
       : []
   })
 }

@@ -1,5 +1,5 @@
 import { type Advice, type Problem, refused } from '../../../lib/errors/problem.ts'
-import { directory, file, wholeText } from '../../../lib/resources/files.ts'
+import { directory, file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
@@ -51,7 +51,7 @@ export const trustedCas = async (host: Host, { keepOld }: { keepOld: boolean }):
     // A different order alone must not cause a restart.
     const isCurrent = !missing.length && (keepOld || !old.length)
     const cas = new Set(isCurrent ? found : [...wanted, ...(keepOld ? old : [])])
-    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', restartsIfChanged: wholeText })
+    return file(path, [...cas].join(''), { marker: 'BEGIN CERTIFICATE', restartsIfChanged: true })
   }),
 ]
 

@@ -29,7 +29,7 @@ export const settingsFiles = (
     path === unitFile
       ? serviceFile(path, kernel => render(input, kernel), {
           restartsIfChanged: effective,
-          mayHideOtherUnit: expectsOtherUnit(cluster),
+          mayOverrideVendorUnit: isPackagedOrAdopting(cluster),
         })
       : file(path, render(input), {
           group: ETCD_USER,
@@ -41,6 +41,6 @@ export const settingsFiles = (
 }
 
 /** Whether another etcd.service is expected: the unit of etcd's package, or the unit that 17-adopt replaces. */
-export function expectsOtherUnit({ install, adopting }: ClusterSpec): boolean {
+export function isPackagedOrAdopting({ install, adopting }: ClusterSpec): boolean {
   return install.from === 'package' || adopting === true
 }

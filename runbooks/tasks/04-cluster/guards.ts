@@ -23,7 +23,7 @@ const STARTS_MEMBER = {
 const REPAIRS_SETTINGS = repairsEtcdctl('the settings', 'settings')
 
 /** The guards that 04-cluster leaves out. */
-export const GUARD_EXCEPTIONS: Exception<'new-cluster'>[] = [
+export const SKIPPED_GUARDS: Exception<'new-cluster'>[] = [
   STARTS_MEMBER,
   REPAIRS_SETTINGS,
   {
@@ -59,7 +59,7 @@ export async function guardRunningMembers(
 }
 
 /** What 04-cluster must not do as a part of `parent`, a runbook with another purpose. */
-export const unrelatedChanges = async (run: Run, parent: Guarded) => [
+export const wouldBootstrapOrReconfigure = async (run: Run, parent: Guarded) => [
   wouldBootstrap(run, run.name),
   wouldChangeSettings(run, await parent.changesSettings?.(run)),
 ]

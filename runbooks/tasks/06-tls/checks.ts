@@ -79,7 +79,7 @@ export async function membersNotYetIn(cluster: Cluster, phase: TlsPhase) {
 }
 
 /** The migration leaves the unit as it is, and has its own refusal for another style. */
-export const unrelatedChanges = async (run: Run) =>
+export const wouldChangeMoreThanTls = async (run: Run) =>
   (await membersNotYetIn(run.cluster, 'tls')).length > 0 && [
     wouldChangeSettings(run, /^etcd\.(style|version)$/),
     wouldMoveEndpoint(run),

@@ -1,4 +1,4 @@
-import { file, isManaged, wholeText } from '../../../lib/resources/files.ts'
+import { file, isManaged } from '../../../lib/resources/files.ts'
 import { osPackage } from '../../../lib/resources/packages.ts'
 import { running } from '../../../lib/resources/systemd.ts'
 import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
@@ -26,7 +26,7 @@ export async function setUpKeepalived(run: Run, hosts: Host[], virtualIp: string
     file(paths.keepalivedDropIn, template('keepalived.service.d/etcd-runbooks.conf')),
     noAutomaticRestart('keepalived'),
     file('/etc/keepalived/keepalived.conf', template('keepalived.conf', await keepalivedValues(host)), {
-      restartsIfChanged: wholeText,
+      restartsIfChanged: true,
       checkedBy: 'keepalived_accepts',
       fromPackage: 'keepalived',
     }),

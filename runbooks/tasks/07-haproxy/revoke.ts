@@ -33,7 +33,7 @@ const stillRunning = (owners: string) =>
   })
 
 /** Without authentication, the certificate for health checks has full access. */
-export async function revokeLoadBalancers(run: Run) {
+export async function revokeRemovedLoadBalancers(run: Run) {
   const { cluster, members, agree, changeLocally, rolling, report } = run
   if (!mayRevoke(run)) return
   const [former, all] = await Promise.all([formerLoadBalancers(run), readSerialRecord(cluster)])

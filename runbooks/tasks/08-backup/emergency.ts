@@ -16,7 +16,7 @@ import { wouldBreakPrograms } from '../../etcd/service/pending-endpoints.ts'
  * Returns false if the usual steps must run: no guard would refuse, or the service must first be installed.
  */
 export async function backUpDespiteGuards(run: Run): Promise<boolean> {
-  const refusal = await firstFailure(checkGuards(run, { refusesSideEffects: wouldBreakPrograms }))
+  const refusal = await firstFailure(checkGuards(run, { guardWhenRunDirectly: wouldBreakPrograms }))
   if (!refusal) return false
   const members = (await inspectMembers(run.members)).filter(member => member.hasData || member.status)
   // These machines have no data of the inventory's cluster, and the refusal explains why.

@@ -1,7 +1,7 @@
 import type { Exception } from '../../etcd/launcher/exceptions.ts'
 
 /** The guards that 08-backup leaves out. */
-export const GUARD_EXCEPTIONS: Exception<'now'>[] = [
+export const SKIPPED_GUARDS: Exception<'now'>[] = [
   {
     guards: 'all',
     options: ['now'],

@@ -3,7 +3,7 @@ import { type Exception, ONLY_READS } from '../../etcd/launcher/exceptions.ts'
 import type { Own } from './options.ts'
 
 /** The guards that 09-restore leaves out. */
-export const GUARD_EXCEPTIONS: Exception<Own>[] = [
+export const SKIPPED_GUARDS: Exception<Own>[] = [
   { ...ONLY_READS, options: ['snapshot list'] },
   { guards: ['split-cluster'], reason: 'It makes one cluster of all members, at their new addresses.' },
   {

@@ -23,7 +23,7 @@ export async function keepLoadBalancersServing(run: Run) {
     'Move all members but one',
     moving.slice(0, -1),
     memberSettings,
-    etcdService(run, quotaTooSmall),
+    etcdService(run, { refuseIf: quotaTooSmall }),
   )
   await rolling('Give HAProxy the new addresses', affected, haproxySettings, haproxyService)
 }

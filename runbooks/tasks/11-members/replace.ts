@@ -140,7 +140,7 @@ async function damagedFiles(member: Member): Promise<string[]> {
     (await lacksHeader(paths.unitFile)) && paths.unitFile,
     (hasOtherPhase || (await lacksHeader(settings))) && settings,
     ...(await readCaFiles(member)).map(({ path, found }) => !found.length && path),
-    (await revocationList(member))?.unmanaged && paths.revokedFile,
+    (await revocationList(member))?.refusalWithoutAdopt && paths.revokedFile,
     (await member.output(sh`damaged_binaries ${release}`)) && `${release}/.manifest`,
   ]
   const unique = [...new Set(suspects.flatMap(path => path || []))]

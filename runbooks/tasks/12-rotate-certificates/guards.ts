@@ -13,7 +13,7 @@ const startsRotation = ({ cluster, options }: Run<'ca'>) =>
 const repair = repairsEtcdctl('a certificate', 'certificate', 'provided')
 
 /** The guards that 12-rotate-certificates leaves out. */
-export const GUARD_EXCEPTIONS: Exception<never>[] = [
+export const SKIPPED_GUARDS: Exception<never>[] = [
   {
     ...repair,
     when: {

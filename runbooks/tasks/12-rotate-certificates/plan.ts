@@ -37,7 +37,7 @@ function caFiles(kinds: CaKind[], how: string) {
   const rewritten =
     (path: string): Resource =>
     async host => {
-      const { resource, script } = (await file(path, how, { secret: true, marker: '' })(host))!
+      const { resource, script } = (await file(path, how, { hideDiff: true, marker: '' })(host))!
       return { resource, how, script, restarts: true }
     }
   return (host: Host) =>

@@ -71,7 +71,7 @@ const laterRefusals = (run: Run): Problems => {
   const refusals = (resourcesOf: ResourcesOf) => (host: Host) =>
     caught(async () =>
       (await resourcesOf(host)).map(resource =>
-        caught(() => resource(host).then(change => !options.adopt && change?.unmanaged)),
+        caught(() => resource(host).then(change => !options.adopt && change?.refusalWithoutAdopt)),
       ),
     )
   return [

@@ -60,7 +60,8 @@ test('the backups of an undone move do not count for the next move', async () =>
   const w = running({ etcd3: [manifestAt('06:10')] })
   for (const { files } of w.machines.values())
     files.set(moveMarker, { ...FILE, modified: Date.parse('2026-11-21T06:20Z') / 1000 })
-  for (const _ of ['first run', 'second run']) await w.run(run => run.include(backup, { since: moveMarker }))
+  for (const _ of ['first run', 'second run'])
+    await w.run(run => run.include(backup, { newerThanFile: moveMarker }))
   assert.deepEqual(w.saves(), [SCHEDULED])
 })
 

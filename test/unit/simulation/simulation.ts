@@ -51,7 +51,7 @@ const asRunbook = (what: Runbook | Runbook[] | Runbook['script']): Runbook => {
   return {
     ...{ name: '99-test', number: '99', title: 'Test', summary: '', examples: [] },
     options: Object.assign({}, ...chain.map(({ options }) => options)),
-    takes: ['allow-downtime', 'confirm-cluster'],
+    extraCommonOptions: ['allow-downtime', 'confirm-cluster'],
     script: Array.isArray(what) ? includeAll : what,
   }
 }

@@ -87,7 +87,7 @@ const secretFile =
       ${RESET}
       ${unmanaged ? sh`keep_before ${path}` : []}
       put_secret ${path} ${upload(secret)}`
-    return { resource, how: found ? 'update' : 'create', unmanaged, script }
+    return { resource, how: found ? 'update' : 'create', refusalWithoutAdopt: unmanaged, script }
   }
 
 /** The files with which a member opens the repository. @throws Problem exit 2 or 5 */

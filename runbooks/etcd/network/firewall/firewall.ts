@@ -1,5 +1,5 @@
 import { type Problems, refused, runbookCommand } from '../../../../lib/errors/problem.ts'
-import { file, noFile, wholeText } from '../../../../lib/resources/files.ts'
+import { file, noFile } from '../../../../lib/resources/files.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
 import { type Host, hostsWhere, reachable } from '../../../../lib/steps/host.ts'
 import { sh } from '../../../../lib/steps/script.ts'
@@ -23,7 +23,7 @@ export const firewallSettings = async (host: Host, tool: 'nftables' | 'ufw'): Pr
   const values = ruleValues(ssh, await portsInUse(host))
   return [
     file(firewallRules[tool], template(tool === 'ufw' ? 'firewall.ufw' : 'firewall.nft', values), {
-      restartsIfChanged: wholeText,
+      restartsIfChanged: true,
       shown: true,
     }),
     noFile(firewallRules[tool === 'ufw' ? 'nftables' : 'ufw'], { restarts: true }),

@@ -4,7 +4,7 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { STYLES } from '../../../../runbooks/etcd/config/styles.ts'
-import { effectiveUnit, renderUnit } from '../../../../runbooks/etcd/config/unit.ts'
+import { renderUnit, runtimeDirectives } from '../../../../runbooks/etcd/config/unit.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -76,17 +76,20 @@ test('comments, descriptions, blank lines and [Install] mean no restart; setting
     .replace('multi-user', 'graphical')
     .replace('ReadWritePaths=', 'ReadWritePaths=\\\n')
   assert.notEqual(loose, text)
-  assert.equal(effectiveUnit(loose.replace('ReadWritePaths=\\\n', 'ReadWritePaths=')), effectiveUnit(text))
-  assert.equal(effectiveUnit('[Service]\nA=b \\\n  c\n'), '[Service]\nA=b c')
-  assert.notEqual(effectiveUnit(text.replace('=65536', '=1024')), effectiveUnit(text))
-  assert.notEqual(effectiveUnit(unit(cluster({ version: '3.5.32' }))), effectiveUnit(text))
+  assert.equal(
+    runtimeDirectives(loose.replace('ReadWritePaths=\\\n', 'ReadWritePaths=')),
+    runtimeDirectives(text),
+  )
+  assert.equal(runtimeDirectives('[Service]\nA=b \\\n  c\n'), '[Service]\nA=b c')
+  assert.notEqual(runtimeDirectives(text.replace('=65536', '=1024')), runtimeDirectives(text))
+  assert.notEqual(runtimeDirectives(unit(cluster({ version: '3.5.32' }))), runtimeDirectives(text))
 })
 
 test('etcd starts etcd-firewall.service only if the inventory has a firewall, and that line needs no restart', () => {
   const withTool = (tool: 'off' | 'ufw') => unit({ ...cluster(), firewall: { ...cluster().firewall, tool } })
   assert.doesNotMatch(withTool('off'), /etcd-firewall/)
   assert.match(withTool('ufw'), /^Wants=etcd-firewall.service$/m)
-  assert.equal(effectiveUnit(withTool('off')), effectiveUnit(withTool('ufw')))
+  assert.equal(runtimeDirectives(withTool('off')), runtimeDirectives(withTool('ufw')))
 })
 
 test('etcd inherits no proxy, Go setting, size limit or log target from systemd', () => {

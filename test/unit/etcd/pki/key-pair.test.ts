@@ -141,6 +141,6 @@ test('a real directory in place of the link is kept as .before, with --adopt or 
     (await pair()(await memberWith(spec, { [`file ${DIRECTORY}`]: { type: 'directory' } })))!
   const change = await changeIn(demo)
   assert.match(render(change.script!).text, /^keep_before \S+\/server\s+put_pair/)
-  assert.match(change.unmanaged!.message, /is a directory that these runbooks did not put there/)
-  assert.equal((await changeIn({ ...demo, adopting: true })).unmanaged, undefined)
+  assert.match(change.refusalWithoutAdopt!.message, /is a directory that these runbooks did not put there/)
+  assert.equal((await changeIn({ ...demo, adopting: true })).refusalWithoutAdopt, undefined)
 })

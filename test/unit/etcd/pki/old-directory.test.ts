@@ -32,7 +32,7 @@ import { caPaths } from '../../../../runbooks/etcd/pki/ca.ts'
 import { addNextCa, ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { decodeCrl } from '../../../../runbooks/etcd/pki/crl.ts'
-import { revokeLoadBalancers } from '../../../../runbooks/tasks/07-haproxy/revoke.ts'
+import { revokeRemovedLoadBalancers } from '../../../../runbooks/tasks/07-haproxy/revoke.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import type { simulate } from '../../simulation/simulation.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
@@ -234,7 +234,7 @@ test('a replaced load balancer is revoked, but not one that was renewed or is un
   await w.run(pki)
   old.push(serial())
   assert.equal(await w.run(pki, [], copy), 0, 'a renewal leaves other copies current')
-  const revoke = (...words: string[]) => w.run(revokeLoadBalancers, words)
+  const revoke = (...words: string[]) => w.run(revokeRemovedLoadBalancers, words)
   assert.equal(await revoke(), 0)
   w.switchOff(demo.loadBalancers[0]!.machine)
   assert.equal(await revoke('--limit', 'etcd1'), 0)

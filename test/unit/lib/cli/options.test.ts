@@ -143,7 +143,7 @@ test('any other word may be a cluster or a host, even if it is similar to an opt
       next: 'for a cluster, use --cluster test. For a host, use --limit test. For other options, see --help',
     },
   })
-  assert.throws(() => parseOptions(['test'], { wholeCluster: true }), {
+  assert.throws(() => parseOptions(['test'], { needsEveryHost: true }), {
     details: { next: 'for a cluster, use --cluster test. For other options, see --help' },
   })
 })

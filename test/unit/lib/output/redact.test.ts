@@ -70,6 +70,9 @@ test('the text of an unmanaged file is shown only if the file is world-readable'
   for (const mode of ['0644', '0640']) {
     const answers = { texts: { '/conf': 'hunter2\n' }, files: { '/conf': { mode } } }
     const change = await asked(demo, [answers], ({ members }) => file('/conf', HEADER)(members[0]!))
-    assert.equal(`${change?.diff}${change?.unmanaged?.details.output}`.includes('hunter2'), mode === '0644')
+    assert.equal(
+      `${change?.diff}${change?.refusalWithoutAdopt?.details.output}`.includes('hunter2'),
+      mode === '0644',
+    )
   }
 })

@@ -18,7 +18,7 @@ test('an unmanaged secret file or link is not replaced', async () => {
   const w = simulate(cluster())
   w.write('etcd1', '/key', 'mine', '0600')
   for (const machine of w.machines.values()) put(machine, '/link', [], { type: 'link', target: '/mine' })
-  for (const resource of [file('/key', HEADER, { secret: true }), link('/link', '/opt/new', /^\/opt\//)]) {
+  for (const resource of [file('/key', HEADER, { hideDiff: true }), link('/link', '/opt/new', /^\/opt\//)]) {
     const replaced = w.run(
       async ({ ensure, members }) => void (await ensure('Write', members, () => [resource])),
     )

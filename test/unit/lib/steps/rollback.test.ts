@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs'
 import { test } from 'node:test'
-import { file, MANAGED, sha256, wholeText } from '../../../../lib/resources/files.ts'
+import { file, MANAGED, sha256 } from '../../../../lib/resources/files.ts'
 import type { Run } from '../../../../lib/steps/run.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import { killed } from '../../simulation/kill.ts'
@@ -121,7 +121,7 @@ test('files that are added to a change are rolled back too, and are kept only du
 const resumedRestart = async () => {
   const w = await started()
   const restart = ({ members, rolling }: Run) =>
-    rolling('Restart', members.slice(0, 1), () => [file('/a', MANAGED, { restartsIfChanged: wholeText })], {
+    rolling('Restart', members.slice(0, 1), () => [file('/a', MANAGED, { restartsIfChanged: true })], {
       ...{ verb: 'Restart', unit: UNIT, files: [], isRunning: async () => true, order: async hosts => hosts },
       restart: () => sh`systemctl restart ${UNIT}`,
       untilStarted: () => sh`:`,

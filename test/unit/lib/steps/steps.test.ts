@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { notice, Problem, refused, warning } from '../../../../lib/errors/problem.ts'
-import { directory, file, MANAGED, wholeText } from '../../../../lib/resources/files.ts'
+import { directory, file, MANAGED } from '../../../../lib/resources/files.ts'
 import { running, unit } from '../../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../../lib/steps/ensure.ts'
 import type { Service } from '../../../../lib/steps/rolling-restart.ts'
@@ -33,7 +33,7 @@ const service: Service = {
 const deploy =
   (value: string, more: Partial<Service> = {}) =>
   async ({ members, ensure, rolling, verify, agree }: Run) => {
-    const settings = file(configFile, `# ${MANAGED}\nvalue: ${value}\n`, { restartsIfChanged: wholeText })
+    const settings = file(configFile, `# ${MANAGED}\nvalue: ${value}\n`, { restartsIfChanged: true })
     await ensure('Create the directory', members, () => [directory('/etc/etcd')])
     await rolling('Write the settings', members, () => [settings], {
       ...service,

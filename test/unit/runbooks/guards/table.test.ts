@@ -47,7 +47,9 @@ const refusalOf = async (w: Secured, { book, words }: Column, inventory: Cluster
         throw new Passed()
       },
     })
-  const error = await w.run({ ...book, script, needs: () => [] }, words, inventory).catch(error => error)
+  const error = await w
+    .run({ ...book, script, requiredHosts: () => [] }, words, inventory)
+    .catch(error => error)
   return error instanceof Passed ? undefined : (error as Problem)
 }
 
