@@ -73,7 +73,6 @@ part_setup() {
   record 'The first run:' 08-backup
   show etcd1 /etc/systemd/system/etcd-backup.timer etcd-backup.timer
   show etcd1 /etc/systemd/system/etcd-backup.service etcd-backup.service
-  show etcd1 /opt/etcd/libexec/etcd-backup etcd-backup.sh --folded
   on etcd1 systemctl start etcd-backup.service
   show_tree etcd1 'The backups' "/var/backups/etcd/$LAB"
 

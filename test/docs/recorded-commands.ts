@@ -10,7 +10,7 @@ import { type RecordedFile, recordedFile } from './recorded-files.ts'
 
 // The commands of real runs, for "What it runs". record-commands.sh makes the runs.
 
-const FILE = `${ROOT}docs/runbooks/commands.json`
+const FILE = `${ROOT}test/docs/commands.json`
 
 type Step = { title: string; lines: string[] }
 export type RecordedRun = { runbook: string; situation: string; steps: Step[]; files: RecordedFile[] }

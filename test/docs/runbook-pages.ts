@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { optionLabel, optionsOf } from '../../lib/cli/options.ts'
+import { GROUPS, optionLabel, unsupportedOptions } from '../../lib/cli/options.ts'
 import type { EtcdRunbook as Runbook } from '../../runbooks/etcd/launcher/runbook.ts'
+import { withMade } from './generated-section.ts'
 import { markdownTable } from './markdown.ts'
 import { commandsBlock, recordedRuns } from './recorded-commands.ts'
 import { fileSection } from './recorded-files.ts'
@@ -19,19 +20,36 @@ export const runbooks = async (): Promise<Runbook[]> => {
   return modules.map(module => module.default)
 }
 
+const OPTIONS_PAGE = '../options.md'
+
+const optionsTable = (options: [string, string][]): string =>
+  markdownTable(
+    ['option', 'what it does'],
+    options.map(([option, description]) => [`\`${optionLabel(option)}\``, description]),
+  )
+
+const optionsPage = (): string =>
+  withMade(
+    readFileSync(new URL(OPTIONS_PAGE, PAGES), 'utf8'),
+    '<!-- `npm run docs` generates this table. -->',
+    optionsTable(Object.values(GROUPS).flatMap(Object.entries)),
+    'docs/options.md has no markers for its table',
+  )
+
 const optionsSection = (book: Runbook): string[] => {
-  const rows = optionsOf(book).map(([option, description]) => [`\`${optionLabel(option)}\``, description])
-  return ['## Options', markdownTable(['option', 'what it does'], rows)]
+  const refused = Object.keys(unsupportedOptions(book)).map(option => `\`--${option}\``)
+  return [
+    '## Options',
+    book.options ? optionsTable(Object.entries(book.options)) : '',
+    `It takes the [common options](${OPTIONS_PAGE}#common-options)${refused.length ? `, except ${refused.join(', ')}` : ''}.`,
+  ]
 }
 
 /** The text that people write. A new runbook starts with its summary. */
 const descriptionOf = ({ name, summary }: Runbook): string => {
   const page = new URL(`${name}.md`, PAGES)
   const text = existsSync(page) ? readFileSync(page, 'utf8') : ''
-  return (
-    /^## What it does\n\n(.*?)\n\n## (What it writes|What it runs|Options)$/ms.exec(text)?.[1] ??
-    `${summary}.`
-  )
+  return /^## What it does\n\n(.*?)\n\n## Options$/ms.exec(text)?.[1] ?? `${summary}.`
 }
 
 const filesSection = ({ name }: Runbook): string[] => {
@@ -61,19 +79,20 @@ const pages = (books: Runbook[]): Map<string, string> =>
         `# ${nameOf(book)}`,
         '<!-- `npm run docs` generates this page, except for “What it does”. -->',
         `${book.summary}.`,
-        ['```', ...book.examples, '```'].join('\n'),
+        ['```', ...book.examples.map(example => example.replace(/^zx /, 'npx zx ')), '```'].join('\n'),
         '## What it does',
         descriptionOf(book),
+        ...optionsSection(book),
         ...filesSection(book),
         ...commandsSection(book),
-        ...optionsSection(book),
         '## More',
-        `The script: [runbooks/${book.name}.ts](../../runbooks/${book.name}.ts). Exit codes and safety rules: [safety](../safety.md).`,
+        `The script: [runbooks/${book.name}.ts](../../runbooks/${book.name}.ts). [Safety and exit codes](../safety.md).`,
         [linkTo('Before', books[at - 1]), linkTo('Next', books[at + 1])].filter(Boolean).join(' · '),
       ]
       return [`${book.name}.md`, `${parts.filter(Boolean).join('\n\n')}\n`]
     }),
   )
 
-/** The pages as they should be now. */
-export const collectPages = async (): Promise<Map<string, string>> => pages(await runbooks())
+/** The pages as they should be now, by their paths from `PAGES`. */
+export const collectPages = async (): Promise<Map<string, string>> =>
+  pages(await runbooks()).set(OPTIONS_PAGE, optionsPage())

@@ -31,10 +31,10 @@ commands_of() { sed -n "/^## $1\. /,/^## /p" "$ROOT/docs/bigger-disk.md" | sed -
 follow_steps() { # HOST DISK BASE STEP…
   local step words
   for step in "${@:4}"; do
-    on "$1" env "DISK=$2" "BASE=$3" sh -c "$(commands_of "$step" | grep -v -e ^zx -e ^DISK=)"
+    on "$1" env "DISK=$2" "BASE=$3" sh -c "$(commands_of "$step" | grep -v -e ^npx -e ^DISK=)"
     while read -ra words; do
-      eventually 60 "$ROOT/bin/zx" "$ROOT/${words[1]}" "${words[@]:2}" --hosts "$INVENTORY" </dev/null
-    done < <(commands_of "$step" | grep ^zx)
+      eventually 60 "$ROOT/bin/zx" "$ROOT/${words[2]}" "${words[@]:3}" --hosts "$INVENTORY" </dev/null
+    done < <(commands_of "$step" | grep ^npx)
   done
 }
 

@@ -149,7 +149,7 @@ start_controllers() {
   kube delete namespace shop --wait=false
   eventually 60 sh -c '[ -z "$(kubectl --kubeconfig=config -n shop get secret,deployment,service -o name)" ]'
   kill -KILL "${CONTROL_PLANE[1]}"
-  step=$(sed -n 's|^zx runbooks/09-restore.ts \(--keys /registry/ --snapshot\) NAME|runbook 09-restore \1 latest|p' "$ROOT/docs/restore.md")
+  step=$(sed -n 's|^npx zx runbooks/09-restore.ts \(--keys /registry/ --snapshot\) NAME|runbook 09-restore \1 latest|p' "$ROOT/docs/restore.md")
   read -ra options < <(eval "$step")
   runbook 09-restore --keys /registry/namespaces/shop "${options[@]}" --snapshot latest --confirm-cluster "$LAB"
   start_controllers

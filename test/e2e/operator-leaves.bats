@@ -58,7 +58,7 @@ commands() {
 # step STEP: runs its commands next to the inventory. The only member needs --allow-downtime.
 step() {
   local script
-  script=$(commands "$1" | sed "s|pki/demo|pki/$LAB|; s|^zx .*|$ROOT/bin/& --hosts $INVENTORY --yes --allow-downtime|")
+  script=$(commands "$1" | sed "s|pki/demo|pki/$LAB|; s|^npx \(zx .*\)|$ROOT/bin/\1 --hosts $INVENTORY --yes --allow-downtime|")
   [ -n "$script" ] && (cd "${INVENTORY%/*}" && bash -ec "$script" </dev/null)
 }
 

@@ -114,7 +114,7 @@ bring_back() {
   cd "$BATS_TEST_TMPDIR"
   on etcd1 cat "$(grep -o '/var/lib/etcd/etcd1\S*removed-\S*' <<<"$output" | tail -n 1)/member/snap/db" >removed.db
   eval "$(grep '^openssl' "$ROOT/docs/hosts.md")"
-  bring_back "$(grep -A 1 '^zx .* removed.snapshot' "$ROOT/docs/hosts.md" | sed 's/$/ --adopt/')"
+  bring_back "$(grep -A 1 '^npx zx .* removed.snapshot' "$ROOT/docs/hosts.md" | sed 's/$/ --adopt/')"
   [ "$(etcdctls etcd2 get /late --print-value-only)" = precious ]
 }
 

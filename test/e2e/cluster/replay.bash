@@ -13,7 +13,7 @@ replay() {
       /^```/    { to = to ? "" : block ".shown"; next }
       to        { print >to }'
   export ROOT
-  export -f lab zx exits_with
+  export -f lab npx exits_with
   (cd "$ROOT" && bash -e "$blocks/script" </dev/null 3>&-) || code=$?
   tail -n +1 "$blocks"/*.printed
   [ "$code" = 0 ]
@@ -21,10 +21,10 @@ replay() {
   [ -z "$stale" ] || { printf '%s shows lines that the run did not print:\n%s\n' "$1" "$stale" && false; }
 }
 
-zx() {
+npx() {
   case $* in
-    *status.ts* | *--dry-run*) command zx "$@" --hosts "$LAB.hosts.yaml" ;;
-    *) command zx "$@" --hosts "$LAB.hosts.yaml" --yes ;;
+    *status.ts* | *--dry-run*) command npx "$@" --hosts "$LAB.hosts.yaml" ;;
+    *) command npx "$@" --hosts "$LAB.hosts.yaml" --yes ;;
   esac
 }
 

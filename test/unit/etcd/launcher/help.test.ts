@@ -26,7 +26,12 @@ test('--help and the docs page name exactly the options that a runbook takes', a
     const page = readFileSync(`docs/runbooks/${book.name}.md`, 'utf8')
     const taken = optionsOf(book).map(([option]) => option.split(' ')[0])
     assert.deepEqual(help(book).match(/(?<=(?: {2}|: |-\w, )--)[\w-]+/g), taken)
-    assert.deepEqual(page.match(/(?<=^\| `(?:-\w, )?--)[\w-]+/gm), taken)
+    const listed = (page + readFileSync('docs/options.md', 'utf8')).match(/(?<=^\| `(?:-\w, )?--)[\w-]+/gm)!
+    const [exceptions] = /^It takes the \[common options.*/m.exec(page)!
+    assert.deepEqual(
+      listed.filter(option => !exceptions.includes(`\`--${option}\``)),
+      taken,
+    )
     const parse = (option: string) =>
       parseOptions(`--${option}`.replace(/ .*/, ' 1').split(' '), { ...book, requires: {} })
     for (const [option] of optionsOf(book).filter(([option]) => option !== 'version'))

@@ -20,12 +20,7 @@ test('Every runbook has a page, and no page is left of one that is gone', () => 
   const scripts = readdirSync(new URL('../../runbooks/', PAGES))
     .filter(file => file.endsWith('.ts'))
     .map(file => file.replace(/\.ts$/, '.md'))
-  assert.deepEqual(
-    readdirSync(PAGES)
-      .filter(file => file.endsWith('.md'))
-      .sort(),
-    scripts.sort(),
-  )
+  assert.deepEqual(readdirSync(PAGES).sort(), scripts.sort())
 })
 
 test('A page has the options of its runbook, and links to its neighbours', () => {
@@ -33,16 +28,16 @@ test('A page has the options of its runbook, and links to its neighbours', () =>
 })
 
 test('Every runbook shows what it runs, and each recorded command is still in the source', async () => {
-  for (const [file, text] of await collectPages()) assert.match(text, /^## What it runs$/m, file)
+  for (const page of filesIn('docs/runbooks', /\.md$/)) assert.match(textOf(page), /^## What it runs$/m, page)
   const source = ['lib', 'runbooks'].flatMap(folder => filesIn(folder, /\.(ts|sh)$/).map(textOf)).join()
   const lines = recordedRuns().flatMap(({ steps }) => steps.flatMap(step => step.lines))
   const verbs = lines.join('\n').match(/(?<=\$ )(systemctl [a-z-]+|[a-z_]+ (?=[^=]))/g)!
   for (const verb of new Set(verbs)) assert.ok(source.includes(verb), `${verb}: run npm run docs:record`)
 })
 
-test('The pages of 01 to 08 show the files of a real run, and the commands, before the options', () => {
+test('The pages of 01 to 08 show the files of a real run, and the commands', () => {
   for (const page of filesIn('docs/runbooks', /^0[1-8]/))
-    assert.match(textOf(page), /^## What it writes$.*^## What it runs$.*^## Options$/ms, page)
+    assert.match(textOf(page), /^## What it writes$.*^## What it runs$/ms, page)
   assert.match(textOf('docs/runbooks/04-cluster.md'), /^listen-peer-urls: https:/m)
 })
 
