@@ -23,6 +23,21 @@
 //
 // Keys are ECDSA P-256, and each host has its own. etcd/pki/profiles.ts builds these certificates.
 //
+// By hand, with bash and OpenSSL 3, in an empty directory. Repeat the lines of etcd1 for each member:
+//   new() { f=$1 cn=$2; shift 2; openssl req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
+//     -noenc -keyout "$f.key" -out "$f.crt" -subj "/CN=$cn" -addext subjectKeyIdentifier=hash "$@"; }
+//   ca() { new "$1" "$2" -days 3650 -addext basicConstraints=critical,CA:TRUE \
+//     -addext keyUsage=critical,keyCertSign,cRLSign; }
+//   issue() { new "$1" "$2" -days 365 -CA "$3.crt" -CAkey "$3.key" -addext basicConstraints=critical,CA:FALSE \
+//     -addext keyUsage=critical,digitalSignature -addext "extendedKeyUsage=$4" ${5:+-addext "subjectAltName=$5"}; }
+//   shared=DNS:lb1,IP:10.0.0.21,DNS:localhost,IP:127.0.0.1,IP:::1
+//   ca client-ca 'demo client CA'
+//   ca peer-ca 'demo peer CA'
+//   issue etcd1-server 'etcd1 server' client-ca serverAuth,clientAuth "DNS:etcd1,IP:10.0.0.11,$shared"
+//   issue etcd1-peer 'demo etcd peer' peer-ca serverAuth,clientAuth DNS:etcd1,IP:10.0.0.11
+//   issue etcd1-admin root client-ca clientAuth
+//   issue lb1-check haproxy-check client-ca clientAuth
+//
 // The result. Directories have mode 0755, certificates 0644, and files with a key 0600:
 //   on a member          /etc/etcd/ssl/client-ca.crt, peer-ca.crt
 //                        /etc/etcd/ssl/server/tls.{crt,key}    the user etcd owns the key
@@ -33,7 +48,7 @@
 //                        /etc/haproxy/etcd/check/tls.pem       the certificate, then its key. Root owns it
 //
 // server, peer, client and check are symbolic links, so that one rename replaces a certificate together with its key.
-// By hand, plain directories work too. docs/certificates.md explains how to use openssl, cfssl or mkcert instead.
+// By hand, plain directories work too. docs/certificates.md explains how this script installs your own certificates.
 
 import { relative } from 'node:path'
 import { refused, runbookCommand } from '../lib/errors/problem.ts'
