@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util'
 import * as bench from '../bench/report.ts'
 import { ROOT } from '../lab/paths.ts'
 import * as reliability from '../reliability/report.ts'
-import { SAFETY_PAGE, safetyPage } from './guards-section.ts'
+import { GUARDS_PAGE, guardsPage } from './guards-section.ts'
 import { example, jsonSchema } from './inventory-example.ts'
 import { PICTURE, picture, saveRecording } from './readme-picture.ts'
 import { saveCommands } from './recorded-commands.ts'
@@ -19,7 +19,7 @@ writeFileSync(`${ROOT}hosts.example.yaml`, example())
 writeFileSync(`${ROOT}docs/hosts.schema.json`, jsonSchema())
 mkdirSync(PAGES, { recursive: true })
 for (const [file, text] of await collectPages()) writeFileSync(new URL(file, PAGES), text)
-writeFileSync(SAFETY_PAGE, await safetyPage())
+writeFileSync(GUARDS_PAGE, await guardsPage())
 writeFileSync(`${ROOT}test/e2e/README.md`, currentPage())
 for (const [file, text] of bench.pagesOf(bench.loadResults())) writeFileSync(ROOT + file, text)
 for (const [file, text] of reliability.pagesOf(reliability.loadResults()!)) writeFileSync(ROOT + file, text)

@@ -6,7 +6,7 @@ import { withMade } from './generated-section.ts'
 import { markdownTable } from './markdown.ts'
 import { runbooks } from './runbook-pages.ts'
 
-export const SAFETY_PAGE = `${ROOT}docs/safety.md`
+export const GUARDS_PAGE = `${ROOT}docs/guards.md`
 const BEGIN = '<!-- `npm run docs` generates these tables. -->'
 
 const scopeOf = (name: string, { options, when }: Exception): string =>
@@ -14,8 +14,8 @@ const scopeOf = (name: string, { options, when }: Exception): string =>
     .filter(Boolean)
     .join(' ')
 
-/** docs/safety.md with the current guards and exceptions. */
-export const safetyPage = async (): Promise<string> => {
+/** docs/guards.md with the current guards and exceptions. */
+export const guardsPage = async (): Promise<string> => {
   const guards = Object.entries(GUARDS).map(([name, { refuses }]) => [`\`${name}\``, refuses])
   const exceptions = (await runbooks()).flatMap(({ name, exceptions = [] }) =>
     exceptions.map(exception => {
@@ -33,9 +33,9 @@ export const safetyPage = async (): Promise<string> => {
     markdownTable(['runbook', 'leaves out', 'reason'], exceptions),
   ]
   return withMade(
-    readFileSync(SAFETY_PAGE, 'utf8'),
+    readFileSync(GUARDS_PAGE, 'utf8'),
     BEGIN,
     tables.join('\n\n'),
-    'docs/safety.md has lost its tables of guards',
+    'docs/guards.md has lost its tables of guards',
   )
 }

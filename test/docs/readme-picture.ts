@@ -10,7 +10,17 @@ export const PICTURE = `${ROOT}docs/readme/run.svg`
 const RECORDING = `${ROOT}docs/readme/run.jsonl`
 
 /** A whole run does not fit on the first screen. */
-const SHOWN_STEPS = [/^Install etcd/, /^Create .* CA/, /^Start etcd/, /^Start HAProxy/, /test-restore/]
+const SHOWN_STEPS = [
+  /^Install etcd/,
+  /hardened unit/,
+  /data directory/,
+  /^Create .* CA/,
+  /admin certificates/,
+  /^Start etcd/,
+  /^Start HAProxy/,
+  /backup timer/,
+  /test-restore/,
+]
 
 const COLUMNS = 84
 /** In pixels. */
@@ -34,16 +44,12 @@ export const readEvents = (file = RECORDING): Stamped[] =>
 /** Saves an excerpt of the events.jsonl of a first all.ts, with the names of the README, and without local paths. */
 export const saveRecording = (file: string): void => {
   const events = readEvents(file)
-  const steps = SHOWN_STEPS.flatMap(title => {
-    const at = events.findIndex(
+  const steps = SHOWN_STEPS.map(title => {
+    const step = events.find(
       one => one.event === 'step-end' && one.status === 'changed' && title.test(one.title),
     )
-    if (at < 0) throw new Error(`${file} has no changed step that matches ${title}`)
-    return [
-      events.slice(0, at).findLast(({ event }) => event === 'runbook'),
-      { ...events[at], changes: [] },
-      events.slice(at).find(({ event }) => event === 'runbook-end'),
-    ]
+    if (!step) throw new Error(`${file} has no changed step that matches ${title}`)
+    return { ...step, changes: [] }
   })
   const excerpt = [
     {
@@ -52,10 +58,9 @@ export const saveRecording = (file: string): void => {
       commits: undefined,
       cluster: 'demo',
       inventory: 'hosts.yaml',
-      command: 'zx runbooks/all.ts',
+      command: 'npx zx runbooks/all.ts',
     },
     ...steps,
-    events.findLast(({ event }) => event === 'table'),
     { ...events.at(-1), record: undefined, next: undefined },
   ]
   const text = excerpt.map(event => `${JSON.stringify(event)}\n`).join('')

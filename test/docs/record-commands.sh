@@ -114,11 +114,9 @@ part_operations() {
   record 'A cluster with a firewall and a load balancer:' 19-remove --confirm-cluster "$LAB"
 }
 
-# It also updates the README's picture.
 part_members() {
   lab_up docs-commands
   record 'On new hosts, all.ts runs the commands of these runbooks:' all
-  npm run -s docs -- --picture "$(find "$ROOT/test/lab/.runs" -path '*-all/events.jsonl' | sort | tail -n 1)"
   lab up --name "$LAB" --members 4
   sed -i '/^      etcd3:/d' "$INVENTORY"
   record 'etcd4 joins, and etcd3 leaves:' 11-members --confirm-cluster "$LAB"

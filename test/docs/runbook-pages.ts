@@ -86,7 +86,7 @@ const pages = (books: Runbook[]): Map<string, string> =>
         ...filesSection(book),
         ...commandsSection(book),
         '## More',
-        `The script: [runbooks/${book.name}.ts](../../runbooks/${book.name}.ts). [Safety and exit codes](../safety.md).`,
+        `The script: [runbooks/${book.name}.ts](../../runbooks/${book.name}.ts). [Safety and exit codes](../safety.md). [All docs](../README.md).`,
         [linkTo('Before', books[at - 1]), linkTo('Next', books[at + 1])].filter(Boolean).join(' · '),
       ]
       return [`${book.name}.md`, `${parts.filter(Boolean).join('\n\n')}\n`]

@@ -5,7 +5,7 @@ import { type ClusterState, inspect, membersOf, serving } from '../cluster/state
 import { type EtcdctlCause, etcdctlFaults } from '../health/etcdctl-faults.ts'
 import { GUARD_NAMES, GUARDS, type Guarded, type GuardName } from './guards.ts'
 
-/** A state of the cluster. `text` follows the name of a runbook in docs/safety.md. */
+/** A state of the cluster. `text` follows the name of a runbook in docs/guards.md. */
 export type Condition = {
   text: string
   holds: (state: ClusterState, run: Run<string>) => boolean | Promise<boolean>
@@ -18,7 +18,7 @@ export type Exception<Own extends string = string> = {
   options?: (Own | `${Own} ${string}`)[]
   /** Only in this state. */
   when?: Condition
-  /** A sentence for docs/safety.md. */
+  /** A sentence for docs/guards.md. */
   reason: string
 }
 

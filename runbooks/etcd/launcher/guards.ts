@@ -28,7 +28,7 @@ export type Guarded = {
 }
 
 type Guard = {
-  /** The state that the guard refuses, as a sentence for docs/safety.md. */
+  /** The state that the guard refuses, as a sentence for docs/guards.md. */
   refuses: string
   /** Only reads. A guard about a host's files reads the hosts within --limit, and any other guard reads all members. */
   check: (run: Run, runbook: Guarded) => Problems

@@ -82,7 +82,7 @@ const RECORDS = /^etcd\d \S+member-serials$/
 const NEW_ADMIN_CERTIFICATE = [/^etcd2 .etc.etcd.ssl.client\//, RECORDS]
 const FREES_SPACE = [/ compact$/, / defrag$/, / disarm$/, / .run.etcd-runbooks.defragmented$/]
 
-/** By the runbook and the text of the condition, as in docs/safety.md. */
+/** By the runbook and the text of the condition, as in docs/guards.md. */
 export const ROWS: Record<string, Row[]> = {
   '01-install while no member serves': [
     {

@@ -7,7 +7,7 @@ import all from '../../../../runbooks/all.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { GUARD_NAMES, GUARDS } from '../../../../runbooks/etcd/launcher/guards.ts'
 import { type EtcdRunbook, GUARDS_STEP, runbook } from '../../../../runbooks/etcd/launcher/runbook.ts'
-import { SAFETY_PAGE, safetyPage } from '../../../docs/guards-section.ts'
+import { GUARDS_PAGE, guardsPage } from '../../../docs/guards-section.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
 import { filesAndTimes } from '../../simulation/plan.ts'
 import type { Secured } from '../promises/fixture.ts'
@@ -144,7 +144,7 @@ describe('Every runbook has every guard', () => {
     }
   }
 
-  test('docs/safety.md lists the guards and their exceptions', async () => {
-    assert.equal(readFileSync(SAFETY_PAGE, 'utf8'), await safetyPage(), 'run: npm run docs')
+  test('docs/guards.md lists the guards and their exceptions', async () => {
+    assert.equal(readFileSync(GUARDS_PAGE, 'utf8'), await guardsPage(), 'run: npm run docs')
   })
 })
