@@ -227,7 +227,7 @@ async function switchData(run: RestoreRun, marker: RestoreMarker, notReady: () =
   // 4. Exchange the directories.
   await exchangeData(run, withOldData, marker)
   await showOldData(run, unfinished, marker)
-  if (withLowerQuota.length) await run.ensure('Raise the quota', withLowerQuota, raisedQuota)
+  await run.ensure('Raise the quota', withLowerQuota, raisedQuota)
 
   // 5. Start the new cluster, and test it.
   await startNewCluster(run, notStarted, marker)

@@ -35,7 +35,7 @@ text { font-family: Menlo, Consolas, DejaVu Sans Mono, monospace; font-size: 13.
 `
 
 /** The events in a JSON Lines file. By default, the events of the picture. */
-export const readEvents = (file = RECORDING): Stamped[] =>
+const readEvents = (file = RECORDING): Stamped[] =>
   readFileSync(file, 'utf8')
     .trimEnd()
     .split('\n')

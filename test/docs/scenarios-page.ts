@@ -5,11 +5,11 @@ import { markdownTable } from './markdown.ts'
 import { GUIDES, idsOf, ROWS, type Row } from './scenarios.ts'
 
 /** The end-to-end tests whose names start with the row's id. */
-export const proofsOf = ({ id }: Row, tests: readonly EndToEnd[]): EndToEnd[] =>
+const proofsOf = ({ id }: Row, tests: readonly EndToEnd[]): EndToEnd[] =>
   tests.filter(({ name }) => idsOf(name).includes(id))
 
 /** Renders test/e2e/README.md. `pages` are the runbooks that can be linked. */
-export const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): string => {
+const scenariosPage = (tests: readonly EndToEnd[], pages: readonly string[]): string => {
   const where = (row: Row) =>
     row.where
       .split(', ')

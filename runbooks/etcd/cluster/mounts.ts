@@ -10,7 +10,7 @@ import { inspectMember, type Member } from './state.ts'
 // Disks that /etc/fstab lists, and that are not mounted. A later mount would hide whatever is written below them.
 
 /** The mount point above a path that /etc/fstab lists, if nothing is mounted there. */
-export const missingMount = async (host: Host, path: string): Promise<string | undefined> => {
+const missingMount = async (host: Host, path: string): Promise<string | undefined> => {
   const [fstab, mounts] = await Promise.all([
     readMounts(host, '/etc/fstab'),
     readMounts(host, '/proc/mounts'),

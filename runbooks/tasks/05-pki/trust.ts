@@ -34,7 +34,7 @@ export async function addCasToMembers(run: Run, members: Host[]) {
     members,
     async host => (await readCaFiles(host)).some(({ found }) => !found.length) && runsWithTls(host),
   )
-  if (withLostFile.length) await run.ensure('Replace lost CA files', withLostFile, caFiles)
+  await run.ensure('Replace lost CA files', withLostFile, caFiles)
   // A member with current CA files and a bad certificate needs a new certificate before it can restart.
   const ready = await hostsWhere(members, async host => {
     const [changes, mustRestart] = await Promise.all([

@@ -146,12 +146,8 @@ async function useBackup(run: RestoreRun, { member, resticId, manifest }: Backup
   )
   await fetchFromRepository(run, { resticId, manifest })
   const fetch = (host: Host) => fetchPinned(run, host, manifest)
-  await run.change(
-    'Fetch the newer backup to this machine',
-    member ? [member] : [],
-    fetch,
-    dataTimeout(run.cluster),
-  )
+  if (member)
+    await run.change('Fetch the newer backup to this machine', [member], fetch, dataTimeout(run.cluster))
   return run.options.dryRun ? undefined : snapshotAt(join(run.cluster.backup.fetchTo, file))
 }
 

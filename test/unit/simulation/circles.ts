@@ -33,7 +33,7 @@ const LABEL =
   /^(?!.*\b(if|only|after|when|until)\b)((?!\. )[^,])*(, then run (this|the same command) again)?:$/i
 
 /** The runbooks at the start of the advice. Empty if the operator must first decide or do something else. */
-export const advisedRunbooks = (next: Advice): RunbookCommand[] => {
+const advisedRunbooks = (next: Advice): RunbookCommand[] => {
   const lines = adviceLines(next).filter((line, at) => at > 0 || !('text' in line && LABEL.test(line.text)))
   const end = lines.findIndex(line => !('runbook' in line))
   return lines.slice(0, end < 0 ? undefined : end) as RunbookCommand[]

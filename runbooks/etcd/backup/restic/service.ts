@@ -46,7 +46,7 @@ export const copyProgramValues = (cluster: ClusterSpec, member: HostSpec, elsewh
 })
 
 /** The values of etcd-backup-copy.service. */
-export const copyServiceValues = (cluster: ClusterSpec, { repository }: Elsewhere) => {
+const copyServiceValues = (cluster: ClusterSpec, { repository }: Elsewhere) => {
   const localRepository = repository.startsWith('/') ? repository : ''
   return {
     cluster: cluster.name,
