@@ -28,7 +28,9 @@ const rejectedIn = (text: string): string[] =>
   })
 
 test('Every runbook command in the README, the docs and the examples has valid options', () => {
-  const files = ['README.md', ...filesIn('docs', /\.md$/), ...filesIn('examples', /\./)]
+  // The reader creates the runbooks of own-runbook.md.
+  const pages = filesIn('docs', /\.md$/).filter(page => page !== 'docs/own-runbook.md')
+  const files = ['README.md', ...pages, ...filesIn('examples', /\./)]
   assert.deepEqual(
     files.flatMap(file => rejectedIn(textOf(file)).map(reason => `${file}: ${reason}`)),
     [],
