@@ -1,8 +1,13 @@
 import { EXIT } from '../errors/exit-codes.ts'
 import { interrupted } from '../errors/problem.ts'
+import { isNpx } from './argv.ts'
 
 /** The signals that stop a run. */
 export const SIGNALS = ['SIGINT', 'SIGTERM'] as const
+
+const PARENT = process.ppid
+/** Milliseconds in which npm passes a signal on. */
+const NPM_DELAY = 300
 
 /**
  * Handles Ctrl-C and SIGTERM. The first signal stops the run after the current host. The second signal calls `end`,
@@ -14,7 +19,11 @@ export const interrupts = (print: (line: string) => void, end: () => void = () =
   /** The number of signals so far. */
   let asked = 0
   let immediate: AbortController | undefined
+  let signalledAt = 0
   const onSignal = () => {
+    // If sh is bash, one Ctrl-C arrives twice: from the terminal, and from npm.
+    if (process.env.npm_command && Date.now() - signalledAt < NPM_DELAY) return
+    signalledAt = Date.now()
     if (immediate && !immediate.signal.aborted) return immediate.abort()
     const { what = 'the current step', seconds } = current ?? {}
     const limit = current ? ` (up to ${seconds} s)` : ''
@@ -29,6 +38,9 @@ export const interrupts = (print: (line: string) => void, end: () => void = () =
   // Node warns about more than ten listeners, and each cluster has one.
   process.setMaxListeners(0)
   for (const signal of SIGNALS) process.on(signal, onSignal)
+  // If sh is dash, a SIGTERM for npx ends only npm and that shell.
+  const stopIfOrphaned = () => !signalledAt && process.ppid !== PARENT && process.emit('SIGTERM')
+  const watch = isNpx() ? setInterval(stopIfOrphaned, NPM_DELAY).unref() : undefined
   return {
     isAsked: (): boolean => asked > 0,
     /** Call this between changes. @throws Problem exit 130 after a signal */
@@ -45,6 +57,7 @@ export const interrupts = (print: (line: string) => void, end: () => void = () =
       return immediate.signal
     },
     dispose: (): void => {
+      clearInterval(watch)
       for (const signal of SIGNALS) process.off(signal, onSignal)
     },
   }

@@ -1,5 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { delimiter, join, relative, resolve } from 'node:path'
+import { isNpx } from '../../../lib/cli/argv.ts'
 import { attempt } from '../../../lib/util/functions.ts'
 import { CHECKOUT } from './checkout.ts'
 
@@ -13,11 +14,10 @@ export const launcher = (name: string, { env, argv }: Pick<typeof process, 'env'
   // npx and npm run add folders to PATH, which the operator's shell does not have.
   const path = (env.PATH ?? '').split(delimiter).filter(one => !env.npm_command || !one.endsWith('/.bin'))
   const onPath = path.map(folder => real(join(folder, 'zx'))).find(Boolean)
-  const isNpx = env.npm_command === 'exec' && /^\W?zx\b/.test(env.npm_lifecycle_script ?? '')
   const [words, program] =
     onPath && [OWN_ZX, started].includes(onPath)
       ? [['zx'], onPath]
-      : isNpx && resolve().startsWith(env.npm_config_local_prefix ?? '')
+      : isNpx(env) && resolve().startsWith(env.npm_config_local_prefix ?? '')
         ? [['npx', 'zx'], started]
         : [[short(join(CHECKOUT, 'bin/zx'))], OWN_ZX]
   // The operator's own runbook is outside this repository: see docs/own-runbook.md.

@@ -1,9 +1,33 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { isNpx } from '../../../lib/cli/argv.ts'
 import { type Options, optionMeant } from '../../../lib/cli/options.ts'
 import { usage } from '../../../lib/errors/problem.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
+import { attempt } from '../../../lib/util/functions.ts'
+import { command } from '../../../lib/util/quote.ts'
+import { CHECKOUT } from './checkout.ts'
 
 /** npm has settings with these names too. */
 const NPM_SETTINGS = ['yes', 'json', 'version', 'ca']
+
+/** The latest command lines of npm, newest first. npm hides its options from `ps`, but logs them: see npm-logging(7). */
+const loggedCommands = (): string[] => {
+  const folder = process.env.npm_config_logs_dir || `${process.env.npm_config_cache}/_logs`
+  const files = attempt(() => readdirSync(folder).sort().reverse()) ?? []
+  return files.flatMap(
+    file => attempt(() => /verbose argv .*/.exec(readFileSync(`${folder}/${file}`, 'utf8'))) ?? [],
+  )
+}
+
+/** npm turns -n into yes=false, which is also a usual line in an .npmrc. Only its log shows the difference. */
+const mayHaveTakenN = ({ name }: Runbook): boolean => {
+  const { npm_config_yes: yes, npm_lifecycle_script: script = '', npm_lifecycle_event: event } = process.env
+  if (yes === undefined || !(isNpx() || script.endsWith('zx') || script.includes(`${name}.ts`))) return false
+  const lines = loggedCommands()
+  const words = event === 'npx' ? [`${name}.ts`, '"zx"'] : [`"${event}"`]
+  const [own] = words.flatMap(word => lines.filter(line => line.includes(word)))
+  return own ? own.includes('"--no-yes"') : yes === ''
+}
 
 /**
  * In `npm run apply --dry-run` and `npx --dry-run zx`, npm keeps the option, and only sets a variable.
@@ -19,15 +43,21 @@ export const refuseOptionsOfNpm = (runbook: Runbook, options: Options<string>): 
       ? `--${name}`
       : []
   })
-  // npm turns -n into yes=false, which is also a usual setting for npx. So it counts only in a script for this runbook.
-  const script = env.npm_command.startsWith('run') ? (env.npm_lifecycle_script ?? '') : ''
-  const isOwnScript = script.endsWith('zx') || script.includes(`runbooks/${runbook.name}.ts`)
-  if (isOwnScript && env.npm_config_yes === '' && !options.dryRun && !runbook.readOnly) taken.push('-n')
+  if (!options.dryRun && !runbook.readOnly && mayHaveTakenN(runbook)) taken.push('-n')
   const [option] = taken
-  if (!option) return
-  throw usage(`npm has taken ${option}, so the runbook would ignore it`, {
-    because:
-      option === '-n' ? 'npm reads -n as yes=false. That line in an .npmrc has the same effect' : undefined,
-    next: 'write -- before the options, as in “npm run NAME -- --dry-run”. Or start the runbook without npm',
-  })
+  if (option)
+    throw usage(`npm has taken ${option}, so the runbook would ignore it`, {
+      because:
+        option === '-n'
+          ? 'npm reads -n and --no as yes=false. If npm writes no log, that line in an .npmrc counts too'
+          : undefined,
+      next: isNpx()
+        ? 'write all options after the script, as in “npx zx SCRIPT --dry-run”'
+        : 'write -- before the options, as in “npm run NAME -- --dry-run”. Or start the runbook without npm',
+    })
+  const descriptor = Math.max(options.sudoPasswordFd ?? 0, options.pkiPassphraseFd ?? 0)
+  if (isNpx() && descriptor > 2)
+    throw usage(`npx does not pass file descriptor ${descriptor} to the runbook`, {
+      next: [`replace “npx zx” in your command with:`, command`${`${CHECKOUT}bin/zx`}`],
+    })
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -10,6 +10,9 @@ const root = fileURLToPath(new URL('../../../../', import.meta.url))
 const cwd = temporaryFolder()
 const scripts = { apply: `"${root}bin/zx" runbooks/04-cluster.ts --yes` }
 writeFileSync(join(cwd, 'package.json'), JSON.stringify({ scripts }))
+writeFileSync(join(cwd, '.npmrc'), 'yes=false\n')
+mkdirSync(join(cwd, 'node_modules/.bin'), { recursive: true })
+symlinkSync(`${root}bin/zx`, join(cwd, 'node_modules/.bin/zx'))
 
 const npmRun = (words: string) =>
   spawnSync('npm', ['run', 'apply', ...words.split(' ')], { cwd, encoding: 'utf8' })
@@ -22,4 +25,13 @@ for (const option of ['--dry-run', '-n', '--check', '--limit=etcd1', '--restart'
   })
 
 test('npm can have its own options, and passes the options after --', () =>
-  assert.match(npmRun('--yes --silent -- --limit etcd1').stderr, /hosts.yaml does not exist/))
+  assert.match(npmRun('--silent -- --limit etcd1').stderr, /hosts.yaml does not exist/))
+
+for (const [line, expected] of [
+  ['npx --dry-run zx runbooks/04-cluster.ts', /npm has taken --dry-run/],
+  ['npm exec zx runbooks/04-cluster.ts -n', /npm has taken -n/],
+  ['npx zx runbooks/04-cluster.ts --sudo-password-fd 3', /npx does not pass file descriptor 3/],
+  ['npx --yes zx runbooks/04-cluster.ts --sudo-password-fd 0', /hosts.yaml does not exist/],
+] as const)
+  test(`${line}: ${expected.source}`, () =>
+    assert.match(spawnSync(line, { cwd, encoding: 'utf8', shell: true }).stderr, expected))

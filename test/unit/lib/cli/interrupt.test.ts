@@ -56,3 +56,12 @@ test('a finished run ignores signals', t => {
   process.emit('SIGTERM')
   assert.deepEqual([finished.printed.length, running.printed.length], [0, 1])
 })
+
+test('a Ctrl-C that npm passes on counts once', t => {
+  process.env.npm_command = 'exec'
+  t.after(() => delete process.env.npm_command)
+  const { printed } = start(t)
+  process.emit('SIGINT')
+  process.emit('SIGINT')
+  assert.equal(printed.length, 1)
+})
