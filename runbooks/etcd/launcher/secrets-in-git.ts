@@ -1,8 +1,8 @@
-import { spawnSync } from 'node:child_process'
 import { basename, dirname } from 'node:path'
 import { type Problem, warning } from '../../../lib/errors/problem.ts'
 import { textOf } from '../../../lib/resources/local-files.ts'
 import { attempt, memoize } from '../../../lib/util/functions.ts'
+import { local$ } from '../../../lib/util/local.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
 import { CA_KINDS, caPaths } from '../pki/ca.ts'
@@ -12,14 +12,8 @@ import { readProvidedCertificates } from '../pki/provided.ts'
 const isExposed = memoize(path => {
   const text = attempt(() => textOf(path))
   if (!text || /^(-----BEGIN |Proc-Type: 4,)ENCRYPTED/m.test(text)) return false
-  const words = [
-    'ls-files',
-    '--cached',
-    '--others',
-    '--exclude-standard',
-    `:(literal,attr:!filter)${basename(path)}`,
-  ]
-  return spawnSync('git', words, { cwd: dirname(path), timeout: 10_000 }).stdout?.length > 0
+  const pattern = `:(literal,attr:!filter)${basename(path)}`
+  return !!local$`git -C ${dirname(path)} ls-files --cached --others --exclude-standard ${pattern}`.stdout
 })
 
 /** A warning for each password or unencrypted key that the inventory names, and that git does not ignore. */
