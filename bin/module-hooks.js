@@ -7,8 +7,10 @@ export const initialize = data => {
 
 /** A script outside this repository also gets this repository's packages. */
 export const resolve = (specifier, context, next) => {
-  const isPackage = context.parentURL === bundle.url && !specifier.startsWith('.')
-  return next(specifier, isPackage ? { ...context, parentURL: import.meta.url } : context)
+  if (context.parentURL !== bundle.url || specifier.startsWith('.')) return next(specifier, context)
+  return next(specifier, { ...context, parentURL: import.meta.url }).catch(() => {
+    throw `${bundle.url} imports ${specifier}, which is not in the node_modules of etcd-runbooks`
+  })
 }
 
 export const load = (url, context, next) =>

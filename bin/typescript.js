@@ -22,7 +22,7 @@ const compile = async script => {
   const load = ({ path }) => {
     stamps[path] = stampOf(path)
     if (!path.endsWith('.ts')) return
-    const meta = `({ url: ${JSON.stringify(pathToFileURL(path).href)} })`
+    const meta = `(${JSON.stringify({ url: pathToFileURL(path), filename: path, dirname: dirname(path) })})`
     return { contents: readFileSync(path, 'utf8').replaceAll(/\bimport\.meta\b/g, () => meta), loader: 'ts' }
   }
   const { build } = await import('esbuild')

@@ -1,6 +1,6 @@
-import { createInterface } from 'node:readline'
+import { type Completer, createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
-import { interrupted, usage } from '../errors/problem.ts'
+import { interrupted, PERMANENT, usage } from '../errors/problem.ts'
 import type { Emit } from '../output/events.ts'
 import { limiter } from '../util/functions.ts'
 import { Secret } from '../util/secret.ts'
@@ -11,6 +11,8 @@ const ANSWER_WIDTH = ' yes'.length
 
 type Terminal = { input: NodeJS.ReadableStream; output: NodeJS.WritableStream & { columns?: number } }
 
+type Style = { hidden?: boolean; isRecorded?: boolean; completer?: Completer }
+
 /** With --json, only standard error may be the terminal. */
 const ownTerminal = (): Terminal | null => {
   const output = [process.stderr, process.stdout].find(stream => stream.isTTY)
@@ -18,7 +20,12 @@ const ownTerminal = (): Terminal | null => {
 }
 
 /** One line of input; undefined at ^C, SIGTERM or end of input. */
-const line = ({ input, output }: Terminal, question: string, hidden: boolean): Promise<string | undefined> =>
+const line = (
+  { input, output }: Terminal,
+  question: string,
+  hidden: boolean,
+  completer?: Completer,
+): Promise<string | undefined> =>
   new Promise(resolve => {
     const lines = wrap(plain(question).trimEnd(), (output.columns || Number.POSITIVE_INFINITY) - ANSWER_WIDTH)
     const prompt = `${lines.pop()} `
@@ -26,7 +33,7 @@ const line = ({ input, output }: Terminal, question: string, hidden: boolean): P
     const terminal = (input as { isTTY?: boolean }).isTTY === true
     // readline echoes its input, so a secret needs an output that discards it.
     const echo = hidden ? new Writable({ write: (_chunk, _encoding, done) => done() }) : output
-    const reader = createInterface({ input, output: echo, terminal, historySize: 0 })
+    const reader = createInterface({ input, output: echo, terminal, completer, historySize: 0 })
     reader.setPrompt(prompt)
     reader.prompt()
     let answer: string | undefined
@@ -64,14 +71,21 @@ export const prompter = (
   const stopAfterSignal = () => {
     if (isStopping?.()) throw interrupted('Stopped by a signal.')
   }
-  const ask = async (question: string, insteadOf: string, hidden = false): Promise<string | undefined> => {
+  const ask = async (
+    question: string,
+    insteadOf: string,
+    { hidden = false, isRecorded = !hidden, completer }: Style = {},
+  ): Promise<string | undefined> => {
     if (!terminal)
-      throw usage(`“${question.trim()}” needs an answer, and there is no terminal`, { next: insteadOf })
+      throw usage(`“${question.trim()}” needs an answer, and there is no terminal`, {
+        next: insteadOf,
+        kind: PERMANENT,
+      })
     return inTurn(async () => {
       stopAfterSignal()
       emit({ event: 'question', question })
-      const answer = await line(terminal, question, hidden)
-      emit({ event: 'answer', question, answer: hidden ? 'hidden' : (answer ?? 'none') })
+      const answer = await line(terminal, question, hidden, completer)
+      emit({ event: 'answer', question, answer: isRecorded ? (answer ?? 'none') : 'hidden' })
       stopAfterSignal()
       return hidden ? answer : answer?.trim()
     })
@@ -109,9 +123,17 @@ export const prompter = (
           next: `use --confirm-cluster ${cluster}`,
         })
     },
+    /** For zx's `question`. The answer may be a secret, so no event has it. @throws Problem exit 130 at ^C or end of input */
+    text: async (question: string, completer?: Completer): Promise<string> => {
+      const insteadOf =
+        'run it on a terminal. Or replace question() with an option, or with agree(), which --yes answers'
+      const answer = await ask(question, insteadOf, { isRecorded: false, completer })
+      if (answer === undefined) throw interrupted('Stopped: nothing was typed.')
+      return answer
+    },
     /** Reads a line without showing it; `insteadOf` is how to answer without a terminal. @throws Problem exit 130 at ^C or end of input */
     secret: async (question: string, insteadOf: string): Promise<Secret> => {
-      const answer = await ask(question, insteadOf, true)
+      const answer = await ask(question, insteadOf, { hidden: true })
       if (answer === undefined) throw interrupted('Stopped: nothing was typed.')
       return new Secret(answer)
     },

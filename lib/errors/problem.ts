@@ -1,3 +1,6 @@
+import { unescape as unescapeUrl } from 'node:querystring'
+import { fileURLToPath } from 'node:url'
+import type { ProcessOutput } from 'zx'
 import type { Advice } from './advice.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
 
@@ -74,13 +77,58 @@ export const warning = (message: string, details?: More) =>
 /** Information that does not stop the run. */
 export const notice = (message: string, details?: More) => new Problem(EXIT.refused, message, details, 'info')
 
-/** Turns an unexpected error into a problem with exit code 1, the top of its stack trace, and its line in `script`. */
-export const toProblem = (error: unknown, script?: string): Problem => {
-  if (error instanceof Problem) return error
-  const { message, stack = '' } = error instanceof Error ? error : new Error(String(error))
-  const frames = stack.match(/(?<=^ {1,8})at .*\.ts:.*/gm) ?? []
-  return failed(message, {
-    output: frames.filter((frame, at) => at < 3 || frame.includes(`/${script}.ts:`)).join('\n'),
+const KIT = fileURLToPath(new URL('..', import.meta.url))
+/** The file, line and column of a stack frame. */
+const PLACE = /^ {1,8}at (?:[^/\n]*[ (])?(?:file:\/\/)?(\/.*:\d+:\d+)/gm
+
+/** The line of an error, and its callers up to the script `file`. */
+const placeOf = (error: Error, file: string): string => {
+  // A failed `$` of zx has its position in the message.
+  const places = [...`${error.message}\n${error.stack}`.matchAll(PLACE)]
+    .map(([, place]) => unescapeUrl(place!))
+    .filter(place => !place.startsWith(KIT) && !place.includes('/node_modules/'))
+  const own = places.slice(0, places.findIndex(place => place.startsWith(`${file}:`)) + 1 || 1)
+  return [...new Set(own.length ? own : [file])]
+    .map(place => place.replace(`${process.cwd()}/`, ''))
+    .join(', called from ')
+}
+
+/** An unexpected error in a script that the operator wrote. */
+const ownMistake = (
+  error: Error & Partial<Pick<ProcessOutput, 'exitCode' | 'signal' | 'stderr' | 'stdout'>>,
+  place: string,
+): Problem => {
+  const { exitCode, signal, stderr, stdout, cause } = error
+  const isCommand = exitCode !== undefined
+  if (signal === 'SIGINT') return interrupted(`Stopped the local command at ${place}`)
+  return failed(
+    isCommand ? `A local command failed: ${cause ?? signal ?? `exit code ${exitCode}`}` : error.message,
+    {
+      output: isCommand
+        ? (stderr || stdout)?.trim().split('\n').slice(-10).join('\n') || undefined
+        : undefined,
+      because: `your runbook failed at ${place}`,
+      state: 'later steps did not start',
+      next: 'fix the cause. docs/own-runbook.md lists what differs from zx',
+    },
+  )
+}
+
+/** Turns an unexpected error into a problem with exit code 1, the top of its stack trace, and its line in the runbook. */
+export const toProblem = (
+  thrown: unknown,
+  { name, ownFile }: { name?: string; ownFile?: string } = {},
+): Problem => {
+  if (thrown instanceof Problem) {
+    const { exit, message, details, kind, stack } = thrown
+    if (!ownFile || !details.command || !stack?.includes(ownFile)) return thrown
+    return new Problem(exit, `${message}, at ${placeOf(thrown, ownFile)}`, { ...details, kind })
+  }
+  const error = thrown instanceof Error ? thrown : new Error(String(thrown))
+  if (ownFile) return ownMistake(error, placeOf(error, ownFile))
+  const frames = error.stack?.match(/(?<=^ {1,8})at .*\.ts:.*/gm) ?? []
+  return failed(error.message, {
+    output: frames.filter((frame, at) => at < 3 || frame.includes(`/${name}.ts:`)).join('\n'),
     because: 'this error is unexpected: a fault on this machine, or a bug in the runbooks',
     state: 'a change may be half done. The next run resumes it',
     next: 'run the same command again. If the error repeats, see docs/troubleshooting.md, “Report a bug”',

@@ -4,7 +4,7 @@ import { count, notable, plain } from '../util/text.ts'
 import { type CommandGroup, groupCommands } from './command-list.ts'
 import { grouped, withNewFiles } from './diff.ts'
 import type { ChangeNote, Commit, Event, Of, Stamped } from './events.ts'
-import { DETAILS, nextLines, resultOf, STATUS, timingTable } from './lines.ts'
+import { DETAILS, dryRunPromise, nextLines, resultOf, STATUS, timingTable } from './lines.ts'
 import type { Table } from './table.ts'
 
 /** Text that is already HTML; only `html` makes it. */
@@ -23,11 +23,11 @@ const html = (text: TemplateStringsArray, ...parts: Part[]): Markup => ({
   markup: text.map((piece, i) => piece + rendered(parts[i])).join(''),
 })
 
-const resultMarkup = (end: Of<'end'> | undefined): Markup => {
+const resultMarkup = (end: Of<'end'> | undefined, start?: Of<'start'>): Markup => {
   if (!end) return html`<p class="result failed">The run did not finish</p>`
   const { exit } = end
   if (exit === 10)
-    return html`<p class="result would-change">A plan with ${count(end.changed, 'change')}. Nothing was touched.</p>`
+    return html`<p class="result would-change">A plan with ${count(end.changed, 'change')}. ${dryRunPromise(start)}</p>`
   return html`<p class="result ${exit ? 'failed' : 'ok'}">${resultOf(end)}${exit > 0 && ` (exit ${exit})`}</p>`
 }
 
@@ -224,7 +224,7 @@ export const report = (events: Stamped[]): string => {
 <style>${{ markup: readFileSync(new URL('report.css', import.meta.url), 'utf8') }}</style>
 </head>
 <body><main>
-<header><h1>${name}</h1>${resultMarkup(end)}</header>
+<header><h1>${name}</h1>${resultMarkup(end, start)}</header>
 ${failures.length > 0 && html`<section id="failed">${failures}</section>`}
 ${factsMarkup([
   ['when', events[0]?.at.replace('T', ' ').replace(/\..*/, ' UTC')],

@@ -51,6 +51,28 @@ export const layout = (columns: number | undefined, color: boolean, verbose: boo
 }
 export type Layout = ReturnType<typeof layout>
 
+/** Erases the region that was drawn last. */
+let eraseRegion = () => {}
+let isRegionWriting = false
+/** The text after the last newline of all other output, such as a prompt or zx's spinner. */
+let openLine = ''
+
+/** Lets a script print to these streams. Its output erases the region, which returns when the line has ended. */
+export const shareScreen = (streams: Output[]): void => {
+  for (const stream of streams.filter(one => canRewrite(one))) {
+    const write: (...words: [string, ...unknown[]]) => unknown = stream.write.bind(stream)
+    stream.write = (text, ...more) => {
+      if (!isRegionWriting) {
+        eraseRegion()
+        if (openLine.endsWith('\r') && !String(text).startsWith('\n')) write('\x1b[K')
+        const visible = stripVTControlCharacters(String(text))
+        if (visible) openLine = visible.slice(visible.lastIndexOf('\n') + 1).replace(/^ *\r$/, '')
+      }
+      return write(text, ...more)
+    }
+  }
+}
+
 /**
  * The lines below the last printed one that are rewritten in place. The cursor is never hidden and no newline ends them,
  * so that a killed process leaves a usable terminal.
@@ -61,21 +83,28 @@ export const region = (stream: Output) => {
   /** Counts rows at the current width, because a resized window rewraps the lines. */
   const rowsOf = (lines: string[]) =>
     lines.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns())), 0)
+  const write = (text: string) => {
+    isRegionWriting = true
+    stream.write(text)
+    isRegionWriting = false
+  }
   const erase = () => {
     if (!shown.length) return
     const rows = rowsOf(shown)
     shown = []
-    stream.write(`\r${rows > 1 ? `\x1b[${rows - 1}A` : ''}\x1b[J`)
+    write(`\r${rows > 1 ? `\x1b[${rows - 1}A` : ''}\x1b[J`)
   }
   return {
     erase,
     /** Replaces what is shown. Lines are cut before the last column, after which some terminals wrap. */
     draw: (lines: string[], width = columns() - 1) => {
+      if (openLine) return
       erase()
+      eraseRegion = erase
       const bare = lines.map(line => stripVTControlCharacters(line))
       shown = bare.map(line => truncate(line, width))
       while (shown.length > 1 && rowsOf(shown) > (stream.rows ?? 24) - 2) shown.pop()
-      stream.write(shown.map((cut, at) => (cut === bare[at] ? lines[at] : cut)).join('\n'))
+      write(shown.map((cut, at) => (cut === bare[at] ? lines[at] : cut)).join('\n'))
     },
   }
 }

@@ -2,6 +2,7 @@ import type { ChangeNote, Command, Emit } from '../output/events.ts'
 import { splitCommands } from '../ssh/commands.ts'
 import type { Connection, Request } from '../ssh/connection.ts'
 import type { Result } from '../ssh/protocol.ts'
+import { skipLocalCommands } from './zx-hooks.ts'
 
 /** The only way to change a host. It records each command. In a plan, it records the commands and sends none. */
 export const commandLog = (emit: Emit) => {
@@ -16,7 +17,8 @@ export const commandLog = (emit: Emit) => {
     /** Allows changes while `work` runs. */
     during: <T>(step: string, isPlan: boolean, work: () => Promise<T>): Promise<T> => {
       current = { step, isPlan }
-      return work().finally(() => {
+      const list = (command: string) => emit({ event: 'command', host: 'here', step, command })
+      return (isPlan ? skipLocalCommands(list, work) : work()).finally(() => {
         current = undefined
       })
     },

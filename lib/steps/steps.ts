@@ -2,7 +2,15 @@ import type { Interrupts } from '../cli/interrupts.ts'
 import type { Options } from '../cli/options.ts'
 import type { Prompter } from '../cli/prompts.ts'
 import { EXIT } from '../errors/exit-codes.ts'
-import { allProblems, NOT_SET_UP, PERMANENT, Problem, type Problems } from '../errors/problem.ts'
+import {
+  allProblems,
+  failed,
+  NOT_SET_UP,
+  PERMANENT,
+  Problem,
+  type Problems,
+  toProblem,
+} from '../errors/problem.ts'
 import type { ChangeNote, Emit, StepStatus } from '../output/events.ts'
 import { remarkOf } from '../output/lines.ts'
 import { commandLog } from './command-log.ts'
@@ -36,12 +44,13 @@ const stopsDryRun = (error: unknown) =>
   error instanceof Problem &&
   (error.exit === EXIT.interrupted || error.exit === EXIT.unreachable || error.kind === PERMANENT)
 
-/** Creates the steps of one run. `requireLock` throws if another run holds the lock. */
+/** Creates the steps of one run. `requireLock` throws if another run holds the lock. `ownFile` is as in `Runbook`. */
 export const createSteps = (
   { options, emit, prompts, interrupts }: Terminal,
   progress: Progress,
   facts: FactCache,
   requireLock: (step: string) => void,
+  ownFile?: string,
 ) => {
   const { dryRun } = options
   const shown = new Set<string>()
@@ -59,7 +68,14 @@ export const createSteps = (
   const plan = (title: string, work: () => Promise<unknown>) =>
     log.during(title, true, work).catch(error => {
       if (stopsDryRun(error)) throw error
-      const cause = error instanceof Problem ? `: ${error.message}` : ''
+      // JSON.parse fails on the empty output of a skipped command.
+      const needsResult = error instanceof Problem || error?.message === 'Unexpected end of JSON input'
+      if (ownFile && !needsResult) {
+        const { message, details } = toProblem(error, { ownFile })
+        const state = 'this dry run skips the commands of a step, so their output is empty'
+        throw failed(message, { ...details, state, kind: PERMANENT })
+      }
+      const cause = error instanceof Problem ? `: ${toProblem(error, { ownFile }).message}` : ''
       emit({ event: 'note', message: `its remaining commands depend on earlier results${cause}` })
     })
 
@@ -182,7 +198,7 @@ export const createSteps = (
 
     /**
      * Changes these hosts at the same time. Without hosts there is no step.
-     * A dry run also calls `work`, to list its commands. So `work` may change something only with `host.change`.
+     * A dry run also calls `work`, to list its commands. So `work` may change something only with `host.change` or zx's `$`.
      */
     change,
 

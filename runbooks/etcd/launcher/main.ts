@@ -1,7 +1,8 @@
 import { scriptPosition } from '../../../lib/cli/argv.ts'
 import { infoOption, type Options, parseOptions } from '../../../lib/cli/options.ts'
 import { EXIT, type ExitCode } from '../../../lib/errors/exit-codes.ts'
-import { toProblem } from '../../../lib/errors/problem.ts'
+import { failed, toProblem } from '../../../lib/errors/problem.ts'
+import { shareScreen } from '../../../lib/output/screen.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
 import { selectClusters } from '../inventory/cluster.ts'
 import { load } from '../inventory/load.ts'
@@ -10,6 +11,19 @@ import { refuseOptionsOfNpm } from './npm-options.ts'
 import { prepare, runOnCluster } from './run-cluster.ts'
 import { runOnClusters } from './run-clusters.ts'
 import { optionsBeforeScript, printEarly } from './usage-error.ts'
+
+/** The operator's own script can print, and can fail outside of its steps. */
+const shareProcess = (runbook: Runbook, words: string[], options: Options) => {
+  shareScreen([process.stdout, process.stderr])
+  // Standard output has only events, also after `echo`.
+  if (options.json) Object.assign(console, new console.Console(process.stderr))
+  // A missing `await` ends here, and so does a failed `$.sync`.
+  process.on('unhandledRejection', error => {
+    const { message, details } = toProblem(error, runbook)
+    const state = 'the run stopped immediately, so a change may be half done'
+    process.exit(printEarly(failed(message, { ...details, state }), words, options))
+  })
+}
 
 /** Runs a runbook with these command-line arguments. Returns the exit code. */
 export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode> => {
@@ -28,6 +42,7 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
   try {
     options = parseOptions(words, runbook)
     refuseOptionsOfNpm(runbook, options)
+    if (runbook.ownFile) shareProcess(runbook, words, options)
     const clusters = runbook.clusters?.(options) ?? selectClusters(load(options.hosts), options.cluster)
     const run = { runbook, options, words, login: {}, records: 50 + clusters.length }
     const [cluster, another] = clusters
@@ -35,6 +50,6 @@ export const main = async (runbook: Runbook, words: string[]): Promise<ExitCode>
     await prepare(runbook, cluster, options)
     return (await runOnCluster(run, cluster)).exit
   } catch (error) {
-    return printEarly(toProblem(error, runbook.name), words, options)
+    return printEarly(toProblem(error, runbook), words, options)
   }
 }

@@ -22,7 +22,7 @@ export const runOnClusters = async (run: Invocation, clusters: ClusterSpec[]): P
   }
   const problems = new Map<ClusterSpec, Problem>()
   for (const cluster of clusters)
-    await prepare(runbook, cluster, options).catch(error => problems.set(cluster, toProblem(error)))
+    await prepare(runbook, cluster, options).catch(error => problems.set(cluster, toProblem(error, runbook)))
   const [first] = problems.values()
   if (first && problems.size === clusters.length) throw first
 

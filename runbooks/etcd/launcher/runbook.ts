@@ -1,11 +1,14 @@
-import { basename } from 'node:path'
+import { existsSync } from 'node:fs'
+import { parse } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isMain, wordsAfter } from '../../../lib/cli/argv.ts'
 import type { Name } from '../../../lib/cli/options.ts'
 import { type Problems, runbookCommand } from '../../../lib/errors/problem.ts'
 import type { Definition, Run, Runbook } from '../../../lib/steps/run.ts'
+import '../../../lib/steps/zx-hooks.ts'
 import { backUpPki, checkPki } from '../backup/restic/pki.ts'
 import { updateClientCredentials } from '../clients/update-folders.ts'
+import { CHECKOUT } from './checkout.ts'
 import { checkGuards, type Exception, ONLY_READS } from './exceptions.ts'
 import type { Guarded } from './guards.ts'
 import { isSetUp } from './set-up.ts'
@@ -41,7 +44,18 @@ export const runbook = <Declared extends string = never, Variables = never>(
     Safety<NoInfer<Name<Declared>>>,
   script: (run: Run<NoInfer<Name<Declared>>>, variables?: Variables) => Promise<unknown>,
 ): EtcdRunbook<Variables> => {
-  const name = basename(fileURLToPath(url), '.ts')
+  if (!url || typeof definition?.title !== 'string' || typeof script !== 'function')
+    throw new TypeError('runbook() needs three arguments, and a title in the second: see docs/own-runbook.md')
+  if (
+    Object.entries(definition.options ?? {}).some(
+      ([name, text]) => !/^[a-z]/.test(name) || typeof text !== 'string',
+    )
+  )
+    throw new TypeError("Write options: { 'size SIZE': 'DESCRIPTION' }, without dashes before the name")
+  const file = fileURLToPath(url)
+  const { name } = parse(file)
+  const isShipped =
+    file === `${CHECKOUT}runbooks/${name}.ts` && existsSync(`${CHECKOUT}docs/runbooks/${name}.md`)
 
   const exceptions = definition.readOnly ? [ONLY_READS] : definition.exceptions
 
@@ -73,6 +87,7 @@ export const runbook = <Declared extends string = never, Variables = never>(
     examples: [],
     ...definition,
     name,
+    ownFile: isShipped ? undefined : file,
     exceptions,
     number: name.match(/^\d+/)?.[0] ?? '',
     script: guarded,

@@ -60,5 +60,5 @@ runbook(import.meta, definition, async ({ table }) => table(['a'], [['b']]))`,
   const { stdout, stderr } = zx('mine.ts')
   assert.equal(stderr, '')
   assert.match(stdout, /table takes one object: \{ columns, rows \}/)
-  assert.ok(stdout.includes(`${outside}/mine.ts:3:`), stdout)
+  assert.ok(stdout.includes('at mine.ts:3:'), stdout)
 })
