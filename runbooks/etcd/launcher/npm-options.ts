@@ -7,8 +7,8 @@ import { attempt } from '../../../lib/util/functions.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { CHECKOUT } from './checkout.ts'
 
-/** npm has settings with these names too. */
-const NPM_SETTINGS = ['yes', 'json', 'version', 'ca']
+/** npm has settings with these names too. They count only on its command line. */
+const NPM_SETTINGS = ['json', 'version', 'ca']
 
 /** The latest command lines of npm, newest first. npm hides its options from `ps`, but logs them: see npm-logging(7). */
 const loggedCommands = (): string[] => {
@@ -19,14 +19,15 @@ const loggedCommands = (): string[] => {
   )
 }
 
-/** npm turns -n into yes=false, which is also a usual line in an .npmrc. Only its log shows the difference. */
-const mayHaveTakenN = ({ name }: Runbook): boolean => {
+/** The options of npm's own command line. Its variables can also come from an .npmrc, where yes=false is usual. */
+const typedOptions = ({ name }: Runbook): string[] => {
   const { npm_config_yes: yes, npm_lifecycle_script: script = '', npm_lifecycle_event: event } = process.env
-  if (yes === undefined || !(isNpx() || script.endsWith('zx') || script.includes(`${name}.ts`))) return false
+  if (!(isNpx() || script.endsWith('zx') || script.includes(`${name}.ts`))) return []
   const lines = loggedCommands()
   const words = event === 'npx' ? [`${name}.ts`, '"zx"'] : [`"${event}"`]
   const [own] = words.flatMap(word => lines.filter(line => line.includes(word)))
-  return own ? own.includes('"--no-yes"') : yes === ''
+  if (!own) return yes === '' ? ['no-yes'] : []
+  return own.split('"--"')[0]!.match(/(?<="--)[\w-]+/g) ?? []
 }
 
 /**
@@ -36,14 +37,16 @@ const mayHaveTakenN = ({ name }: Runbook): boolean => {
 export const refuseOptionsOfNpm = (runbook: Runbook, options: Options<string>): void => {
   const { env } = process
   if (!env.npm_command) return
+  const typed = typedOptions(runbook)
   const taken = Object.entries(env).flatMap(([variable, value]) => {
     const name = /^npm_config_(.+)/.exec(variable)?.[1]?.replaceAll('_', '-') ?? ''
     const option = value && optionMeant(name, runbook)
-    return option && !NPM_SETTINGS.includes(option) && !(option === 'dry-run' && options.dryRun)
-      ? `--${name}`
-      : []
+    // `npx --yes` answers a question of npx. The runbook still asks its own.
+    if (!option || option === 'yes' || (option === 'dry-run' && options.dryRun)) return []
+    return !NPM_SETTINGS.includes(option) || typed.includes(name) ? `--${name}` : []
   })
-  if (!options.dryRun && !runbook.readOnly && mayHaveTakenN(runbook)) taken.push('-n')
+  const hasTakenN = env.npm_config_yes !== undefined && typed.includes('no-yes')
+  if (hasTakenN && !options.dryRun && !runbook.readOnly) taken.push('-n')
   const [option] = taken
   if (option)
     throw usage(`npm has taken ${option}, so the runbook would ignore it`, {

@@ -29,6 +29,8 @@ test('npm can have its own options, and passes the options after --', () =>
 
 for (const [line, expected] of [
   ['npx --dry-run zx runbooks/04-cluster.ts', /npm has taken --dry-run/],
+  ['npx --json zx runbooks/04-cluster.ts', /npm has taken --json/],
+  ['npm exec zx runbooks/12-rotate-certificates.ts --ca client', /npm has taken --ca/],
   ['npm exec zx runbooks/04-cluster.ts -n', /npm has taken -n/],
   ['npx zx runbooks/04-cluster.ts --sudo-password-fd 3', /npx does not pass file descriptor 3/],
   ['npx --yes zx runbooks/04-cluster.ts --sudo-password-fd 0', /hosts.yaml does not exist/],
