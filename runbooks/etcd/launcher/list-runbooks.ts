@@ -22,6 +22,8 @@ const closestRunbook = (word: string) => {
   return names.find(name => name.startsWith(word)) ?? names.find(name => near && name.endsWith(near))
 }
 
+// The reader may close the pipe early, as head does.
+process.stdout.on('error', () => {})
 const missing = String(argv._[0])
 const print = missing ? console.error : console.log
 if (missing) {

@@ -51,3 +51,6 @@ test('custom scripts run from standard input and from arguments', () => {
   assert.equal(zx([], 'console.log(await $`echo hello`.text())').stdout, 'hello\n\n')
   assert.equal(zx(['-e', 'console.log(argv._)', 'a']).stdout, "[ 'a' ]\n")
 })
+
+test('the list ends quietly if its reader closes the pipe', () =>
+  assert.equal(spawnSync('bin/zx --help | true', { cwd, shell: true, encoding: 'utf8' }).stderr, ''))
