@@ -59,9 +59,11 @@ let openLine = ''
 
 /** Lets a script print to these streams. Its output erases the region, which returns when the line has ended. */
 export const shareScreen = (streams: Output[]): void => {
-  for (const stream of streams.filter(one => canRewrite(one))) {
+  for (const stream of streams) {
     const write: (...words: [string, ...unknown[]]) => unknown = stream.write.bind(stream)
     stream.write = (text, ...more) => {
+      // zx's spinner also draws into a log.
+      if (!canRewrite(stream)) return /^[^\n]*\r$/.test(text) || write(text, ...more)
       if (!isRegionWriting) {
         eraseRegion()
         if (openLine.endsWith('\r') && !String(text).startsWith('\n')) write('\x1b[K')

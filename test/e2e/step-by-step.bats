@@ -45,3 +45,15 @@ teardown_file() {
   each grep -x SystemMaxUse=2G /etc/systemd/journald.conf.d/etcd.conf
   ROOT=$copy unchanged 20-journal --size 2G
 }
+
+# bats test_tags=thorough
+@test 'the drop-in of docs/own-runbook.md restarts each member, and is rolled back if etcd fails' {
+  sed -n "/^import { etcdService/,/^})/{s|'./etcd|'$ROOT/runbooks/etcd|;p;}" "$ROOT/docs/own-runbook.md" >"$BATS_TEST_TMPDIR/gogc.ts"
+  gogc() { "$ROOT/bin/zx" "$BATS_TEST_TMPDIR/gogc.ts" --hosts "$INVENTORY" --yes; }
+  gogc
+  sed -i s/GOGC=80/GOMEMLIMIT=none/ "$BATS_TEST_TMPDIR/gogc.ts"
+  run -1 gogc
+  [[ $output == *'is rolled back and healthy'* ]]
+  # shellcheck disable=SC2016 # expands on the host
+  each sh -c 'grep -qz GOGC=80 "/proc/$(systemctl show -p MainPID --value etcd)/environ"'
+}

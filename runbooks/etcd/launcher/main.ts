@@ -20,8 +20,10 @@ const shareProcess = (runbook: Runbook, words: string[], options: Options) => {
   // A missing `await` ends here, and so does a failed `$.sync`.
   process.on('unhandledRejection', error => {
     const { message, details } = toProblem(error, runbook)
-    const state = 'the run stopped immediately, so a change may be half done'
-    process.exit(printEarly(failed(message, { ...details, state }), words, options))
+    const mayChange = !runbook.readOnly && !options.dryRun
+    const state = `the run stopped immediately${mayChange ? ', so a change may be half done' : ''}`
+    const next = 'await each command and each step'
+    process.exit(printEarly(failed(message, { ...details, state, next }), words, options))
   })
 }
 

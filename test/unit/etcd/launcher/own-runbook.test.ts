@@ -19,7 +19,7 @@ const run = (t: TestContext, body: string, words = '--dry-run') => {
   writeFileSync(
     `${cwd}/own.ts`,
     `import { runbook } from '${ROOT}runbooks/etcd/index.ts'; const preset = $({ quiet: true })
-    runbook(import.meta, { title: 'Own', exceptions: [{ guards: 'all' }] }, async ({ change, members: [host] }) => {
+    runbook(import.meta, { title: 'Own', exceptions: [{ guards: 'all' }] }, async ({ change, rolling, table, members: [host] }) => {
     ${body} })`,
   )
   const { status, stdout, stderr } = spawnSync(`${ROOT}bin/zx`, ['own.ts', ...words.split(' ')], {
@@ -55,6 +55,12 @@ test('host.$ has the methods of zx, and echo stays out of --json', needs('root')
   assert.equal(run(t, body, '--json').stderr, '["a\\n",["1","2"],3]\n')
 })
 
+test('a table takes numbers, and a log gets no frames of a spinner', needs('root'), t => {
+  const { all } = run(t, "await spinner(() => sleep(300)); table({ columns: ['keys'], rows: [[20480]] })")
+  assert.match(all, /^ +20480$/m)
+  assert.doesNotMatch(all, /\r/)
+})
+
 for (const [body, exit, expected] of [
   ["await change('Ask', [host], () => question('Name?'))", 2, /“Name\?” needs an answer/],
   ["await change('Read', [host], async () => host.no.such)", 1, /reading 'such'.*at own\.ts:3:/s],
@@ -63,6 +69,7 @@ for (const [body, exit, expected] of [
   ['await host.$`exit 7`', 1, /failed on etcd1, at own\.ts:3:/],
   ["await host.$`true`.timeout('5s')", 1, /timeout: SECONDS.*at own\.ts:3:/s],
   ["await host.$({ cwd: '/tmp' })`true`", 1, /Start the script with cd/],
+  ["await rolling('Set', [host], () => [], 'etcd')", 1, /such as etcdService\(run\).*at own\.ts:3:/s],
   ['const = 1', 1, /own\.ts:3/],
 ] as const)
   test(`a mistake is explained: ${body}`, needs('root'), t => {

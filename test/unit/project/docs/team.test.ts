@@ -12,7 +12,7 @@ import { textOf } from './files.ts'
 
 const page = textOf('docs/team.md')
 
-const [smallest, settings, journal, imports] = [
+const [smallest, settings, journal, , imports] = [
   ...textOf('docs/own-runbook.md').matchAll(/^```(?:ts|ini)\n(.*?)^```/gms),
 ].map(([, block]) => block)
 
