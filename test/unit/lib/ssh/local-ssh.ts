@@ -18,10 +18,9 @@ export const localSsh = (
   // The fake sudo does not grant root.
   chmodSync(folder, 0o755)
   chmodSync(run, 0o777)
-  const before = process.env.PATH
-  process.env.PATH = `${folder}${delimiter}${before}`
+  process.env.PATH = `${folder}${delimiter}${process.env.PATH}`
   t.after(() => {
-    process.env.PATH = before
+    process.env.PATH = process.env.PATH!.replace(`${folder}${delimiter}`, '')
   })
   const apart = `mkdir -p /run/etcd-runbooks && mount --bind ${run} /run/etcd-runbooks && PATH=${path} exec /usr/bin/setpriv --reuid ${user} --clear-groups /bin/sh -c "$1"`
   const ssh = `echo x >>${folder}/calls\nfor last; do :; done\nexec unshare --mount sh -c '${apart}' sh "$last"`
