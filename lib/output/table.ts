@@ -1,4 +1,4 @@
-import { displayWidth, hangingIndent, pad, plain, wrap } from '../util/text.ts'
+import { displayWidth, pad, plain, wrap, wrapAfter } from '../util/text.ts'
 import type { Layout } from './screen.ts'
 
 export type Table = {
@@ -24,13 +24,13 @@ export const table = (columns: string[], rows: string[][], width = Number.POSITI
   const room = width - hang
   const aligned = (row: string[]) => {
     const ahead = row.slice(0, -1).map((cell, i) => pad(cell, widths[i]!))
-    return hangingIndent(ahead.join(''), wrap(row.at(-1)!, room))
+    return wrapAfter(ahead.join(''), row.at(-1)!, width)
   }
   const names = head.slice(1).map(name => `  ${name}`)
   const column = Math.max(0, ...names.map(displayWidth)) + GAP
   const block = ([first = '', ...rest]: string[]) => [
     ...wrap(first, width),
-    ...rest.flatMap((cell, i) => hangingIndent(pad(names[i]!, column), wrap(cell, width - column))),
+    ...rest.flatMap((cell, i) => wrapAfter(pad(names[i]!, column), cell, width)),
   ]
   const longestWord = Math.max(0, ...body.flatMap(row => row.at(-1)!.split(' ').map(displayWidth)))
   const needed = longestWord <= width - column ? Math.max(NARROWEST, longestWord) : NARROWEST

@@ -61,10 +61,8 @@ export const findDrift = async (
     host,
     changes: (await compare(host, await resourcesOf(host))).filter(one => !isPlanned(noteOf(host, one))),
   }))
-  const willBeReplaced = ({ name }: Host, { resource }: Change) =>
-    log.planned.some(({ host, what }) => host === name && what === resource)
   const [unmanaged] = all.flatMap(({ host, changes }) =>
-    changes.flatMap(change => (willBeReplaced(host, change) ? [] : (change.refusalWithoutAdopt ?? []))),
+    changes.flatMap(change => (host.wouldChange(change.resource) ? [] : (change.refusalWithoutAdopt ?? []))),
   )
   if (unmanaged && !options.adopt) throw unmanaged
   return all.filter(({ changes }) => changes.length)

@@ -10,13 +10,10 @@ export type HostSpec = Inventory extends { host: infer Own } ? Own : Machine
 export type ClusterSpec = Inventory extends { cluster: infer Own } ? Own : Group
 
 /** Every host of a cluster, members first, in inventory order. */
-export const hostsOf = <Host extends HostSpec>({
-  members,
-  loadBalancers,
-}: {
+export const hostsOf = <Host extends HostSpec>(cluster: {
   members: Host[]
   loadBalancers: Host[]
-}): Host[] => [...members, ...loadBalancers]
+}): Host[] => [...cluster.members, ...cluster.loadBalancers]
 
 /** The hosts that --limit selects, in inventory order. @throws Problem exit 2 for an unknown name */
 export const limitHosts = (cluster: ClusterSpec, names: readonly string[]): HostSpec[] => {

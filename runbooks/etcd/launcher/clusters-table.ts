@@ -10,7 +10,7 @@ import {
   wantsColor,
 } from '../../../lib/output/screen.ts'
 import { tableLines } from '../../../lib/output/table.ts'
-import { ago, count, duration, hangingIndent, plain, wrap } from '../../../lib/util/text.ts'
+import { ago, count, duration, plain, wrap, wrapAfter } from '../../../lib/util/text.ts'
 import { earliestEnd, newestBackup, type Status, untilEnd } from '../health/status/table.ts'
 
 // The terminal output of a run on several clusters.
@@ -47,9 +47,7 @@ export const clusterLines = (layout: Layout, { clusters, exit, ms }: Of<'cluster
   const table = tableLines(layout, { columns, rows, optional: ['news'] })
   // News that does not fit into its row stands below the table.
   const news = table[0]?.includes('NEWS') ? [] : rows.filter(row => row.at(-1) !== '–')
-  const below = news.flatMap(row =>
-    hangingIndent(`  ${row[0]}: `, wrap(row.at(-1)!, width - row[0]!.length - 4)),
-  )
+  const below = news.flatMap(row => wrapAfter(`  ${row[0]}: `, row.at(-1)!, width))
   return [
     ...[rows.length ? table : [], below].flatMap(lines => (lines.length ? ['', ...lines] : [])),
     '',

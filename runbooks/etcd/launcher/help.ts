@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { GROUPS, optionLabel, optionsOf } from '../../../lib/cli/options.ts'
 import type { Runbook } from '../../../lib/steps/run.ts'
-import { hangingIndent, wrap } from '../../../lib/util/text.ts'
+import { wrapAfter } from '../../../lib/util/text.ts'
 import { CHECKOUT } from './checkout.ts'
 
 const SCREEN = { columns: 80, rows: 24 }
@@ -14,7 +14,7 @@ const describedLines = (options: Option[]): string[] => {
   const labels = options.map(([option]) => `  ${optionLabel(option).replace(/^--/, '    --')}  `)
   const column = Math.max(...labels.map(({ length }) => length))
   return options.flatMap(([, description], at) =>
-    hangingIndent(labels[at]!.padEnd(column), wrap(description, SCREEN.columns - column)),
+    wrapAfter(labels[at]!.padEnd(column), description, SCREEN.columns),
   )
 }
 
