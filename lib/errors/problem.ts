@@ -99,19 +99,16 @@ const ownMistake = (
   place: string,
 ): Problem => {
   const { exitCode, signal, stderr, stdout, cause } = error
-  const isCommand = exitCode !== undefined
   if (signal === 'SIGINT') return interrupted(`Stopped the local command at ${place}`)
-  return failed(
-    isCommand ? `A local command failed: ${cause ?? signal ?? `exit code ${exitCode}`}` : error.message,
-    {
-      output: isCommand
-        ? (stderr || stdout)?.trim().split('\n').slice(-10).join('\n') || undefined
-        : undefined,
-      because: `your runbook failed at ${place}`,
-      state: 'later steps did not start',
-      next: 'fix the cause. docs/own-runbook.md lists what differs from zx',
-    },
-  )
+  const details = {
+    because: `your runbook failed at ${place}`,
+    state: 'later steps did not start',
+    next: 'fix the cause. docs/own-runbook.md lists what differs from zx',
+  }
+  if (exitCode === undefined) return failed(error.message, details)
+  const output = (stderr || stdout)?.trim().split('\n').slice(-10).join('\n') || undefined
+  const reason = cause ?? signal ?? `exit code ${exitCode}`
+  return failed(`A local command failed: ${reason}`, { output, ...details })
 }
 
 /** Turns an unexpected error into a problem with exit code 1, the top of its stack trace, and its line in the runbook. */
