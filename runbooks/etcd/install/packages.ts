@@ -6,7 +6,7 @@ import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
-import { linesOf, names } from '../../../lib/util/text.ts'
+import { linesAfter, linesOf, names } from '../../../lib/util/text.ts'
 import { template } from '../config/template.ts'
 import { manifestFile, packagedUnitDropIn, program, UNIT, unitDropInDirectory } from '../inventory/paths.ts'
 import { releaseOf } from '../inventory/releases.ts'
@@ -27,9 +27,7 @@ export const DEBIAN_PACKAGES = ['etcd-server', 'etcd-client']
 
 /** The words of all lines that start with `prefix`, without the prefix. */
 const rows = (output: string | undefined, prefix: string): string[][] =>
-  linesOf(output).flatMap(line =>
-    line.startsWith(`${prefix} `) ? [line.slice(prefix.length).trim().split(/ +/)] : [],
-  )
+  linesAfter(output, `${prefix} `).map(line => line.trim().split(/ +/))
 
 /** Asks apt or dnf about etcd's packages. Without one of them, `manager` is undefined. Downloads nothing. */
 export const readPackages = async (host: Host) => {
@@ -87,12 +85,6 @@ export async function missingPackages(members: Host[]) {
     next: `${fix}; or set install.from: release, which has every version`,
   })
 }
-
-/** The package's unit would bootstrap a single-member cluster, at installation and at each boot. Write this first. */
-const blockedPackageUnit = (): Resource[] => [
-  directory(unitDropInDirectory),
-  file(packagedUnitDropIn, template('etcd.service.d/etcd-runbooks.conf')),
-]
 
 const holdWithApt = (packages: Package[], reinstall: boolean) => {
   const flags = ['--allow-change-held-packages', '--allow-downgrades', ...(reinstall ? ['--reinstall'] : [])]
@@ -154,7 +146,9 @@ export const etcdPackages: Resource = async host => {
 /** Everything that `install.from: package` installs. */
 export const packagedEtcd = ({ cluster }: Host): Resource[] => [
   directory(cluster.install.directory),
-  ...blockedPackageUnit(),
+  // The package's unit would bootstrap a single-member cluster, at installation and at each boot. So block it first.
+  directory(unitDropInDirectory),
+  file(packagedUnitDropIn, template('etcd.service.d/etcd-runbooks.conf')),
   etcdPackages,
 ]
 
