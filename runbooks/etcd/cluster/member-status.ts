@@ -3,11 +3,9 @@ import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
 import { flagsIn } from '../config/styles.ts'
-import { configFile, environmentFile, unitFile } from '../inventory/paths.ts'
+import { settingsFiles } from '../inventory/paths.ts'
 import { asWord } from './answers.ts'
 import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
-
-export const SETTINGS_FILES = [configFile, environmentFile, unitFile]
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
 export type MemberStatus = {
@@ -51,7 +49,7 @@ export const statusFromMetrics = async (host: Host): Promise<MemberStatus | unde
   const page = await readMetrics(host)
   // Each `client-api-version` header of a client adds a line to the metrics, until etcd restarts.
   if (page === 'timeout') {
-    const texts = await Promise.all(SETTINGS_FILES.map(async path => [path, await host.text(path)]))
+    const texts = await Promise.all(settingsFiles.map(async path => [path, await host.text(path)]))
     return statusFromEtcdctl(host, ['etcdctl'], flagsIn(Object.fromEntries(texts)) ?? {})
   }
   const values = (key: string) => linesAfter(page, `${key} `).map(asWord)

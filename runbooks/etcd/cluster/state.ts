@@ -8,9 +8,8 @@ import { type Flags, TLS_PHASES, type TlsPhase, tlsPhaseOf } from '../config/etc
 import { flagsIn, styleIn } from '../config/styles.ts'
 import type { EtcdStyle } from '../inventory/cluster.ts'
 import * as paths from '../inventory/paths.ts'
-import { dataDirectory } from '../inventory/paths.ts'
 import { type MemberList, readMemberList } from './etcdctl-json.ts'
-import { type MemberStatus, SETTINGS_FILES, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
+import { type MemberStatus, statusFromEtcdctl, statusFromMetrics } from './member-status.ts'
 import { type UnmanagedProcess, unmanagedEtcdctl, unmanagedProcess } from './unmanaged-process.ts'
 
 /** What is on a member's host. On an unreachable host everything is false or empty, so check `unreachable` first. */
@@ -94,12 +93,12 @@ const readFacts = async (host: Host): Promise<Facts> => {
     bootstrapMarker: host.text(paths.bootstrapMarker(cluster, host)),
     operationMarker: host.text(paths.operationMarker(cluster, host)),
     leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, host)),
-    texts: Promise.all(SETTINGS_FILES.map(host.text)),
+    texts: Promise.all(paths.settingsFiles.map(host.text)),
     status: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),
   })
   // The files of another etcd are not the settings of a future member.
   const own = texts.map(text => ((data && !unmanaged) || text?.includes(MANAGED) ? text : undefined))
-  const settingsTexts = Object.fromEntries(SETTINGS_FILES.map((path, at) => [path, own[at]]))
+  const settingsTexts = Object.fromEntries(paths.settingsFiles.map((path, at) => [path, own[at]]))
   const settings = flagsIn(settingsTexts)
   const { ActiveState = 'inactive', SubState } = facts.service
   return {
@@ -195,7 +194,7 @@ export const hasManagedSettings = ({ settingsTexts }: Member): boolean =>
 export const runsWithoutData = (member: Member): boolean =>
   !member.hasData &&
   member.isActive &&
-  member.settings?.['data-dir'] === dataDirectory(member.cluster, member) &&
+  member.settings?.['data-dir'] === paths.dataDirectory(member.cluster, member) &&
   member.hasManagedUnit
 
 /** The member's current phase, so that only 06-tls changes it. A new member gets the latest phase of its peers. */

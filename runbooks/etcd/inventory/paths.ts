@@ -29,14 +29,10 @@ export const certificateRecord = {
   member: `${sslDirectory}/member-serials`,
   loadBalancer: '/etc/haproxy/etcd/serials',
 }
+/** The files that can have etcd's settings, one for each `etcd.style`. */
+export const settingsFiles = [configFile, environmentFile, unitFile]
 /** Files that are read only when etcd starts. Key pairs are read at each handshake. */
-export const startupFiles: readonly string[] = [
-  clientCaFile,
-  peerCaFile,
-  configFile,
-  environmentFile,
-  unitFile,
-]
+export const startupFiles: readonly string[] = [clientCaFile, peerCaFile, ...settingsFiles]
 
 /** `client` is the admin certificate (CN root) that etcdctl and backups on the member use. */
 export const pair = (name: 'server' | 'peer' | 'client') => ({

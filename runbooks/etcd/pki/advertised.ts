@@ -1,14 +1,14 @@
 import { MANAGED } from '../../../lib/resources/files.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { normalizeAddress } from '../inventory/formats.ts'
-import { configFile, environmentFile, unitFile } from '../inventory/paths.ts'
+import { settingsFiles } from '../inventory/paths.ts'
 
 // The endpoints in a member's current settings. After an edit of the inventory, the member uses them until it restarts.
 
 /** Empty without managed settings. */
 export const advertisedEndpoints = async (host: Host, uses: ('client' | 'peer')[]) => {
   const setting = new RegExp(String.raw`^(?![ \t]*#).*advertise[-_](?:${uses.join('|')})[-_]urls\b.*`, 'gim')
-  return (await Promise.all([configFile, environmentFile, unitFile].map(host.text)))
+  return (await Promise.all(settingsFiles.map(host.text)))
     .flatMap(text => (text?.includes(MANAGED) && text.match(setting)) || [])
     .flatMap(line => [...line.matchAll(/\/\/(?:\[([^\]]+)\]|([^:/\s]+)):(\d+)/g)])
     .map(([, ip6, other, port]) => ({ address: normalizeAddress((ip6 ?? other)!), port: Number(port) }))

@@ -61,7 +61,7 @@ export const hasNewerCas = async (host: Host): Promise<boolean> => {
   const { started, files, settings } = await gather({
     started: host.file(paths.startedLink),
     files: Promise.all(caFiles.map(host.file)),
-    settings: Promise.all([paths.configFile, paths.environmentFile, paths.unitFile].map(host.text)),
+    settings: Promise.all(paths.settingsFiles.map(host.text)),
   })
   const newer = caFiles
     .flatMap((path, at) => (settings.join().includes(path) && files[at]) || [])
