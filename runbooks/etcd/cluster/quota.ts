@@ -4,6 +4,7 @@ import { bytes, names } from '../../../lib/util/text.ts'
 import { quotaLimit, wantedSettings } from '../config/etcd-yaml.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
 import { dataDirectory } from '../inventory/paths.ts'
+import type { MemberStatus } from './member-status.ts'
 import type { ClusterState, Member } from './state.ts'
 
 const KEY = 'quota-backend-bytes'
@@ -83,11 +84,7 @@ export const isFragmented = ({
   size,
   used,
   quota,
-}: {
-  size: number
-  used: number
-  quota: number
-}): boolean => {
+}: Pick<MemberStatus, 'size' | 'used' | 'quota'>): boolean => {
   const free = size - used
   return (size > 0.8 * quota && free > 0.2 * size) || (free > 200_000_000 && free > 0.5 * size)
 }
