@@ -47,6 +47,9 @@ export const unlistedMembers = ({ lists, members }: ClusterState): ListedMember[
 /** The host name or address in a URL, without brackets. */
 export const hostIn = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
 
+/** A URL as an argument of `probe_ports`: `10.0.0.11/2380`. */
+export const probeTarget = (url: string): string => `${hostIn(url)}/${new URL(url).port}`
+
 /**
  * The host of an unlisted member, with the ssh settings of `like`. Undefined if the member never started.
  * A member chose this address, so the operator must agree before a login.

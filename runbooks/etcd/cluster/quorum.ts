@@ -2,7 +2,7 @@ import { gather } from '../../../lib/steps/facts.ts'
 import { hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
-import { hostIn, listEntry, peerEndpoint } from './member-list.ts'
+import { listEntry, peerEndpoint, probeTarget } from './member-list.ts'
 import { type ClusterState, type Member, quorum, serving } from './state.ts'
 import { commits, isStalled } from './writes.ts'
 
@@ -26,11 +26,9 @@ export type Quorum = {
 export const electionTimeout = (member: Member): number =>
   (Number((member.unmanaged ?? member).settings?.['election-timeout']) || 1000) / 1000
 
-/** `10.0.0.11/2380`. Peers use the member list, which can differ from the inventory. */
-const target = (member: Member): string => {
-  const url = listEntry(member)?.peerUrls[0] ?? `http://${peerEndpoint(member)}`
-  return `${hostIn(url)}/${new URL(url).port}`
-}
+/** Peers use the member list, which can differ from the inventory. */
+const target = (member: Member): string =>
+  probeTarget(listEntry(member)?.peerUrls[0] ?? `http://${peerEndpoint(member)}`)
 
 /** Opens new connections, because etcd's metrics still show a link long after it has started to drop packets. */
 const blockedPeers = async (member: Member, members: Member[]): Promise<Member[]> => {

@@ -7,9 +7,9 @@ import type { ListedMember, MemberList } from '../cluster/etcdctl-json.ts'
 import { isIn } from '../cluster/identity.ts'
 import {
   hasNewPeerAddress,
-  hostIn,
   isConnected,
   listEntry,
+  probeTarget,
   UPDATE_INVENTORY,
 } from '../cluster/member-list.ts'
 import type { ClusterState, Member } from '../cluster/state.ts'
@@ -88,7 +88,7 @@ const differentList = (state: ClusterState, list: MemberList): Problem | undefin
 type Peer = { name: string; target: string; seenOn: Host }
 
 const peersAt = (seenOn: Host, name: string, given: string): Peer[] =>
-  validUrls(given).map(url => ({ name: asWord(name), target: `${hostIn(url)}/${new URL(url).port}`, seenOn }))
+  validUrls(given).map(url => ({ name: asWord(name), target: probeTarget(url), seenOn }))
 
 const initialPeers = (member: Member): Peer[] =>
   (member.settings?.['initial-cluster'] ?? '').split(',').flatMap(entry => {

@@ -6,7 +6,7 @@ import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
 import type { ListedMember } from '../cluster/etcdctl-json.ts'
-import { hostIn } from '../cluster/member-list.ts'
+import { probeTarget } from '../cluster/member-list.ts'
 import { bracket } from '../inventory/formats.ts'
 
 /** Ports of the host `to` that the member `from` cannot connect to. `next` opens them. */
@@ -62,8 +62,6 @@ const howToOpen = async (host: Host, ports: number[]): Promise<Advice> => {
 
 /** The peer URLs of these entries that `from` cannot connect to, as lines such as `10.0.0.1/2380 refused`. */
 export const closedPeerUrls = async (from: Host, entries: ListedMember[]): Promise<string[]> => {
-  const targets = entries
-    .flatMap(({ peerUrls }) => peerUrls)
-    .map(url => `${hostIn(url)}/${new URL(url).port}`)
+  const targets = entries.flatMap(({ peerUrls }) => peerUrls).map(probeTarget)
   return linesOf(await from.output(sh`probe_ports ${targets}`)).filter(line => !line.endsWith(' open'))
 }
