@@ -244,20 +244,18 @@ async function stopOldCluster(
   notReady: () => Problems,
 ) {
   const { change } = run
-  const onFailure = {
+  const options = {
+    ...QUICK,
     state: 'the old data is unchanged. Some members may be stopped',
     next: resumeCommand(marker),
   }
   const disable = async (member: Host) => {
     await recheck(run.cluster, notReady)
-    await member.change({
-      ...QUICK,
-      ...onFailure,
-    })`${disableMember(member, { ...marker, stage: 'stopping' })}`
+    await member.change(options)`${disableMember(member, { ...marker, stage: 'stopping' })}`
   }
   // etcd waits 7 s for open watches, and 7 s for a new leader.
   // Kubernetes controllers lose their lease after 10 s, so etcd is killed after 1 s.
-  const stop = (member: Host) => member.change({ ...QUICK, ...onFailure })`${stopMember(member, 1)}`
+  const stop = (member: Host) => member.change(options)`${stopMember(member, 1)}`
 
   await change('Disable etcd and pause the backups', members, disable, QUICK)
   // At the same time: a member that runs without quorum accepts requests, and then fails them.
@@ -283,7 +281,8 @@ async function startNewCluster(
   members: Host[],
   marker: RestoreMarker,
 ) {
-  const onFailure = (member: Host) => ({
+  const optionsFor = (member: Host) => ({
+    ...dataTimeout(cluster),
     state: 'the restored data is in place. Members that started keep running',
     next: ['read the log:', showLog(member, 'etcd', 50), resumeOrGiveUp(marker)],
   })
@@ -293,17 +292,14 @@ async function startNewCluster(
     await change(
       'Start etcd with the restored data',
       group,
-      member => member.change({ ...dataTimeout(cluster), ...onFailure(member) })`
+      member => member.change(optionsFor(member))`
         ${clearFailedStart(UNIT, startupFiles)}
         systemctl start etcd.service --no-block
         until_answering ${UNIT} ${cluster.etcd.metricsPort}`,
       dataTimeout(cluster),
     )
   await verify('Wait until the members are healthy', members, async member => {
-    await member.change({
-      ...dataTimeout(cluster),
-      ...onFailure(member),
-    })`${untilHealthy(await inspectMember(member))}`
+    await member.change(optionsFor(member))`${untilHealthy(await inspectMember(member))}`
   })
 }
 

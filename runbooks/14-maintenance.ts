@@ -107,23 +107,20 @@ export default runbook(
     // An interrupted run may have left a member drained.
     await endDrains(run)
 
+    const slow = dataTimeout(cluster)
     if (mustCompact)
       await change(
         `Compact all revisions before ${revision}`,
         oneMember,
-        member =>
-          member.change(
-            dataTimeout(cluster),
-          )`etcdctl ${commandTimeoutFlag(cluster)} compact ${revision} --physical`,
-        dataTimeout(cluster),
+        member => member.change(slow)`etcdctl ${commandTimeoutFlag(cluster)} compact ${revision} --physical`,
+        slow,
       )
 
     for (const member of fragmented) {
       const isOffline = offline.includes(member)
       const work = () => defragment(run, member, { isOffline, keepsQuorum, members })
-      if (isOffline)
-        await change(`Stop, defragment and start ${member.name}`, [member], work, dataTimeout(cluster))
-      else await change(`Defragment ${member.name}`, [member], work, dataTimeout(cluster))
+      if (isOffline) await change(`Stop, defragment and start ${member.name}`, [member], work, slow)
+      else await change(`Defragment ${member.name}`, [member], work, slow)
     }
 
     if (isOverQuota) {

@@ -112,7 +112,6 @@ export async function cancelGiveUp(
   const members = reachable(cluster.members).filter(({ name }) => peers.has(name))
   if ((await mayHaveWritten(members)).length < quorum(peers.size)) return marker
 
-  const resumed: RestoreMarker = { ...marker, stage: 'exchanged' }
   const cancel = async (host: Host) => {
     for (const path of dataPaths(host)) {
       const givenUp = givenUpPath(path, marker.timestamp)
@@ -123,9 +122,8 @@ export async function cancelGiveUp(
           rename_data ${givenUp} ${path}`
     }
     const staged = await Promise.all(stagedPaths(host).map(host.file))
-    await host.change(
-      QUICK,
-    )`${writeMarker(host, staged.some(Boolean) ? { ...resumed, stage: 'stopping' } : resumed)}`
+    const stage = staged.some(Boolean) ? 'stopping' : 'exchanged'
+    await host.change(QUICK)`${writeMarker(host, { ...marker, stage })}`
   }
   await change(
     'Cancel the rollback, because the restored cluster has run',
@@ -133,7 +131,7 @@ export async function cancelGiveUp(
     cancel,
     QUICK,
   )
-  return resumed
+  return { ...marker, stage: 'exchanged' }
 }
 
 /**
