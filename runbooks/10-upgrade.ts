@@ -1,6 +1,6 @@
 import { notice, refused, runbookCommand, warning } from '../lib/errors/problem.ts'
 import { showDrift } from '../lib/steps/ensure.ts'
-import { type Host, hostsWhere } from '../lib/steps/host.ts'
+import { except, type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Service } from '../lib/steps/rolling-restart.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { sh } from '../lib/steps/script.ts'
@@ -257,9 +257,7 @@ function membersToChange({ options }: Run<'canary'>, state: ClusterState): Membe
 
 /** A member was down when `planned` was chosen, and now serves with the other version. */
 async function hasMissedMembers(run: Run<'canary'>, planned: Host[]) {
-  return membersToChange(run, await inspect(run.cluster)).some(
-    member => !planned.some(({ name }) => name === member.name),
-  )
+  return except(membersToChange(run, await inspect(run.cluster)), planned).length > 0
 }
 
 /** The other members keep their files. They only restart if a killed run left an unverified change. */

@@ -9,7 +9,7 @@
 
 import { notice, runbookCommand, stopIf } from '../lib/errors/problem.ts'
 import { noFile } from '../lib/resources/files.ts'
-import { type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
+import { except, type Host, hostsWhere, reachable } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
 import { recheck, waitFor } from '../lib/steps/wait.ts'
 import { names } from '../lib/util/text.ts'
@@ -258,9 +258,9 @@ async function replaceMembers(run: Run, hosts: Host[]) {
 
 /** etcd adds no member while a voting member is down. A member with a new address needs new settings to start. */
 async function startVoters({ members, include }: Run) {
-  const joining = (await joiningMembers(members)).map(({ name }) => name)
+  const joining = await joiningMembers(members)
   const down = await hostsWhere(
-    (await inspectMembers(members)).filter(member => !member.status && !joining.includes(member.name)),
+    except(await inspectMembers(members), joining).filter(member => !member.status),
     member => !member.hasProcess || newAddress(member),
   )
   if (joining.length && down.length) await include(settings, undefined, down)

@@ -1,4 +1,4 @@
-import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { inspectMembers } from '../../etcd/cluster/state.ts'
 import { casNotLoaded, hasOldCa, signingCaNotLoaded } from '../../etcd/pki/trusted-cas.ts'
@@ -13,5 +13,5 @@ export async function hostsBeforeJoins({ hosts, members, options }: Run, joining
       mustRestart && !(await signingCaNotLoaded(member)) && quorumWouldBeLost(member, options.allowDowntime)
     )
   })
-  return hosts.filter(host => !waiting.some(({ name }) => name === host.name))
+  return except(hosts, waiting)
 }

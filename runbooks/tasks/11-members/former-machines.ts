@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import type { Cluster, Host } from '../../../lib/steps/host.ts'
+import { type Cluster, except, type Host } from '../../../lib/steps/host.ts'
 import { command } from '../../../lib/util/quote.ts'
 import { ofAnotherCluster } from '../../etcd/cluster/identity.ts'
 import { listEntry } from '../../etcd/cluster/member-list.ts'
@@ -19,10 +19,8 @@ export const formerCertificates = async (
 ): Promise<(Recorded & { isRevoked: boolean })[]> => {
   const [list] = state.lists
   if (!list) return []
-  const isServing = (name: string) => serving(state).some(member => member.name === name && listEntry(member))
-  const mayReturn = [...list.members, ...state.members]
-    .map(({ name }) => name)
-    .filter(name => !isServing(name) && !gone.some(one => one.name === name))
+  const settled = [...serving(state).filter(member => listEntry(member)), ...gone]
+  const mayReturn = except([...list.members, ...state.members], settled).map(({ name }) => name)
   const [unused, revoked] = await Promise.all([
     unusedCertificates(state, 'member', mayReturn),
     revokedOnMembers(state),

@@ -1,7 +1,7 @@
 import { firstFailure, type Problem, refused, runbookCommand } from '../../../lib/errors/problem.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
-import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { names } from '../../../lib/util/text.ts'
@@ -23,7 +23,7 @@ import { missingCertificates } from '../../etcd/service/prerequisites.ts'
 import { quorumWouldBeLost } from '../../etcd/service/restart-checks.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
 
-// Which members must join, and how far each has come. The commands are in runbooks/11-members.ts.
+// Which members must join, and how far each has come. The commands are in join-steps.ts.
 
 /** The other members that serve. They run the etcdctl commands of a join. In 16-move, the member asks the old cluster itself. */
 export const servingPeers = (member: Member): Member[] =>
@@ -76,7 +76,7 @@ const joinQuestion = async (members: Member[]): Promise<string> => {
 /** Returns the members that must join. Asks once for those that are not `agreed` yet, and whose join has not begun. */
 export async function confirmJoins({ members, agree }: Run, agreed: Host[] = []): Promise<Member[]> {
   const joining = await joiningMembers(members)
-  const open = joining.filter(member => !markerOf(member) && !agreed.some(({ name }) => name === member.name))
+  const open = except(joining, agreed).filter(member => !markerOf(member))
   if (open.length) await agree(await joinQuestion(open))
   return joining
 }

@@ -1,5 +1,5 @@
 import { notice, type Problem, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { listed } from '../../../lib/util/text.ts'
@@ -27,7 +27,7 @@ export const leavingHosts = async (state: ClusterState): Promise<HostSpec[]> => 
     clientUrls: [url('https', address!, state.etcd.clientPort)],
   }))
   // An entry that claims the name of a listed member could also claim its address.
-  const unlisted = unlistedMembers(state).filter(({ name }) => !state.members.some(one => one.name === name))
+  const unlisted = except(unlistedMembers(state), state.members)
   return [...unlisted, ...removed].flatMap(entry => hostAt(state.members[0]!, entry) ?? [])
 }
 

@@ -8,7 +8,7 @@ import {
   runbookCommand,
   usage,
 } from '../../../lib/errors/problem.ts'
-import { type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { listed, names } from '../../../lib/util/text.ts'
 import { demotionRisk } from '../../etcd/clients/patroni.ts'
@@ -23,7 +23,7 @@ import {
 } from '../../etcd/cluster/member-list.ts'
 import { otherEtcdProcess } from '../../etcd/cluster/other-etcd.ts'
 import { cutOffFrom, formQuorum, readQuorum } from '../../etcd/cluster/quorum.ts'
-import { type ClusterState, inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
+import { inspect, inspectMembers, type Member, quorum } from '../../etcd/cluster/state.ts'
 import { unfinishedOperation } from '../../etcd/cluster/unfinished-operation.ts'
 import { hasCorruptAlarm } from '../../etcd/cluster/writes.ts'
 import { refusedEtcdctl } from '../../etcd/health/etcdctl-faults.ts'
@@ -66,15 +66,12 @@ export function replacedHosts<One extends { name: string }>(members: One[], { ow
   return members.filter(({ name }) => own.list('replace').includes(name))
 }
 
-const othersOf = ({ members }: ClusterState, hosts: Host[]) =>
-  members.filter(member => !hosts.some(({ name }) => name === member.name))
-
 /** All checks before the question. @throws Problem exit 5 */
 export async function checkReplacement(run: Run, hosts: Host[]) {
   const { cluster, options, check } = run
   const state = await inspect(cluster)
   const members = await inspectMembers(hosts)
-  const others = reachable(othersOf(state, hosts))
+  const others = reachable(except(state.members, hosts))
   await check(
     'Check that the other members are a healthy majority',
     firstFailure(
@@ -102,7 +99,7 @@ export async function checkReplacement(run: Run, hosts: Host[]) {
 /** The other members could not remove these members, add them again, and give them all keys. */
 export async function cannotReplace(hosts: Host[]): Promise<Problem | undefined> {
   const state = await inspect(hosts[0]!.cluster)
-  const others = othersOf(state, hosts)
+  const others = except(state.members, hosts)
   const refuse = (why: string, details: Problem['details']) =>
     refused(`Not replacing ${names(hosts)}: ${why}`, details)
 

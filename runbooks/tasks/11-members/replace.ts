@@ -2,7 +2,7 @@ import { firstFailure, runbookCommand } from '../../../lib/errors/problem.ts'
 import { directory, MANAGED } from '../../../lib/resources/files.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
-import { type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { hostsOf } from '../../../lib/steps/spec.ts'
@@ -41,8 +41,7 @@ import { servingPeers } from './joining.ts'
 
 // --replace relies on no file of the replaced member. These steps make its machine ready for the usual join.
 
-const peersOf = async (hosts: Host[]) =>
-  serving(await inspect(hosts[0]!.cluster)).filter(peer => !hosts.some(({ name }) => name === peer.name))
+const peersOf = async (hosts: Host[]) => except(serving(await inspect(hosts[0]!.cluster)), hosts)
 
 /** The join of an interrupted replacement can resume. If its new data does not work either, the replacement starts again. */
 export async function canResumeJoin(member: Member): Promise<boolean> {

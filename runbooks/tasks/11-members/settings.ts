@@ -1,5 +1,5 @@
 import { notice, runbookCommand } from '../../../lib/errors/problem.ts'
-import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
+import { except, type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { names } from '../../../lib/util/text.ts'
 import { newAddress } from '../../etcd/cluster/identity.ts'
@@ -35,5 +35,5 @@ export async function hostsToUpdate({ hosts, members, report }: Run): Promise<Ho
         next: runbookCommand('all'),
       }),
     )
-  return hosts.filter(host => !kept.some(({ name }) => name === host.name))
+  return except(hosts, kept)
 }
