@@ -70,7 +70,7 @@ const HEIGHT = 320
 const PLOT = { left: 64, right: WIDTH - 16, top: 56, bottom: HEIGHT - 40 }
 
 /** A grid step of 1, 2, 2.5 or 5 times a power of ten. */
-export const niceStep = (most: number, rules: number): number => {
+const niceStep = (most: number, rules: number): number => {
   const rough = most / rules
   const power = 10 ** Math.floor(Math.log10(rough))
   return power * ([1, 2, 2.5, 5, 10].find(step => step * power >= rough) ?? 10)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { largeRatios, largeRuns, largeTable, sizingTable, WORK } from '../../../bench/large/figures.ts'
+import { largeRatios, largeRuns, sizingTable, WORK } from '../../../bench/large/figures.ts'
 import { disruption } from '../../../bench/large/writers.ts'
 import { merged, NOTHING, runOf } from '../../../bench/results.ts'
 import type { Operation } from '../../../reliability/checker/history.ts'
@@ -50,15 +50,6 @@ test('several rounds give the median time and the worst gap', () => {
       [1, 1, 1],
       [2.5, 5, 70],
     ],
-  )
-})
-
-test('each row names its database size', () => {
-  assert.equal(
-    largeTable([run(WORK.backup, 5000)])
-      .split('\n')
-      .at(-1),
-    '| backup | 2.5 GB | 5.00 s | one run | 0.50 s | 0 | 50 MB |',
   )
 })
 

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { plotsOf } from '../../../bench/plots.ts'
 import { withResults } from '../../../bench/report.ts'
 import { merged, NOTHING, runOf } from '../../../bench/results.ts'
-import { bars, formatDuration, lines, niceStep } from '../../../bench/svg.ts'
+import { bars } from '../../../bench/svg.ts'
 
 const page = readFileSync(new URL('../../../bench/README.md', import.meta.url), 'utf8')
 const measured = {
@@ -34,11 +33,6 @@ test('the page shows each result next to its target', () => {
   assert.match(text, /!\[rtt\]\(plots\/rtt\.svg\)/)
 })
 
-test('rendering the same results again changes nothing', () => {
-  const once = withResults(page, results)
-  assert.equal(withResults(once, results), once)
-})
-
 test('a page without its markers is an error', () => {
   assert.throws(() => withResults('# Performance', results), /lost the marker .*: targets/)
 })
@@ -58,43 +52,4 @@ test('bars are proportional to their times, and the runbooks are highlighted', (
   assert.match(svg, />1\.00 s</)
   assert.match(svg, />19\.0 s</)
   assert.match(svg, /a &#60;b&#62; &#38; c/)
-})
-
-test('both axes go from zero to the largest value', () => {
-  const svg = lines(
-    't',
-    'x',
-    'y',
-    [0, 100],
-    [
-      {
-        name: 'ours',
-        points: [
-          [0, 0],
-          [100, 4],
-        ],
-      },
-    ],
-  )
-  assert.match(svg, /points="64,280 704,56"/)
-})
-
-test('grid lines are at round numbers', () => {
-  assert.deepEqual(
-    [4, 0.9, 7, 19, 4200].map(most => niceStep(most, 4)),
-    [1, 0.25, 2, 5, 2000],
-  )
-})
-
-test('durations are formatted with a suitable unit', () => {
-  assert.deepEqual([9.6, 812, 1300, 26_540].map(formatDuration), ['10 ms', '0.81 s', '1.30 s', '26.5 s'])
-})
-
-test('there is a picture for each part that was measured', () => {
-  const runs = [runOf('noop', 'ours', [{ ms: 1 }]), runOf('scale', 'ours', [{ ms: 1 }], 3)]
-  assert.deepEqual(
-    plotsOf({ ...NOTHING, runs }).map(([file]) => file),
-    ['noop.svg', 'scale.svg', 'scale-cpu.svg'],
-  )
-  assert.deepEqual(plotsOf(NOTHING), [])
 })

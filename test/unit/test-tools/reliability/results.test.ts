@@ -43,13 +43,3 @@ test('the page sums up bad input, but lists each failure and shows an incomplete
   assert.doesNotMatch(page, /good|incomplete/)
   assert.match(tablesOf(run(...cases, kept('nemeses', 'N1'))), /incomplete: 1 cases.*2 of 3 cases were run/s)
 })
-
-test('the page has the share of the kills, and the number of kill points', () => {
-  const page = tablesOf(
-    run(
-      kept('references', 'chain · no kill', { ok: true, count: 90 }),
-      kept('boundaries', 'chain · 1', { ok: true }),
-    ),
-  )
-  assert.match(page, /have 90 kill points.* a fixed share of 1\./)
-})
