@@ -22,6 +22,7 @@ import { asked, serving } from '../simulation/fake-members.ts'
 import { killedRuns, moments, rewinding } from '../simulation/kill.ts'
 import { put } from '../simulation/machine.ts'
 import { simulate } from '../simulation/simulation.ts'
+import { skipWaits } from './promises/fixture.ts'
 
 const membersOn = (versions: string, outputs = {}) =>
   versions.split(' ').map((version, at, { length }) => {
@@ -341,8 +342,7 @@ test('no member restarts if a member goes down or an alarm is raised while the q
   const five = clusterOf(5)
   const w = await started(five)
   const rewind = w.savepoint()
-  let now = Date.now()
-  t.mock.method(Date, 'now', () => (now += 60_000))
+  skipWaits(t)
   for (const [happen, message] of [
     [() => w.crash('etcd5'), /etcd5 does not serve/],
     [() => Object.assign(w.database, { alarm: true }), /raised an alarm/],

@@ -22,6 +22,7 @@ import { emptyCluster } from '../etcd/pki/running-cluster.ts'
 import { planOf } from '../simulation/plan.ts'
 import { CHAIN, PLAINTEXT } from '../simulation/started.ts'
 import { restorable } from './09-restore/restorable.ts'
+import { lose } from './promises/fixture.ts'
 
 // A dry run calls the work of each step. The tests of firewalls, 07, 17 and 18 use `planOf` on their own hosts.
 
@@ -106,12 +107,6 @@ for (const [runbook, words, prepare, commands] of CASES)
   })
 
 type World = ReturnType<typeof restorable>
-const lose = (w: World, ...at: number[]) => {
-  for (const host of at.map(at => w.cluster.members[at]!)) {
-    w.wipe(host.name)
-    w.furnish(host, false)
-  }
-}
 const DRY = ['--dry-run']
 const SNAPSHOT = ['--snapshot', snapshotOf(0).path]
 const SURVIVOR = ['--from-survivor']
@@ -128,12 +123,12 @@ const RESTORES: [string, string[], (w: World) => unknown, RegExp][] = [
     w => w.addBackup('etcd2', snapshotOf(1)),
     /link to the backup.*snapshot restore/s,
   ],
-  ['a survivor', SURVIVOR, w => lose(w, 1, 2), /etcd1: copy the database/],
+  ['a survivor', SURVIVOR, w => lose(w, 'etcd2', 'etcd3'), /etcd1: copy the database/],
   [
     'a survivor whose database is copied',
     SURVIVOR,
     async w => {
-      lose(w, 1, 2)
+      lose(w, 'etcd2', 'etcd3')
       await stoppedAt(w, 'Fetch the data of etcd1, revision 9', SURVIVOR)
     },
     /^$/,
@@ -170,7 +165,7 @@ test('a dry run of a restore lists no command for a member that it leaves out', 
 
 test('a dry run of 11-members lists a join and a removal, and has no effect', async () => {
   const w = restorable(5)
-  lose(w, 1)
+  lose(w, 'etcd2')
   const smaller = { ...w.cluster, members: w.cluster.members.slice(0, 4) }
   const words = [...DRY, '--confirm-cluster', w.cluster.name]
   const plan = await planOf(w, () => w.join(smaller, words), w.cluster.backup.fetchTo)

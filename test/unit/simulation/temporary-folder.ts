@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -13,3 +13,6 @@ export const temporaryFolder = (): string => {
   folders.push(folder)
   return folder
 }
+
+/** The permissions in octal, such as `600`. */
+export const modeOf = (path: string): string => (statSync(path).mode & 0o777).toString(8)

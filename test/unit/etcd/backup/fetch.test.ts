@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Problem } from '../../../../lib/errors/problem.ts'
@@ -8,7 +8,7 @@ import { fetchBackup } from '../../../../runbooks/etcd/backup/fetch.ts'
 import { type Manifest, parseManifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { fakeCluster } from '../../simulation/fake-hosts.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { manifestAt, withChecksum } from './fixture.ts'
 
 const root = temporaryFolder()
@@ -27,15 +27,14 @@ const fetch = async (fetchTo: string, of: Manifest, content: Buffer, asked: stri
   })
   return (await fetchBackup(members[0]!, of, () => {})).path
 }
-const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 
 test('a snapshot arrives whole, with its manifest, for its owner alone', async () => {
   const directory = join(root, 'good', 'demo')
   const path = await fetch(directory, manifest, bytes)
   assert.ok(readFileSync(path).equals(bytes))
   assert.deepEqual(parseManifest(readFileSync(path.replace(/db$/, 'json'), 'utf8')), manifest)
-  assert.equal(mode(directory), '700')
-  assert.equal(mode(path), '600')
+  assert.equal(modeOf(directory), '700')
+  assert.equal(modeOf(path), '600')
   assert.deepEqual(readdirSync(directory).sort(), ['.gitignore', FILE, FILE.replace(/db$/, 'json')])
 })
 

@@ -7,7 +7,6 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
-  statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
@@ -19,14 +18,13 @@ import { backupProgramValues } from '../../../../runbooks/etcd/backup/service.ts
 import { template } from '../../../../runbooks/etcd/config/template.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { installed } from '../../simulation/needs.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { openssl } from '../pki/openssl.ts'
 import { host, SHELLS } from './fixture.ts'
 
 const NAME = /^demo-etcd1-\d{8}T\d{6}Z\.(db|json)$/
 const manifestIn = (directory: string, files: string[]) =>
   parseManifest(readFileSync(join(directory, files.find(name => name.endsWith('.json'))!), 'utf8'))
-const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 
 for (const shell of installed(...SHELLS))
   test(`in ${shell.join(' ')}, a snapshot is saved, verified, described and readable by its owner alone`, () => {
@@ -37,7 +35,7 @@ for (const shell of installed(...SHELLS))
     assert.equal(files().length, 2)
     for (const name of files()) {
       assert.match(name, NAME)
-      assert.equal(mode(join(directory, name)), '600')
+      assert.equal(modeOf(join(directory, name)), '600')
     }
     const manifest = manifestIn(directory, files())
     assert.ok(manifest, result.stdout)
@@ -125,7 +123,7 @@ test('even a failed backup exports the backup age and certificate expiry for nod
   assert.equal(run().status, 3)
   assert.equal(run(['metrics']).status, 0)
   assert.deepEqual(readdirSync(textfiles), ['etcd.prom'])
-  assert.equal(mode(join(textfiles, 'etcd.prom')), '644')
+  assert.equal(modeOf(join(textfiles, 'etcd.prom')), '644')
   assert.equal(
     readFileSync(join(textfiles, 'etcd.prom'), 'utf8'),
     `etcd_backup_last_success_timestamp_seconds{cluster="demo",member="etcd1"} 1700000000
@@ -151,7 +149,7 @@ test('the owner of the textfile directory cannot redirect the metrics with a lin
 
   for (const name of ['etcd.prom', 'etcd.prom.part']) symlinkSync(canary, join(textfiles, name))
   exportTo(textfiles)
-  assert.deepEqual([readFileSync(canary, 'utf8'), mode(canary)], ['secret', '600'])
+  assert.deepEqual([readFileSync(canary, 'utf8'), modeOf(canary)], ['secret', '600'])
   assert.match(readFileSync(join(textfiles, 'etcd.prom'), 'utf8'), /^etcd_backup_last_success/)
 })
 

@@ -1,15 +1,6 @@
 import assert from 'node:assert/strict'
 import { createPrivateKey } from 'node:crypto'
-import {
-  chmodSync,
-  cpSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { chmodSync, cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
@@ -21,7 +12,7 @@ import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { certificatesIn, inspectCertificate } from '../../../../runbooks/etcd/pki/certificate.ts'
 import { faultsOf } from '../../../../runbooks/etcd/pki/validity.ts'
 import { simulate } from '../../simulation/simulation.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { loaded } from '../inventory/helper.ts'
 import { cluster } from '../pki/fixtures.ts'
 import { providedCertificates } from '../pki/openssl.ts'
@@ -42,7 +33,6 @@ const update = async (cluster: ClusterSpec, folder = folderOf(cluster)): Promise
 }
 const serial = (cluster: ClusterSpec) =>
   inspectCertificate(readFileSync(folderOf(cluster).certificate, 'utf8'))?.serial
-const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 const former = (cluster: ClusterSpec) =>
   readdirSync(dirname(folderOf(cluster).path)).filter(name => name.startsWith('production.before-'))
 
@@ -61,7 +51,7 @@ test('The certificate names the user, is only for clients, and has a private key
   assert.equal(facts.commonName, 'production')
   assert.equal(facts.organization, 'system:masters')
   assert.deepEqual([facts.purposes, facts.sans], [['clientAuth'], []])
-  assert.deepEqual([folder, certificate, key].map(mode), ['700', '600', '600'])
+  assert.deepEqual([folder, certificate, key].map(modeOf), ['700', '600', '600'])
   const wrong = faultsOf(certificatesIn(facts.pem), {
     cas: certificatesIn(readFileSync(ca, 'utf8')),
     key: createPrivateKey(readFileSync(key)),
@@ -103,7 +93,7 @@ test('A changed CA file or a readable key is repaired, and the certificate stays
   assert.deepEqual(await update(demo), ['other users can read its files'])
   chmodSync(folder, 0o755)
   assert.deepEqual(await update(demo), ['other users can read its files'])
-  assert.deepEqual([mode(folder), mode(key), serial(demo)], ['700', '600', before])
+  assert.deepEqual([modeOf(folder), modeOf(key), serial(demo)], ['700', '600', before])
 })
 
 test('A run that is killed while writing leaves the old pair or none, and resumes', async () => {

@@ -4,6 +4,7 @@ import { HEADER } from '../../../../lib/resources/files.ts'
 import cluster from '../../../../runbooks/04-cluster.ts'
 import maintenance from '../../../../runbooks/14-maintenance.ts'
 import { haproxyConfig } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { skipWaits } from '../../runbooks/promises/fixture.ts'
 import { killedRuns, moments, rewinding } from '../../simulation/kill.ts'
 import { started } from '../../simulation/started.ts'
 import { inventory } from './fixture.ts'
@@ -76,8 +77,7 @@ test('a drain does not make a rolling restart read the members again', async () 
 
 test('a member that stays down in HAProxy is a warning, and the last member is never drained', async t => {
   const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })
-  let now = Date.now()
-  t.mock.method(Date, 'now', () => (now += 60_000))
+  skipWaits(t)
   await w.run(cluster, ['--allow-downtime'], CHANGED)
   assert.match(JSON.stringify(w.events), /"warning","message":"HAProxy on lb1 sends no clients to etcd2/)
   assert.deepEqual(w.actions()?.slice(6), ['move-leader', 'systemctl restart'])
@@ -85,8 +85,7 @@ test('a member that stays down in HAProxy is a warning, and the last member is n
 
 test('the last member that HAProxy can use does not restart', async t => {
   const w = await balanced({ readsDown: Number.POSITIVE_INFINITY })
-  let now = Date.now()
-  t.mock.method(Date, 'now', () => (now += 60_000))
+  skipWaits(t)
   await assert.rejects(w.roll(), { exit: 5, message: /^Not restarting etcd1: .* HAProxy on lb1/ })
   assert.deepEqual(w.actions()?.slice(6), [])
 })
@@ -103,8 +102,7 @@ test('no member restarts while the statistics of a running HAProxy cannot be rea
 test('the last member that HAProxy can use does not pause for a hash', async t => {
   const w = await balanced()
   for (const name of ['etcd1', 'etcd3']) w.down.set(name, Number.POSITIVE_INFINITY)
-  let now = Date.now()
-  t.mock.method(Date, 'now', () => (now += 60_000))
+  skipWaits(t)
   await assert.rejects(w.run(maintenance, ['--compare']), { exit: 5, message: /^Not hashing etcd2: .* lb1/ })
 })
 

@@ -10,11 +10,10 @@ import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'
 import { issue } from '../../../../runbooks/etcd/pki/issue.ts'
 import { newKey, revealKey } from '../../../../runbooks/etcd/pki/keys.ts'
 import { adviceText } from '../../simulation/advice.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { cluster, later, NOW, spec } from './fixtures.ts'
 import { certificateFolder, openssl } from './openssl.ts'
 
-const mode = (path: string) => (statSync(path).mode & 0o777).toString(8)
 const badFile = (message: RegExp, next: RegExp) => (error: unknown) => {
   assert.ok(error instanceof Problem, String(error))
   assert.equal(error.exit, 2)
@@ -38,7 +37,7 @@ test('both CAs are made once, with tight modes, and only loaded afterwards', asy
   const { directory } = demo.pki
   const names = ['.gitignore', 'client-ca.crt', 'client-ca.key', 'peer-ca.crt', 'peer-ca.key']
   assert.deepEqual(readdirSync(directory).sort(), names)
-  assert.deepEqual([directory, files.key, files.certificate].map(mode), ['700', '600', '644'])
+  assert.deepEqual([directory, files.key, files.certificate].map(modeOf), ['700', '600', '644'])
   assert.equal(readFileSync(join(directory, '.gitignore'), 'utf8'), '*\n')
 })
 

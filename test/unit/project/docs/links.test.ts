@@ -1,17 +1,15 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { filesIn, textOf } from './files.ts'
 
 const root = new URL('../../../../', import.meta.url)
 
 const pages = [
   ...readdirSync(root).filter(file => file.endsWith('.md')),
-  ...readdirSync(new URL('docs/', root), { recursive: true, encoding: 'utf8' })
-    .filter(file => file.endsWith('.md'))
-    .map(file => `docs/${file}`),
+  ...filesIn('docs', /\.md$/),
   ...['bench', 'e2e', 'matrix', 'reliability'].map(suite => `test/${suite}/README.md`),
 ]
-const textOf = (page: string) => readFileSync(new URL(page, root), 'utf8')
 /** Removes code, which cannot contain links. */
 const written = (text: string) => text.replace(/^```[\s\S]*?^```/gm, '').replace(/`[^`\n]*`/g, 'x')
 

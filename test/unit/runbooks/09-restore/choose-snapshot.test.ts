@@ -7,6 +7,7 @@ import { findById } from '../../../../runbooks/etcd/backup/catalog.ts'
 import type { Manifest } from '../../../../runbooks/etcd/backup/manifest.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { stopAll } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
 type World = ReturnType<typeof restorable>
@@ -18,9 +19,6 @@ const backup = (w: World, place: string, minute: number, more: Partial<Manifest>
   const snapshot = snapshotOf(minute, { clusterId: '1', ...more }, directory)
   if (!directory) w.addBackup(place, snapshot)
   return snapshot.manifest
-}
-const stopAll = (w: World) => {
-  for (const machine of w.machines.values()) machine.runs = false
 }
 /** Expects a refusal that changes nothing. Returns the options of the last command in its advice. */
 const advice = async (w: World, words: string[]) => {

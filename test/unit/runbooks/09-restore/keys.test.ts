@@ -15,6 +15,7 @@ import { cluster } from '../../simulation/cluster-spec.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 import type { More } from '../../simulation/simulation.ts'
+import { stopAll } from '../promises/fixture.ts'
 import { restorable } from './restorable.ts'
 
 const KEYS = ['--keys', '/a/']
@@ -50,14 +51,11 @@ const comparing = (found: Record<string, number | string>, functions: More['func
 type World = ReturnType<typeof comparing>
 const ran = (w: Pick<World, 'log'>, command: string) => w.log.some(line => line.includes(`: ${command}`))
 
-const stop = (w: World) => {
-  for (const machine of w.machines.values()) machine.runs = false
-}
 const fillDisk = (w: World) => Object.assign(w.machines.get('etcd2')!, { free: 1e6 })
 const interrupt = (w: World) => w.write('etcd1', operationMarker(w.cluster, w.cluster.members[0]!), '{}')
 
 const refusals: [string, string[], Record<string, number>, RegExp, ((w: World) => unknown)?][] = [
-  ['no quorum', KEYS, {}, /^5 No member is serving/, stop],
+  ['no quorum', KEYS, {}, /^5 No member is serving/, stopAll],
   ['an alarm', KEYS, {}, /^5 .*refuses writes.*alarm disarm.*14-maintenance/s, w => w.fill()],
   ['an alarm and a revision', [...KEYS, '--revision', '1'], {}, /alarm disarm$/, w => w.fill()],
   ['no backup', KEYS, {}, /^1 No reachable member has a good backup/, w => w.backups.clear()],

@@ -10,6 +10,7 @@ import { runningEtcd } from '../../simulation/etcd.ts'
 import { killedRuns, moments } from '../../simulation/kill.ts'
 import { sandbox, sent } from '../../simulation/sandbox.ts'
 import { type More, simulate } from '../../simulation/simulation.ts'
+import { skipWaits } from '../promises/fixture.ts'
 
 const serving = async (more?: More, spec = cluster()) => {
   const w = simulate(spec, more)
@@ -106,8 +107,7 @@ test('no member pauses if another member goes down while the question is open', 
   const w = await serving()
   w.fill()
   w.onAsked(() => w.crash('etcd3'))
-  let now = Date.now()
-  t.mock.method(Date, 'now', () => (now += 60_000))
+  skipWaits(t)
   await assert.rejects(w.run(maintenance), /etcd3 does not serve/)
   assert.doesNotMatch(w.log.join(), /defrag/)
 })

@@ -12,6 +12,7 @@ import { killedRuns, moments } from '../../simulation/kill.ts'
 import { planOf } from '../../simulation/plan.ts'
 import { sandbox, sent } from '../../simulation/sandbox.ts'
 import { started } from '../../simulation/started.ts'
+import { skipWaits } from '../promises/fixture.ts'
 
 const TWO = inventory()
 const ONE = { ...inventory(''), loadBalancers: TWO.loadBalancers.slice(0, 1) }
@@ -98,8 +99,7 @@ test('after a kill at any command, each machine has rebooted once and no member 
 test('no machine reboots if a member goes down while the question is open', async t => {
   const w = await site()
   w.onAsked(() => w.crash('etcd3'))
-  let now = Date.now()
-  t.mock.method(Date, 'now', () => (now += 60_000))
+  skipWaits(t)
   await assert.rejects(w.run(reboot), { exit: 5, message: /etcd3 is down/ })
   assert.deepEqual(w.log, [])
 })

@@ -17,7 +17,7 @@ import * as paths from '../../../../runbooks/etcd/inventory/paths.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { restorable } from '../09-restore/restorable.ts'
 import { afterMove } from '../16-move-fixture.ts'
-import { edited, lose, type Restorable, restarted, withEtcd } from '../promises/fixture.ts'
+import { edited, lose, type Restorable, restarted, stopAll, withEtcd } from '../promises/fixture.ts'
 import { findingsOf, freshCluster, refusal } from './fixture.ts'
 import { removeFiles, stop, unmount, withoutLast } from './states.ts'
 
@@ -31,9 +31,6 @@ const only = ({ cluster }: Restorable, ...names: string[]): ClusterSpec => ({
   ...cluster,
   members: cluster.members.filter(({ name }) => names.includes(name)),
 })
-const stopAll = ({ machines }: Restorable) => {
-  for (const machine of machines.values()) machine.runs = false
-}
 
 describe('An old inventory does no harm', () => {
   test('a restore is refused if the cluster has grown', async () => {

@@ -92,5 +92,9 @@ export const lose = (w: Restorable, ...names: string[]) => {
   }
 }
 
+export const stopAll = ({ machines }: Pick<Restorable, 'machines'>) => {
+  for (const machine of machines.values()) machine.runs = false
+}
+
 /** The inventory without its last member. */
 export const smaller = ({ cluster }: Restorable) => ({ ...cluster, members: cluster.members.slice(0, -1) })

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { emitter } from '../../../../lib/output/events.ts'
@@ -8,10 +8,9 @@ import unit from '../../../../runbooks/02-unit.ts'
 import backup from '../../../../runbooks/08-backup.ts'
 import all from '../../../../runbooks/all.ts'
 import { backupDirectory, backupScript, pair, unitFile } from '../../../../runbooks/etcd/inventory/paths.ts'
-import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { modeOf, temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { emptyHosts, type Secured, secured, statusOf } from './fixture.ts'
 
-const modeOf = (path: string) => (statSync(path).mode & 0o777).toString(8)
 /** The first line of a PEM text after its header. */
 const bodyOf = (pem: string) => /PRIVATE KEY-----\n(.*\n.*)/.exec(pem)![1]!.split('\n')[1]!
 const caKeys = ({ demo: { pki } }: Secured) =>
