@@ -9,7 +9,9 @@ load cluster/cluster.bash
 load clients/writer.bash
 
 setup_file() {
-  lab_up e2e-life-cycle --etcd 3.4.23 --lbs 0
+  export TO=${ETCD_RUNBOOKS_ETCD:-3.5.30}
+  from=$(minor_before "$TO")
+  lab_up e2e-life-cycle --etcd "$from" --lbs 0
   runbook all --yes
   start_writing --rate 20
 }
@@ -26,10 +28,10 @@ teardown() { [ ! -e "$BATS_FILE_TMPDIR/writer/pid" ] || eventually 30 acknowledg
 member_id() { ctl "$1" endpoint status | cut -d, -f2; }
 voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sort | xargs; }
 
-@test "10-upgrade takes every member from etcd 3.4 to 3.5" {
-  wanted 3.5.30
+@test "10-upgrade takes every member to the next minor version" {
+  wanted "$TO"
   run -0 runbook 10-upgrade --yes
-  [ "$(running)" = 'etcd Version: 3.5.30' ]
+  [ "$(running)" = "etcd Version: $TO" ]
 }
 
 @test "11-members replaces a member that has lost its data" {

@@ -6,7 +6,7 @@ import { usage } from '../../lib/errors/problem.ts'
 import { compareVersions } from '../../runbooks/etcd/inventory/releases.ts'
 import { privateApt } from './archive.ts'
 import { cached } from './cache.ts'
-import { CACHE, OFFICIAL } from './paths.ts'
+import { CACHE, OFFICIAL, ROOT } from './paths.ts'
 import type { Image } from './settings.ts'
 
 /** The Debian suites that have etcd, with the version if it is fixed. */
@@ -22,10 +22,11 @@ export type Release = { version: string; architecture: string; file: string; sha
 export const architecture = async (): Promise<string> => (await $`dpkg --print-architecture`).stdout.trim()
 
 /**
- * The archive of an etcd version, from test/lab/mirror, Debian or conda-forge. The default is Debian's newest.
+ * The archive of an etcd version, from test/lab/mirror, Debian or conda-forge.
+ * The default is the version in ETCD_RUNBOOKS_ETCD, or else Debian's newest.
  * @throws Problem exit 2
  */
-export const release = async (version?: string): Promise<Release> => {
+export const release = async (version = process.env['ETCD_RUNBOOKS_ETCD'] || undefined): Promise<Release> => {
   const arch = await architecture()
   const official = version && `${OFFICIAL}/${archiveName(version, arch)}`
   if (official && existsSync(official)) return describe(version, arch, official)
@@ -37,7 +38,7 @@ export const release = async (version?: string): Promise<Release> => {
   if (version !== undefined && version !== made)
     throw usage(`There is no etcd ${version} for the lab.`, {
       because: `Debian has ${[...Object.keys(SUITES), made].join(', ')}`,
-      next: `put ${archiveName(version, arch)} into test/lab/mirror, or choose another --etcd`,
+      next: `put ${archiveName(version, arch)} into ${OFFICIAL.replace(ROOT, '')}, or choose another version`,
     })
   return describe(made, arch, `${directory}/${archiveName(made, arch)}`)
 }

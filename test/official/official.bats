@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The quick start with the default version and its built-in checksum. official.ts sets VERSION and STAND_IN.
+# The quick start with the default version and its built-in checksum. official.ts sets ETCD_RUNBOOKS_ETCD and STAND_IN.
 
 bats_require_minimum_version 1.5.0
 load ../e2e/cluster/lab.bash
@@ -7,7 +7,7 @@ load ../e2e/cluster/checks.bash
 load ../e2e/cluster/cluster.bash
 
 setup_file() {
-  lab_up official --etcd "$VERSION"
+  lab_up official
   # Removes the section etcd, which has only these two keys. A stand-in needs them.
   [ -n "$STAND_IN" ] || alter '/^    etcd:$/d; /^      version:/d; /^      sha256:/d'
 }
@@ -18,7 +18,7 @@ teardown_file() { lab_down; }
   [ -n "$STAND_IN" ] || run -1 grep -E 'version|sha256' "$INVENTORY"
   runbook all --yes
   all_serve
-  [ "$(running)" = "etcd Version: $VERSION" ]
+  [ "$(running)" = "etcd Version: $ETCD_RUNBOOKS_ETCD" ]
   runbook status
   unchanged all
 }

@@ -16,7 +16,7 @@ import { useCleanEnvironment } from '../runner/environment.ts'
 import { download } from './download.ts'
 
 const HELP = `Downloads the official archive of etcd ${DEFAULT_VERSION} into test/lab/mirror, and checks it against the built-in checksum.
-Then runs all.ts, a backup and a restore on a lab. Fails without a network.
+Then runs all.ts, a backup, a restore and the life cycle test on labs. Fails without a network.
 
   npm run test:official                     download from ${RELEASES_URL}
   npm run test:official -- --url URL        download from a mirror with the same paths
@@ -50,13 +50,22 @@ const directory = isStandIn ? mkdtempSync(`${tmpdir()}/etcd-stand-in-`) : OFFICI
 try {
   const sha256 = options.sha256 || expectedSha256({ etcd: { version, sha256: {} } }, arch)
   await doing(`Download etcd ${version}, and check its sha256`, arch, () => download(url, sha256, directory))
-  console.log('Running all.ts, a backup and a restore on a lab. This takes a few minutes.')
-  const { passed, failed, output } = await runBats(
-    'test/official/official.bats',
-    `${ROOT}test/results/official.xml`,
-    { ETCD_RUNBOOKS_ARCHIVES: directory, VERSION: version, STAND_IN: isStandIn ? '1' : '' },
-  )
-  if (failed) console.log(`${output}\nThe whole output is in test/results/official.log`)
+  console.log('Running all.ts, a backup, a restore and the life cycle test. This takes a few minutes.')
+  let passed = 0
+  let failed = 0
+  for (const [name, file] of [
+    ['official', 'test/official/official.bats'],
+    ['official-life-cycle', 'test/e2e/life-cycle.bats'],
+  ] as const) {
+    const result = await runBats(file, `${ROOT}test/results/${name}.xml`, {
+      ETCD_RUNBOOKS_ARCHIVES: directory,
+      ETCD_RUNBOOKS_ETCD: version,
+      STAND_IN: isStandIn ? '1' : '',
+    })
+    if (result.failed) console.log(`${result.output}\nThe whole output is in test/results/${name}.log`)
+    passed += result.passed
+    failed += result.failed
+  }
   console.log(`The archive came from ${url}`)
   const subject = isStandIn
     ? `a stand-in for etcd ${version}. This run did NOT test an official archive`

@@ -6,6 +6,7 @@ import { limiter } from '../../lib/util/functions.ts'
 import { image } from '../lab/image.ts'
 import { ROOT } from '../lab/paths.ts'
 import { release } from '../lab/releases.ts'
+import { complain } from '../lab/tell.ts'
 import { hashOf } from '../reliability/random.ts'
 import { endToEndTests, fromJunit, type Result, runEndToEnd, textOf } from './bats.ts'
 import { asked } from './command-line.ts'
@@ -87,6 +88,10 @@ const inOneCluster = async () => {
     await endToEnd(file, { SHARED_LAB: 'e2e-cluster', ...(file !== ONE_CLUSTER.at(-1) && { KEEP_LAB: '1' }) })
 }
 
+if (part !== 'unit' && part !== 'reliability') {
+  const { version } = await release().catch(error => process.exit(complain(error)))
+  console.log(`The labs run etcd ${version}, unless a test needs a specific version.`)
+}
 // Parts can run in parallel.
 if (part === 'all') rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })

@@ -10,6 +10,7 @@ npm test -- thorough                 run every end-to-end file with its thorough
 npm test -- reliability              run the reliability sample
 
 The last line is: N passed, N failed. The exit code is 0 only if no test failed.
+With another etcd from test/lab/mirror: ETCD_RUNBOOKS_ETCD=VERSION npm test -- e2e/members.bats
 Without root: npm run test:unit
 Longer suites: npm run matrix (every etcd version and Debian release), npm run reliability`
 

@@ -35,6 +35,15 @@ exposure() {
 # wanted VERSION: the inventory names it, and the mirror has it.
 wanted() { lab up --name "$LAB" --etcd "$1"; }
 
+# minor_before VERSION: prints Debian's release of the previous minor version
+minor_before() {
+  case $1 in
+    3.5.*) echo 3.4.23 ;;
+    3.6.*) echo 3.5.30 ;;
+    *) echo "Debian has no etcd that can be upgraded to $1." >&2 && return 1 ;;
+  esac
+}
+
 # Prints the distinct versions that the members run.
 running() {
   # shellcheck disable=SC2016 # expands over there
