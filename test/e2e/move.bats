@@ -55,6 +55,7 @@ undisturbed() { nothing_lost && gap_within 1000; }
 }
 
 @test 'G8: v2 keys are refused before the join, also if only another old member serves them' {
+  [[ $(theirs version) != *'etcdctl version: 3.'[6-9].* ]] || skip 'etcd 3.6 removed the v2 API'
   local ssl=/etc/ssl/etcd/ssl
   v2() {
     on etcd3 curl -fsS --cacert $ssl/ca.pem --cert $ssl/admin-node1.pem --key $ssl/admin-node1-key.pem \
