@@ -200,7 +200,7 @@ async function prepareData(run: RestoreRun, newCluster: NewCluster, snapshot?: S
       await member.change({ ...dataTimeout(run.cluster), ...onFailure, growth })`
         clear_staged_data ${staging(member)} ${stagedPaths(member)}
         unset ETCDCTL_API
-        ${etcdutl} snapshot restore ${copy} ${flags}
+        with_steady_sync ${staging(member)}/data ${etcdutl} snapshot restore ${copy} ${flags}
         ${recordRevision}
         chown -R etcd:etcd ${staging(member)}/data
         ${wal ? sh`move_as_etcd ${staging(member)}/wal ${wal}` : []}

@@ -76,6 +76,8 @@ with_timeout() { # COMMAND...
   return 1
 }
 
+# {% include '../etcd/backup/steady-sync.sh' %}
+
 timed_out() { # CODE WHAT
   die "$1" "$2 did not finish within $STEP_TIMEOUT s. Raise etcd.dataTimeoutSeconds in the inventory, then run 08-backup"
 }
@@ -175,7 +177,8 @@ test_restore() { # FILE
   [ $((size % 512)) = 32 ] || corrupt "$size bytes is not a valid size"
   # Both programs read the whole file. At the same time, they share one pass over the disk.
   with_timeout "$RESTORER" snapshot status "$1" -w json >"$WORK/content" 2>"$WORK/errors" &
-  with_timeout "$RESTORER" snapshot restore "$1" --data-dir "$WORK/restored" >"$WORK/output" 2>&1 || {
+  with_steady_sync "$WORK/restored" \
+    with_timeout "$RESTORER" snapshot restore "$1" --data-dir "$WORK/restored" >"$WORK/output" 2>&1 || {
     wait
     test_failed 'it could not be restored'
   }
@@ -332,7 +335,7 @@ do sleep 1; done
 part=$WORK/$name.db.part
 
 reported_keys=$(many_keys)
-local_etcdctl "$STEP_TIMEOUT" snapshot save "$part" >"$WORK/output" 2>&1 || {
+with_steady_sync "$WORK" local_etcdctl "$STEP_TIMEOUT" snapshot save "$part" >"$WORK/output" 2>&1 || {
   print_error
   die 3 "the member sent no snapshot, so nothing was saved"
 }

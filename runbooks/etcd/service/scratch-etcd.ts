@@ -89,7 +89,7 @@ export const startScratchEtcd = async (run: Run, snapshot: Source, next: Advice 
       if (!snapshot.member) await uploadSnapshot(host, snapshot, emit, directory)
       const restore = sh`
         ${snapshot.member ? sh`require_trailer ${file} ${snapshot.sha256}` : []}
-        ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
+        with_steady_sync ${directory}/data ${etcdutl} snapshot restore ${file} --data-dir=${directory}/data >"$SESSION/out" 2>&1 || restore_failed ${file}
         chown -R etcd:etcd ${directory}/data
         rm -f ${directory}/*.db
         chmod 710 ${directory}`

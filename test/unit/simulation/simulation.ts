@@ -169,7 +169,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
 
     const call = async ({ words: all, from, to }: Call): Promise<Outcome> => {
       const words = all.filter(word => !uploadAt(word))
-      const { key, args } = find(functions, words)
+      const { key, args } = find(functions, words[0] === 'with_steady_sync' ? words.slice(2) : words)
       if (!Object.hasOwn(WITHOUT_EFFECT, key)) {
         if (counts.commands >= lastCommand) throw new Killed()
         counts.commands++

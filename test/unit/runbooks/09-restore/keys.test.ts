@@ -354,3 +354,9 @@ test('a prefix that has keys in the cluster is not called wrong', async () => {
     .catch(error => error)
   assert.equal(details.because, 'the keys were written later. The cluster has 2 keys there now')
 })
+
+test('the data of the scratch etcd is synced while it grows', async () => {
+  const w = comparing({ deleted: 1 })
+  await w.restore(KEYS)
+  assert.match(w.log.join('\n'), /: with_steady_sync (\S+) \S+ snapshot restore .*--data-dir=\1$/m)
+})

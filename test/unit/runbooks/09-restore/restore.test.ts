@@ -339,3 +339,9 @@ test('a restore that only one member has recorded resumes only after a question'
   await w.restore([])
   assert.match(w.asked[1]!, /^Only a minority of the members has recorded the restore/)
 })
+
+test('the restored data is synced while it grows, because the old cluster still serves', async () => {
+  const w = restorable()
+  await w.restore(RESTORE)
+  assert.match(w.log.join('\n'), /: with_steady_sync (\S+) \S+ snapshot restore .*--data-dir=\1( |$)/m)
+})
