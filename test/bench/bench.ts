@@ -15,6 +15,7 @@ import { noop } from './parts/noop.ts'
 import { rolls } from './parts/rolls.ts'
 import { rtt } from './parts/rtt.ts'
 import { scale } from './parts/scale.ts'
+import { scheduled } from './parts/scheduled.ts'
 import { startup } from './parts/startup.ts'
 import { loadResults, saveResults } from './report.ts'
 import { merged, type PartResult, type Results } from './results.ts'
@@ -23,7 +24,17 @@ import { aimOf, MEASUREMENTS, TARGETS, verdict } from './targets.ts'
 
 // `npm run bench` compares the runbooks with Ansible and plain sh.
 
-const MEASURES: Record<PartName, Part> = { startup, noop, fresh, rolls, rtt, scale, large, keys: manyKeys }
+const MEASURES: Record<PartName, Part> = {
+  startup,
+  noop,
+  fresh,
+  rolls,
+  rtt,
+  scale,
+  large,
+  scheduled,
+  keys: manyKeys,
+}
 
 const seconds = (started: number): number => Math.round((performance.now() - started) / 1000)
 
@@ -78,7 +89,7 @@ for (const target of [...TARGETS, ...MEASUREMENTS]) {
   if (value === undefined) continue
   const met = verdict(target, value, [chalk.green, chalk.red])
   console.log(
-    `${target.ratio.padEnd(21)} ${String(value).padStart(7)}  ${aimOf(target).padEnd(9)} ${met}  ${target.means}`,
+    `${target.ratio.padEnd(23)} ${String(value).padStart(7)}  ${aimOf(target).padEnd(9)} ${met}  ${target.means}`,
   )
 }
 console.log(`${seconds(started)} s · test/bench/results.json · test/bench/README.md`)

@@ -44,6 +44,10 @@ export const bareSsh = (sshConfig: string, hosts: { name: string }[], most = 0):
 export const floorBackup = ({ sshConfig }: BenchCluster, member: string, file: string): Command =>
   sh('backup.sh', sshConfig, member, file)
 
+/** The same, without the fetch. */
+export const floorScheduledBackup = ({ sshConfig }: BenchCluster, member: string): Command =>
+  sh('scheduled-backup.sh', sshConfig, member)
+
 /** Copies `file` to all members, and restores it there. No member stops. */
 export const floorRestore = ({ cluster, sshConfig }: BenchCluster, file: string): Command =>
   sh('restore.sh', sshConfig, names(cluster.members), file)

@@ -2,7 +2,17 @@ import { usage } from '../../lib/errors/problem.ts'
 import { FLAG, LIST, parseOptions, select, VALUE } from '../runner/command-line.ts'
 
 /** What is measured, in this order; a part has labs and rounds of its own. */
-export const PARTS = ['startup', 'noop', 'fresh', 'rolls', 'rtt', 'scale', 'large', 'keys'] as const
+export const PARTS = [
+  'startup',
+  'noop',
+  'fresh',
+  'rolls',
+  'rtt',
+  'scale',
+  'large',
+  'scheduled',
+  'keys',
+] as const
 export type PartName = (typeof PARTS)[number]
 
 const SIZES = { quick: '0.25', full: '0.25,1,2.5' }
@@ -10,15 +20,15 @@ const SIZES = { quick: '0.25', full: '0.25,1,2.5' }
 const MAX_GB = 7
 
 /** What `npm run bench -- --help` shows. */
-export const HELP = `npm run bench                       run all parts (about 90 minutes), and update test/bench/README.md
+export const HELP = `npm run bench                       run all parts (about 100 minutes), and update test/bench/README.md
 npm run bench -- --quick            use fewer rounds, hosts and sizes
 npm run bench -- --only noop        run one part (repeatable): ${PARTS.join(', ')}
 npm run bench -- --sizes 0.5,2      set the database sizes of the part large, in GB (default: ${SIZES.full})
 KEEP_LAB=1 npm run bench -- …       keep the labs for debugging
 
 Creates temporary labs, and installs Ansible and Mitogen from Debian on this machine. Use an idle machine.
-The parts large and keys need about 16 GB of memory and 40 GB of disk space.
-A missed target does not fail the run.`
+The parts large, scheduled and keys need about 16 GB of memory and 40 GB of disk space.
+The part scheduled uses the largest size. A missed target does not fail the run.`
 
 /** Parses the command line. @throws Problem exit 2 */
 export const optionsOf = (args: readonly string[]) => {

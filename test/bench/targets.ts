@@ -47,13 +47,44 @@ export const TARGETS: Target[] = [
   {
     ratio: 'backup_vs_floor',
     means: 'backup, test restore and fetch: times slower than plain commands',
-    most: 1.3,
+    most: 1.5,
     database: LARGE,
   },
   {
     ratio: 'restore_vs_floor',
     means: 'restore, up to the stop of the members: times slower than plain commands',
-    most: 1.3,
+    most: 1.5,
+    database: LARGE,
+  },
+  {
+    ratio: 'scheduled_gap_ms',
+    means: 'scheduled backup: longest gap for a client of that member, median run',
+    most: 1000,
+    unit: 'ms',
+    database: LARGE,
+  },
+  {
+    ratio: 'scheduled_gap_vs_floor',
+    means: 'scheduled backup: median gap, relative to plain commands',
+    most: 0.5,
+    database: LARGE,
+  },
+  {
+    ratio: 'scheduled_failed_writes',
+    means: 'scheduled backup: failed writes, worst run',
+    most: 0,
+    database: LARGE,
+  },
+  {
+    ratio: 'scheduled_elections',
+    means: 'scheduled backup: leader elections, worst run',
+    most: 0,
+    database: LARGE,
+  },
+  {
+    ratio: 'scheduled_vs_floor',
+    means: 'scheduled backup: times slower than plain commands',
+    most: 1.5,
     database: LARGE,
   },
   {

@@ -53,6 +53,7 @@ const putAll = (session: ClientHttp2Session, keys: string[], valueBytes: number)
 type Status = {
   header: { member_id: string; revision: string }
   leader: string
+  raftTerm: string
   dbSize: string
   dbSizeInUse: string
 }
@@ -67,7 +68,7 @@ export const databaseOf = (cluster: ClusterSpec, identity: Identity) => {
     Promise.all(
       cluster.members.map(async host => {
         const endpoint = url('https', host.address, cluster.etcd.clientPort)
-        const { header, leader, dbSize, dbSizeInUse } = (await call(
+        const { header, leader, raftTerm, dbSize, dbSizeInUse } = (await call(
           endpoint,
           '/v3/maintenance/status',
         )) as Status
@@ -77,6 +78,7 @@ export const databaseOf = (cluster: ClusterSpec, identity: Identity) => {
           endpoint,
           isLeader,
           revision: header.revision,
+          term: Number(raftTerm),
           size: Number(dbSize),
           used: Number(dbSizeInUse),
         }
@@ -118,6 +120,11 @@ export const databaseOf = (cluster: ClusterSpec, identity: Identity) => {
   }
 
   return {
+    /** Each election raises the raft term. */
+    term: async () => (await leader()).term,
+
+    leader: async () => (await leader()).host,
+
     follower: async () => (await members()).find(({ isLeader }) => !isLeader)!.host,
 
     size: async () => Math.max(...(await members()).map(({ size }) => size)),

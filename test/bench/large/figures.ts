@@ -1,7 +1,7 @@
 import { bytes } from '../../../lib/util/text.ts'
 import { markdownTable } from '../../docs/markdown.ts'
 import { medianOf, type Results, type Run, runOf, type Sample, type Sizing } from '../results.ts'
-import { slope } from '../statistics.ts'
+import { median, slope } from '../statistics.ts'
 import { formatDuration } from '../svg.ts'
 
 /** The names of the runs. */
@@ -26,12 +26,12 @@ const LIMIT_GB = 8
 export type LargeSample = Sample & { name: string; gb: number; gapMs?: number; failedWrites?: number }
 
 /** One run for each work and size. The time is the median of its rounds, and the other figures are the worst. */
-export const largeRuns = (samples: LargeSample[]): Run[] =>
+export const largeRuns = (samples: LargeSample[], part: Run['part'] = 'large'): Run[] =>
   samples.flatMap(sample => {
     const rounds = samples.filter(({ name, gb }) => name === sample.name && gb === sample.gb)
     const worst = (key: 'gapMs' | 'failedWrites') =>
       sample[key] === undefined ? undefined : Math.max(...rounds.map(round => round[key]!))
-    const run = runOf('large', sample.name, rounds, sample.gb)
+    const run = runOf(part, sample.name, rounds, sample.gb)
     return rounds[0] === sample ? { ...run, gapMs: worst('gapMs'), failedWrites: worst('failedWrites') } : []
   })
 
@@ -46,6 +46,27 @@ export const largeRatios = (all: Run[]): Record<string, number> => {
     backup_vs_floor: medianOf(runs, WORK.backup) / medianOf(runs, WORK.plainBackup),
     restore_vs_floor: medianOf(runs, WORK.preparation) / medianOf(runs, WORK.plainRestore),
     large_peak_mb: Math.max(...runs.map(({ peakMb = 0 }) => peakMb)),
+  }
+}
+
+/** The names of the runs of the part `scheduled`. */
+export const SCHEDULED = { plain: 'plain commands', service: 'scheduled backup' }
+
+export type ScheduledSample = LargeSample & { gapMs: number; failedWrites: number; elections: number }
+
+/** The figures of the scheduled backup. Empty unless TARGET_GB was measured. */
+export const scheduledRatios = (all: ScheduledSample[]): Record<string, number> => {
+  const samples = all.filter(({ gb }) => gb === TARGET_GB)
+  if (!samples.length) return {}
+  const values = (key: 'ms' | 'gapMs' | 'failedWrites' | 'elections', name = SCHEDULED.service) =>
+    samples.filter(sample => sample.name === name).map(sample => sample[key])
+  const relative = (key: 'ms' | 'gapMs') => median(values(key)) / median(values(key, SCHEDULED.plain))
+  return {
+    scheduled_gap_ms: median(values('gapMs')),
+    scheduled_gap_vs_floor: relative('gapMs'),
+    scheduled_failed_writes: Math.max(...values('failedWrites')),
+    scheduled_elections: Math.max(...values('elections')),
+    scheduled_vs_floor: relative('ms'),
   }
 }
 

@@ -1,5 +1,5 @@
 import { retry } from 'zx'
-import type { ClusterSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
+import type { ClusterSpec, HostSpec } from '../../../runbooks/etcd/inventory/cluster.ts'
 import { url } from '../../../runbooks/etcd/inventory/formats.ts'
 import type { Operation } from '../../reliability/checker/history.ts'
 import { writer } from '../../reliability/load/clients.ts'
@@ -17,10 +17,16 @@ export const disruption = (histories: Operation[][], window: Window) => ({
     .filter(({ call, outcome }) => outcome !== 'ok' && call >= window.from && call < window.to).length,
 })
 
-/** Starts as many writers as there are members. Each has its own connection to the load balancer. */
-export const startWriters = ({ members, loadBalancers, haproxy }: ClusterSpec, identity: Identity) => {
-  const endpoint = url('https', loadBalancers[0]!.address, haproxy.port)
-  const histories = members.map((): Operation[] => [])
+/** Starts one writer on `member`. Without it, as many writers as there are members connect to the load balancer. */
+export const startWriters = (
+  { members, loadBalancers, haproxy, etcd }: ClusterSpec,
+  identity: Identity,
+  member?: HostSpec,
+) => {
+  const endpoint = member
+    ? url('https', member.address, etcd.clientPort)
+    : url('https', loadBalancers[0]!.address, haproxy.port)
+  const histories = (member ? [member] : members).map((): Operation[] => [])
   let isStopped = false
   let number = 0
   const shared = {

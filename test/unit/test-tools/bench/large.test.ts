@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { largeRatios, largeRuns, sizingTable, WORK } from '../../../bench/large/figures.ts'
+import {
+  largeRatios,
+  largeRuns,
+  SCHEDULED,
+  scheduledRatios,
+  sizingTable,
+  WORK,
+} from '../../../bench/large/figures.ts'
 import { disruption } from '../../../bench/large/writers.ts'
 import { merged, NOTHING, runOf } from '../../../bench/results.ts'
 import type { Operation } from '../../../reliability/checker/history.ts'
@@ -73,4 +80,22 @@ test('a working writer does not hide the gap of a stalled writer', () => {
   const working = [put(5, 'fail'), put(30), put(50), put(70)]
   const stalled = [put(20), put(30, 'unknown'), put(80)]
   assert.deepEqual(disruption([working, stalled], { from: 10, to: 90 }), { gapMs: 60, failedWrites: 1 })
+})
+
+test('a scheduled backup has its median gap, but one failed write or election counts', () => {
+  const quiet = { name: SCHEDULED.service, gb: 2.5, ms: 60, failedWrites: 0, elections: 0 }
+  const samples = [
+    { name: SCHEDULED.plain, gb: 2.5, ms: 50, gapMs: 2000, failedWrites: 7, elections: 5 },
+    { ...quiet, gapMs: 4000, failedWrites: 2, elections: 1 },
+    { ...quiet, gapMs: 300 },
+    { ...quiet, gapMs: 500 },
+  ]
+  assert.deepEqual(scheduledRatios(samples), {
+    scheduled_gap_ms: 500,
+    scheduled_gap_vs_floor: 0.25,
+    scheduled_failed_writes: 2,
+    scheduled_elections: 1,
+    scheduled_vs_floor: 1.2,
+  })
+  assert.deepEqual(scheduledRatios(samples.map(sample => ({ ...sample, gb: 1 }))), {})
 })

@@ -1,0 +1,40 @@
+import { program } from '../../reliability/lab.ts'
+import { identityFor } from '../../reliability/load/endpoints.ts'
+import { floorScheduledBackup } from '../commands.ts'
+import { withBusyCluster } from '../large/cluster.ts'
+import { largeRuns, SCHEDULED, type ScheduledSample, scheduledRatios } from '../large/figures.ts'
+import { startWriters } from '../large/writers.ts'
+import { timed } from '../measure.ts'
+import type { Part } from '../rounds.ts'
+
+/** The member that saves in each round. In the last round, the service also removes an old backup. */
+const ROLES = ['leader', 'follower', 'follower'] as const
+
+/** What a client of one member notices of that member's backup, at the largest size. */
+export const scheduled: Part = bench =>
+  withBusyCluster('bench-scheduled', async setting => {
+    const { lab, cluster, database, sshConfig, scratch } = setting
+    await setting.writers.stop()
+    const identity = (await identityFor(cluster))!
+    const gb = bench.sizes.at(-1)!
+    await database.growTo(gb * 1e9)
+
+    const samples: ScheduledSample[] = []
+    for (const role of bench.quick ? ROLES.slice(0, 2) : ROLES)
+      for (const name of [SCHEDULED.plain, SCHEDULED.service]) {
+        await program('sync', ['-f', scratch])
+        const member = await database[role]()
+        const command =
+          name === SCHEDULED.plain
+            ? floorScheduledBackup(setting, member.name)
+            : { words: ['ssh', '-F', sshConfig, member.name, 'systemctl start etcd-backup'] }
+        const term = await database.term()
+        const writers = startWriters(cluster, identity, member)
+        const { ms, gapMs, failedWrites } = await writers.during(() => timed(command)).finally(writers.stop)
+        const elections = (await database.term()) - term
+        samples.push({ name, gb, ms, gapMs, failedWrites, elections })
+        bench.tell(`${name}, ${role}`, ms, `gap ${gapMs} ms, ${failedWrites} failed, ${elections} elections`)
+        await lab.on(member.name, ['rm', '-rf', '/var/backups/plain'])
+      }
+    return { runs: largeRuns(samples, 'scheduled'), ratios: scheduledRatios(samples) }
+  })
