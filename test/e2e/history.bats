@@ -37,7 +37,8 @@ listed() { awk -v change="$1" '$2 == change { print $1 }' <<<"$output"; }
 
   run -0 runbook 09-restore --keys /orders/ --yes
   [[ $output == *'lacks the last value of 2178 deleted keys'*compaction* ]]
-  run -0 follow '.* --revision list'
+  printed ".* --revision $good"
+  run -0 runbook 09-restore --keys /orders/ --revision list
   [[ $output =~ $good\ +deleted\ +2179\ +\"/orders/ && $output != *s3cret* ]]
   run -0 runbook 09-restore --keys /orders/ --revision "$good" --yes --verbose
   [[ $output != *s3cret* ]]
