@@ -82,15 +82,13 @@ const KIT = fileURLToPath(new URL('..', import.meta.url))
 const PLACE = /^ {1,8}at (?:[^/\n]*[ (])?(?:file:\/\/)?(\/.*:\d+:\d+)/gm
 
 /** The line of an error, and its callers up to the script `file`. */
-const placeOf = (error: Error, file: string): string => {
+const placesOf = (error: Error, file: string): string[] => {
   // A failed `$` of zx has its position in the message.
   const places = [...`${error.message}\n${error.stack}`.matchAll(PLACE)]
     .map(([, place]) => unescapeUrl(place!))
     .filter(place => !place.startsWith(KIT) && !place.includes('/node_modules/'))
   const own = places.slice(0, places.findIndex(place => place.startsWith(`${file}:`)) + 1 || 1)
-  return [...new Set(own.length ? own : [file])]
-    .map(place => place.replace(`${process.cwd()}/`, ''))
-    .join(', called from ')
+  return [...new Set(own.length ? own : [file])].map(place => place.replace(`${process.cwd()}/`, ''))
 }
 
 /** An unexpected error in a script that the operator wrote. */
@@ -119,10 +117,10 @@ export const toProblem = (
   if (thrown instanceof Problem) {
     const { exit, message, details, kind, stack } = thrown
     if (!ownFile || !details.command || !stack?.includes(ownFile)) return thrown
-    return new Problem(exit, `${message}, at ${placeOf(thrown, ownFile)}`, { ...details, kind })
+    return new Problem(exit, `${message}, at ${placesOf(thrown, ownFile).at(-1)}`, { ...details, kind })
   }
   const error = thrown instanceof Error ? thrown : new Error(String(thrown))
-  if (ownFile) return ownMistake(error, placeOf(error, ownFile))
+  if (ownFile) return ownMistake(error, placesOf(error, ownFile).join(', called from '))
   const frames = error.stack?.match(/(?<=^ {1,8})at .*\.ts:.*/gm) ?? []
   return failed(error.message, {
     output: frames.filter((frame, at) => at < 3 || frame.includes(`/${name}.ts:`)).join('\n'),

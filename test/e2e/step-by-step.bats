@@ -53,7 +53,9 @@ teardown_file() {
   gogc
   sed -i s/GOGC=80/GOMEMLIMIT=none/ "$BATS_TEST_TMPDIR/gogc.ts"
   run -1 gogc
-  [[ $output == *'is rolled back and healthy'* ]]
+  [[ $output == *gogc.ts:*'is rolled back and healthy'* && $output != *restart.ts* ]]
   # shellcheck disable=SC2016 # expands on the host
-  each sh -c 'grep -qz GOGC=80 "/proc/$(systemctl show -p MainPID --value etcd)/environ"'
+  for member in $MEMBERS; do
+    as_root "$member" sh -c 'grep -qz GOGC=80 "/proc/$(systemctl show -p MainPID --value etcd)/environ"'
+  done
 }
