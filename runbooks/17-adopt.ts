@@ -124,7 +124,7 @@ async function saveSnapshot({ cluster, change }: Run) {
     const growth = { total: member.status?.size, files: { save: `${path}.part` } }
     await member.change({ ...dataTimeout(cluster), growth })`
       mkdir -p ${cluster.backup.directory}
-      ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`
+      with_steady_sync ${path}.part ${member.etcdctl} ${commandTimeoutFlag(cluster)} snapshot save ${path}`
   }
   const notes = [{ host: follower.name, what: `file ${path}`, how: 'create' }]
   await change('Save a snapshot', [follower], save, { ...dataTimeout(cluster), notes })

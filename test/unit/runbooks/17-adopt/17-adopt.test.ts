@@ -136,6 +136,7 @@ test('members are adopted one at a time with the leader last, also after a kill'
   assert.match(plan.join('\n'), /snapshot save.*systemctl stop etcd.service.*systemctl restart/s)
   assert.equal(whole.log.length, 0)
   await whole.run(adopt)
+  assert.match(whole.log.join('\n'), /: with_steady_sync (\S+)\.part .* snapshot save \1$/m)
   const order = whole.log.flatMap(
     line => /^(\w+).*(snapshot save|move-leader|move_data|_ids)/.exec(line)?.slice(1) ?? [],
   )
