@@ -11,7 +11,7 @@ load clients/patroni.bash
 # Patroni starts as on many existing clusters: it is not in the inventory, and uses the admin certificate.
 setup_file() {
   local folder=$BATS_FILE_TMPDIR/admin
-  lab_up e2e-auth --lbs 0 --etcd 3.5.30
+  lab_up e2e-auth --lbs 0
   runbook all --yes
   mkdir "$folder"
   for file in client-ca.crt client/tls.{crt,key}; do on etcd1 cat "/etc/etcd/ssl/$file" >"$folder/${file#*/}"; done

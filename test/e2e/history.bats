@@ -8,7 +8,7 @@ load cluster/checks.bash
 load cluster/cluster.bash
 
 setup_file() {
-  lab_up e2e-history --lbs 0 --etcd "${FROM:-3.4.23}"
+  lab_up e2e-history --lbs 0 --etcd "${ETCD_RUNBOOKS_ETCD:-3.4.23}"
   runbook all --yes
   each systemctl disable --now etcd-backup.timer
   ctl etcd1 user add root:unused

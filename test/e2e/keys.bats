@@ -8,7 +8,7 @@ load cluster/checks.bash
 load cluster/cluster.bash
 
 setup_file() {
-  lab_up e2e-keys --lbs 0 --etcd "${FROM:-3.4.23}"
+  lab_up e2e-keys --lbs 0 --etcd "${ETCD_RUNBOOKS_ETCD:-3.4.23}"
   runbook all --yes
   each systemctl disable --now etcd-backup.timer
   ctl etcd1 user add root:unused
@@ -102,14 +102,21 @@ until_question() {
   [ "$(value /billing/many/2/7)" = s3cret ]
 }
 
-@test "a restore and an upgrade are rehearsed, and no member restarts" {
+@test "a restore is rehearsed, and no member restarts" {
   eventually 60 all_serve
   before=$(pids && content)
   run -0 runbook 09-restore --rehearse --snapshot "$ROOT/test/lab/backups/$LAB"/*.db
   [[ $output == *'passed: etcd served 2052 keys'* ]]
-  wanted "${TO:-3.5.30}"
+  [ "$(pids && content)" = "$before" ]
+  no_scratch
+}
+
+@test "an upgrade is rehearsed, and no member restarts" {
+  [[ $(running) == *' 3.4.'* ]] || skip 'the test upgrades from etcd 3.4'
+  before=$(pids && content)
+  wanted 3.5.30
   run -0 runbook 10-upgrade --rehearse
-  [[ $output == *"passed: etcd ${TO:-3.5.30} served 2052 keys"* ]]
+  [[ $output == *'passed: etcd 3.5.30 served 2052 keys'* ]]
   [ "$(pids && content)" = "$before" ]
   no_scratch
 }

@@ -25,7 +25,7 @@ teardown() { [ -z "$RUN" ] || kill -KILL "$RUN" 2>/dev/null || :; }
 # newest MINOR: finds the newest archive in the mirror, or skips the test
 newest() {
   local found
-  found=$(cd "$ROOT/test/lab/mirror" 2>/dev/null && printf '%s\n' etcd-v"$1".*-linux-"$(dpkg --print-architecture)".tar.gz | sort -V | tail -n 1) || :
+  found=$(cd "${ETCD_RUNBOOKS_ARCHIVES:-$ROOT/test/lab/mirror}" 2>/dev/null && printf '%s\n' etcd-v"$1".*-linux-"$(dpkg --print-architecture)".tar.gz | sort -V | tail -n 1) || :
   NEWEST=$(sed -n 's/^etcd-v\([0-9.]*\)-.*/\1/p' <<<"$found")
   [ -n "$NEWEST" ] || skip "no archive of etcd $1 in test/lab/mirror"
 }
