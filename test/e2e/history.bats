@@ -114,7 +114,7 @@ start_controllers() {
 }
 
 @test "H4: the recipe of docs/restore.md brings a deleted Kubernetes namespace back" {
-  command -v kube-apiserver kube-controller-manager kubectl | wc -l | grep -qx 3 || skip 'Kubernetes is not on PATH'
+  command -v kube-apiserver kube-controller-manager kubectl | wc -l | grep -qx 3 || skip 'Kubernetes is not in /usr/local/bin'
   cd "$BATS_TEST_TMPDIR"
   start_control_plane
   kube create namespace shop

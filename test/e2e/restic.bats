@@ -147,7 +147,7 @@ program() { (cd "$ROOT" && node --import tsx test/lab/programs.ts "$@" | tail -n
 
 @test "G5: Debian 13's restic copies to an S3 server, and restores from it" {
   rclone serve --help | grep -qw s3 ||
-    skip "needs 'rclone serve s3', which Debian's build lacks. Put rclone 1.65 or newer from https://rclone.org/downloads on PATH"
+    skip "needs 'rclone serve s3', which Debian's build lacks. Put rclone 1.65 or newer from https://rclone.org/downloads into /usr/local/bin"
   on lb1 install /dev/stdin /usr/local/bin/rclone <"$(command -v rclone)"
   on lb1 systemd-run rclone serve s3 --addr :9000 --auth-key lab,hunter2-s3 /srv
   eventually 30 curl --noproxy '*' "http://$STORE:9000"

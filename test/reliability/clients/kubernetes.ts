@@ -16,9 +16,9 @@ const LEASE = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-c
 /** Seconds. A new kube-controller-manager first waits until the old lease has expired. */
 const RECOVERY_TIMEOUT = 120
 
-const HOW_TO_INSTALL = `kube-apiserver and kube-controller-manager must be on PATH. To get them from conda-forge:
+const HOW_TO_INSTALL = `kube-apiserver and kube-controller-manager must be in /usr/local/bin. To get them from conda-forge:
 micromamba create -y -p ~/kubernetes -c conda-forge kubernetes-server
-export PATH="$PATH:$HOME/kubernetes/bin"`
+ln -s ~/kubernetes/bin/kube* /usr/local/bin/`
 
 const until = <T>(what: string, look: () => Promise<T | false>) => eventually(what, look, RECOVERY_TIMEOUT)
 
