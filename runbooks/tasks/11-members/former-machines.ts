@@ -1,12 +1,9 @@
-import { join } from 'node:path'
-import { type Problem, runbookCommand, warning } from '../../../lib/errors/problem.ts'
-import { type Cluster, except, type Host } from '../../../lib/steps/host.ts'
-import { command } from '../../../lib/util/quote.ts'
+import { except, type Host } from '../../../lib/steps/host.ts'
 import { ofAnotherCluster } from '../../etcd/cluster/identity.ts'
 import { listEntry } from '../../etcd/cluster/member-list.ts'
 import { type ClusterState, serving } from '../../etcd/cluster/state.ts'
 import { unitFile } from '../../etcd/inventory/paths.ts'
-import { LOCAL_RECORD, localRecord, type Recorded } from '../../etcd/pki/local-record.ts'
+import type { Recorded } from '../../etcd/pki/local-record.ts'
 import { revokedOnMembers } from '../../etcd/pki/revocation.ts'
 import { readSerialRecord, serialsOf, unusedCertificates } from '../../etcd/pki/serial-record.ts'
 
@@ -37,30 +34,6 @@ export const halfRetired = async (state: ClusterState): Promise<Recorded[]> => {
       !state.members.some(host => host.name === name || host.address === address),
   )
   return [...new Map(due.map(one => [one.name, one])).values()]
-}
-
-/**
- * A warning for each machine outside the inventory that has only unconfirmed certificates.
- * A staging copy that shares this directory looks the same, so the operator decides.
- */
-export const abandonedJoins = async (cluster: Cluster): Promise<Problem[]> => {
-  const [record, revoked] = await Promise.all([readSerialRecord(cluster), revokedOnMembers(cluster)])
-  const confirmed = record.filter(({ kind, isUnconfirmed }) => kind === 'member' && !isUnconfirmed)
-  const known = [...cluster.members, ...confirmed].map(({ name }) => name)
-  const valid = localRecord(cluster).filter(
-    ({ kind, name, serial, isRetired }) =>
-      kind === 'member' && !known.includes(name) && !isRetired && !revoked.includes(serial),
-  )
-  return [...new Set(valid.map(({ name }) => name))].map(name =>
-    warning(`${name} is not a member, but may have a valid admin certificate`, {
-      because: 'this cluster’s CA has signed certificates for it, for example in a join that was interrupted',
-      next: [
-        `unless ${name} belongs to a staging copy with the same pki/, mark its certificates, and revoke them:`,
-        command`sed -i.old -E ${`/^${name} /s/( retired)? unconfirmed$/ retired unconfirmed/`} ${join(cluster.pki.directory, LOCAL_RECORD)}`,
-        runbookCommand('13-client-access'),
-      ],
-    }),
-  )
 }
 
 /** The host at a former member's address has only unknown certificates: it now belongs to another cluster. */

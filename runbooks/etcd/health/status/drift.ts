@@ -130,6 +130,12 @@ export function* unrevokedClients({ removedClients, outdatedPki }: ClusterReadin
     )
 }
 
+/** Without the record of a serving member, every former member could look like a join that was given up. */
+export function* unrevokedJoins({ state, abandonedJoins }: ClusterReading): Findings {
+  if (!serving(state).length) return
+  for (const { message, details } of abandonedJoins) yield warn('abandoned-join', message, details.next)
+}
+
 /** Runs that use this copy of the PKI directory would refuse. */
 export function* oldPki({ outdatedPki: problem }: ClusterReading): Findings {
   if (problem) yield warn('old-pki', `${problem.message}: ${problem.details.because}`, problem.details.next)

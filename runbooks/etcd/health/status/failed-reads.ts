@@ -101,6 +101,7 @@ const neededReads = (cluster: Cluster): Record<string, string[]> => ({
   'keepalived-down': [paths.keepalivedUnit],
   'virtual-address-not-set-up': [paths.keepalivedConfig],
   'virtual-address': [paths.keepalivedConfig, 'ip -o addr'],
+  'abandoned-join': [paths.certificateRecord.member, paths.revokedFile],
   'no-backup': [paths.backupDirectory(cluster)],
   'old-backup': [paths.backupDirectory(cluster)],
   'no-copy': [paths.copyState],

@@ -21,6 +21,7 @@ import { unfinishedMove } from '../../cluster/unfinished-move.ts'
 import * as paths from '../../inventory/paths.ts'
 import { backends, configuredServers, hasHaproxy, runsHaproxy } from '../../network/haproxy.ts'
 import { configuredVirtualIp, holdsVirtualIp, virtualIpNotOnOneHost } from '../../network/virtual-ip.ts'
+import { abandonedJoins } from '../../pki/abandoned-joins.ts'
 import { outdatedCopyOfPki } from '../../pki/old-directory.ts'
 import { diagnose } from '../diagnose.ts'
 import { divergedMember } from '../hashes.ts'
@@ -140,6 +141,7 @@ export const readCluster = async (cluster: Cluster, now: Date) => {
     hasAuth: clusterHasAuth(cluster),
     missingAuth: missingAuth(cluster),
     removedClients: removedWithAccess(cluster),
+    abandonedJoins: abandonedJoins(cluster),
     backupPeriod: schedulePeriod(state.members),
     closedPorts: portFindings(state),
     virtualIpProblem: state.virtualAddress && virtualIpNotOnOneHost(state),

@@ -11,6 +11,7 @@ import {
   oldPki,
   unfinishedSetup,
   unrevokedClients,
+  unrevokedJoins,
   versions,
   wrongInventory,
 } from './drift.ts'
@@ -83,6 +84,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...each(members, insecurePorts),
     ...authentication(cluster),
     ...unrevokedClients(cluster),
+    ...unrevokedJoins(cluster),
     ...each(members, unsafePaths),
     ...cluster.patroni.map(({ kind, message, details }) => warn(kind!, message, details.next)),
     ...databaseSize(cluster),
