@@ -37,7 +37,7 @@ import type { ClusterSpec } from './etcd/inventory/cluster.ts'
 import { revokedFile } from './etcd/inventory/paths.ts'
 import { compareVersions } from './etcd/inventory/releases.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
-import { pendingClientEndpoint } from './etcd/network/old-endpoints.ts'
+import { pendingClientEndpoint, pendingLoadBalancers } from './etcd/network/old-endpoints.ts'
 import { day, inspectCertificate } from './etcd/pki/certificate.ts'
 import { asRetired, REVOKED, revokedLocally } from './etcd/pki/local-record.ts'
 import { revokedButInUse, revokeSerials } from './etcd/pki/revocation.ts'
@@ -150,7 +150,7 @@ export default runbook(
 )
 
 /** A folder gets its endpoints from the inventory. all.ts applies them first. */
-async function requireEndpoints({ cluster, isIncluded }: Run) {
+async function requireEndpoints({ cluster, isIncluded, report }: Run) {
   if (isIncluded || !clientFolders(cluster).some(folder => folderChange(cluster, folder))) return
   const pending = await pendingClientEndpoint(cluster)
   if (pending)
@@ -158,6 +158,7 @@ async function requireEndpoints({ cluster, isIncluded }: Run) {
       ...pending.details,
       state: 'revoked certificates stay revoked. No folder was written, and no permission was changed',
     })
+  await report(pendingLoadBalancers(cluster))
 }
 
 async function enableAuth(run: Run<'clients-updated'>, member: Host) {

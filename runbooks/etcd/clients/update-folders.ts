@@ -25,7 +25,7 @@ import { backUpPki } from '../backup/restic/pki.ts'
 import { unlistedMembers } from '../cluster/member-list.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { type ClusterSpec, hostsOf } from '../inventory/cluster.ts'
-import { pendingClientEndpoint } from '../network/old-endpoints.ts'
+import { pendingClientEndpoint, pendingLoadBalancers } from '../network/old-endpoints.ts'
 import { outdatedPki } from '../pki/old-directory.ts'
 import { recordCertificateSerials } from '../pki/serial-record.ts'
 import { casNotLoaded } from '../pki/trusted-cas.ts'
@@ -90,6 +90,7 @@ export const updateFolders = async (run: Run, folders: ClientFolder[]): Promise<
   else {
     for (const folder of outdated) await ensureClientFolder(run, folder)
     await recordCertificateSerials(run)
+    if (!options.dryRun) await report(pendingLoadBalancers(cluster))
     run.atEnd(backUpPki)
   }
   return !obstacle

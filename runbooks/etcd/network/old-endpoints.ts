@@ -1,12 +1,12 @@
-import { firstFailure, NO_CHANGE, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { type Cluster, type Host, onAll, reachable } from '../../../lib/steps/host.ts'
+import { firstFailure, NO_CHANGE, refused, runbookCommand, warning } from '../../../lib/errors/problem.ts'
+import { type Cluster, type Host, hostsWhere, onAll, reachable } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
-import { listed } from '../../../lib/util/text.ts'
+import { listed, names } from '../../../lib/util/text.ts'
 import { pendingAddress } from '../cluster/pending-addresses.ts'
 import { pendingPort } from '../cluster/pending-ports.ts'
 import { inspect, serving } from '../cluster/state.ts'
 import { bracket } from '../inventory/formats.ts'
-import { configuredPort } from './haproxy.ts'
+import { configuredPort, hasHaproxy } from './haproxy.ts'
 import { configuredVirtualIp } from './virtual-ip.ts'
 
 /** The endpoints that end, because the inventory has another port or virtual IP. */
@@ -61,4 +61,16 @@ export async function pendingClientEndpoint(cluster: Cluster) {
     pendingAddress(members),
     reachable(cluster.loadBalancers).map(hasOtherEndpoint),
   )
+}
+
+/** A warning for a run that writes client folders. One load balancer is enough for a virtual IP. */
+export async function pendingLoadBalancers({ loadBalancers, virtualAddress }: Cluster) {
+  const pending = await hostsWhere(reachable(loadBalancers), async host => !(await hasHaproxy(host)))
+  if (!pending.length || (virtualAddress && pending.length < loadBalancers.length)) return
+  return warning(`HAProxy is not set up on ${names(pending)} yet`, {
+    next: [
+      'the client folders have an endpoint that does not answer. Before clients use that endpoint, run:',
+      runbookCommand('all'),
+    ],
+  })
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { test } from 'node:test'
 import pki from '../../../../runbooks/05-pki.ts'
 import access from '../../../../runbooks/13-client-access.ts'
@@ -50,4 +50,23 @@ test('a revocation closes the connections to the port in use, while another port
   const w = await withClients()
   await w.run(access, [], { ...newPort(w.demo), access: {} })
   assert.deepEqual(w.log.join('\n').match(/(?<=close_connections \S+ )\d+/g), ['2379', '2379', '2379'])
+})
+
+test('a run that writes the address of a load balancer without HAProxy into client folders warns', async () => {
+  const w = emptyHosts(['loadBalancers: { lb1: 10.0.0.21 }'], simulatedUsers(() => '').hooks)
+  w.answers['etcd1 output error=$(etcdctl_at'] = 'served'
+  await w.run(all, [], { ...w.demo, loadBalancers: [] })
+  w.demo.access = TEAMS
+  for (const runbook of [access, pki, all]) {
+    const [folder] = clientFolders(w.demo)
+    rmSync(`${folder!.path}/etcdctl.env`, { force: true })
+    w.events.length = 0
+    await w.run(runbook)
+    assert.match(readFileSync(`${folder!.path}/etcdctl.env`, 'utf8'), /10\.0\.0\.21/)
+    assert.equal(
+      /HAProxy is not set up on lb1/.test(JSON.stringify(w.events)),
+      runbook !== all,
+      runbook.title,
+    )
+  }
 })
