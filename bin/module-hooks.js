@@ -8,7 +8,9 @@ export const initialize = data => {
 /** A script outside this repository also gets this repository's packages. */
 export const resolve = (specifier, context, next) => {
   if (context.parentURL !== bundle.url || specifier.startsWith('.')) return next(specifier, context)
-  return next(specifier, { ...context, parentURL: import.meta.url }).catch(() => {
+  return next(specifier, { ...context, parentURL: import.meta.url }).catch(error => {
+    // A missing file of an installed package has the same error code.
+    if (!error.message.startsWith('Cannot find package')) throw error
     throw `${bundle.url} imports ${specifier}, which is not in the node_modules of etcd-runbooks`
   })
 }

@@ -100,3 +100,14 @@ test('no file that another user has put into the temporary directory runs', () =
     assert.equal(run('i.ts').stdout, `${folder}\n`, code)
   }
 })
+
+test('a failed import is reported as a missing package only if the package is missing', () => {
+  place(
+    'j.ts',
+    "for (const name of ['absent', 'zx/absent', 'minimist/absent.js']) await import(name).catch(error => console.log(String(error).split('\\n')[0]))",
+  )
+  const [noPackage, noExport, noFile] = run('j.ts').stdout.split('\n')
+  assert.match(noPackage!, /imports absent, which is not in the node_modules/)
+  assert.match(noExport!, /'\.\/absent' is not defined by "exports"/)
+  assert.match(noFile!, /Cannot find module .*minimist\/absent\.js/)
+})
