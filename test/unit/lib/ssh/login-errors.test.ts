@@ -51,6 +51,16 @@ for (const [said, because, next] of MEANINGS)
     assert.match(adviceText(details.next), next)
   })
 
+test('a missing private key is named once, also if the login fails for another reason', () => {
+  const warning = 'Warning: Identity file /home/me/key not accessible: No such file or directory.\n'
+  for (const [error, expected] of [
+    ['Host key verification failed.', /not known yet.*missing: \/home\/me\/key$/],
+    ['Received disconnect: 2: Too many authentication failures', /MaxAuthTries.*missing: \S+$/],
+    [denied, /^the private key is missing: \S+$/],
+  ] as const)
+    assert.match(loginError('etcd1', target, { stderr: warning + error }).details.because!, expected)
+})
+
 test('an encrypted key without an agent gets advice, in both key formats', needs('ssh-keygen'), () => {
   const made = (name: string, passphrase: string, ...form: string[]) => {
     const path = join(folder, name)
