@@ -90,6 +90,11 @@ export const prompter = (
       return hidden ? answer : answer?.trim()
     })
   }
+  const requireAnswer = async (question: string, insteadOf: string, style: Style): Promise<string> => {
+    const answer = await ask(question, insteadOf, style)
+    if (answer === undefined) throw interrupted('Stopped: nothing was typed.')
+    return answer
+  }
   return {
     /** Returns when answered with yes or `--yes` was given. @throws Problem exit 130 when the answer is no */
     agree: async (question: string): Promise<void> => {
@@ -127,16 +132,11 @@ export const prompter = (
     text: async (question: string, completer?: Completer): Promise<string> => {
       const insteadOf =
         'run it on a terminal. Or replace question() with an option, or with agree(), which --yes answers'
-      const answer = await ask(question, insteadOf, { isRecorded: false, completer })
-      if (answer === undefined) throw interrupted('Stopped: nothing was typed.')
-      return answer
+      return requireAnswer(question, insteadOf, { isRecorded: false, completer })
     },
     /** Reads a line without showing it; `insteadOf` is how to answer without a terminal. @throws Problem exit 130 at ^C or end of input */
-    secret: async (question: string, insteadOf: string): Promise<Secret> => {
-      const answer = await ask(question, insteadOf, { hidden: true })
-      if (answer === undefined) throw interrupted('Stopped: nothing was typed.')
-      return new Secret(answer)
-    },
+    secret: async (question: string, insteadOf: string): Promise<Secret> =>
+      new Secret(await requireAnswer(question, insteadOf, { hidden: true })),
   }
 }
 export type Prompter = ReturnType<typeof prompter>

@@ -66,6 +66,12 @@ test('a secret is not echoed or emitted, and keeps its spaces', async () => {
   assert.doesNotMatch(JSON.stringify(person.events) + person.shown(), /s3cret/)
 })
 
+test('the end of input stops a question for a text or a secret, but an empty line is an answer', async () => {
+  await assert.rejects(operator(undefined).asker.text('Name?'), { exit: 130 })
+  await assert.rejects(operator(undefined).asker.secret('Password:', 'use a file'), { exit: 130 })
+  assert.equal(await operator('').asker.text('Name?'), '')
+})
+
 test('SIGTERM ends the open question and the queued questions', async t => {
   const others = process.listeners('SIGTERM')
   const { isAsked, dispose } = interrupts(() => {})
