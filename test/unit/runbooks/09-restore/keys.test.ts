@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { parseOptions } from '../../../../lib/cli/options.ts'
 import type { Problem } from '../../../../lib/errors/problem.ts'
@@ -7,47 +6,16 @@ import { type Table, tableLines } from '../../../../lib/output/table.ts'
 import { sh } from '../../../../lib/steps/script.ts'
 import restore from '../../../../runbooks/09-restore.ts'
 import upgrade from '../../../../runbooks/10-upgrade.ts'
-import { binary, operationMarker, restoredMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
+import { operationMarker, restoredMarker } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { prepare } from '../../../../runbooks/etcd/launcher/run-cluster.ts'
 import { snapshotOf } from '../../etcd/backup/fixture.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { cluster } from '../../simulation/cluster-spec.ts'
 import { commandsOf, killedRuns, moments } from '../../simulation/kill.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
-import type { More } from '../../simulation/simulation.ts'
 import { stopAll } from '../promises/fixture.ts'
-import { restorable } from './restorable.ts'
+import { comparing, KEYS } from './comparing.ts'
 
-const KEYS = ['--keys', '/a/']
-const COMMANDS = [
-  ...[
-    'retry',
-    'require_trailer',
-    'rm',
-    'install',
-    'chmod',
-    'systemd-run',
-    'isolation_check',
-    'half_of_free_memory',
-    'scratch_listen_flags',
-  ],
-  ...['scratch_etcdctl', 'record_scratch_revision', 'compare_keys', 'read_history', 'for_each_batch'],
-  binary(cluster(), 'etcdutl'),
-]
-
-/** A cluster with backups of revisions 3, 4 (empty), 5 and 5. `found` has the length of each list of keys, and their `bytes`. */
-const comparing = (found: Record<string, number | string>, functions: More['functions'] = {}) => {
-  const w = restorable(3, undefined, {
-    functions: { ...Object.fromEntries(COMMANDS.map(name => [name, () => {}])), ...functions },
-    query: (_, query) => {
-      const [, list] = /\.scratch\/([\w-]+)/.exec(query) ?? []
-      return list && String(found[list] ?? 0)
-    },
-  })
-  for (const [minute, revision] of [3, 4, 5, 5].entries())
-    w.addBackup('etcd2', snapshotOf(minute, { clusterId: '1', revision, keys: revision === 4 ? 0 : 9 }))
-  return w
-}
 type World = ReturnType<typeof comparing>
 const ran = (w: Pick<World, 'log'>, command: string) => w.log.some(line => line.includes(`: ${command}`))
 
@@ -75,15 +43,6 @@ for (const [what, words, found, expected, happen] of refusals)
     assert.match(`${exit} ${message}: ${adviceText(details.next)}`, expected)
     assert.deepEqual([w.asked, ran(w, 'for_each_batch')], [[], false])
   })
-
-test('--keys first says that a count of many keys delays writes', async () => {
-  for (const keys of [1000, 5e6]) {
-    const w = comparing({ deleted: 1 })
-    w.keys = keys
-    await w.restore(KEYS)
-    assert.equal(JSON.stringify(w.events).includes('writes wait for each count'), keys === 5e6)
-  }
-})
 
 test('the scratch etcd also runs in a dry run, and does not count as a change', async () => {
   for (const [words, found, changes] of [
@@ -162,14 +121,6 @@ test('a backup and a revision both warn about deleted keys whose last value they
   }
 })
 
-test('a large history does not advise the revision that is being compared', async () => {
-  const w = comparing({ deleted: 1 })
-  w.write('etcd3', '/proc/meminfo', 'MemAvailable:   100 kB\n')
-  await w.restore([...KEYS, '--revision', '1', '--dry-run'])
-  assert.match(JSON.stringify(w.events), /changes before revision 7 were not read/)
-  assert.doesNotMatch(JSON.stringify(w.events), /oldest revision/)
-})
-
 test('a snapshot that was restored before can be rehearsed', async () => {
   const w = comparing({})
   const { sha256 } = w.backups.get('etcd2')!.at(-1)!
@@ -181,38 +132,6 @@ test('a snapshot that was restored before can be rehearsed', async () => {
   assert.match(JSON.stringify(w.events), /the rehearsal passed/)
 })
 
-test('H4: a member with little memory gets only as many values as fit, even if all have the largest size', async () => {
-  const argumentsWith = async (kB: number) => {
-    const w = comparing({ deleted: 1 })
-    w.write('etcd3', '/proc/meminfo', `MemAvailable:   ${kB} kB\n`)
-    await w.restore(KEYS)
-    const words = (name: string) => w.log.find(line => line.includes(`: ${name}`))!.split(' ')
-    return { first: words('read_history')[4], pageSize: words('compare_keys')[5] }
-  }
-  assert.deepEqual(await argumentsWith(1e6), { first: '2', pageSize: '2048' })
-  assert.deepEqual(await argumentsWith(100), { first: '7', pageSize: '1' })
-})
-
-test('a large database is compared in small pages, unless its keys are small', async () => {
-  const pageSizeWith = async (keys: number) => {
-    const w = comparing({})
-    Object.assign(w, { used: 700e6, keys })
-    await w.restore([...KEYS, '--revision', '1']).catch(() => {})
-    return w.log.find(line => line.includes(': compare_keys'))!.split(' ')[5]
-  }
-  assert.deepEqual([await pageSizeWith(200_000), await pageSizeWith(5e6)], ['128', '2048'])
-})
-
-test('the question of a restore names the long start with many keys', async () => {
-  for (const keys of [9, 5e6]) {
-    const w = comparing({})
-    w.addBackup('etcd2', snapshotOf(9, { clusterId: '1', revision: 6, keys }))
-    await w.restore(['--snapshot', 'latest']).catch(() => {}) // this fixture restores no data
-    assert.match(w.asked.join(), /will be stopped/)
-    assert.equal(/no answer while etcd loads/.test(w.asked.join()), keys > 9)
-  }
-})
-
 test('a key that was not written fails the run, and the advice names the same backup', async () => {
   for (const list of ['conflicts', 'oversized'])
     await assert.rejects(
@@ -220,39 +139,6 @@ test('a key that was not written fails the run, and the advice names the same ba
       ({ message, details }: Problem) =>
         /^Skipped 1 key.*--snapshot \S+T100300Z.db$/s.test(message + adviceText(details.next)),
     )
-})
-
-test('the advice for a skipped key has the size of its transaction', async t => {
-  const box = sandbox(t)
-  mkdirSync(box.at('batches'))
-  box.write('batches/1', `"${'\\xff'.repeat(1000)}"\t0\t"a"\n`)
-  box.stub('refuse', 'echo request is too large >&2; exit 1')
-  await box.run([sh`for_each_batch ${box.directory} refuse`])
-  assert.match(box.read('request-bytes') ?? '', /^20\d\d\n$/)
-
-  const adviceFor = (size: number) =>
-    comparing({ deleted: 1, oversized: 1, 'request-bytes': size })
-      .restore(KEYS)
-      .then(String, ({ details }: Problem) => adviceText(details.next))
-  assert.match(await adviceFor(1_800_000), /^set max-request-bytes: 1865536 /)
-  assert.match(await adviceFor(2_200_000), /^their clients must write these keys again/)
-})
-
-test('keys that are too long for a comparison are named, with the way out', async t => {
-  const box = sandbox(t)
-  box.stub('refuse', 'echo trying to send message larger than max >&2; exit 1')
-  const { stderr } = await box.run(
-    [sh`read_page page --limit=1 ${`"/a/${'x'.repeat(999)}"`} b refuse`].map(
-      call => sh`cd ${box.directory}; ${call}`,
-    ),
-  )
-  assert.match(stderr, /larger than max\ncannot read the keys from "\/a\/x{76} on\n$/)
-
-  await assert.rejects(
-    comparing({}, { compare_keys: () => stderr }).restore(KEYS),
-    ({ message, details }: Problem) =>
-      /^Some keys are too long.*"\/a\/x.*--keys/s.test(message + details.output + adviceText(details.next)),
-  )
 })
 
 test('the list has one line for each backup in a narrow window', async () => {
