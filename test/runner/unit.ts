@@ -1,4 +1,4 @@
-import asyncHooks, { type AsyncHook } from 'node:async_hooks'
+import asyncHooks, { type AsyncHook, AsyncLocalStorage } from 'node:async_hooks'
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 
@@ -19,7 +19,16 @@ asyncHooks.createHook = callbacks => {
   tracking = createHook(callbacks)
   return tracking
 }
-const { after, describe } = await import('node:test')
+const { after, afterEach, describe } = await import('node:test')
+
+// An AsyncLocalStorage also tracks every promise, from its first use until it is disabled. A dry run uses one.
+const storages = new Set<AsyncLocalStorage<unknown>>()
+AsyncLocalStorage.prototype.run = new Proxy(AsyncLocalStorage.prototype.run, {
+  apply: (run, storage, words) => {
+    storages.add(storage)
+    return Reflect.apply(run, storage, words)
+  },
+})
 
 const claims = process.env['UNIT_CLAIMS']
 delete process.env['UNIT_CLAIMS']
@@ -31,6 +40,9 @@ for (const [index, file] of process.argv.slice(2).entries()) {
   await new Promise<void>(done =>
     describe(file, async () => {
       after(() => done())
+      afterEach(() => {
+        for (const storage of storages) storage.disable()
+      })
       await import(resolve(file)).catch(error => {
         done()
         throw error
