@@ -133,13 +133,13 @@ test('a cleanup runs after a timeout, and does not keep the watcher of growing f
   t.after(connections.get(host.machine)!.close)
   const growth = { total: 50e6, files: { save: `${folder}/db` } }
   const cleanup = sh`sleep 0.1\necho $size_watcher >${folder}/watcher`
-  for (const [script, code] of [
-    [sh`true`, 0],
-    [sh`false`, 1],
-    [sh`sleep 9`, 124],
+  for (const [script, timeout, code] of [
+    [sh`true`, 60, 0],
+    [sh`false`, 60, 1],
+    [sh`sleep 99`, 3, 124],
   ] as const) {
     rmSync(`${folder}/watcher`, { force: true })
-    const work = () => host.change({ growth, timeout: 1, nothrow: true })`${withCleanup(script, cleanup)}`
+    const work = () => host.change({ growth, timeout, nothrow: true })`${withCleanup(script, cleanup)}`
     assert.equal((await log.during('Grow', false, work)).exitCode, code)
     assert.ok(!existsSync(`/proc/${readFileSync(`${folder}/watcher`, 'utf8').trim()}`))
   }

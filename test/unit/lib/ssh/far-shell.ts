@@ -8,14 +8,18 @@ const NONCE = 'c0ffee'
 const program = readFileSync(new URL('../../../../lib/ssh/session.sh', import.meta.url), 'utf8')
 
 /** The session program with its head, as the controller sends it. */
-const sessionProgram = (folder: string, beat: number): string =>
-  `NONCE=${NONCE}\nBEAT=${beat / 5}\nSTALL=${Math.ceil(beat)}\n${program.replaceAll('/run/etcd-runbooks', folder)}`
+const sessionProgram = (folder: string, beat: number, stall: number): string =>
+  `NONCE=${NONCE}\nBEAT=${beat / 5}\nSTALL=${stall}\n${program.replaceAll('/run/etcd-runbooks', folder)}`
 
 /** The far side's shell for real, in a dash on this machine, with frames written by hand. */
-export const farShell = (t: TestContext, folder: string, { beat = 20, command = ['dash'] } = {}) => {
+export const farShell = (
+  t: TestContext,
+  folder: string,
+  { beat = 20, stall = 20, command = ['dash'] } = {},
+) => {
   const [shell = '', ...words] = command
   const child = spawn(shell, words, { detached: true })
-  child.stdin.write(sessionProgram(folder, beat))
+  child.stdin.write(sessionProgram(folder, beat, stall))
   const heard: Incoming[] = []
   const read = resultReader(NONCE)
   child.stdout.on('data', (chunk: Buffer) => heard.push(...read(chunk)))

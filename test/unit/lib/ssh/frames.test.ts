@@ -58,7 +58,7 @@ test('of a flood on stderr the start and the end are kept', async t => {
 
 test('a script that times out exits with 124, and the shell continues', async t => {
   const shell = farShell(t, temporaryFolder())
-  const late = await shell.run('echo started; sleep 60', 1)
+  const late = await shell.run('echo started; sleep 60', 3)
   assert.equal(late.code, 124)
   assert.equal(late.stdout, 'started\n')
   assert.equal((await shell.run('echo on')).stdout, 'on\n')
@@ -103,7 +103,7 @@ test('a session leaves nothing behind, and clears what a killed one left', async
 })
 
 test('the shell exits if a frame stops halfway', { timeout: 30_000 }, async t => {
-  const shell = farShell(t, temporaryFolder(), { beat: 1 })
+  const shell = farShell(t, temporaryFolder(), { stall: 1 })
   await shell.send('put p0 100\nhalf')
   assert.equal(await shell.exited, 1)
 })
@@ -114,7 +114,7 @@ for (const [where, input] of [
 ] as const)
   test(`the shell exits if an upload stops ${where}`, { timeout: 30_000 }, async t => {
     const exits = shells.map(async command => {
-      const shell = farShell(t, temporaryFolder(), { beat: 1, command })
+      const shell = farShell(t, temporaryFolder(), { beat: 1, stall: 1, command })
       await shell.send(`ping\nappend ${temporaryFolder()}/copy ${input}`)
       assert.notEqual(await shell.exited, 0)
     })

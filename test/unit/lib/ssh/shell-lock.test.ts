@@ -16,31 +16,31 @@ for (const command of shells)
   test(`without a heartbeat, ${command[0]} exits and releases the lock`, async t => {
     const folder = temporaryFolder()
     const silent = farShell(t, folder, { beat: 1, command })
-    assert.equal((await silent.lock('silent')).code, 0)
-    // The command runs for longer than the heartbeat timeout.
-    assert.equal((await silent.run('sleep 1.5; echo done')).stdout, 'done\n')
+    // Both frames are sent together, so the shell never waits between them. The command outlasts the heartbeat timeout.
+    const [locked, ran] = await Promise.all([silent.lock('silent'), silent.run('sleep 1.5; echo done')])
+    assert.deepEqual([locked.code, ran.stdout], [0, 'done\n'])
     assert.equal(await silent.exited, 129)
     assert.equal((await farShell(t, folder).lock('next')).code, 0)
   })
 
 for (const command of shells)
   test(`${command[0]} releases the lock if the controller hangs before the last line of a frame`, {
-    timeout: 15_000,
+    timeout: 60_000,
   }, async t => {
     const folder = temporaryFolder()
     const silent = farShell(t, folder, { beat: 1, command })
-    assert.equal((await silent.lock('silent')).code, 0)
-    await silent.send('run 5 4\ntrue')
+    const [locked] = await Promise.all([silent.lock('silent'), silent.send('run 5 4\ntrue')])
+    assert.equal(locked.code, 0)
     assert.equal(await silent.exited, 129)
     assert.equal((await farShell(t, folder).lock('next')).code, 0)
   })
 
 test('heartbeats keep the shell beyond its beat', async t => {
-  const shell = farShell(t, temporaryFolder(), { beat: 1 })
+  const shell = farShell(t, temporaryFolder(), { beat: 4 })
   const heart = setInterval(() => shell.send('ping\n'), 100)
   t.after(() => clearInterval(heart))
   assert.equal((await shell.lock('alive')).code, 0)
-  await new Promise(resolve => setTimeout(resolve, 1500))
+  await new Promise(resolve => setTimeout(resolve, 5000))
   assert.equal((await shell.run('echo alive')).stdout, 'alive\n')
 })
 

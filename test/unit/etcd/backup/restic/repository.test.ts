@@ -71,15 +71,14 @@ test('a missing restic and a silent server are explained', async () => {
 })
 
 test('a private CA and a lock are named as causes, also if restic retries until its timeout', async () => {
-  for (const [script, next] of [
+  for (const [script, next, timeout = 60] of [
     ['echo x509: certificate signed by unknown authority >&2; exit 1', /Trust a private CA/],
-    ['echo x509: certificate signed by unknown authority >&2; sleep 99', /Trust a private CA/],
+    ['echo x509: certificate signed by unknown authority >&2; sleep 99', /Trust a private CA/, 3],
     ['echo x509: certificate has expired or is not yet valid >&2; exit 1', /server's certificate/],
     ['echo repository is already locked >&2; exit 1', /Remove a lock/],
   ] as const)
-    await assert.rejects(
-      restic(fake(script), ['init'], { timeout: 1, onTimeout: '' }),
-      ({ details }: Problem) => next.test(adviceText(details.next)),
+    await assert.rejects(restic(fake(script), ['init'], { timeout, onTimeout: '' }), ({ details }: Problem) =>
+      next.test(adviceText(details.next)),
     )
 })
 

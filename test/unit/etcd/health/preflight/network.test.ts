@@ -94,7 +94,7 @@ test('a member may resolve its own name to loopback, and the majority of the oth
 test('a lookup that hangs does not hide the other answers', async t => {
   const { run, read, stub } = sandbox(t)
   stub('getent', 'case $2 in a) printf "::1 STREAM a\\n::1 RAW\\n" ;; b) exec sleep 30 ;; *) exit 2 ;; esac')
-  await run([sh`resolve_names 1 b a c`])
+  await run([sh`resolve_names 3 b a c`])
   assert.equal(read('printed'), 'a ::1\nb timeout\n')
 })
 
