@@ -6,7 +6,7 @@ import { runUnitTests } from './unit-tests.ts'
 
 const HELP = `npm run test:unit                       run all unit tests. This needs no root and no lab
 npm run test:unit -- test/unit/lib      run the tests in these folders and files
-KILL_AT=all npm run test:unit           kill each runbook after every command, not only after a sample`
+KILL_AT=all npm run test:unit           kill each runbook after every command, and run all rows of each table`
 
 useCleanEnvironment()
 const paths = asked(HELP, () => {

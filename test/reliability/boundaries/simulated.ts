@@ -5,7 +5,7 @@ import type { Lane, Outcome } from '../case.ts'
 
 const FOLDER = 'test/unit'
 
-/** The unit test files that kill runs. */
+/** The unit test files that kill runs, or that take a sample of a table. */
 const killingFiles = (): string[] =>
   readdirSync(ROOT + FOLDER, { recursive: true, encoding: 'utf8' })
     .filter(file => file.endsWith('.test.ts'))

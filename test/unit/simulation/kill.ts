@@ -10,6 +10,10 @@ export const moments = (count: number, every: number): number[] => {
   return Array.from({ length: Math.ceil((count - first) / step) }, (_, at) => first + at * step)
 }
 
+/** Every nth row of a slow table, the same in each run. `shift` chooses other rows. KILL_AT=all gives all of them. */
+export const sampleOf = <Row>(rows: readonly Row[], every: number, shift = 0): Row[] =>
+  rows.filter((_, at) => process.env['KILL_AT'] === 'all' || at % every === shift % every)
+
 // The reliability suite adds up these lines.
 let kills = 0
 if (process.env['COUNT_KILLS']) process.on('exit', () => console.log(`kills: ${kills}`))

@@ -5,6 +5,7 @@ import { sha256 } from '../../../../lib/resources/files.ts'
 import { type Script, sh } from '../../../../lib/steps/script.ts'
 import { linesOf } from '../../../../lib/util/text.ts'
 import { keyRange } from '../../../../runbooks/tasks/09-restore/keys.ts'
+import { sampleOf } from '../../simulation/kill.ts'
 import { sandbox } from '../../simulation/sandbox.ts'
 
 const ETCDCTL = fileURLToPath(new URL('../../simulation/key-range.pl', import.meta.url))
@@ -37,11 +38,13 @@ const ODD = [
   '\xff\xffabc',
 ]
 
-for (const [kind, keys] of Object.entries({
+const KINDS = Object.entries({
   numbers: many(at => `/a/orders/${String(at).padStart(8, '0')}`),
   hashes: many(at => `/a/${sha256(String(at))}`),
   bytes: many(at => `/a/\0\0${String.fromCharCode(255 - (at % 20), 255 - Math.floor(at / 20))}`),
-})) {
+})
+
+for (const [kind, keys] of sampleOf(KINDS, 3, 2)) {
   const all = [...keys, ...ODD]
 
   test(`H5: --usage reads each key once, and etcd rarely counts them all: ${kind}`, async t => {

@@ -4,6 +4,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { sampleOf } from '../../simulation/kill.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -17,7 +18,7 @@ symlinkSync(`${root}bin/zx`, join(cwd, 'node_modules/.bin/zx'))
 const npmRun = (words: string) =>
   spawnSync('npm', ['run', 'apply', ...words.split(' ')], { cwd, encoding: 'utf8' })
 
-for (const option of ['--dry-run', '-n', '--check', '--limit=etcd1', '--restart'])
+for (const option of sampleOf(['--dry-run', '-n', '--check', '--limit=etcd1', '--restart'], 3))
   test(`a runbook does not start if npm has taken ${option}`, () => {
     const { status, stderr } = npmRun(option)
     assert.equal(status, 2)

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { sampleOf } from '../../simulation/kill.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -20,8 +21,10 @@ const assertCorrected = (zx: string[], before: string, script: string, after = '
   assert.ok(stderr.includes(` zx ${script} ${before}${after}\n`), stderr)
 }
 
+const OPTIONS = ['--dry-run --verbose', '--hosts=a.yaml --limit=etcd1', '--hosts a.yaml', '--quiet']
+
 for (const [name, zx] of Object.entries({ 'bin/zx': OWN, 'a plain zx': PLAIN })) {
-  for (const before of ['--dry-run --verbose', '--hosts=a.yaml --limit=etcd1', '--hosts a.yaml', '--quiet'])
+  for (const before of sampleOf(OPTIONS, zx === PLAIN ? 4 : 1))
     test(`${name} refuses ${before} before the script, and prints the corrected command`, () =>
       assertCorrected(zx, before, 'runbooks/04-cluster.ts', ' --yes'))
 

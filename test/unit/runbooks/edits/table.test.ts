@@ -115,7 +115,7 @@ test('hosts.example.yaml marks each key that has no effect', () => {
 })
 
 const FORMER_FAULTS = ['etcd.clientPort', 'install.bin', 'monitoring.textfiles', 'hostsFile']
-const sample = moments(ROWS.length, 30)
+const sample = moments(ROWS.length, 60)
 
 for (const row of ROWS.filter(({ key }, at) => FORMER_FAULTS.includes(key) || sample.includes(at)))
   if ('names' in row) test(`all.ts names the way to ${titleOf(row)}`, () => isRefused(row, row.names))

@@ -170,7 +170,7 @@ const PAIRS = Object.entries(CAUSES)
     OUTAGES.map(([outage, strike]) => ({ title: `${state}, and ${outage}`, cause, strike })),
   )
   .filter(({ title }) => title !== KNOWN_LIMIT)
-const sample = moments(PAIRS.length, 15)
+const sample = moments(PAIRS.length, 45)
 
 for (const { title, cause, strike } of PAIRS.filter(
   ({ title }, at) => sample.includes(at) || FORMER_CIRCLES.includes(title),

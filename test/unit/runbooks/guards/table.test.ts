@@ -9,6 +9,7 @@ import { GUARD_NAMES, GUARDS } from '../../../../runbooks/etcd/launcher/guards.t
 import { type EtcdRunbook, GUARDS_STEP, runbook } from '../../../../runbooks/etcd/launcher/runbook.ts'
 import { GUARDS_PAGE, guardsPage } from '../../../docs/guards-section.ts'
 import { runbooks } from '../../../docs/runbook-pages.ts'
+import { sampleOf } from '../../simulation/kill.ts'
 import { filesAndTimes } from '../../simulation/plan.ts'
 import type { Secured } from '../promises/fixture.ts'
 import { PASS_EVERY_GUARD, PASS_GUARD, PASS_IN_STATE, PASS_WHILE_HEALTHY } from './allowed.ts'
@@ -16,6 +17,7 @@ import { findingsOf, freshCluster } from './fixture.ts'
 import { ALL, endpointStatus, STATES } from './states.ts'
 
 // The rows are the states of all guards. The columns are all runbooks, also with the options of their exceptions.
+// Each guard meets every column. Without KILL_AT=all, each state meets only a sample.
 
 const own = runbook(
   { url: new URL('own.ts', import.meta.url).href },
@@ -57,14 +59,20 @@ const commandOf = ({ book, words }: Column) => [book.name, ...words].join(' ')
 const matches = (column: Column, command: string) => `${commandOf(column)} `.startsWith(`${command} `)
 
 /** The cells of one row that pass although they are not `allowed`, or the reverse. No cell may change anything. */
-const wrongCells = async (w: Secured, inventory: ClusterSpec, refusal: RegExp, allowed: string[]) => {
+const wrongCells = async (
+  w: Secured,
+  inventory: ClusterSpec,
+  refusal: RegExp,
+  allowed: string[],
+  columns = COLUMNS,
+) => {
   const passing = [...PASS_EVERY_GUARD, ...allowed]
   const effects = () => [w.scripts.length, w.asked.length, filesAndTimes(w.demo.inventory.directory)]
   const before = effects()
   const wrong = passing
     .filter(command => !COLUMNS.some(column => matches(column, command)))
     .map(command => `${command}: no such exception`)
-  for (const column of COLUMNS) {
+  for (const column of columns) {
     const found = await refusalOf(w, column, inventory)
     const isRefused = found?.exit === 5 && refusal.test(found.message)
     const mustRefuse = !passing.some(command => matches(column, command))
@@ -118,11 +126,12 @@ describe('Every runbook has every guard', () => {
       assert.deepEqual(await wrongCells(w, w.demo, new RegExp(`^${guard}$`), allowed), [])
     })
 
-    for (const [name, refusal, cause] of STATES[guard] ?? []) {
+    for (const [row, [name, refusal, cause]] of (STATES[guard] ?? []).entries()) {
       test(`${guard}: every runbook refuses ${name}, or names an exception`, async () => {
         const { w, inventory } = await inState(cause)
         const allowed = [...PASS_GUARD[guard], ...(PASS_IN_STATE[name] ?? [])]
-        assert.deepEqual(await wrongCells(w, inventory, refusal, allowed), [])
+        const columns = sampleOf(COLUMNS, 5, GUARD_NAMES.indexOf(guard) + row)
+        assert.deepEqual(await wrongCells(w, inventory, refusal, allowed, columns), [])
       })
 
       test(`${guard}: status reports ${name}, and a backup works`, async () => {

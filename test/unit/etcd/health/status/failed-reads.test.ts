@@ -9,6 +9,7 @@ import type { ClusterSpec } from '../../../../../runbooks/etcd/inventory/cluster
 import * as paths from '../../../../../runbooks/etcd/inventory/paths.ts'
 import { adviceText } from '../../../simulation/advice.ts'
 import { fakeCluster } from '../../../simulation/fake-hosts.ts'
+import { sampleOf } from '../../../simulation/kill.ts'
 import { manifestAt } from '../../backup/fixture.ts'
 import { answerer, DOWN, demo, type Hosts, NOW } from './fixture.ts'
 
@@ -119,7 +120,7 @@ for (const [title, hosts] of Object.entries({
     // The last resort needs a majority that could be read.
     before.push(...before.map(line => line.replace(/\nIf nothing else helps.*/s, '')))
     const wrong: string[] = []
-    for (const [name, one] of [...asked, ['etcd1'], ['lb1']]) {
+    for (const [name, one] of [...sampleOf(asked, 5), ['etcd1'], ['lb1']]) {
       const fails: Fails = (host, query) => host === name && query === (one ?? query)
       const status = await statusWhere(fails, hosts, ALL_FEATURES)
       assert.equal(unreadable(status)[0]?.host, name, one)
