@@ -34,10 +34,9 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
   [ "$(running)" = "etcd Version: $TO" ]
 }
 
-@test "11-members replaces a member that has lost its data" {
+@test "11-members --replace replaces a running member" {
   old=$(member_id etcd3)
-  on etcd3 sh -c 'systemctl stop etcd && mv /var/lib/etcd/etcd3.etcd /root/lost'
-  run -0 runbook 11-members --yes
+  run -0 runbook 11-members --replace etcd3 --confirm-cluster "$LAB"
   [ "$(member_id etcd3)" != "$old" ]
   [ "$(voters)" = 'etcd1 etcd2 etcd3' ]
 }
@@ -48,6 +47,15 @@ voters() { ctl etcd1 member list | awk -F', ' '$6 == "false" { print $3 }' | sor
   run -0 runbook 12-rotate-certificates --yes
   [[ $(served) == serial=* && $(served) != "$old" ]]
   [ "$(pids)" = "$before" ]
+}
+
+@test "12-rotate-certificates --ca replaces the peer CA, and no member trusts the old CA" {
+  verify() { on "$1" openssl verify -CAfile /etc/etcd/ssl/peer-ca.crt; }
+  old=$(on etcd1 cat /etc/etcd/ssl/peer/tls.crt)
+  verify etcd2 <<<"$old"
+  run -0 runbook 12-rotate-certificates --ca peer --yes
+  for member in $MEMBERS; do run -2 verify "$member" <<<"$old"; done
+  all_serve
 }
 
 @test "14-maintenance finds the same data on all members" {
@@ -100,6 +108,21 @@ END
     [ -z "$(ctl "$member" get /since)" ]
   done
   each sh -c 'ls /var/lib/etcd/*.before-*/member/snap/db'
+}
+
+@test "G6: 09-restore --keys restores a deleted key, and keeps other keys" {
+  ctl etcd1 del /then
+  ctl etcd1 put /since yes
+  run -0 runbook 09-restore --keys /then --snapshot latest --yes
+  [ "$(ctl etcd1 get /then --print-value-only)" = yes ]
+  [ "$(ctl etcd1 get /since --print-value-only)" = yes ]
+}
+
+@test "09-restore --from-survivor keeps a key that no backup has, after two members have lost their data" {
+  ctl etcd1 put /newest yes
+  for member in etcd2 etcd3; do on "$member" sh -c "systemctl stop etcd && rm -r /var/lib/etcd/$member.etcd"; done
+  run -0 runbook 09-restore --from-survivor --confirm-cluster "$LAB"
+  for member in $MEMBERS; do [ "$(ctl "$member" get /newest --print-value-only)" = yes ]; done
 }
 
 @test "19-remove stops the cluster, and keeps its data" {
