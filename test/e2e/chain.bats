@@ -64,11 +64,13 @@ teardown_file() {
   diff "$BATS_TEST_TMPDIR/before" "$BATS_TEST_TMPDIR/after"
 }
 
+# bats test_tags=thorough
 @test "--verbose shows the details of a run that changes nothing" {
   run -0 runbook all --verbose
   [ "$(grep -cE '^ +(etcd[123]|lb1) +3 ' <<<"$output")" = 4 ]
 }
 
+# bats test_tags=thorough
 @test "a run that changes nothing needs no lock, and prints a one-line summary" {
   on etcd1 touch /run/held
   on etcd1 timeout 60 flock /run/etcd-runbooks/lock sh -c 'while [ -e /run/held ]; do sleep 0.1; done' 3>&- &

@@ -128,6 +128,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd1 mv /var/lib/etcd /var/lib/etcd.old
 }
 
+# bats test_tags=thorough
 @test 'an unmanaged etcd.yaml is refused with exit 5, and is unchanged' {
   runbook 03-datadir
   runbook 05-pki
@@ -139,6 +140,7 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd3 rm /etc/etcd/etcd.yaml
 }
 
+# bats test_tags=thorough
 @test 'a bootstrap needs all members' {
   run -5 runbook 04-cluster --limit etcd1,etcd2
   [[ $output == *'A new cluster needs all of its members, but etcd3 would be missing'* ]]
@@ -176,6 +178,7 @@ END
   [ "$(ctl etcd3 get --prefix '' | xargs)" = '/theirs precious' ]
 }
 
+# bats test_tags=thorough
 @test 'a run without the PKI folder exits with 5, and changes no certificate' {
   runbook all --yes # the tests from here on are about a cluster that lives
   before=$(serials)
@@ -188,6 +191,7 @@ END
   [ "$(serials)" = "$before" ]
 }
 
+# bats test_tags=thorough
 @test 'a run exits with 5 if a member is missing from the inventory' {
   before=$(pids)
   alter '/^      etcd3:/d'
@@ -196,6 +200,7 @@ END
   [ "$(pids)" = "$before" ]
 }
 
+# bats test_tags=thorough
 @test 'no member restarts while another is down, and the error explains the quorum' {
   fault kill etcd3
   before=$(MEMBERS="etcd1 etcd2" pids)
@@ -207,6 +212,7 @@ END
   fault start etcd3
 }
 
+# bats test_tags=thorough
 @test 'an empty member of a running cluster starts only after its data is back' {
   on etcd3 systemctl stop etcd
   on etcd3 mv /var/lib/etcd/etcd3.etcd /var/lib/etcd/kept

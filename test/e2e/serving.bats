@@ -45,6 +45,7 @@ pid_of() { on "$1" systemctl show etcd -p MainPID --value; }
   unchanged all
 }
 
+# bats test_tags=thorough
 @test "only a member whose settings differ is restarted" {
   before=$(pids)
   on etcd2 sed -i 's/snapshot-count: 20000/snapshot-count: 30000/' /etc/etcd/etcd.yaml
@@ -103,6 +104,7 @@ overwrite() {
   etcdctls etcd1 del --prefix /filled/
 }
 
+# bats test_tags=thorough
 @test "a comment or the order of lines restarts nothing" {
   before=$(pids)
   on etcd3 sh -c 'cd /etc; for file in etcd/etcd.yaml systemd/system/etcd.service; do echo "# by hand" >>$file; done'
@@ -123,11 +125,13 @@ overwrite() {
   unchanged all
 }
 
-@test "clients of the load balancer keep working while a member is stopped" {
+@test "while a member is stopped, clients of the load balancer keep working, and no other member restarts" {
   on etcd1 systemctl stop etcd
   for turn in 1 2 3 4 5 6 7 8 9; do
     [ "$(etcdctls etcd3 --endpoints=https://lb1:2379 put "/stopped/$turn" yes)" = OK ]
   done
+  run -5 runbook 04-cluster --restart --limit etcd2 --yes
+  [[ $output == *'Not restarting etcd2: etcd1 is down'* ]]
   # Starting a stopped member is always allowed.
   runbook all --yes
   all_serve

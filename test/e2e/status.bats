@@ -19,8 +19,8 @@ setup() {
 # seen: prints the status event, and ignores the exit code.
 seen() { runbook status --json | grep '^{"event":"status"'; }
 
-# row MEMBER: prints its entry in the status event.
-row() { seen | grep -oE "\{\"member\":\"$1\",.*" | sed 's/},{"member":.*//'; }
+# row MEMBER [EVENT]: prints its entry in this status event, or in a new one.
+row() { echo "${2-$(seen)}" | grep -oE "\{\"member\":\"$1\",.*" | sed 's/},{"member":.*//'; }
 
 # latest PATTERN: the last status of the background run matches.
 latest() { grep '^{"event":"status"' "$EVENTS" | tail -n 1 | grep -e "$1"; }
@@ -32,9 +32,9 @@ rest() {
 }
 
 @test "B4: each member is queried on its own port, over TLS" {
-  run -0 seen
+  event=$(seen)
   for host in $MEMBERS; do
-    [[ $(row "$host") == *'"scheme":"https"'*'"healthy":true'* ]]
+    [[ $(row "$host" "$event") == *'"scheme":"https"'*'"healthy":true'* ]]
     run -0 etcdctls "$host" --endpoints=https://127.0.0.1:2379 endpoint health
     [[ $output == *'is healthy'* ]]
   done
