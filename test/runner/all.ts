@@ -61,7 +61,7 @@ const check = (name: string, ...command: string[]) =>
 
 const unit = () => told('unit tests', 'npm test -- unit', () => runUnitTests({ reports: results }))
 
-/** Builds the host images during the unit tests, unless they are cached. */
+/** Builds the host images, unless they are cached. */
 const furnished = () => Promise.all([release(), release('3.4.23'), image('bookworm')])
 
 /** A sample of the reliability cases that need no lab. The seed depends on the code. */
@@ -97,8 +97,9 @@ if (part === 'all') rmSync(results, { recursive: true, force: true })
 mkdirSync(results, { recursive: true })
 if (part === 'all')
   await Promise.all(['types', 'lint'].map(name => check(name, 'npm', 'run', '--silent', name)))
-if (part === 'thorough') await furnished()
-if (part === 'all' || part === 'unit') await Promise.all([unit(), part === 'all' ? furnished() : undefined])
+// The labs often wait, and the unit tests use that time.
+const unitTests = part === 'all' || part === 'unit' ? unit() : undefined
+if (part === 'all' || part === 'thorough') await furnished()
 // Node needs a tenth of a second to load these CAs at each start. All downloads of these tests are cached by now.
 if (part === 'all') delete process.env['NODE_EXTRA_CA_CERTS']
 const onLabs = files
@@ -114,7 +115,7 @@ if (isAll) onLabs.unshift(inOneCluster)
 if (part === 'reliability') onLabs.push(reliability)
 // More parallel labs only slow each other down.
 const turn = limiter(part === 'thorough' ? 2 : Math.floor(cores / 2) + 1)
-await Promise.all(onLabs.map(turn))
+await Promise.all([unitTests, ...onLabs.map(turn)])
 
 const slowest = all
   .flatMap(result => result.tests)

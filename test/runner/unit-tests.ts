@@ -7,7 +7,7 @@ import { fromJunit, type Result, textOf } from './bats.ts'
 import { unitFailures, unitSkips } from './failures.ts'
 
 /** The timeout of a process, in seconds. */
-const LONGEST = process.env['KILL_AT'] === 'all' ? 3600 : 900
+const LONGEST = process.env['KILL_AT'] === 'all' ? 3600 : 1200
 /** bootstrap.sh does not install these programs, because their packages start a service. */
 const OPTIONAL = ['needs haproxy', 'needs promtool']
 
