@@ -118,7 +118,8 @@ overwrite() {
 @test "a member rejoins automatically after a power cut" {
   etcdctls etcd1 put /before yes
   fault kill etcd2
-  [ "$(etcdctls etcd1 put /meanwhile yes)" = OK ]
+  # If etcd2 was the leader, writes fail until the election ends.
+  eventually 60 etcdctls etcd1 put /meanwhile yes
   fault start etcd2
   eventually 60 ctl etcd2 endpoint health
   [ "$(ctl etcd2 get /meanwhile --print-value-only)" = yes ]
