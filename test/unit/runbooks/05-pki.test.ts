@@ -124,7 +124,7 @@ test('a killed run resumes, and issues nothing before all members have loaded th
     const { w, both } = await withAnotherCa()
     return { ...w, addCa: () => w.run(pki, [], both) }
   }
-  const points = moments(await commandsOf(await prepare(), w => w.addCa()), 7)
+  const points = moments(await commandsOf(await prepare(), w => w.addCa()), 13)
   for await (const { w, at } of killedRuns(points, prepare, w => w.addCa())) {
     await w.addCa()
     assert.doesNotMatch(w.log.join(), /put_pair.*systemctl restart/s, `killed after ${at} commands`)

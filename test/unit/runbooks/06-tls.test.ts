@@ -30,7 +30,7 @@ for (const style of ['file', 'env', 'flags'] as const)
 test('a killed migration resumes, and members are never two phases apart', async () => {
   const prepare = async () => (await plainCluster()).w
   const migrate = (w: Site['w']) => w.run(tls)
-  const points = moments(await commandsOf(await prepare(), migrate), 13)
+  const points = moments(await commandsOf(await prepare(), migrate), 23)
   for await (const { w } of killedRuns(points, prepare, migrate)) {
     let unverified: string | undefined
     await w.run(async ({ cluster }) => {

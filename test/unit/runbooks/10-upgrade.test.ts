@@ -73,7 +73,7 @@ test('members are upgraded one at a time after a backup and raft snapshots, also
   )
   assert.equal(whole.ran('systemctl restart'), 'etcd2 etcd3 etcd1 etcd1 etcd3 etcd2')
   assert.equal(whole.counts.leastUp, 2)
-  const points = moments(whole.log.length, 7)
+  const points = moments(whole.log.length, 13)
   for await (const { w, at } of killedRuns(points, rewinding(await started()), w =>
     w.run(runbook, [], NEXT),
   )) {

@@ -69,7 +69,7 @@ test('a killed rotation resumes with the same new CA', async () => {
     const { w, demo } = await runningCluster()
     return { ...w, demo, rotate: () => w.run(rotate, ['--ca', 'peer']) }
   }
-  const points = moments(await commandsOf(await prepare(), w => w.rotate()), 11)
+  const points = moments(await commandsOf(await prepare(), w => w.rotate()), 23)
   for await (const { w, at } of killedRuns(points, prepare, w => w.rotate())) {
     await w.rotate()
     const oldKeys = readdirSync(w.demo.pki.directory).filter(name => name.includes('.before-'))

@@ -54,7 +54,7 @@ test('19 keeps the data and unmanaged files, and blocks a restored unit, also af
   assert.equal(await reference.run(remove), 0)
 
   const result = (w: World) => w.state().replace(/removed-\d\w+/g, '')
-  for await (const { w, at } of killedRuns(moments(reference.log.length, 6), adopted, w => w.run(remove))) {
+  for await (const { w, at } of killedRuns(moments(reference.log.length, 13), adopted, w => w.run(remove))) {
     if (filesOn(w).has(paths.operationMarker(demo, demo.members[2]!)))
       await assert.rejects(w.run(install), /19-remove is not finished/)
     await w.run(remove)

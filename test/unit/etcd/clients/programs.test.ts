@@ -48,7 +48,7 @@ test('an existing user has the password of its folder once authentication is on,
     )
   }
   const whole = await prepare()
-  const points = moments(await commandsOf(whole, w => w.run(access)), 2)
+  const points = moments(await commandsOf(whole, w => w.run(access)), 5)
   await assertPassword(whole)
   for await (const { w } of killedRuns(points, prepare, w => w.run(access))) await assertPassword(w)
 })

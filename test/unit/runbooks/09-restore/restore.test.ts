@@ -28,7 +28,7 @@ const killedAnywhere = async (
   const restore = (w: World) => w.restore(words)
   const count = Math.min(most, await commandsOf(whole, restore))
   for (const isRebooted of [false, true]) {
-    for await (const { w, at } of killedRuns(moments(count, isRebooted ? 12 : 3), make, restore)) {
+    for await (const { w, at } of killedRuns(moments(count, isRebooted ? 23 : 7), make, restore)) {
       if (isRebooted) w.reboot()
       meanwhile(w)
       await restore(w)

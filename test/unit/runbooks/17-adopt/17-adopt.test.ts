@@ -146,7 +146,7 @@ test('members are adopted one at a time with the leader last, also after a kill'
   )
   assert.equal(whole.counts.leastUp, 2)
 
-  const points = moments(whole.log.length, 5)
+  const points = moments(whole.log.length, 11)
   for await (const { w, at } of killedRuns(points, unmanaged, w => w.run(adopt))) {
     if (w.state().includes('.etcd.restoring"')) await assert.rejects(w.run(install), /17-adopt/)
     await w.run(adopt)
