@@ -69,8 +69,10 @@ test('the check finds a slow pattern', () => {
   assert.deepEqual(found.map(slowText), [undefined, '"", then many "1"'])
 })
 
-test('a long text of wide characters is measured quickly', () => {
-  assert.ok(cost(() => truncate('語'.repeat(100_000), 80)) < 3000)
+test('a long text is segmented in parts, because Node 20 needs quadratic time for each part', t => {
+  const { mock } = t.mock.method(Intl.Segmenter.prototype, 'segment')
+  truncate('語'.repeat(5000), 80)
+  assert.ok(mock.calls.every(({ arguments: [text] }) => text.length <= 1000))
 })
 
 test('no pattern is slow on a long text', () => {
