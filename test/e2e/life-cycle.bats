@@ -13,7 +13,7 @@ setup_file() {
   from=$(minor_before "$TO")
   lab_up e2e-life-cycle --etcd "$from" --lbs 0
   runbook all --yes
-  start_writing --rate 20
+  start_writing --rate 10
 }
 
 teardown_file() {

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Refusals print the right error and change nothing. The tests build on one another.
 
+# bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
@@ -64,7 +65,6 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   [[ $output == *'SHA256SUMS | grep etcd-v3.5.98-linux-amd64.tar.gz'* ]]
 }
 
-# bats test_tags=thorough
 @test 'an unreachable host exits with 3 before any change, and --limit skips it' {
   fault kill etcd3
   run -3 watched 01-install
@@ -128,7 +128,6 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd1 mv /var/lib/etcd /var/lib/etcd.old
 }
 
-# bats test_tags=thorough
 @test 'an unmanaged etcd.yaml is refused with exit 5, and is unchanged' {
   runbook 03-datadir
   runbook 05-pki
@@ -140,7 +139,6 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   on etcd3 rm /etc/etcd/etcd.yaml
 }
 
-# bats test_tags=thorough
 @test 'a bootstrap needs all members' {
   run -5 runbook 04-cluster --limit etcd1,etcd2
   [[ $output == *'A new cluster needs all of its members, but etcd3 would be missing'* ]]
@@ -150,7 +148,6 @@ serials() { each sh -c 'cat /etc/etcd/ssl/*/tls.crt | sha256sum'; }
   run -2 runbook 06-tls --limit etcd1
 }
 
-# bats test_tags=thorough
 @test "E5: data of another etcd blocks a bootstrap even with --adopt, and the advice migrates that data" {
   on etcd1 sh -c 'cat >/etc/systemd/system/etcd.service && systemctl daemon-reload && systemctl enable --now etcd' <<'END'
 [Service]
@@ -178,7 +175,6 @@ END
   [ "$(ctl etcd3 get --prefix '' | xargs)" = '/theirs precious' ]
 }
 
-# bats test_tags=thorough
 @test 'a run without the PKI folder exits with 5, and changes no certificate' {
   runbook all --yes # the tests from here on are about a cluster that lives
   before=$(serials)
@@ -191,7 +187,6 @@ END
   [ "$(serials)" = "$before" ]
 }
 
-# bats test_tags=thorough
 @test 'a run exits with 5 if a member is missing from the inventory' {
   before=$(pids)
   alter '/^      etcd3:/d'
@@ -200,7 +195,6 @@ END
   [ "$(pids)" = "$before" ]
 }
 
-# bats test_tags=thorough
 @test 'no member restarts while another is down, and the error explains the quorum' {
   fault kill etcd3
   before=$(MEMBERS="etcd1 etcd2" pids)
@@ -212,7 +206,6 @@ END
   fault start etcd3
 }
 
-# bats test_tags=thorough
 @test 'an empty member of a running cluster starts only after its data is back' {
   on etcd3 systemctl stop etcd
   on etcd3 mv /var/lib/etcd/etcd3.etcd /var/lib/etcd/kept

@@ -115,6 +115,7 @@ overwrite() {
   unchanged all
 }
 
+# bats test_tags=thorough
 @test "a member rejoins automatically after a power cut" {
   etcdctls etcd1 put /before yes
   fault kill etcd2

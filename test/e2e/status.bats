@@ -9,6 +9,7 @@ load cluster/cluster.bash
 setup_file() { cluster_up; }
 
 teardown_file() {
+  alter # the next file may use this inventory
   lab_down
 }
 
@@ -137,6 +138,7 @@ rest() {
     "$(etcdctls etcd1 member list | awk -F ', ' '{ print $1, $3 }' | sort)" ]
 }
 
+# bats test_tags=thorough
 @test "C6: --limit shows one member, but queries all members" {
   run -0 runbook status --limit etcd2
   [ "$(grep -cE '^ +etcd[123] ' <<<"$output")" = 1 ]
@@ -180,6 +182,7 @@ rest() {
   done
 }
 
+# bats test_tags=thorough
 @test "C8: an old patch release gets a warning for each known bug, and 3.4 always gets a warning" {
   alter 's/version: .*/version: 3.5.5/'
   run -0 runbook 00-preflight
@@ -190,6 +193,7 @@ rest() {
   [[ $output == *'etcd 3.4 gets no more fixes'*'plan the upgrade to 3.5'*'runs etcd 3.5.'*'another minor version'* ]]
 }
 
+# bats test_tags=thorough
 @test "A5: a rerun never empties a data directory" {
   etcdctls etcd1 put /rows/a5 kept
   before=$(each sh -c 'stat -c "%n %i" /var/lib/etcd/*.etcd/member/*')

@@ -2,6 +2,7 @@
 # Runs the numbered runbooks in their order on empty hosts, by following each `Next:` line.
 # The hosts have a sudo user, another ssh port, and other host names than the inventory.
 
+# bats file_tags=thorough
 bats_require_minimum_version 1.5.0
 load cluster/lab.bash
 load cluster/checks.bash
@@ -46,7 +47,6 @@ teardown_file() {
   ROOT=$copy unchanged 20-journal --size 2G
 }
 
-# bats test_tags=thorough
 @test 'the drop-in of docs/own-runbook.md restarts each member, and is rolled back if etcd fails' {
   sed -n "/^import { etcdService/,/^})/{s|'./etcd|'$ROOT/runbooks/etcd|;p;}" "$ROOT/docs/own-runbook.md" >"$BATS_TEST_TMPDIR/gogc.ts"
   gogc() { "$ROOT/bin/zx" "$BATS_TEST_TMPDIR/gogc.ts" --hosts "$INVENTORY" --yes; }

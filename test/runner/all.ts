@@ -88,15 +88,16 @@ const inOneCluster = async () => {
     await endToEnd(file, { SHARED_LAB: 'e2e-cluster', ...(file !== ONE_CLUSTER.at(-1) && { KEEP_LAB: '1' }) })
 }
 
+// Parts can run in parallel.
+if (part === 'all') rmSync(results, { recursive: true, force: true })
+mkdirSync(results, { recursive: true })
+const checks = (part === 'all' ? ['types', 'lint'] : []).map(name =>
+  check(name, 'npm', 'run', '--silent', name),
+)
 if (part !== 'unit' && part !== 'reliability') {
   const { version } = await release().catch(error => process.exit(complain(error)))
   console.log(`The labs run etcd ${version}, unless a test needs a specific version.`)
 }
-// Parts can run in parallel.
-if (part === 'all') rmSync(results, { recursive: true, force: true })
-mkdirSync(results, { recursive: true })
-if (part === 'all')
-  await Promise.all(['types', 'lint'].map(name => check(name, 'npm', 'run', '--silent', name)))
 // The labs often wait, and the unit tests use that time.
 const unitTests = part === 'all' || part === 'unit' ? unit() : undefined
 if (part === 'all' || part === 'thorough') await furnished()
@@ -115,7 +116,7 @@ if (isAll) onLabs.unshift(inOneCluster)
 if (part === 'reliability') onLabs.push(reliability)
 // More parallel labs only slow each other down.
 const turn = limiter(part === 'thorough' ? 2 : Math.floor(cores / 2) + 1)
-await Promise.all([unitTests, ...onLabs.map(turn)])
+await Promise.all([...checks, unitTests, ...onLabs.map(turn)])
 
 const slowest = all
   .flatMap(result => result.tests)

@@ -34,7 +34,7 @@ export const runUnitTests = async ({
     Array.from({ length: processes }, async (_, index) => {
       const report = join(folder, `${index}.xml`)
       const { exitCode, stdout, stderr } =
-        await run`timeout ${LONGEST} ${process.execPath} --max-semi-space-size=32 --enable-source-maps --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
+        await run`timeout ${LONGEST} ${process.execPath} --max-semi-space-size=32 --single-threaded-gc --enable-source-maps --import tsx --test-reporter=junit --test-reporter-destination=${report} --test-reporter=tap --test-reporter-destination=stdout test/runner/unit.ts ${files}`
       const failures = unitFailures(stdout, exitCode === 124 ? LONGEST : undefined)
       if (exitCode !== 0 && !failures.length) failures.push(`Exit code ${exitCode}: ${stderr.slice(-1000)}`)
       const xml = textOf(report)

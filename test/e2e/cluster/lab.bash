@@ -13,6 +13,7 @@ called() { export LAB=$1 LAB_KEYS=$ROOT/test/lab/keys/$1 INVENTORY=$ROOT/test/la
 # cluster_up: provides a healthy cluster with a load balancer. With SHARED_LAB, it reuses the previous file's cluster.
 cluster_up() {
   called "${SHARED_LAB-e2e-$(basename "$BATS_TEST_FILENAME" .bats)}"
+  [ -z "${SHARED_LAB-}" ] || return 0
   if [ -e "$INVENTORY" ]; then lab up --name "$LAB" && runbook all --yes && return; fi
   lab_up "$LAB" && runbook all --yes
 }
