@@ -91,8 +91,12 @@ until_question() {
   eventually 30 no_scratch
 }
 
-@test "G6: a backup from after the deletion leads to the earlier backup, also on a stopped member" {
+@test "G6: a backup from after the deletion leads to the history, or else to the earlier backup, also on a stopped member" {
   runbook 08-backup --now
+  run -1 runbook 09-restore --keys /billing/many/2/
+  [[ $output == *'the keys did not exist'*'--revision list'* ]]
+  ctl etcd1 compact "$(ctl etcd1 put /compacted yes -w fields | sed -n 's/^"Revision" : //p')"
+  ctl etcd1 del /compacted
   run -1 runbook 09-restore --keys /billing/many/2/
   [[ $output == *'the keys did not exist'* ]]
   read -ra words < <(grep -oE -- '--keys [^ ]+ --snapshot [^ ]+' <<<"$output")

@@ -126,7 +126,7 @@ async function restoreDifference(run: RestoreRun, scratch: Workspace, origin: Or
     hasNoKeys
       ? failed(`There are no keys${under(prefixes)} in ${name}`, {
           because: history.next
-            ? 'the keys were written later, and the history still has them'
+            ? 'the keys did not exist at that time, but the history has them'
             : difference.new.total
               ? `the keys were written later. The cluster has ${count(difference.new.total, 'key')} there now`
               : 'the prefix is wrong, or the keys did not exist at that time',
