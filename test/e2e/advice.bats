@@ -58,7 +58,7 @@ narrow() {
 @test "after npx, the commands start with npx" {
   cd "$ROOT"
   run -0 npx zx runbooks/02-unit.ts --hosts "$BATS_FILE_TMPDIR/infra/my lab/prod.yaml" --cluster "$LAB"
-  follow 'npx zx runbooks/03-datadir.ts'
+  follow 'npx zx runbooks/status.ts'
 }
 
 @test "a colleague without pki/ gets one labelled refusal for all hosts" {

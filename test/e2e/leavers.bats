@@ -19,7 +19,7 @@ setup_file() {
 
 teardown_file() { lab_down; }
 
-members() { runbook 11-members --yes --confirm-cluster "$LAB"; }
+members() { runbook 11-members --yes --confirm-cluster "$LAB" "$@"; }
 three_vote() { [ "$(ctl etcd1 member list | awk -F ', ' '{ printf "%s ", $NF }')" = 'false false false ' ]; }
 make_leader() { etcdctls etcd1 move-leader "$(ctl etcd1 member list | awk -F ', ' -v name="$1" '$3 == name { print $1 }')"; }
 copy_keys() { on "$1" tar -C /etc/etcd/ssl -ch client server peer | tar -C "$BATS_TEST_TMPDIR" -x; }
@@ -56,7 +56,9 @@ start_empty_alone() {
 
 @test "a member that started empty with a new log is replaced" {
   start_empty_alone tocommit
-  members
+  run -1 runbook status
+  [[ $output == *'11-members.ts'*'--replace etcd3'* ]]
+  members --replace etcd3
   all_serve
 }
 
