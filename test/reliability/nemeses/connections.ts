@@ -9,7 +9,7 @@ const CHANGE = 'a configuration change'
 /** A run's ssh processes, for one host or for all. */
 const connectionsOf = (pid: number, address = '.'): number[] => {
   try {
-    return execFileSync('pgrep', ['-P', `${pid}`, '-f', `^ssh .*${address} `], { encoding: 'utf8' })
+    return execFileSync('pgrep', ['-P', `${pid}`, '-f', `^/usr/bin/ssh .*${address} `], { encoding: 'utf8' })
       .split('\n')
       .filter(Boolean)
       .map(Number)
