@@ -13,6 +13,8 @@ export type Site = {
   run: (runbook: string, words: string[]) => Promise<Fault | undefined>
   /** Repairs the machine, disk or network that this finding names. Returns what it did, or undefined if nothing. */
   repair: (finding: Finding) => Promise<string | undefined>
+  /** Runs the commands for hosts in this advice. Returns what it did. Simulated hosts have no shell. */
+  runOnHosts?: (advice: Advice) => Promise<string | undefined>
   /** A text that stays the same while nothing changes. */
   state: () => string
   /** Updates an old inventory. Returns the command, or undefined if the inventory is current. */
@@ -34,6 +36,13 @@ const advisesUpdate = ({ next }: Fault): boolean => {
   )
 }
 
+/** The advice after the first runbook, if it is a next step and not an alternative. */
+const afterRunbook = ({ next }: Fault): Advice => {
+  const lines = adviceLines(next)
+  const [sentence, ...rest] = lines.slice(lines.findIndex(line => 'runbook' in line) + 1)
+  return adviceText(sentence).startsWith('then ') && rest
+}
+
 /** A recovery may take this many commands. Runs of status do not count. */
 export const MAX_COMMANDS = 5
 
@@ -48,6 +57,11 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
   const record = ({ message, next }: Fault) =>
     transcript.push(`✗ ${message}`, adviceText(next).replace(/^/gm, '    '))
   const giveUp = (why: string) => new Error([why, ...transcript].join('\n'))
+  const count = (command: string) => {
+    if (commands.length === limit) throw giveUp(`Not healthy after ${limit} commands`)
+    commands.push(command)
+    transcript.push(`$ ${command}`)
+  }
 
   const update = (fault?: Fault) => (fault && advisesUpdate(fault) ? site.update?.() : undefined)
 
@@ -56,6 +70,7 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
   /** The runbooks that must follow an update of the inventory. */
   let queue: string[][] = []
   for (;;) {
+    let afterwards: Advice
     let repaired = update(error)
     if (error) queue = repaired && /inventory, then:/.test(adviceText(error.next)) ? runbooksIn(error) : []
     let advised = repaired ? undefined : error ? runbooksIn(error)[0] : queue.shift()
@@ -67,17 +82,18 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
       record(finding)
       repaired = update(finding) ?? (await site.repair(finding))
       if (!repaired) advised = runbooksIn(finding)[0]
+      if (advised) afterwards = afterRunbook(finding)
     }
     const command = repaired ?? advised?.join(' ')
     if (!command) throw giveUp('Dead end: the advice has no runbook, and names nothing to repair')
     const attempt = `${command} ${site.state()}`
     if (tried.has(attempt)) throw giveUp(`Circle: ${command} is advised again in an unchanged state`)
     tried.add(attempt)
-    if (commands.length === limit) throw giveUp(`Not healthy after ${limit} commands`)
-    commands.push(command)
-    transcript.push(`$ ${command}`)
+    count(command)
 
     error = advised && (await site.run(advised[0]!, advised.slice(1)))
     if (error) record(error)
+    const done = !error && afterwards && (await site.runOnHosts?.(afterwards))
+    if (done) count(done)
   }
 }

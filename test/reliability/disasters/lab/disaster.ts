@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { exec } from 'node:child_process'
 import { promisify } from 'node:util'
-import { adviceLines } from '../../../../lib/errors/problem.ts'
+import { type Advice, adviceLines } from '../../../../lib/errors/problem.ts'
 import type { Finding } from '../../../../runbooks/etcd/health/status/table.ts'
 import type { Passed } from '../../case.ts'
 import { endOf, errorOf, mustRun, outputOf, startRun } from '../../run.ts'
@@ -79,9 +79,9 @@ const namesFaults = ({ finding, faults = {} }: Disaster, findings: Finding[]): b
       )
 
 /** Runs the commands for hosts that come before the first runbook, as they are printed. Returns a line for each. */
-const runOnHosts = async ({ next }: Finding): Promise<string | undefined> => {
+const runOnHosts = async (advice: Advice): Promise<string | undefined> => {
   const done: string[] = []
-  for (const line of adviceLines(next)) {
+  for (const line of adviceLines(advice)) {
     if ('runbook' in line) break
     // Reading a log repairs nothing.
     if (!('host' in line) || line.command.includes('journalctl')) continue
@@ -113,10 +113,11 @@ const siteOf = (testbed: Testbed, unrepaired: Map<string, Fault>, first: Finding
       const error = result.events.find(event => event.event === 'error')
       return { message: error?.message ?? result.stderr, next: error?.details.next }
     },
+    runOnHosts,
     repair: async finding => {
       const { host = '' } = finding
       const fault = unrepaired.get(host)
-      if (!fault?.repair || !fault.finding.test(textOf(finding))) return runOnHosts(finding)
+      if (!fault?.repair || !fault.finding.test(textOf(finding))) return runOnHosts(finding.next)
       // A link can be cut at both ends, and the finding names both.
       const hosts = testbed.members.filter(
         member => unrepaired.get(member) === fault && finding.message.includes(member),

@@ -9,6 +9,7 @@ import {
   recover,
   titleOf,
 } from '../../../reliability/disasters/simulated/disaster.ts'
+import { adviceText } from '../../../unit/simulation/advice.ts'
 
 // biome-ignore format: one disaster on each line
 const FORMER_DEAD_ENDS: Disaster['events'][] = [
@@ -86,4 +87,22 @@ for (const [next, changes, error] of [
     const run = async () => void runs++
     const state = () => String(Math.min(runs, changes))
     await assert.rejects(followNext({ status: async () => [finding], run, repair: nothing, state }), error)
+  })
+
+for (const [sentence, error, expected] of [
+  ['then clear the alarm:', undefined, ['11-members', 'disarm']],
+  ['then clear the alarm:', { message: 'refused' }, ['11-members']],
+  ['or clear the alarm:', undefined, ['11-members']],
+] as const)
+  test(`"${sentence}" after a runbook that ${error ? 'fails' : 'succeeds'} gives ${expected}`, async () => {
+    const next = [runbookCommand('11-members'), sentence, command('disarm')]
+    const findings = [{ level: 'fail', kind: 'alarm-corrupt', message: 'Alarm CORRUPT', next } as const]
+    const commands = await followNext({
+      status: async () => findings.splice(0),
+      run: async () => error,
+      repair: async () => undefined,
+      runOnHosts: async advice => adviceText(advice),
+      state: () => '',
+    })
+    assert.deepEqual(commands, expected)
   })
