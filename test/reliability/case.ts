@@ -35,7 +35,7 @@ export const PARTS = {
   references: 'Runs without a kill',
   boundaries: 'Kills at boundaries',
   inside: 'Kills inside remote commands',
-  'simulated kills': 'Kills on simulated hosts',
+  'simulated kills': 'Unit tests with all kills and rows',
   'power cuts': 'Power cuts',
   nemeses: 'Nemeses',
   disasters: 'Disasters on lab hosts',

@@ -54,7 +54,7 @@ const kills = ({ cases, allBoundaries }: Results): string => {
   })
   const possible = `${references.every(({ outcome }) => outcome?.ok) ? '' : 'at least '}${count(totalOf(references).count)}`
   const share = allBoundaries ? 'all of them' : `a fixed share of ${totalOf(casesOf(cases, 'boundaries')).of}`
-  const simulated = totalOf(casesOf(cases, 'simulated kills'))
+  const simulated = totalOf(casesOf(cases, 'simulated kills').filter(({ outcome }) => outcome?.count))
   return `On simulated hosts, ${simulated.ok} unit test files passed with ${count(simulated.count)} kills.
 On lab hosts, the scenarios have ${possible} kill points. A kill point is a boundary with one target. The suite takes ${share}.
 

@@ -6,13 +6,13 @@ import type { Lane, Outcome } from '../case.ts'
 const FOLDER = 'test/unit'
 
 /** The unit test files that kill runs, or that take a sample of a table. */
-const killingFiles = (): string[] =>
+const sampledFiles = (): string[] =>
   readdirSync(ROOT + FOLDER, { recursive: true, encoding: 'utf8' })
     .filter(file => file.endsWith('.test.ts'))
     .filter(file => /\/kill\.ts'$/m.test(readFileSync(`${ROOT}${FOLDER}/${file}`, 'utf8')))
     .sort()
 
-const killEverywhere = async (file: string): Promise<Outcome> => {
+const runInFull = async (file: string): Promise<Outcome> => {
   const env = { ...process.env, KILL_AT: 'all', COUNT_KILLS: '1' }
   const run = $({ cwd: ROOT, env, nothrow: true, quiet: true })
   const { ok, stdout, stderr } =
@@ -23,17 +23,17 @@ const killEverywhere = async (file: string): Promise<Outcome> => {
   return { ok: false, note: failures.trim().slice(0, 2000) }
 }
 
-/** Runs the unit tests with a kill after every command. `npm test` takes only some of these kills. */
+/** Runs the unit tests with a kill after every command, and with all rows of each table. `npm test` takes a sample. */
 export const simulatedKills: Lane = {
   name: 'simulated kills',
   quick: false,
   run: suite =>
     suite.run(
-      killingFiles().map(file => ({
+      sampledFiles().map(file => ({
         part: 'simulated kills',
         id: file,
         title: 'The tests of this file pass with KILL_AT=all',
-        run: () => killEverywhere(file),
+        run: () => runInFull(file),
       })),
     ),
 }
