@@ -37,6 +37,7 @@ const MEANINGS: [said: string, because: RegExp, next: RegExp][] = [
   [denied, /does not accept the key/, /ssh-add -l/],
   ['Host key verification failed.', /not known yet/, /fingerprint matches:\nssh .*10\.0\.0\.11\n/],
   ['ssh: connect to host 10.0.0.11 port 22: Connection timed out', /nothing answered/, /start the machine/],
+  ['ssh: connect to host 10.0.0.11 port 22: No route to host', /machine is off/, /start the machine/],
   ['ssh: Could not resolve hostname x: Name or service not known', /does not resolve/, /inventory/],
   ['ssh: something new', /ended with “ssh: something new”/, /^ssh -v .*10\.0\.0\.11$/m],
   ['Password change required but no TTY available.', /password .* has expired/, /new password/],
@@ -86,7 +87,7 @@ test('a jump host that does not forward the connection is named instead of the h
   })
   assert.match(
     details.because ?? '',
-    /^the jump host 10\.9\.9\.9 does not forward the connection: there is no network/,
+    /^the jump host 10\.9\.9\.9 does not forward the connection: .*there is no network/,
   )
   assert.match(adviceText(details.next), /ssh\.proxyJump.*\nssh ssh:\/\/10\.9\.9\.9$/)
   const beyond = loginError('etcd1', behind, {
