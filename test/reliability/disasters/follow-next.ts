@@ -43,6 +43,14 @@ const afterRunbook = ({ next }: Fault): Advice => {
   return adviceText(sentence).startsWith('then ') && rest
 }
 
+/** An error with a last resort first points to status, which may advise another command than the `failed` one. */
+const statusKnowsBetter = async (site: Site, { next }: Fault, failed: string): Promise<boolean> => {
+  if (!/status\.ts.*If nothing else helps/s.test(adviceText(next))) return false
+  const finding = (await site.status()).find(({ level }) => level === 'fail')
+  const advised = finding && runbooksIn(finding)[0]
+  return advised !== undefined && advised.join(' ') !== failed
+}
+
 /** A recovery may take this many commands. Runs of status do not count. */
 export const MAX_COMMANDS = 5
 
@@ -95,5 +103,6 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     if (error) record(error)
     const done = !error && afterwards && (await site.runOnHosts?.(afterwards))
     if (done) count(done)
+    if (error && (await statusKnowsBetter(site, error, command))) error = undefined
   }
 }

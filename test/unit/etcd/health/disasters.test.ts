@@ -29,6 +29,7 @@ const FORMER_DEAD_ENDS: Disaster['events'][] = [
   [['drill', 1], ['gone', 1, 2], ['empty disk', 3]],
   [['clock behind', 2], ['stopped', 3]],
   [['unmounted disk', 1, 2], ['empty disk', 3]],
+  [['backup', 3], ['clock ahead', 3], ['backup', 1], ['stopped', 1, 2], ['backup', 3], ['set back', 1, 3]],
 ]
 
 // biome-ignore format: one disaster on each line
