@@ -18,7 +18,7 @@ export const inventoryText = (lab: Lab, etcd: Release): string => {
       .map(({ name, number }) => `      ${name}: ${ends(lab.slot, number).address}`)
   const balancers = named('loadBalancer')
   const lines = [
-    `# Made by \`npm run lab -- up\` for the lab ${lab.name}. Each run overwrites this file.`,
+    `# Made by \`npm run lab -- up\` for the lab "${lab.name}". That command overwrites this file.`,
     'clusters:',
     `  ${clusterOf(lab.name)}:`,
     '    members:',
