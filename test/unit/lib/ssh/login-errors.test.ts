@@ -87,7 +87,7 @@ test('a jump host that does not forward the connection is named instead of the h
   })
   assert.match(
     details.because ?? '',
-    /^the jump host 10\.9\.9\.9 does not forward the connection: .*there is no network/,
+    /^the jump host 10\.9\.9\.9 does not forward the connection: the machine is off, or there is no network/,
   )
   assert.match(adviceText(details.next), /ssh\.proxyJump.*\nssh ssh:\/\/10\.9\.9\.9$/)
   const beyond = loginError('etcd1', behind, {
