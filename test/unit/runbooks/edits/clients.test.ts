@@ -8,6 +8,7 @@ import { clientFolders } from '../../../../runbooks/etcd/clients/access.ts'
 import type { ClusterSpec } from '../../../../runbooks/etcd/inventory/cluster.ts'
 import { simulatedUsers, TEAMS } from '../../etcd/clients/site.ts'
 import { emptyHosts, withEtcd } from '../promises/fixture.ts'
+import { clusterWith } from './fixture.ts'
 
 const withClients = async (...lines: string[]) => {
   const w = emptyHosts(lines, simulatedUsers(() => '').hooks)
@@ -69,4 +70,15 @@ test('a run that writes the address of a load balancer without HAProxy into clie
       runbook.title,
     )
   }
+})
+
+test('behind a virtual IP, a second load balancer without HAProxy causes no warning', async () => {
+  const warns = async (virtualAddress?: string) => {
+    const { w, run } = await clusterWith({ virtualAddress })
+    w.events.length = 0
+    await run(access, { 'loadBalancers.lb2': '10.0.0.22', 'access.app': {} }, '--dry-run')
+    return /HAProxy is not set up on lb2/.test(JSON.stringify(w.events))
+  }
+  assert.equal(await warns(), true)
+  assert.equal(await warns('10.0.0.20'), false)
 })
