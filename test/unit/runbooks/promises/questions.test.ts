@@ -228,4 +228,11 @@ describe('Exit codes', () => {
     await assert.rejects(w.run(all), { exit: 3 })
     assert.deepEqual(w.log, [])
   })
+
+  test('an unreachable host outside --limit is only a warning', async () => {
+    const w = emptyHosts()
+    w.switchOff(w.demo.members[2]!.machine)
+    await w.run(preflight, ['--limit', 'etcd1'])
+    assert.match(JSON.stringify(w.events), /etcd3 can't be reached, so this run skips it/)
+  })
 })
