@@ -63,6 +63,9 @@ const findingsIn = (cluster: Reading): Finding[] => {
   const first = [...wrongInventory(cluster)]
   const isRepeated = ({ message }: Finding) =>
     [...first, ...cluster.machines].some(finding => finding.message === message)
+  // An edit of the inventory needs no quorum.
+  const keepsAdvice = (finding: Finding) =>
+    members.some(isServing) || (finding.level === 'fail' && first.includes(finding))
   const all = [
     ...failedReads(cluster),
     ...first,
@@ -102,7 +105,7 @@ const findingsIn = (cluster: Reading): Finding[] => {
     ...missingCopy(cluster),
   ]
     .filter(finding => isVerified(finding, cluster))
-    .map(finding => (members.some(isServing) ? finding : postponed(finding)))
+    .map(finding => (keepsAdvice(finding) ? finding : postponed(finding)))
   return [...all.filter(({ level }) => level === 'fail'), ...all.filter(({ level }) => level === 'warn')]
 }
 

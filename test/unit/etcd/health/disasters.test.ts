@@ -42,6 +42,7 @@ const OLD_INVENTORIES: [Disaster['before'], ...Disaster['events']][] = [
   ['all members were replaced', ['torn log', 2]],
   ['all members were replaced', ['gone', 4, 5]],
   ['an upgrade', ['stopped', 1, 2, 3]],
+  ['an upgrade', ['hung disk', 2], ['stopped', 1, 3]],
   ['an upgrade', ['new address', 2], ['backup', 1], ['empty disk', 1, 2, 3]],
 ]
 
