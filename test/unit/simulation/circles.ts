@@ -42,7 +42,8 @@ const advisedRunbooks = (next: Advice): RunbookCommand[] => {
 /** The runbook with this name. Undefined for a runbook that a test has defined. */
 const runbookNamed = async (name: string): Promise<Runbook | undefined> => {
   const file = new URL(`../../../runbooks/${name}.ts`, import.meta.url)
-  return existsSync(file) ? (await import(file.href)).default : undefined
+  // On Node 20, the reliability suite is bundled. esbuild follows a template, but not a URL.
+  return existsSync(file) ? (await import(`../../../runbooks/${name}.ts`)).default : undefined
 }
 
 /** A copy of the machines and of etcd, as they are now. */
