@@ -43,12 +43,12 @@ const afterRunbook = ({ next }: Fault): Advice => {
   return adviceText(sentence).startsWith('then ') && rest
 }
 
-/** An error with a last resort first points to status, which may advise another command than the `failed` one. */
-const statusKnowsBetter = async (site: Site, { next }: Fault, failed: string): Promise<boolean> => {
+/** An error with a last resort first points to status, which may advise a command that was not `tried` yet. */
+const statusKnowsBetter = async (site: Site, { next }: Fault, tried: string[]): Promise<boolean> => {
   if (!/status\.ts.*If nothing else helps/s.test(adviceText(next))) return false
   const finding = (await site.status()).find(({ level }) => level === 'fail')
   const advised = finding && runbooksIn(finding)[0]
-  return advised !== undefined && advised.join(' ') !== failed
+  return advised !== undefined && !tried.includes(advised.join(' '))
 }
 
 /** A recovery may take this many commands. Runs of status do not count. */
@@ -103,6 +103,6 @@ export const followNext = async (site: Site, limit = MAX_COMMANDS): Promise<stri
     if (error) record(error)
     const done = !error && afterwards && (await site.runOnHosts?.(afterwards))
     if (done) count(done)
-    if (error && (await statusKnowsBetter(site, error, command))) error = undefined
+    if (error && (await statusKnowsBetter(site, error, commands))) error = undefined
   }
 }

@@ -71,6 +71,13 @@ for (const disaster of [
       ['hung disk', 4],
     ],
   } satisfies Disaster,
+  {
+    size: 5,
+    events: [
+      ['empty disk', 4],
+      ['set back', 3],
+    ],
+  } satisfies Disaster,
   ...Array.from({ length: 10 }, (_, seed) => randomDisaster(seed, 2)),
 ])
   test(`G1: the advice recovers the most data of ${titleOf(disaster)}`, async () => {
