@@ -19,11 +19,18 @@ const ontoSmallDisk = (testbed: Testbed) =>
      cp -a /root/kept/. ${DATA}/; systemctl start etcd`,
   )
 
+/** A restart of etcd can free space, so the filler keeps growing. */
+const keepDiskFull = (testbed: Testbed) => {
+  const fill = `cat /dev/zero >>${DATA}/filler 2>/dev/null || :`
+  return shell(testbed, FULL, `${fill}; systemd-run --unit filler sh -c 'while sleep 0.1; do ${fill}; done'`)
+}
+
 const backToItsDisk = (testbed: Testbed) =>
   shell(
     testbed,
     FULL,
     `mountpoint -q ${DATA} || exit 0
+     systemctl stop filler || :
      rm -f ${DATA}/filler; systemctl stop etcd; rm -rf /root/kept; cp -a ${DATA} /root/kept; umount ${DATA}
      mv ${DATA} ${DATA}.before; mv /root/kept ${DATA}; rm -rf ${DATA}.before; systemctl start etcd`,
   )
@@ -72,7 +79,7 @@ export const disks: Nemesis[] = [
     },
     inject: async testbed => {
       const before = await restartsOf(testbed, FULL)
-      await shell(testbed, FULL, `cat /dev/zero >${DATA}/filler || :`)
+      await keepDiskFull(testbed)
       // The WAL has preallocated space, but the database can reuse only free pages.
       await putMegabytes(testbed, 24)
       await eventually('etcd fails on it', async () => (await restartsOf(testbed, FULL)) > before, 90)
