@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as bench from '../../../bench/report.ts'
+import { NOTHING } from '../../../bench/results.ts'
+import { summaryOf as speedSummaryOf } from '../../../bench/summary.ts'
 import * as reliability from '../../../reliability/report.ts'
 import { summaryOf } from '../../../reliability/summary.ts'
 import { textOf } from './files.ts'
@@ -16,4 +18,11 @@ test('the summary shows failed cases, cases without a result, and lost writes', 
   const text = summaryOf([fault, { ...fault, outcome: { ok: false, seen } }])
   assert.match(text, /1 of 2 cases were run, and 0 passed.*1,200 acknowledged writes, 3 were lost/s)
   assert.match(text, /ends as expected \| \*\*0 of 2\*\*/)
+})
+
+test('the summary shows the pause of the scheduled backup, and only the missed targets', () => {
+  const ratios = { scheduled_gap_ms: 800, scheduled_failed_writes: 2 }
+  const text = speedSummaryOf({ ...NOTHING, ratios })
+  assert.match(text, /scheduled backup.*2\.5 GB paused writes for 800 ms/)
+  assert.deepEqual(text.match(/Missed target\S* \d+/g), ['Missed target:** 2'])
 })
