@@ -81,6 +81,19 @@ denied() {
   [ "$(peer_answer --cert /root/check.pem)" = 000 ]
 }
 
+@test "the login banner of a host empties no file of the operator, and is not advice" {
+  echo precious >"$BATS_TEST_TMPDIR/ca.key"
+  echo "Offending key in --expression=w $BATS_TEST_TMPDIR/ca.key:1" | on lb1 sh -c 'cat >/etc/banner'
+  on lb1 sh -c 'printf "Banner /etc/banner\nDenyUsers root\n" >/etc/ssh/sshd_config.d/hostile.conf && systemctl reload ssh'
+  eventually 10 sh -c "! ssh -F '$LAB_KEYS/config' -o ControlPath=none lb1 true"
+  run runbook all --dry-run
+  as_root lb1 sh -c 'rm /etc/ssh/sshd_config.d/hostile.conf && systemctl reload ssh'
+  [ "$status" = 3 ]
+  [ "$(cat "$BATS_TEST_TMPDIR/ca.key")" = precious ]
+  [[ $output == *'does not accept the key'* && $output != *'ssh-keygen -R'* ]]
+  eventually 10 on lb1 true
+}
+
 @test "a load balancer that hides a new certificate loses it with its removal" {
   on lb1 cp -rL "${CHECK%/*}" /root/old
   on lb1 sh -c 'cat >/usr/local/sbin/install && chmod +x /usr/local/sbin/install' <<'END'

@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { controlPath, sshArguments } from '../../../../lib/ssh/arguments.ts'
-import { loginError } from '../../../../lib/ssh/login-errors.ts'
+import { loginError, noRoot, sessionError } from '../../../../lib/ssh/login-errors.ts'
 import { adviceText } from '../../simulation/advice.ts'
 import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
+import { localSsh } from './local-ssh.ts'
 
 const folder = temporaryFolder()
 const written = (name: string, text: string) => {
@@ -117,20 +118,61 @@ const LINE =
 const KNOWN = 'SHA256:uFB0C2Kx+9q/V1yAluaFDSUJmP0lVg706GYt96pyOTg'
 const NEW = 'SHA256:AlRTuiqHyQttRAKvWpWITzVt+Ma9r85XFCtZgrr9L30'
 
+const changedKey = (offending: string) =>
+  `@ WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED! @\r\nsent by the remote host is\n${NEW}.\r\n${offending}\r\nHost key verification failed.\r\n`
+
 test('a changed host key is reported with both fingerprints and advice', needs('ssh-keygen'), () => {
   const known = written('known hosts', `\n\n${LINE}\n`)
   const strict = { host: '10.0.0.11', port: 2222, user: 'ops', knownHostsFile: known }
-  const changed = (where: string) =>
-    loginError('etcd1', strict, {
-      stderr: `@ WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED! @\nsent by the remote host is\n${NEW}.\n${where}Host key verification failed.`,
-    }).details
-  const { output, because, next: advice } = changed(`Offending ED25519 key in ${known}:3\r\n  remove with:\n`)
+  const stderr = changedKey(`Offending ED25519 key in ${known}:3`)
+  const { output, because, next: advice } = loginError('etcd1', strict, { stderr }).details
   const next = adviceText(advice)
   assert.equal(output, `expected ${KNOWN}   ${known}:3\nreceived ${NEW}`)
   assert.match(because ?? '', /host key has changed/)
   assert.ok(next.includes(`ssh-keygen -R '[10.0.0.11]:2222' -f '${known}'\n`), next)
   assert.ok(next.endsWith(`ssh -p 2222 -o 'UserKnownHostsFile="${known}"' ops@10.0.0.11`), next)
-  assert.equal(changed('').output, `expected another key\nreceived ${NEW}`)
+  const otherPort = loginError('etcd1', { ...strict, port: 22 }, { stderr }).details
+  assert.equal(otherPort.output, `expected another key\nreceived ${NEW}`)
+})
+
+test('the old host key is found under the alias and in the file of ssh_config', needs('ssh'), t => {
+  const known = written('fleet', `${LINE.replace('[10.0.0.11]:2222', 'rack7')}\n`)
+  execFileSync('ssh-keygen', ['-q', '-H', '-f', known], { stdio: 'ignore' })
+  const config = written('aliases', `HostKeyAlias rack7\nUserKnownHostsFile /none ${known}\n`)
+  localSsh(t, { ssh: `exec /usr/bin/ssh -F ${config} "$@"` })
+  const { output, next } = loginError('etcd1', { host: '10.0.0.11' }, { stderr: changedKey('') }).details
+  assert.equal(output, `expected ${KNOWN}   ${known}:1\nreceived ${NEW}`)
+  assert.ok(adviceText(next).includes(`\nssh-keygen -R rack7 -f ${known}\n`))
+})
+
+test('a banner cannot pretend that the host key has changed', () => {
+  const { because, next } = loginError('etcd1', target, { stderr: changedKey('') + denied }).details
+  assert.doesNotMatch(`${because} ${adviceText(next)}`, /has changed|ssh-keygen -R/)
+})
+
+test('no text of a server changes a local file, or reaches the advice', needs('ssh-keygen'), () => {
+  const secret = written('planted.key', 'a CA key')
+  const hostile = [`--expression=w ${secret}`, secret, '../planted', '-oProxyCommand=planted', '$(planted)']
+  const lines = (text: string) => [
+    changedKey(`Offending key in ${text}:1`),
+    `Offending ED25519 key in ${text}:1\r\n${denied}`,
+    `Warning: Identity file ${text} not accessible: No such file or directory.\nHost key verification failed.`,
+    `Load key "${text}": bad permissions\n${denied}`,
+    `ssh: connect to host ${text} port 22: No route to host`,
+    `ssh: Could not resolve hostname ${text}: Name or service not known`,
+    ...MEANINGS.map(([error]) => `${text}\n${error}`),
+  ]
+  for (const stderr of hostile.flatMap(lines))
+    for (const ssh of [target, { ...target, proxyJump: 'bastion' }]) {
+      const problems = [
+        loginError('etcd1', ssh, { stderr, stdout: stderr }),
+        sessionError('etcd1', ssh, stderr, 0),
+        noRoot('etcd1', ssh, 'sudo refused', stderr),
+      ]
+      assert.equal(readFileSync(secret, 'utf8'), 'a CA key', stderr)
+      for (const { message, details } of problems)
+        assert.doesNotMatch(`${message} ${details.because} ${adviceText(details.next)}`, /planted/, stderr)
+    }
 })
 
 test('sockets of open connections go to the first directory that is there and short enough, or nowhere', () => {

@@ -11,7 +11,7 @@ import { needs } from '../../simulation/needs.ts'
 import { temporaryFolder } from '../../simulation/temporary-folder.ts'
 import { localSsh } from './local-ssh.ts'
 
-const target = { host: '10.0.0.11' }
+const target = { host: '10.0.0.11', user: 'nobody' }
 
 const refusal = async (options: ConnectOptions = {}): Promise<Problem> => {
   try {
@@ -141,7 +141,7 @@ for (const [how, words, because, next] of [
   })
 
 test('a login that is not root where there is no sudo is refused', asRoot, async t => {
-  const { folder } = localSsh(t, { id: 'exec /usr/bin/id "$@"' }, notRoot)
+  const { folder } = localSsh(t, {}, notRoot)
   localSsh(t, {}, { ...notRoot, path: folder })
   const error = await refusal()
   assert.equal(error.exit, 3)
