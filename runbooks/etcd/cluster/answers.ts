@@ -10,6 +10,8 @@ export const INTEGER = /^\d{1,15}$/
 export const SHA256 = /^"[0-9a-f]{64}"$/
 /** A cluster ID or a member ID. IDs are in hex, because they exceed 2^53. */
 export const HEX_ID = /^"[0-9a-f]{1,16}"$/
+/** A release of etcd. It becomes a part of paths and URLs. */
+export const VERSION = /^"\d{1,5}\.\d{1,5}\.\d{1,5}"$/
 
 /** Like `form`, but the value may be missing. */
 export const optional = (form: RegExp): RegExp => new RegExp(`^$|${form.source}`)

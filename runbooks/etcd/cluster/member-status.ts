@@ -4,7 +4,7 @@ import { linesAfter } from '../../../lib/util/text.ts'
 import { type Flags, quotaLimit } from '../config/etcd-yaml.ts'
 import { flagsIn } from '../config/styles.ts'
 import { settingsFiles } from '../inventory/paths.ts'
-import { asWord } from './answers.ts'
+import { asWord, HEX_ID, hasForm, VERSION } from './answers.ts'
 import { type MemberList, readEndpointStatus, readMemberList } from './etcdctl-json.ts'
 
 /** What etcd reports about a member that has a leader. IDs are in hex. */
@@ -30,6 +30,20 @@ export type MemberStatus = {
   list?: MemberList
 }
 
+/** A status with an invalid field counts as unreadable. `wrongAnswer` is the reason. */
+export type StatusReading = { status?: MemberStatus; wrongAnswer?: string }
+
+/** Why a member's report of itself cannot be used. Its version and its ID reach the commands for other members. */
+export const wrongAnswerIn = (version: string, id: string): string | undefined => {
+  if (!hasForm(version, VERSION)) return `etcd reports the invalid version “${asWord(version)}”`
+  if (!hasForm(id, HEX_ID)) return `etcd reports the invalid member ID “${asWord(id)}”`
+}
+
+const checked = (status: MemberStatus): StatusReading => {
+  const wrongAnswer = wrongAnswerIn(status.version, status.id)
+  return { status: wrongAnswer ? undefined : status, wrongAnswer }
+}
+
 const readMetrics = (host: Host) =>
   host.output(sh`member_status ${host.cluster.etcd.metricsPort} etcdctl member list -w json`)
 
@@ -44,18 +58,18 @@ export const linksWithoutLeader = async (host: Host) => {
   return id && (await reportsNoLeader(host)) ? { id, links: linesAfter(page, 'link ') } : undefined
 }
 
-/** Reads the status from the metrics port, which needs no certificate. Undefined if etcd does not answer or has no leader. */
-export const statusFromMetrics = async (host: Host): Promise<MemberStatus | undefined> => {
+/** Reads the status from the metrics port, which needs no certificate. Empty if etcd does not answer or has no leader. */
+export const statusFromMetrics = async (host: Host): Promise<StatusReading> => {
   const page = await readMetrics(host)
   // Each `client-api-version` header of a client adds a line to the metrics, until etcd restarts.
   if (page === 'timeout') {
     const texts = await Promise.all(settingsFiles.map(async path => [path, await host.text(path)]))
     return statusFromEtcdctl(host, ['etcdctl'], flagsIn(Object.fromEntries(texts)) ?? {})
   }
-  const values = (key: string) => linesAfter(page, `${key} `).map(asWord)
+  const values = (key: string) => linesAfter(page, `${key} `)
   const number = (key: string) => Number(values(key)[0])
-  if (number('hasLeader') !== 1) return
-  return {
+  if (number('hasLeader') !== 1) return {}
+  return checked({
     id: values('id')[0] ?? '',
     version: values('version')[0] ?? '',
     isLeader: number('isLeader') === 1,
@@ -69,7 +83,7 @@ export const statusFromMetrics = async (host: Host): Promise<MemberStatus | unde
     quota: quotaLimit(number('quota')),
     links: values('link'),
     list: readMemberList(page),
-  }
+  })
 }
 
 /** Reads the status without metrics, which an unmanaged member may lack. All its peers count as connected. */
@@ -77,12 +91,12 @@ export const statusFromEtcdctl = async (
   host: Host,
   etcdctl: string[],
   settings: Flags,
-): Promise<MemberStatus | undefined> => {
+): Promise<StatusReading> => {
   const output = await host.output(sh`${etcdctl} endpoint status -w json && ${etcdctl} member list -w json`)
   const own = readEndpointStatus(output)
   const list = readMemberList(output)
-  if (!own || !list || own.leaderId === '0') return
-  return {
+  if (!own || !list || own.leaderId === '0') return {}
+  return checked({
     id: own.memberId,
     version: own.version,
     isLeader: own.leaderId === own.memberId,
@@ -95,5 +109,5 @@ export const statusFromEtcdctl = async (
     quota: quotaLimit(settings['quota-backend-bytes']),
     links: list.members.map(({ id }) => id),
     list,
-  }
+  })
 }

@@ -44,6 +44,8 @@ type Facts = {
   tlsPhase?: TlsPhase
   /** Undefined if etcd is down, has no leader, or cannot be read. */
   status?: MemberStatus
+  /** etcd answers, but its status is invalid. So the member is neither down nor healthy. */
+  wrongAnswer?: string
   /** Only in 17-adopt: the etcd that these runbooks do not manage yet. */
   unmanaged?: UnmanagedProcess
   /** The command that asks this member on its host. It differs from plain `etcdctl` only for an unmanaged member. */
@@ -84,7 +86,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
   const { cluster } = host
   const unmanaged = await unmanagedProcess(host)
   const etcdctl = unmanaged ? unmanagedEtcdctl(host, unmanaged) : ['etcdctl']
-  const { binary, data, wal, texts, ...facts } = await gather({
+  const { binary, data, wal, texts, reading, ...facts } = await gather({
     service: host.unit(paths.UNIT),
     hasUnverifiedChange: hasUnverifiedChange(host, paths.UNIT),
     binary: host.file(paths.binary(cluster, 'etcd')),
@@ -94,7 +96,7 @@ const readFacts = async (host: Host): Promise<Facts> => {
     operationMarker: host.text(paths.operationMarker(cluster, host)),
     leftAt: host.text(paths.leftMarker).then(text => timeOfLeaving(text, host)),
     texts: Promise.all(paths.settingsFiles.map(host.text)),
-    status: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),
+    reading: unmanaged ? statusFromEtcdctl(host, etcdctl, unmanaged.settings) : statusFromMetrics(host),
   })
   // The files of another etcd are not the settings of a future member.
   const own = texts.map(text => ((data && !unmanaged) || text?.includes(MANAGED) ? text : undefined))
@@ -103,6 +105,8 @@ const readFacts = async (host: Host): Promise<Facts> => {
   const { ActiveState = 'inactive', SubState } = facts.service
   return {
     ...facts,
+    status: reading.status,
+    wrongAnswer: reading.wrongAnswer,
     isActive: ActiveState === 'active',
     hasProcess: !['inactive', 'failed'].includes(ActiveState) && SubState !== 'auto-restart',
     isInstalled: /[1357]/.test(binary?.mode ?? ''),

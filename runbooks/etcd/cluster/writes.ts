@@ -58,7 +58,7 @@ export const hasLeader = async (member: Member): Promise<boolean> => {
 export const notServing = async (member: Member): Promise<Problem | undefined> => {
   const { name, status, cluster } = member
   const refuse = (what: string, next: Advice) => refused(`${name} ${what}; this needs every member`, { next })
-  if (!status) return refuse('does not serve', STATUS)
+  if (!status) return refuse(member.wrongAnswer ? 'reports an invalid status' : 'does not serve', STATUS)
   if (status.isLearner) return refuse('is a learner', ['promote it:', runbookCommand('11-members')])
   if (await isStalled(member)) return refuse('cannot commit writes', STATUS)
   if (!(await commits(member))) return refuse('does not answer etcdctl', STATUS)

@@ -59,7 +59,9 @@ const diagnoseMember = async (host: Member) => {
   const { status, scheme, error } = endpoint
   const healthy = scheme ? endpoint.healthy : await readHealthPage(host)
   // The runbooks have no certificate for an unmanaged etcd, so its silence proves nothing.
-  const role = !status && host.isActive && !host.hasManagedUnit ? 'unknown' : roleOf(status, healthy, error)
+  const isUnmanaged = !status && host.isActive && !host.hasManagedUnit
+  const wrongAnswer = host.wrongAnswer ?? endpoint.wrongAnswer
+  const role = isUnmanaged || wrongAnswer ? 'unknown' : roleOf(status, healthy, error)
   const isVoting = role === 'leader' || role === 'follower'
   return {
     ...facts,
@@ -70,7 +72,8 @@ const diagnoseMember = async (host: Member) => {
     status,
     scheme,
     /** Whether a linearizable read works. */
-    healthy,
+    healthy: wrongAnswer ? undefined : healthy,
+    wrongAnswer,
     /** The error of etcdctl. */
     error,
     etcdctlFault:

@@ -170,7 +170,9 @@ function* withLastResort(member: MemberDiagnosis, findings: Findings): Findings 
 
 /** Why a member does not serve, and restarts after crashes. */
 function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, members }: Diagnosis): Findings {
-  const { host, name, role } = member
+  const { host, name, role, wrongAnswer } = member
+  if (wrongAnswer)
+    return yield fail('unreadable', `Cannot read the state of ${name}: ${wrongAnswer}`, findImpostor(host))
   const loss = member.lostWal ?? member.lostData
   if (loss) return yield fail('member-down', loss.message, loss.details.next)
   if (member.task)
@@ -243,6 +245,11 @@ function* memberHealth(member: MemberDiagnosis, { recovery, ifBeyondRepair, memb
       ],
     )
 }
+
+const findImpostor = (host: Member): Advice => [
+  'no release of etcd answers like that. If the machine is compromised, see SECURITY.md. To see which program answers:',
+  onHost(host, 'ss -ltnp'),
+]
 
 /** After a start, etcd serves its client port only once it has a leader. */
 const isWaitingForQuorum = ({ role, host }: MemberDiagnosis): boolean =>

@@ -6,6 +6,7 @@ import { validUrls } from '../../etcd/cluster/answers.ts'
 import { tooLittleSpace } from '../../etcd/cluster/disk-space.ts'
 import { type ListedMember, readEndpointStatus } from '../../etcd/cluster/etcdctl-json.ts'
 import { hasNewPeerAddress, hostIn, listEntry, unlistedMembers } from '../../etcd/cluster/member-list.ts'
+import { wrongAnswerIn } from '../../etcd/cluster/member-status.ts'
 import { inventoryQuota, overQuota, quotaValue } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, etcdctlAt } from '../../etcd/cluster/state.ts'
 import { v2ApiInUse } from '../../etcd/cluster/v2-api.ts'
@@ -43,7 +44,14 @@ const asker = ({ members }: ClusterState) => reachable(members)[0]!
 
 const statusAt = async (cluster: ClusterState, url = cluster.oldClusterUrl) => {
   const etcdctl = etcdctlAt(url)
-  return readEndpointStatus(await asker(cluster).output(sh`${etcdctl} endpoint status -w json`))
+  const status = readEndpointStatus(await asker(cluster).output(sh`${etcdctl} endpoint status -w json`))
+  const because = status && wrongAnswerIn(status.version, status.memberId)
+  if (!because) return status
+  throw refused(`Cannot read the state of the old member at ${url}`, {
+    because,
+    state,
+    next: 'repair or remove it with the old tool, then run the same command again',
+  })
 }
 
 /** --from is not an old member, the new machines have a cluster of their own, or an old member does not serve. */

@@ -169,6 +169,11 @@ const cannotAsk = async (member: Member): Promise<Problem | undefined> => {
     })
   }
   if (status) return
+  if (member.wrongAnswer)
+    return refused(`Cannot read the state of ${name}`, {
+      because: member.wrongAnswer,
+      next: 'install a release of etcd with the tool that set it up',
+    })
   const tlsError = (await lacksClientAuth(member)) ?? /(tls|x509): [^"\\\n]+/.exec(errors)?.[0]
   if (tlsError)
     return refused(`Cannot connect to ${name} with its own certificate`, {

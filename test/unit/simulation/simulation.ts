@@ -120,6 +120,7 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
   let hasTerminal = true
   let sending = (_host: HostSpec, _request: Request) => {}
   let isFailing = (_host: HostSpec, _script: string) => false
+  let forged = (_host: HostSpec, _query: string, answer: unknown) => answer
 
   const of = (host: { machine: string }) => machines.get(host.machine)!
   const etcd = simulateEtcd(cluster, of)
@@ -200,7 +201,9 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     const connection = fakeConnection(host, query => {
       if (query.startsWith('output ') && isFailing(host, query.slice('output '.length)))
         return query.includes('|| read_failed') ? readError(host, query, 'Input/output error') : undefined
-      return more.query?.(host, query) ?? model.query?.(host, query, of(host)) ?? answer(host.machine, query)
+      const honest =
+        more.query?.(host, query) ?? model.query?.(host, query, of(host)) ?? answer(host.machine, query)
+      return forged(host, query, honest)
     })
     let isLocked = false
     const unlock = () => {
@@ -312,6 +315,10 @@ const simulateHosts = (cluster: ClusterSpec, more: More, model: Model) => {
     /** Makes these scripts of `host.output` exit with an error. */
     failReads: (which: typeof isFailing) => {
       isFailing = which
+    },
+    /** Replaces the answers to all queries. `answer` is the honest one. */
+    forge: (how: typeof forged) => {
+      forged = how
     },
     switchOff: (name: string) => void off.add(name),
     switchOn: (name: string) => void off.delete(name),

@@ -76,9 +76,10 @@ export const memberTable = async (cluster: Cluster): Promise<Table> => {
   })
   const members = await onAll(state.members, host => {
     const { status } = host
+    const silent = host.wrongAnswer ? 'unknown' : 'down'
     return gather({
       member: host.name,
-      role: !status ? 'down' : status.isLeader ? 'leader' : status.isLearner ? 'learner' : 'follower',
+      role: !status ? silent : status.isLeader ? 'leader' : status.isLearner ? 'learner' : 'follower',
       id: status?.id,
       version: status?.version,
       dbSize: status?.size,

@@ -24,7 +24,7 @@ const DROPS_PACKETS = {
 }
 const at = (id: number, revision: number, probe_commit = ''): Overrides => ({
   outputs: {
-    member_status: `id ${id}\nhasLeader 1\nisLeader ${Number(id === 1)}\nrevision ${revision}\nlink 1\nlink 2\nlink 3`,
+    member_status: `id ${id}\nversion 3.6.17\nhasLeader 1\nisLeader ${Number(id === 1)}\nrevision ${revision}\nlink 1\nlink 2\nlink 3`,
     probe_commit,
   },
 })

@@ -57,7 +57,7 @@ test('the virtual IP uses the configured interface, its subnet, or the VRRP inte
 })
 
 const SET_UP = { ...hasKeepalived('lb1'), ...hasKeepalived('lb2') }
-const SERVES = { 'etcd1 output member_status': 'id 1\nhasLeader 1' }
+const SERVES = { 'etcd1 output member_status': 'id 1\nversion 3.6.17\nhasLeader 1' }
 
 test('exactly one host must hold a configured virtual IP while a member serves', async () => {
   const isHeld = async (answers: Answers) =>

@@ -72,6 +72,47 @@ test('--replace applies no pending minor version, port or style', async () => {
   assert.ok(filesOf(w).get(unitFile)!.text!.includes(`/${w.cluster.etcd.version}/etcd --config-file`))
 })
 
+/** This member reports a path as its version, in its metrics and on its client port. */
+const withLiar = (name: string, size = 3) => {
+  const w = restorable(size)
+  const isLying = () => !filesOf(w, name).has(`/var/lib/etcd/${name}.etcd.restoring`)
+  w.forge((host, _, answer) =>
+    host.name === name && typeof answer === 'string' && isLying()
+      ? answer.replace(/(?<=^version |"version":")[\d.]+/m, '../../var/tmp/x')
+      : answer,
+  )
+  return w
+}
+
+test('the version that a peer reports is not a path on the replaced member', async () => {
+  const w = withLiar('etcd3', 5)
+  w.write('etcd2', unitFile, '')
+  const error: Problem = await replace(w).catch(error => error)
+  assert.doesNotMatch(
+    [...w.scripts, ...filesOf(w).values()].map(one => JSON.stringify(one)).join(),
+    /var.tmp.x/,
+  )
+  assert.match(adviceText(error.details.next), /status.*--replace etcd2,etcd3/s)
+})
+
+test('status names a member that reports an invalid version, and that member can be replaced', async () => {
+  for (const name of ['etcd1', 'etcd2']) {
+    const w = withLiar(name)
+    const findings = (await findingsOf(w)).filter(one => /^fail (unreadable|member-)/.test(one))
+    assert.equal(findings.length, 1)
+    assert.match(
+      findings[0]!,
+      new RegExp(`state of ${name}: etcd reports the invalid version .*--replace ${name}$`, 's'),
+    )
+    assert.equal(
+      w.events.find(event => event.event === 'status')!.members.find(one => one.member === name)!.role,
+      'unknown',
+    )
+    await w.join(w.cluster, ['--replace', name])
+    assert.deepEqual(w.wrong, [])
+  }
+})
+
 test('--replace transfers leadership before it stops the leader', async () => {
   const w = restorable()
   await w.join(w.cluster, ['--replace', 'etcd1'])

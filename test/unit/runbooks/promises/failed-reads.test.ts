@@ -227,7 +227,7 @@ describe('A check that cannot read does not pass', () => {
     const w = await started(withConfig(), {
       output: (_, script) => (script.startsWith('member_status') ? page : undefined),
     })
-    page = `hasLeader 1\nversion ${withConfig().etcd.version}`
+    page = `id 1\nhasLeader 1\nversion ${withConfig().etcd.version}`
     await assert.rejects(restartEtcd2(w), { exit: 5, message: /member list cannot be read/ })
   })
 

@@ -21,7 +21,7 @@ const disks = (prints: Machine['prints'], rest: Machine = {}) => brief({ etcd1: 
 const settled: Machine = {
   files: { '/var/lib/etcd/etcd1.etcd/member': true, '/opt/etcd/3.5.21/etcd': true },
 }
-const status = 'id 2\nhasLeader 1\nsize 1000000000'
+const status = 'id 2\nversion 3.6.17\nhasLeader 1\nsize 1000000000'
 
 test('a healthy disk has no finding', async () => {
   assert.deepEqual(await brief({}), [])

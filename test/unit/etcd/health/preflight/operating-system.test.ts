@@ -86,7 +86,10 @@ test('low memory is a warning, and a pending reboot is a notice', async () => {
   const has = (kB: number) => ({ '/proc/meminfo': `MemTotal:       ${kB} kB\n` })
   assert.deepEqual(await on({ texts: has(8_000_000) }), [])
   assert.deepEqual(await on({ texts: has(400_000) }), ['etcd1 warn: 410 MB of memory'])
-  const big = { texts: has(2_000_000), prints: { member_status: 'id 2\nhasLeader 1\nsize 4000000000' } }
+  const big = {
+    texts: has(2_000_000),
+    prints: { member_status: 'id 2\nversion 3.6.17\nhasLeader 1\nsize 4000000000' },
+  }
   assert.deepEqual(await on(big), ['etcd1 warn: 2.0 GB of memory'])
   assert.deepEqual(await on({ files: { '/run/reboot-required': true } }), ['etcd1 info: a reboot is pending'])
 })
