@@ -28,13 +28,15 @@
 //   /etc/profile.d/etcd.sh      from templates/profile.d/etcd.sh
 
 import { runbookCommand } from '../lib/errors/problem.ts'
-import { directory, file, link } from '../lib/resources/files.ts'
+import { directory } from '../lib/resources/directories.ts'
+import { file, link } from '../lib/resources/files.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { sh } from '../lib/steps/script.ts'
 import { template } from './etcd/config/template.ts'
 import { profileValues } from './etcd/install/etcdctl-wrapper.ts'
 import { matchesRecordedChecksums } from './etcd/install/manifest.ts'
 import { archiveFor, binariesOf, requireArchive } from './etcd/install/release.ts'
+import { managedDirectory } from './etcd/inventory/managed-directory.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { SKIPPED_GUARDS } from './tasks/01-install/guards.ts'
@@ -70,7 +72,7 @@ export default runbook(
 )
 
 export function release({ cluster }: Host) {
-  return [directory(cluster.install.directory), unpackedRelease]
+  return [managedDirectory(cluster.install.directory), unpackedRelease]
 }
 
 export async function binariesOnPath(member: Host) {

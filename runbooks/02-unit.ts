@@ -11,7 +11,7 @@
 //   /etc/needrestart/conf.d/etcd-runbooks-etcd.conf    optional: keeps an update of packages from restarting all members
 
 import { notice, runbookCommand } from '../lib/errors/problem.ts'
-import { directory, MANAGED, noFile } from '../lib/resources/files.ts'
+import { MANAGED, noFile } from '../lib/resources/files.ts'
 import { type KernelFeatures, serviceFile } from '../lib/resources/namespaces.ts'
 import { unit } from '../lib/resources/systemd.ts'
 import { readAccount } from '../lib/resources/users.ts'
@@ -24,6 +24,7 @@ import { noAutomaticRestart } from './etcd/config/needrestart.ts'
 import { template } from './etcd/config/template.ts'
 import { runtimeDirectives, unitValues } from './etcd/config/unit.ts'
 import { keepsVersion } from './etcd/health/minor-version.ts'
+import { managedDirectory } from './etcd/inventory/managed-directory.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { GUARDS_SKIPPED_WITHOUT_QUORUM } from './etcd/launcher/exceptions.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
@@ -52,7 +53,7 @@ export default runbook(
     // 2. Write the unit. The unit of a running member is left to 04-cluster, which can restart the member safely.
     await ensure('Write and enable the hardened unit', members, async host => {
       const member = await inspectMember(host)
-      const resources = [directory('/etc/etcd'), ...etcdUnit(member, tlsPhaseFor(member))]
+      const resources = [managedDirectory('/etc/etcd'), ...etcdUnit(member, tlsPhaseFor(member))]
       const reason = reasonToPostpone(member)
       const postponed = (await keepsVersion(member)) ?? (reason && notice(`${member.name}: ${reason}`))
       if (!postponed) return resources

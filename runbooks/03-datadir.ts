@@ -8,7 +8,7 @@
 // Root owns the parent, because root keeps marker files and restored data next to the data directory.
 
 import { firstFailure, runbookCommand, warning } from '../lib/errors/problem.ts'
-import { directory } from '../lib/resources/files.ts'
+import { directory } from '../lib/resources/directories.ts'
 import type { Host } from '../lib/steps/host.ts'
 import { etcdUser } from './02-unit.ts'
 import { dataParentDirectory, dataParents, giveDataParentsToRoot } from './etcd/cluster/directories.ts'

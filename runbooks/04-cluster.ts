@@ -23,7 +23,7 @@
 //          https://10.0.0.11:2379/v3/kv/range -d '{"key": "L2hlbGxv"}'
 
 import { runbookCommand } from '../lib/errors/problem.ts'
-import { directory, noFile } from '../lib/resources/files.ts'
+import { noFile } from '../lib/resources/files.ts'
 import type { Resource } from '../lib/steps/ensure.ts'
 import { type Host, hostsWhere } from '../lib/steps/host.ts'
 import type { Run } from '../lib/steps/run.ts'
@@ -36,6 +36,7 @@ import { inspectMember, inspectMembers, type Member, tlsPhaseFor } from './etcd/
 import type { TlsPhase } from './etcd/config/etcd-yaml.ts'
 import { packagedEtcd } from './etcd/install/packages.ts'
 import { dataTimeout } from './etcd/inventory/data-timeout.ts'
+import { managedDirectory } from './etcd/inventory/managed-directory.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { restartIfCaChanged } from './etcd/pki/trusted-cas.ts'
 import { etcdService, linearizableRead, untilJoined } from './etcd/service/restart.ts'
@@ -135,7 +136,7 @@ export async function memberSettings(host: Host, { plaintext = false } = {}) {
 export function settingsAndUnit(member: Member, phase: TlsPhase): Resource[] {
   const { style } = member.cluster.etcd
   return [
-    directory('/etc/etcd'),
+    managedDirectory('/etc/etcd'),
     ...(style === 'flags' ? [] : settingsFiles(member, phase)),
     ...etcdUnit(member, phase),
     ...(style === 'file' ? [] : [noFile('/etc/etcd/etcd.yaml')]),

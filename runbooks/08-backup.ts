@@ -18,7 +18,8 @@
 
 import { dirname } from 'node:path'
 import { runbookCommand } from '../lib/errors/problem.ts'
-import { directory, file } from '../lib/resources/files.ts'
+import { directory } from '../lib/resources/directories.ts'
+import { file } from '../lib/resources/files.ts'
 import { serviceFile } from '../lib/resources/namespaces.ts'
 import { running } from '../lib/resources/systemd.ts'
 import { hostsWhere } from '../lib/steps/host.ts'
@@ -37,6 +38,7 @@ import {
 import { requiredFreeSpace } from './etcd/backup/space.ts'
 import { template } from './etcd/config/template.ts'
 import { reportDiagnosis } from './etcd/health/members.ts'
+import { managedDirectory } from './etcd/inventory/managed-directory.ts'
 import * as paths from './etcd/inventory/paths.ts'
 import { runbook } from './etcd/launcher/runbook.ts'
 import { readProvidedCertificates } from './etcd/pki/provided.ts'
@@ -81,7 +83,7 @@ export default runbook(
       const text = template('etcd-backup.sh', values)
       return [
         directory(paths.backupDirectory(cluster), { mode: '0700' }),
-        directory(cluster.install.directory),
+        managedDirectory(cluster.install.directory),
         directory(dirname(paths.backupScript(cluster))),
         ...(await noOldMetrics(member)),
         // Only root may read the program, because backup.copy can hold a password.

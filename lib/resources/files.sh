@@ -40,15 +40,12 @@ make_directory() { # PATH MODE OWNER GROUP
   flush_name "$1"
 }
 
-unprotected_secrets() { # DIRECTORY: prints the files with keys or passwords that only the mode of this directory protects
-  readable=$(find "$1" -mindepth 1 -type d ! -perm -o+x -prune -o -type f -perm -o+r -print) || return
-  printf '%s\n' "$readable" | while IFS= read -r path; do
-    case $path in
-      '' | *.md) continue ;;
-      *.key | *.p12 | *.pfx | *.jks | *.db) ;;
-      *) grep -qIiE 'PRIVATE KEY-----|^[^#]*(password|secret)[a-z_]*"? *[:=] *[^ {]' "$path" || [ $? != 1 ] || continue ;;
-    esac
-    grep -qF 'Managed by etcd-runbooks' "$path" || printf '%s\n' "$path"
+# Prints the unmanaged files that only the mode of this directory protects. GROUP can pass through it already.
+unprotected_files() { # DIRECTORY GROUP
+  exposed=$(find "$1" -mindepth 1 ! \( -perm /o=rwx -o -perm /g=rwx ! -group root ! -group "$2" \) -prune -o \
+    ! -type d ! -type l -print) || return
+  printf '%s\n' "$exposed" | while IFS= read -r path; do
+    { [ -f "$path" ] && grep -qIF 'Managed by etcd-runbooks' "$path"; } || printf '%s\n' "$path"
   done
 }
 

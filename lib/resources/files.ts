@@ -1,13 +1,11 @@
 import { createHash } from 'node:crypto'
 import { basename, dirname } from 'node:path'
-import { PERMANENT, paste, refused, stopIf } from '../errors/problem.ts'
+import { PERMANENT, paste, refused } from '../errors/problem.ts'
 import { unifiedDiff } from '../output/diff.ts'
-import { onHost } from '../ssh/arguments.ts'
 import type { Resource } from '../steps/ensure.ts'
 import type { Host } from '../steps/host.ts'
 import { type Content, sh, upload } from '../steps/script.ts'
 import { bytesOf, Secret } from '../util/secret.ts'
-import { linesOf } from '../util/text.ts'
 
 /** Every managed file contains this text. */
 export const MANAGED = 'Managed by etcd-runbooks'
@@ -17,7 +15,12 @@ export const UNITS = '/etc/systemd/system/'
 
 export type Attributes = { owner: string; group: string; mode: string }
 
-const attributes = ({ owner = 'root', group = owner, mode = '0644' }: Partial<Attributes>): Attributes => ({
+/** The defaults are root:root and 0644. */
+export const attributes = ({
+  owner = 'root',
+  group = owner,
+  mode = '0644',
+}: Partial<Attributes>): Attributes => ({
   owner,
   group,
   mode,
@@ -176,53 +179,6 @@ export const noFile =
         remove_file ${path}`,
       daemonReload: path.startsWith(UNITS),
       restarts,
-    }
-  }
-
-const isOpenToAll = ({ mode }: Attributes) => /[1357]$/.test(mode)
-
-/** The advice gives each file the owners of the directory, so that a program that reads it now can still read it. */
-const exposedSecrets = async (host: Host, path: string, { owner, group, mode }: Attributes) => {
-  const files = linesOf(await host.output(sh`unprotected_secrets ${path} || read_failed find`))
-  if (!files.length) return
-  const access = /[1357].$/.test(mode) ? 'g+r,o=' : 'go='
-  // The host has chosen these names.
-  const isPlain = (word: string) => /^[\w/][\w/.@+-]*$/.test(word) && !word.includes('..')
-  const canAdvise = [owner, group, ...files].every(isPlain) && files.every(one => one.startsWith(`${path}/`))
-  const list = files.join(' ')
-  return refused(`Only the mode of ${path} protects the secrets in it, on ${host.name}`, {
-    kind: PERMANENT,
-    output: files.join('\n'),
-    because: 'the runbooks open that directory to all users, who could then read these files',
-    state: 'it was not changed',
-    next: canAdvise
-      ? [
-          'protect the files themselves:',
-          onHost(host, `chown -h ${owner}:${group} ${list} && chmod ${access} ${list}`),
-        ]
-      : 'make each file readable only for the user that needs it',
-  })
-}
-
-/** A directory. What is in it is never touched. @throws Problem exit 5 if a wider mode would expose secrets in it */
-export const directory =
-  (path: string, options: Partial<Attributes> = {}): Resource =>
-  async host => {
-    const wanted = attributes({ mode: '0755', ...options })
-    const found = await host.file(path)
-    if (found && found.type !== 'directory')
-      throw refused(`${path} on ${host.name} is a ${found.type}, not a directory`, {
-        because: found.target && `it points to ${found.target}, which may be on a disk that is not mounted`,
-        state: 'it was not changed',
-        next: 'move it aside by hand, then run this again',
-      })
-    if (found && !isOpenToAll(found) && isOpenToAll(wanted)) await stopIf(exposedSecrets(host, path, found))
-    const how = found ? difference(wanted, found) : 'create'
-    if (!how) return
-    return {
-      resource: `directory ${path}`,
-      how,
-      script: sh`make_directory ${path} ${wanted.mode} ${wanted.owner} ${wanted.group}`,
     }
   }
 

@@ -1,5 +1,6 @@
 // One import for your own runbooks: see docs/own-runbook.md. The runbooks here import each name from its own file.
 export * from '../../lib/errors/problem.ts'
+export { directory } from '../../lib/resources/directories.ts'
 export * from '../../lib/resources/files.ts'
 export * from '../../lib/resources/namespaces.ts'
 export * from '../../lib/resources/packages.ts'

@@ -43,7 +43,18 @@ peer_port_is_on_loopback() { [ "$(on etcd1 ss -Hltn sport 2380 | awk '{ print $4
 
   adopt
   peer_port_is_on_loopback
-  for secret in env ssl/etcd-key.pem; do run -1 on etcd1 runuser -u nobody -- test -r "/etc/etcd/$secret"; done
+  for secret in env snapshot.db.gz ssl/{etcd-key.pem,admin.der,password}; do
+    run -1 on etcd1 runuser -u nobody -- test -r "/etc/etcd/$secret"
+  done
+
+  # Managed files do not count. A file that the operator has added does.
+  runbook all --yes --allow-downtime
+  on etcd1 sh -c 'chmod 750 /etc/etcd /opt/etcd && chgrp etcd /etc/etcd /opt/etcd && echo hidden >/etc/etcd/notes'
+  run -5 runbook all --yes
+  [[ $output == *'/etc/etcd protects 1 unmanaged file'*/etc/etcd/notes* ]]
+  follow ssh
+  runbook all --yes
+  run -1 on etcd1 runuser -u nobody -- test -r /etc/etcd/notes
 }
 
 @test "a member of the user k8s gets its data back in a rollback, and is adopted without a step by hand" {
@@ -84,15 +95,19 @@ peer_port_is_on_loopback() { [ "$(on etcd1 ss -Hltn sport 2380 | awk '{ print $4
   keeps_serving
 }
 
-@test "DigitalOcean's cluster is adopted without a step by hand, and stays in its private network" {
+@test "DigitalOcean's cluster is adopted after the printed chmod, and stays in its private network" {
   found digitalocean 3 --second-nic
+  refuses '/opt/etcd/bin protects 2 unmanaged files'
+  follow ssh
   adopt
   listens_only_in_private_network
   keeps_serving
 }
 
-@test "TPA's cluster is adopted without a step by hand, and keeps its host names" {
+@test "TPA's cluster is adopted after the printed chmod, and keeps its host names" {
   found tpa 3
+  refuses '/etc/etcd protects 1 unmanaged file'
+  follow ssh
   adopt
   [ "$(on etcd1 "${CTL[@]}" member list | grep -c 'http://etcd.:12380, http://etcd.:12379')" = 3 ]
   keeps_serving

@@ -7,13 +7,14 @@ import {
   runbookCommand,
   stopIf,
 } from '../../../lib/errors/problem.ts'
-import { directory } from '../../../lib/resources/files.ts'
+import { wouldExposeFiles } from '../../../lib/resources/directories.ts'
 import { onHost } from '../../../lib/ssh/arguments.ts'
 import type { File } from '../../../lib/ssh/batch.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesOf } from '../../../lib/util/text.ts'
+import { managedDirectory } from '../inventory/managed-directory.ts'
 import { backupDirectory, dataDirectory, ETCD_USER } from '../inventory/paths.ts'
 import { asWord } from './answers.ts'
 import { inspectMember } from './state.ts'
@@ -30,7 +31,7 @@ export const dataParentDirectory = (path: string) => async (host: Host) => {
   const found = await host.file(path)
   const others = sh`ls -A ${path} | grep -v -e ${`^${host.name}[.]`} -e ^lost+found`
   if (found?.owner === 'root' && found.mode === '0755' && (await host.output(others))) return
-  return directory(path, { group: ETCD_USER, mode: '0710' })(host)
+  return managedDirectory(path, { group: ETCD_USER, mode: '0710' })(host)
 }
 
 /** The sticky bit protects root's entries, as in /tmp. Debian's group staff has the rights of root. */
@@ -83,8 +84,14 @@ const repair = async (host: Host, path: string, part: string, found?: File): Pro
     ...(found && isWritableByOthers(found) ? [`chmod go-w ${part}`] : []),
   ]
   const choose = 'choose another directory in the inventory.'
+  const exposed =
+    found && commands.includes(`chmod go+x ${part}`) ? await wouldExposeFiles(host, part, found) : undefined
   return commands.length
-    ? [`${choose} Or, if no other user needs to write to ${part}:`, commands.map(one => onHost(host, one))]
+    ? [
+        `${choose} Or, if no other user needs to write to ${part}:`,
+        exposed && [exposed.details.next, 'then give the directory to root:'],
+        commands.map(one => onHost(host, one)),
+      ]
     : [`${choose} To see the links and the owners:`, onHost(host, `namei -l ${path}`)]
 }
 

@@ -1,5 +1,6 @@
 import { failed, refused, runbookCommand } from '../../../lib/errors/problem.ts'
-import { directory, file } from '../../../lib/resources/files.ts'
+import { directory } from '../../../lib/resources/directories.ts'
+import { file } from '../../../lib/resources/files.ts'
 import { aptInstall } from '../../../lib/resources/packages.ts'
 import { whileHeld } from '../../../lib/resources/systemd.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
@@ -8,6 +9,7 @@ import { type Host, onAll } from '../../../lib/steps/host.ts'
 import { sh } from '../../../lib/steps/script.ts'
 import { linesAfter, linesOf, names } from '../../../lib/util/text.ts'
 import { template } from '../config/template.ts'
+import { managedDirectory } from '../inventory/managed-directory.ts'
 import { manifestFile, packagedUnitDropIn, program, UNIT, unitDropInDirectory } from '../inventory/paths.ts'
 import { releaseOf } from '../inventory/releases.ts'
 import { BINARIES, matchesRecordedChecksums } from './manifest.ts'
@@ -145,7 +147,7 @@ export const etcdPackages: Resource = async host => {
 
 /** Everything that `install.from: package` installs. */
 export const packagedEtcd = ({ cluster }: Host): Resource[] => [
-  directory(cluster.install.directory),
+  managedDirectory(cluster.install.directory),
   // The package's unit would bootstrap a single-member cluster, at installation and at each boot. So block it first.
   directory(unitDropInDirectory),
   file(packagedUnitDropIn, template('etcd.service.d/etcd-runbooks.conf')),

@@ -1,11 +1,12 @@
 import { type Advice, type Problem, refused } from '../../../lib/errors/problem.ts'
-import { directory, file } from '../../../lib/resources/files.ts'
+import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import { gather } from '../../../lib/steps/facts.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { hasUnverifiedChange } from '../../../lib/steps/rolling-restart.ts'
 import { sh, upload } from '../../../lib/steps/script.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
+import { managedDirectory } from '../inventory/managed-directory.ts'
 import * as paths from '../inventory/paths.ts'
 import { type CaKind, caPaths, hasProvidedCertificates, isManagedCa, trustBundle } from './ca.ts'
 import { hasNextCa } from './ca-lifecycle.ts'
@@ -45,8 +46,8 @@ export const hasOldCa = async (host: Host, kind?: CaKind): Promise<boolean> =>
 /** The CA files of a host. With `keepOld`, CAs are only added. */
 export const trustedCas = async (host: Host, { keepOld }: { keepOld: boolean }): Promise<Resource[]> => [
   ...(host.role === 'member'
-    ? [directory(paths.etcdDirectory), directory(paths.sslDirectory)]
-    : [directory('/etc/haproxy'), directory(paths.balancerSsl.directory)]),
+    ? [managedDirectory(paths.etcdDirectory), managedDirectory(paths.sslDirectory)]
+    : [managedDirectory('/etc/haproxy'), managedDirectory(paths.balancerSsl.directory)]),
   ...(await readCaFiles(host)).map(({ path, found, wanted, missing, old }) => {
     // A different order alone must not cause a restart.
     const isCurrent = !missing.length && (keepOld || !old.length)

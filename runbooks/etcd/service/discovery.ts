@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { usage } from '../../../lib/errors/problem.ts'
-import { directory, file } from '../../../lib/resources/files.ts'
+import { file } from '../../../lib/resources/files.ts'
 import type { Resource } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import { type Script, sh } from '../../../lib/steps/script.ts'
@@ -9,6 +9,7 @@ import { bootstrapToken, isDiscoveryDone } from '../cluster/bootstrap-token.ts'
 import type { Member } from '../cluster/state.ts'
 import type { Settings } from '../config/etcd-yaml.ts'
 import type { ClusterSpec } from '../inventory/cluster.ts'
+import { managedDirectory } from '../inventory/managed-directory.ts'
 import { binary, bootstrapMarker, discoverySsl, ETCD_USER, sslDirectory } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
 
@@ -39,8 +40,8 @@ export const readDiscoveryTls = (cluster: ClusterSpec) =>
 
 /** The files of `etcd.discoveryTls` on a member. Only the etcd user can read the key. */
 export const discoveryCertificates = ({ cluster }: Host): Resource[] => [
-  directory(sslDirectory),
-  directory(discoverySsl),
+  managedDirectory(sslDirectory),
+  managedDirectory(discoverySsl),
   ...readDiscoveryTls(cluster).map(({ key, path, text }) =>
     file(path, key === 'key' ? new Secret(text) : text, {
       marker: '-----BEGIN',

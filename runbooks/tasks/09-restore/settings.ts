@@ -1,5 +1,4 @@
 import { notice, refused, stopIf, warning } from '../../../lib/errors/problem.ts'
-import { directory } from '../../../lib/resources/files.ts'
 import { type Host, hostsWhere } from '../../../lib/steps/host.ts'
 import { dataDirectories } from '../../03-datadir.ts'
 import { newestFirst } from '../../etcd/backup/manifest.ts'
@@ -7,6 +6,7 @@ import { allBackups } from '../../etcd/backup/restic/copies.ts'
 import { newAddress } from '../../etcd/cluster/identity.ts'
 import { otherPort } from '../../etcd/cluster/pending-ports.ts'
 import { inspect, inspectMember, inspectMembers, type Member, tlsPhaseFor } from '../../etcd/cluster/state.ts'
+import { managedDirectory } from '../../etcd/inventory/managed-directory.ts'
 import { etcdDirectory } from '../../etcd/inventory/paths.ts'
 import { settingsFiles } from '../../etcd/service/settings.ts'
 import { findSnapshot } from './choose-snapshot.ts'
@@ -71,7 +71,7 @@ export async function writeMissingSettings({ ensure }: RestoreRun, members: Host
   const missingSettings = async (host: Host) => {
     const member = await inspectMember(host)
     if (await hasSettings(member)) return []
-    return [directory(etcdDirectory), ...settingsFiles(member, tlsPhaseFor(member))]
+    return [managedDirectory(etcdDirectory), ...settingsFiles(member, tlsPhaseFor(member))]
   }
   const withoutSettings = await hostsWhere(
     await inspectMembers(members),

@@ -1,6 +1,5 @@
 import { runbookCommand } from '../../../lib/errors/advice.ts'
 import { failed, notice, refused, usage } from '../../../lib/errors/problem.ts'
-import { directory } from '../../../lib/resources/files.ts'
 import { showLog } from '../../../lib/ssh/arguments.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Definition, Run } from '../../../lib/steps/run.ts'
@@ -9,6 +8,7 @@ import { count, duration, names } from '../../../lib/util/text.ts'
 import { unpackedRelease } from '../../01-install.ts'
 import { memberBackups, pickLatest, sourceOf } from '../../etcd/backup/catalog.ts'
 import { inspect } from '../../etcd/cluster/state.ts'
+import { managedDirectory } from '../../etcd/inventory/managed-directory.ts'
 import { binary } from '../../etcd/inventory/paths.ts'
 import { etcdService } from '../../etcd/service/restart.ts'
 import {
@@ -45,7 +45,7 @@ export async function rehearseUpgrade(run: Run, planned: Host[]) {
   )
   if (!backup) return
   await ensure(`Install etcd ${version} next to the running version`, planned, () => [
-    directory(cluster.install.directory),
+    managedDirectory(cluster.install.directory),
     unpackedRelease,
   ])
   await check('Check that the members can restart', etcdService(run).blocked?.(planned[0]))

@@ -1,5 +1,5 @@
 import { firstFailure, runbookCommand } from '../../../lib/errors/problem.ts'
-import { directory, MANAGED } from '../../../lib/resources/files.ts'
+import { MANAGED } from '../../../lib/resources/files.ts'
 import { readAccount } from '../../../lib/resources/users.ts'
 import { compare } from '../../../lib/steps/ensure.ts'
 import { except, type Host, hostsWhere, onAll } from '../../../lib/steps/host.ts'
@@ -28,6 +28,7 @@ import { REPLACING } from '../../etcd/cluster/unfinished-operation.ts'
 import { STYLES } from '../../etcd/config/styles.ts'
 import { isAheadOfLeader } from '../../etcd/health/data.ts'
 import { installedEtcd } from '../../etcd/install/release.ts'
+import { managedDirectory } from '../../etcd/inventory/managed-directory.ts'
 import * as paths from '../../etcd/inventory/paths.ts'
 import { compareVersions, minor } from '../../etcd/inventory/releases.ts'
 import { hostCertificates, isIntact } from '../../etcd/pki/host-certificates.ts'
@@ -183,7 +184,7 @@ export async function resetMachine(run: Run, host: Host, marker: Marker, recheck
 
   const unit = async () => {
     const member = await inspectMember(host)
-    return [etcdUser, directory(paths.etcdDirectory), ...etcdUnit(member, tlsPhaseFor(member))]
+    return [etcdUser, managedDirectory(paths.etcdDirectory), ...etcdUnit(member, tlsPhaseFor(member))]
   }
   await ensure(`Write the unit of ${host.name}`, [host], unit)
 }

@@ -1,6 +1,5 @@
 import { EXIT } from '../../../lib/errors/exit-codes.ts'
 import { allProblems, Problem, type Problems, refused, warning } from '../../../lib/errors/problem.ts'
-import { directory } from '../../../lib/resources/files.ts'
 import type { ResourcesOf } from '../../../lib/steps/ensure.ts'
 import type { Host } from '../../../lib/steps/host.ts'
 import type { Run } from '../../../lib/steps/run.ts'
@@ -16,6 +15,7 @@ import { quotaTooSmall } from '../../etcd/cluster/quota.ts'
 import { type ClusterState, inspect, type Member } from '../../etcd/cluster/state.ts'
 import { cannotListen } from '../../etcd/health/preflight/network.ts'
 import { missingPackages, noPackageManager } from '../../etcd/install/packages.ts'
+import { managedDirectory } from '../../etcd/inventory/managed-directory.ts'
 import { etcdDirectory } from '../../etcd/inventory/paths.ts'
 import { hostCertificates } from '../../etcd/pki/host-certificates.ts'
 import { trustedCas } from '../../etcd/pki/trusted-cas.ts'
@@ -76,7 +76,10 @@ const laterRefusals = (run: Run): Problems => {
     )
   return [
     cluster.install.from === 'package'
-      ? [members.map(refusals(() => [directory(cluster.install.directory)])), members.map(otherEtcdProcess)]
+      ? [
+          members.map(refusals(() => [managedDirectory(cluster.install.directory)])),
+          members.map(otherEtcdProcess),
+        ]
       : members.map(refusals(release)),
     members.map(refusals(binariesOnPath)),
     cluster.pki.from !== undefined && [
@@ -85,7 +88,7 @@ const laterRefusals = (run: Run): Problems => {
       hosts.map(refusals(hostCertificates)),
     ],
     memberForSnapshot(cluster).then(member => member && noSpaceForSnapshot(member)),
-    members.map(refusals(host => [directory(etcdDirectory), ...dataDirectories(host)])),
+    members.map(refusals(host => [managedDirectory(etcdDirectory), ...dataDirectories(host)])),
     members.map(refusals(etcdctls)),
   ]
 }

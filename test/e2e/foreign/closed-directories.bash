@@ -11,7 +11,8 @@ closed_directories() {
   printf '%s\n' BACKUP_PASSWORD=hidden ETCD_NAME=vault ETCD_DATA_DIR=/srv/etcd/data ETCD_{LISTEN,ADVERTISE}_CLIENT_URLS="$at" \
     ETCD_{LISTEN,INITIAL_ADVERTISE}_PEER_URLS=https://localhost:2380 \
     ETCD_{,PEER_}{TRUSTED_CA_FILE=$ssl/ca,CERT_FILE=$ssl/etcd,KEY_FILE=$ssl/etcd-key}.pem | write etcd1 /etc/etcd/env
-  on etcd1 sh -c "useradd -r etcd && chmod 644 /etc/etcd/env $ssl/* &&
+  for secret in ssl/admin.der ssl/password snapshot.db.gz; do write etcd1 /etc/etcd/$secret <<<hidden; done
+  on etcd1 sh -c "useradd -r etcd && chmod 644 /etc/etcd/env /etc/etcd/*.gz $ssl/* &&
     install -d -m 750 -g etcd /etc/etcd && install -d -m 700 -o etcd -g etcd $ssl /srv/etcd"
   service etcd1 <<'END'
 [Service]

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { directory } from '../../../lib/resources/files.ts'
+import { directory } from '../../../lib/resources/directories.ts'
 import type { Run, Runbook } from '../../../lib/steps/run.ts'
 import { unpackedRelease } from '../../../runbooks/01-install.ts'
 import startCluster, { memberSettings } from '../../../runbooks/04-cluster.ts'

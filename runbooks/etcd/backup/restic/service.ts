@@ -1,6 +1,6 @@
+import { directory } from '../../../../lib/resources/directories.ts'
 import {
   contains,
-  directory,
   file,
   MANAGED,
   requireHeader,

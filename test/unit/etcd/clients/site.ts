@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { directory as folder } from '../../../../lib/resources/files.ts'
+import { directory as folder } from '../../../../lib/resources/directories.ts'
 import { memberSettings } from '../../../../runbooks/04-cluster.ts'
 import { revokedFile, sslDirectory, UNIT } from '../../../../runbooks/etcd/inventory/paths.ts'
 import { ensureCa } from '../../../../runbooks/etcd/pki/ca-lifecycle.ts'

@@ -4,7 +4,9 @@ import type { File } from '../../../../lib/ssh/batch.ts'
 import datadir from '../../../../runbooks/03-datadir.ts'
 import { restorable } from '../../runbooks/09-restore/restorable.ts'
 import { adviceText } from '../../simulation/advice.ts'
+import { cluster } from '../../simulation/cluster-spec.ts'
 import { FILE } from '../../simulation/fake-hosts.ts'
+import { simulate } from '../../simulation/simulation.ts'
 import { snapshotOf } from '../backup/fixture.ts'
 
 const BASE = '/var/lib/etcd'
@@ -54,6 +56,15 @@ test('a directory that another user controls is refused, also behind a link', as
     assert.deepEqual(w.log, [])
   }
   await having({ '/var/lib': { mode: '1777' } }).run(datadir)
+})
+
+test('advice that opens a directory first protects the files in it', async () => {
+  const w = simulate(cluster(), {
+    output: (_, script) => (script.startsWith('unprotected_files') ? '/var/lib/diary' : undefined),
+  })
+  w.machines.get('etcd1')!.files.set('/var/lib', { ...FILE, type: 'directory', owner: 'alice', mode: '0700' })
+  const { details } = await w.run(datadir).catch(error => error)
+  assert.match(adviceText(details.next), /chmod go= \/var\/lib\/diary.*chmod go\+x \/var\/lib/s)
 })
 
 test('the commands for an unsafe directory remove its cause, and etcd can still pass through it', async () => {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { test } from 'node:test'
 import { block, sha256 } from '../../../../lib/resources/files.ts'
 import { describeCall } from '../../../../lib/ssh/shell-functions.ts'
 import type { Host } from '../../../../lib/steps/host.ts'
-import { render, sh } from '../../../../lib/steps/script.ts'
+import { render } from '../../../../lib/steps/script.ts'
 import { SHELL_FILES } from '../../../../runbooks/etcd/launcher/shell-files.ts'
 import { call, mine, sandbox } from '../../simulation/sandbox.ts'
 
@@ -80,31 +80,6 @@ test('new parent directories are accessible to all users, with any umask', async
   }
   assert.equal(statSync(at('work/x/y')).mode & 0o777, 0o755)
   assert.equal(statSync(at('work/x/y/z')).mode & 0o777, 0o700)
-})
-
-test('only secrets that an open directory would expose are listed', async t => {
-  const { run, at, read, write } = sandbox(t)
-  const key = '-----BEGIN EC PRIVATE KEY-----'
-  const exposed = { 'open/a.pem': key, env: 'ROOT_PASSWORD=x', 'store.p12': '' }
-  const harmless = {
-    'closed/a.pem': key,
-    'private.pem': key,
-    'ca.pem': '-----BEGIN CERTIFICATE-----',
-    sample: '# password: x',
-    program: `\0${key}`,
-    managed: '# Managed by etcd-runbooks\nPASSWORD_FILE=x',
-  }
-  for (const name of ['open', 'closed']) mkdirSync(at(`work/${name}`), 0o700)
-  chmodSync(at('work/open'), 0o755)
-  for (const [name, text] of Object.entries({ ...exposed, ...harmless })) {
-    write(`work/${name}`, text)
-    chmodSync(at(`work/${name}`), name === 'private.pem' ? 0o640 : 0o644)
-  }
-  await run([sh`unprotected_secrets ${at('work')} >${at('found')}`])
-  assert.deepEqual(
-    new Set(read('found')!.trim().split('\n')),
-    new Set(Object.keys(exposed).map(name => at(`work/${name}`))),
-  )
 })
 
 test('an adopted file is kept as .before, and a second adoption keeps the first copy', async t => {

@@ -34,7 +34,7 @@ test('one dry run lists the blockers of all members and of the guards, each with
 })
 
 test('the list has the refusals of the later steps, before anything changes', async () => {
-  const w = unmanaged(DEBIAN, { 'unprotected_secrets /etc/etcd': '/etc/etcd/old.key' })
+  const w = unmanaged(DEBIAN, { 'unprotected_files /etc/etcd': '/etc/etcd/old.key' })
   for (const machine of w.machines.values()) {
     machine.free = 100_000_000
     machine.files.set('/etc/etcd', { ...FILE, type: 'directory', owner: 'root', group: 'etcd', mode: '0750' })
@@ -47,7 +47,7 @@ test('the list has the refusals of the later steps, before anything changes', as
     /etcd2 has 100 MB free .* the snapshot needs/,
     /etcd.sh was not written.*etcd1/,
     /etcd.sh was not written.*etcd3/,
-    /10.0.0.13 .*chown -h root:etcd .etc.etcd.old.key && chmod g\+r,o= /,
+    /10.0.0.13 .*chown -h root:etcd .etc.etcd.old.key && chmod g\+rX,o= /,
   ])
     assert.match(adviceText(details.next), expected)
   assert.doesNotMatch((await w.run(adopt, ['--adopt']).catch(error => error)).message, /etcd.sh/)
