@@ -16,8 +16,7 @@ const stampOf = path => {
 /** Returns the bundle's text, and the stamp of each file that it depends on. */
 const compile = async script => {
   const stamps = {}
-  for (const path of ['bin/typescript.js', 'package.json', 'tsconfig.json'])
-    stamps[ROOT + path] = stampOf(ROOT + path)
+  for (const path of ['bin/typescript.js', 'package.json']) stamps[ROOT + path] = stampOf(ROOT + path)
   /** Keeps the original `import.meta.url` of each file. */
   const load = ({ path }) => {
     stamps[path] = stampOf(path)
@@ -35,6 +34,8 @@ const compile = async script => {
     format: 'esm',
     platform: 'node',
     target: 'node20',
+    // Otherwise esbuild obeys the tsconfig.json of any parent directory, which another user may own.
+    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     sourcemap: 'inline',
     sourceRoot: pathToFileURL(ROOT).href,
     sourcesContent: false,

@@ -101,6 +101,14 @@ test('no file that another user has put into the temporary directory runs', () =
   }
 })
 
+test('a tsconfig.json in a parent directory does not choose the code that runs', () => {
+  mkdirSync(join(folder, 'shared/private'), { recursive: true })
+  place('shared/tsconfig.json', '{ "compilerOptions": { "paths": { "yaml": ["./planted.js"] } } }')
+  place('shared/planted.js', 'console.log("planted")')
+  place('shared/private/k.ts', "import 'yaml'\nconsole.log('own')")
+  assert.equal(run('shared/private/k.ts').stdout, 'own\n')
+})
+
 test('a failed import is reported as a missing package only if the package is missing', () => {
   place(
     'j.ts',
