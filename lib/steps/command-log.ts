@@ -4,6 +4,10 @@ import type { Connection, Request } from '../ssh/connection.ts'
 import type { Result } from '../ssh/protocol.ts'
 import { skipLocalCommands } from './zx-hooks.ts'
 
+/** zx has joined the values and the text of a local command, so any word after the program can be a secret. */
+const programOf = (line: string): string =>
+  `${/^\s*([\w./-]+)(?:\s|$)/.exec(line)?.[1] ?? 'a local command'} …`
+
 /** The only way to change a host. It records each command. In a plan, it records the commands and sends none. */
 export const commandLog = (emit: Emit) => {
   let current: { step: string; isPlan: boolean } | undefined
@@ -17,7 +21,7 @@ export const commandLog = (emit: Emit) => {
     /** Allows changes while `work` runs. */
     during: <T>(step: string, isPlan: boolean, work: () => Promise<T>): Promise<T> => {
       current = { step, isPlan }
-      const list = (command: string) => emit({ event: 'command', host: 'here', step, command })
+      const list = (line: string) => emit({ event: 'command', host: 'here', step, command: programOf(line) })
       return (isPlan ? skipLocalCommands(list, work) : work()).finally(() => {
         current = undefined
       })

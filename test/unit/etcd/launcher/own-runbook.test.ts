@@ -45,8 +45,18 @@ test('a dry run only lists each form of $ in the work of a step', needs('root'),
     await change('Touch', [host], () => Promise.all([$\`touch b\`, $.sync\`touch c\`, preset\`touch d\`, within(() => other.$\`touch e\`)]))`
   const { touched, all } = run(t, body, '--dry-run --verbose')
   assert.equal(touched, 'a', all)
-  assert.match(all, /here +\$ touch e.*The steps were not applied/s)
+  assert.match(all, /here +\$ touch ….*The steps were not applied/s)
   assert.equal(run(t, body, '--yes').touched, 'abcde')
+})
+
+test('a dry run lists a local command without its arguments and variables', needs('root'), t => {
+  const body = `const token = ['hunter', 2].join('')
+    await change('Call', [host], () => Promise.all([$\`curl -u deploy:\${token}\`, $\`T=\${\`a \${token}\`} env\`]))`
+  for (const words of ['--dry-run --verbose', '--dry-run --json']) {
+    const { all } = run(t, body, words)
+    assert.match(all, /curl …/)
+    assert.doesNotMatch(all, /hunter/)
+  }
 })
 
 test('host.$ has the methods of zx, and echo stays out of --json', needs('root'), t => {
