@@ -8,10 +8,10 @@ import { command } from '../../../lib/util/quote.ts'
 import { asWord } from '../cluster/answers.ts'
 import { inspectMember } from '../cluster/state.ts'
 import { commandOf } from '../config/formats.ts'
-import type { Architecture, ClusterSpec } from '../inventory/cluster.ts'
+import { type Architecture, archiveName, expectedSha256 } from '../inventory/checksums.ts'
+import type { ClusterSpec } from '../inventory/cluster.ts'
 import { binary, unitFile } from '../inventory/paths.ts'
 import { supports } from '../inventory/releases.ts'
-import { archiveName, expectedSha256 } from './checksums.ts'
 import { BINARIES } from './manifest.ts'
 
 /** The architectures of etcd's releases, by the output of `uname -m`. */

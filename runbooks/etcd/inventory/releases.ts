@@ -1,4 +1,5 @@
 import { count } from '../../../lib/util/text.ts'
+import { whereToGetChecksum } from './checksums.ts'
 
 /** The newest patch release of 3.6 with a confirmed checksum: see docs/inventory.md. */
 export const DEFAULT_VERSION = '3.6.17'
@@ -119,7 +120,12 @@ export const checkVersion = (version: string): { refuse?: string; warn?: string;
   )
   const bugs = unfixed.map(({ fix, text }) => `${text} (fixed in ${fix})`)
   if (minor(version) === '3.5' && compareVersions(version, '3.5.3') < 0)
-    return { refuse: `etcd ${version} can corrupt data: ${bugs[0]}: use ${newest}` }
+    return {
+      refuse: [
+        `etcd ${version} can corrupt data: ${bugs[0]}: use ${newest}`,
+        ...whereToGetChecksum(newest),
+      ].join('. '),
+    }
   const isRetired = minor(version) === '3.4'
   if (!isRetired && !bugs.length) return {}
   const brief = isRetired
@@ -131,7 +137,12 @@ export const checkVersion = (version: string): { refuse?: string; warn?: string;
     : []
   return {
     brief,
-    warn: [brief, ...neverFixed, ...unfixed.map(({ fix, text }) => `Before ${fix}, ${text}`)].join('. '),
+    warn: [
+      brief,
+      ...neverFixed,
+      ...unfixed.map(({ fix, text }) => `Before ${fix}, ${text}`),
+      ...(isRetired ? [] : whereToGetChecksum(newest)),
+    ].join('. '),
   }
 }
 

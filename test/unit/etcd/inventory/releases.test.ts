@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { Problem } from '../../../../lib/errors/problem.ts'
-import { expectedSha256, SHA256SUMS } from '../../../../runbooks/etcd/install/checksums.ts'
+import { expectedSha256, SHA256SUMS } from '../../../../runbooks/etcd/inventory/checksums.ts'
 import {
   checkVersion,
   compareVersions,
@@ -51,11 +51,17 @@ test('old patch releases get a warning that names their bugs', () => {
   assert.match(checkVersion('3.6.4').warn ?? '', /Before 3\.6\.5/)
   assert.equal(
     checkVersion('3.7.1').warn,
-    'etcd 3.7.1 has 1 serious bug: use 3.7.4. Before 3.7.4, it can panic at each start on data that came from 3.5',
+    'etcd 3.7.1 has 1 serious bug: use 3.7.4. Before 3.7.4, it can panic at each start on data that came from 3.5. 3.7.4 has no built-in checksum for arm64: take etcd.sha256 from https://github.com/etcd-io/etcd/releases/download/v3.7.4/SHA256SUMS',
   )
   assert.match(checkVersion('3.4.45').warn ?? '', /3\.4 gets no more fixes/)
   assert.doesNotMatch(checkVersion('3.4.45').warn ?? '', /Before/)
   assert.match(checkVersion('3.4.23').warn ?? '', /no more fixes.*Before 3\.4\.42/)
+})
+
+test('a recommended release has a built-in checksum, or the text says where to get one', () => {
+  for (const text of [checkVersion('3.5.30').warn, checkVersion('3.5.1').refuse])
+    assert.match(text!, /3\.5\.36 has no built-in checksum: take etcd\.sha256 from \S+v3\.5\.36\/SHA256SUMS$/)
+  assert.doesNotMatch(checkVersion('3.6.4').warn!, /checksum/)
 })
 
 test('each release in which a client can make itself root has a warning', () => {

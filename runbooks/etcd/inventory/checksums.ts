@@ -1,6 +1,8 @@
 import { usage } from '../../../lib/errors/problem.ts'
 import { command } from '../../../lib/util/quote.ts'
-import type { Architecture, ClusterSpec } from '../inventory/cluster.ts'
+
+/** The architectures of the official archives. */
+export type Architecture = 'amd64' | 'arm64' | 'ppc64le' | 's390x'
 
 /** The name of the official release archive, the same on every download site. */
 export const archiveName = (version: string, architecture: Architecture): string =>
@@ -91,24 +93,36 @@ d7e25e08f694b6ed7792fc7b7a891fe2c3f3d3dccfe2f3bfdb1547b0eb75b6da  etcd-v3.7.1-li
 a0d47d07d081c12611fe69dc81a16ae8dd758401c0fe3a83d508823a1dac558e  etcd-v3.7.4-linux-amd64.tar.gz
 `
 
+const builtInSha256 = (version: string, architecture: Architecture): string | undefined =>
+  SHA256SUMS.split('\n')
+    .find(line => line.endsWith(`  ${archiveName(version, architecture)}`))
+    ?.split(' ')[0]
+
+const checksumsUrl = (version: string) =>
+  `https://github.com/etcd-io/etcd/releases/download/v${version}/SHA256SUMS`
+
+/** A sentence for a text that recommends this release. None if it has built-in checksums for amd64 and arm64. */
+export const whereToGetChecksum = (version: string): string[] => {
+  const missing = (['amd64', 'arm64'] as const).filter(one => !builtInSha256(version, one))
+  if (!missing.length) return []
+  const where = missing.length === 1 ? ` for ${missing}` : ''
+  return [`${version} has no built-in checksum${where}: take etcd.sha256 from ${checksumsUrl(version)}`]
+}
+
 /**
  * The sha256 of a release archive. `etcd.sha256` overrides the pinned checksum, so a mirror can serve custom builds.
  * @throws Problem exit 2 if no checksum is known
  */
 export const expectedSha256 = (
-  { etcd }: { etcd: Pick<ClusterSpec['etcd'], 'version' | 'sha256'> },
+  { etcd }: { etcd: { version: string; sha256: Partial<Record<Architecture, string>> } },
   architecture: Architecture,
 ): string => {
-  const archive = archiveName(etcd.version, architecture)
-  const pinned = SHA256SUMS.split('\n').find(line => line.endsWith(`  ${archive}`))
-  const sum = etcd.sha256[architecture] ?? pinned?.split(' ')[0]
+  const sum = etcd.sha256[architecture] ?? builtInSha256(etcd.version, architecture)
   if (sum) return sum.toLowerCase()
   throw usage(`no sha256 is known for etcd ${etcd.version} on ${architecture}`, {
     because: 'an archive is installed only if its sum was known beforehand',
     next: [
-      command(
-        `curl -fsSL https://github.com/etcd-io/etcd/releases/download/v${etcd.version}/SHA256SUMS | grep ${archive}`,
-      ),
+      command(`curl -fsSL ${checksumsUrl(etcd.version)} | grep ${archiveName(etcd.version, architecture)}`),
       `then write it into the inventory under \`etcd: { sha256: { ${architecture}: … } }\``,
     ],
   })
